@@ -46,6 +46,7 @@ mod key_groups;
 mod min_tree;
 mod order_keys;
 mod probe;
+mod sort_key;
 mod spill;
 
 pub(crate) use condition::{JoinSpec, over_input};

@@ -26,7 +26,9 @@ impl SortKey {
         let len = batch.num_rows();
         match self.bound.evaluate(batch) {
             Ok(values) => values.into_array(len),
-            Err(_) if len <= 1 => Ok(new_null_array(&self.bound.data_type(batch.schema_ref())?, len)),
+            Err(_) if len <= 1 => {
+                Ok(new_null_array(&self.bound.data_type(batch.schema_ref())?, len))
+            }
             Err(_) => {
                 let first = self.values(&batch.slice(0, len / 2))?;
                 let second = self.values(&batch.slice(len / 2, len - len / 2))?;
@@ -39,18 +41,28 @@ impl SortKey {
 as_wrapped!(SortKey, bound);
 
 impl PhysicalExpr for SortKey {
-    fn data_type(&self, input_schema: &Schema) -> Result<DataType> { self.bound.data_type(input_schema) }
+    fn data_type(&self, input_schema: &Schema) -> Result<DataType> {
+        self.bound.data_type(input_schema)
+    }
 
-    fn nullable(&self, _input_schema: &Schema) -> Result<bool> { Ok(true) }
+    fn nullable(&self, _input_schema: &Schema) -> Result<bool> {
+        Ok(true)
+    }
 
-    fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> { self.values(batch).map(ColumnarValue::Array) }
+    fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
+        self.values(batch).map(ColumnarValue::Array)
+    }
 
-    fn children(&self) -> Vec<&Expr> { vec![&self.bound] }
+    fn children(&self) -> Vec<&Expr> {
+        vec![&self.bound]
+    }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Expr>) -> Result<Expr> {
         let [bound] = &children[..] else { return Ok(self) };
         Ok(Arc::new(SortKey { bound: Arc::clone(bound) }))
     }
 
-    fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result { self.bound.fmt_sql(f) }
+    fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.bound.fmt_sql(f)
+    }
 }

@@ -20,7 +20,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use super::condition::{Inequality, JoinSpec};
 use super::index::{BUILD_BYTES_PER_ROW, RangeIndex};
 use super::probe::{Probe, ProbeOptions, build_side_output, output_by_match, outputs_by_match};
+use super::sort_key::SortKey;
 use super::used_bytes;
+use crate::exec::Expr;
 use crate::exec::spill::{Batches, MemoryBudget, RowWriter, SpilledRows, sort_stream};
 
 /// The size of a probe block, which is not accounted for.
@@ -31,8 +33,9 @@ const CHUNK_LEN_MAX_BYTES: usize = 128 << 20;
 fn sort_order(spec: &JoinSpec, side: JoinSide) -> Option<LexOrdering> {
     let first = &spec.inequalities[0];
     let bound = if side == JoinSide::Left { &first.build.value } else { &first.probe.value };
+    let bound: Expr = Arc::new(SortKey { bound: Arc::clone(bound) });
     LexOrdering::new(
-        spec.key_exprs(side).chain([bound]).cloned().map(PhysicalSortExpr::new_default),
+        spec.key_exprs(side).cloned().chain([bound]).map(PhysicalSortExpr::new_default),
     )
 }
 
