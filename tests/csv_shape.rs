@@ -361,3 +361,17 @@ fn rows_without_a_label_are_kept_with_a_hint_that_excludes_them() {
         assert_eq!(query(&format!("FROM '{path}'")).stderr, "", "{rows}");
     }
 }
+
+#[test]
+fn a_header_with_few_names_points_to_skip() {
+    let dir = tempfile::tempdir().expect("dir");
+    let text = "Table 7/Cars and;;;;/bicycles;;;;/;Homes;Share;Share;Share/;;Goods;Goods;Goods/\
+        ;;Cars;Bikes;Boats/;Count;1000;Percent;Percent/a;5;3;7;1/b;6;4;8;2/";
+    let path = write(dir.path(), "titles.csv", text.replace('/', "\n").as_bytes());
+    assert!(query(&format!("FROM '{path}'")).stderr.contains("skip => n"));
+    let sum = query(&format!("SELECT sum(column3) AS n FROM read_csv('{path}', skip => 7)"));
+    assert_eq!(sum.stdout, "n\n7\n");
+    let path = write(dir.path(), "named.csv", b"a,b,c,,\n1,2,3,4,5\n6,7,8,9,0\n");
+    let notes = query(&format!("FROM '{path}'")).stderr;
+    assert!(notes.contains("have no name") && !notes.contains("skip"), "{notes}");
+}

@@ -349,11 +349,15 @@ pub(super) fn unique_names(
     let renamed = renamed.filter(|(_, (name, candidate))| header && candidate != name);
     let (nameless, doubled): (Vec<_>, Vec<_>) = renamed.partition(|(_, (name, _))| name.is_empty());
     let note = |text: String| FileNote::new(NoteKind::Renamed, format!("{file_name}: {text}"));
+    let hint = match nameless.len() * 2 > names.len() {
+        true => "; if the table starts after line n: skip => n",
+        false => "",
+    };
     let message = match &nameless[..] {
         [] => None,
         [(idx, (_, name))] => Some(format!("column {} has no name; named it `{name}`", idx + 1)),
         [(_, (_, first)), .., (_, (_, last))] => Some(format!(
-            "{} columns have no name; named them `{first}` to `{last}`",
+            "{} columns have no name; named them `{first}` to `{last}`{hint}",
             nameless.len()
         )),
     };
