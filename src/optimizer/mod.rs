@@ -114,6 +114,8 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "simplify_expressions" => shortcuts::simplify_expressions,
             "rewrite_set_comparison" => shortcuts::rewrite_set_comparison,
             "optimize_unions" => shortcuts::optimize_unions,
+            "eliminate_join" => shortcuts::eliminate_join,
+            "eliminate_duplicated_expr" => shortcuts::eliminate_duplicated_expr,
             "push_down_filter" => volatile_predicates::rewrite,
             "extract_leaf_expressions" => mark_join_fields::rewrite,
             "push_down_leaf_projections" => shadowed_columns::rewrite,
@@ -266,7 +268,7 @@ mod tests {
         let guarded = |rule: &&Arc<dyn OptimizerRule + Send + Sync>| {
             format!("{rule:?}").starts_with("GuardedRule")
         };
-        assert_eq!(logical.iter().filter(guarded).count(), 12);
+        assert_eq!(logical.iter().filter(guarded).count(), 14);
         let physical = physical(PlanTarget::Local);
         let names: Vec<&str> = physical.iter().map(|rule| rule.name()).collect();
         let pushed = |name: &&&str| name.starts_with("FilterPushdown");

@@ -1,10 +1,11 @@
 //! Guards that save DataFusion's logical rules the work that cannot change a plan.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Result, internal_err};
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use super::workarounds::in_list_simplify;
@@ -59,4 +60,30 @@ pub(super) fn optimize_unions(
         other if finished.is_empty() => Ok(other),
         _ => internal_err!("flattening a union did not return a union"),
     })
+}
+
+/// The rule searches the schema for every column of every node, even in a plan without joins.
+pub(super) fn eliminate_join(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    match any_node(&plan, |node| Ok(matches!(node, LogicalPlan::Join(_))))? {
+        true => rule.rewrite(plan, config),
+        false => Ok(Transformed::no(plan)),
+    }
+}
+
+/// The rule derives the schema of every aggregate again, even if its keys are distinct.
+pub(super) fn eliminate_duplicated_expr(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    if let LogicalPlan::Aggregate(Aggregate { group_expr: keys, .. }) = &plan
+        && keys.iter().collect::<HashSet<_>>().len() == keys.len()
+    {
+        return Ok(Transformed::no(plan));
+    }
+    rule.rewrite(plan, config)
 }

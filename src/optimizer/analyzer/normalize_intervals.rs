@@ -301,7 +301,9 @@ fn tells_apart(call: &AggregateFunction) -> bool {
 
 fn aggregated(mut call: AggregateFunction, schema: &DFSchema) -> Transformed<Expr> {
     let mut is_changed = keys_by_length(&mut call.params.order_by, schema);
-    let is_of_intervals = call.params.args.first().is_some_and(|arg| is_interval(arg, schema));
+    let compares_values = call.params.distinct || matches!(call.func.name(), "min" | "max");
+    let is_of_intervals =
+        compares_values && call.params.args.first().is_some_and(|arg| is_interval(arg, schema));
     match call.func.name() {
         "count" if is_of_intervals && call.params.distinct => {
             call.params.args =

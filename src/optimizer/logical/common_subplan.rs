@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
-use datafusion::common::{Column, Result};
+use datafusion::common::{Column, DFSchema, Result};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
 
@@ -109,10 +109,17 @@ pub(crate) fn replace_with_table(
                 .alias_qualified(qualifier.cloned(), field.name())
         });
         let scan = LogicalPlanBuilder::scan(name.clone(), Arc::clone(&source), None)?;
-        // The builder's `project` would resolve every name again.
-        let read = LogicalPlan::Projection(Projection::try_new(
+        // Deriving the schema from the expressions would search the scan for each column.
+        let fields =
+            node.schema().iter().zip(scan.schema().fields()).map(|((qualifier, old), new)| {
+                (qualifier.cloned(), Arc::new(new.as_ref().clone().with_name(old.name())))
+            });
+        let schema =
+            DFSchema::new_with_metadata(fields.collect(), scan.schema().metadata().clone())?;
+        let read = LogicalPlan::Projection(Projection::try_new_with_schema(
             columns.collect(),
             Arc::new(scan.build()?),
+            Arc::new(schema),
         )?);
         Ok(Transformed::new(read, true, TreeNodeRecursion::Jump))
     })?;
