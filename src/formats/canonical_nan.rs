@@ -18,6 +18,8 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
+use crate::common::cpu::with_best_instructions;
+
 /// The name of the function in plans.
 pub(crate) const NAME: &str = "swath_one_nan";
 
@@ -69,7 +71,10 @@ fn canonical<T: ArrowPrimitiveType>(
     other_bits: impl Fn(T::Native) -> u64,
 ) -> ArrayRef {
     let values = array.as_primitive::<T>();
-    let differing = values.values().iter().fold(0, |bits, value| bits | other_bits(*value));
+    let differing = with_best_instructions(
+        #[inline(always)]
+        || values.values().iter().fold(0, |bits, value| bits | other_bits(*value)),
+    );
     if differing == 0 {
         return Arc::clone(array);
     }

@@ -24,6 +24,7 @@ use datafusion::logical_expr::{
 };
 
 use super::{avg, avg_interval, masked_rows, sum};
+use crate::common::cpu::with_best_instructions;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::window::two_stacks::SlidingQueue;
 use crate::functions::errors::wrong_argument_type;
@@ -288,6 +289,41 @@ pub(crate) fn for_each(
     }
 }
 
+/// Adds up an array in independent SIMD lanes. `None` if it is short, or if the sum is not finite,
+/// which may be due to this order of the additions.
+fn total_in_lanes(values: &Float64Array) -> Option<Total> {
+    const LANES: usize = 8;
+    let (chunks, last) = values.values().as_chunks::<64>();
+    if chunks.is_empty() {
+        return None;
+    }
+    let mut words = values.nulls().map(|nulls| nulls.inner().bit_chunks().into_iter());
+    let (totals, rests) = with_best_instructions(
+        #[inline(always)]
+        move || {
+            let (mut totals, mut rests) = ([0.0; LANES], [0.0; LANES]);
+            for chunk in chunks {
+                let mut valid = words.as_mut().and_then(Iterator::next).unwrap_or(u64::MAX);
+                for numbers in chunk.as_chunks::<LANES>().0 {
+                    for lane in 0..LANES {
+                        let mask = (valid >> lane & 1).wrapping_neg();
+                        let mut sum = Sum { total: totals[lane], rest: rests[lane] };
+                        sum.add(f64::from_bits(numbers[lane].to_bits() & mask));
+                        (totals[lane], rests[lane]) = (sum.total, sum.rest);
+                    }
+                    valid >>= LANES;
+                }
+            }
+            (totals, rests)
+        },
+    );
+    let mut sum = Sum::default();
+    totals.into_iter().zip(rests).for_each(|(total, rest)| sum.merge(Sum { total, rest }));
+    for_each(&values.slice(values.len() - last.len(), last.len()), None, |_, value| sum.add(value));
+    let count = (values.len() - values.null_count()) as u64;
+    sum.value().is_finite().then_some(Total { sum, count })
+}
+
 /// The totals in an array of states.
 fn totals_in(states: &[ArrayRef]) -> impl Iterator<Item = Total> {
     let sums = states[0].as_primitive::<Float64Type>().values().iter();
@@ -307,6 +343,10 @@ struct CompensatedAccumulator {
 
 impl Accumulator for CompensatedAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
+        if let Some(total) = total_in_lanes(values[0].as_primitive()) {
+            self.total.merge(total);
+            return Ok(());
+        }
         let mut total = self.total;
         for_each(values[0].as_primitive(), None, |_, value| total.add(value));
         self.total = total;
@@ -503,5 +543,20 @@ mod tests {
         assert!(sum(&[1.0, f64::NAN]).is_nan());
         assert_eq!(sum(&[1e100, 1.0, -1e100]), 1.0);
         assert_eq!(Total::default().value(Statistic::Sum), None);
+    }
+
+    #[test]
+    fn lanes_give_the_sum_of_one_row_after_another() {
+        let is_valid: Vec<bool> = (0..1000).map(|row| row % 7 > 0).collect();
+        let number =
+            |row: usize| if is_valid[row] { (row as f64 - 400.3).powi(3) } else { f64::NAN };
+        let all = Float64Array::new((0..1000).map(number).collect(), Some(is_valid.into()));
+        for values in [all.slice(3, 64), all.slice(70, 901), Float64Array::from(vec![0.1; 200])] {
+            let mut expected = Total::default();
+            for_each(&values, None, |_, value| expected.add(value));
+            let found = total_in_lanes(&values).expect("long and finite");
+            assert_eq!(found.value(Statistic::Mean), expected.value(Statistic::Mean));
+        }
+        assert!(total_in_lanes(&[f64::MAX, f64::MIN].repeat(64).into()).is_none());
     }
 }
