@@ -1,6 +1,6 @@
 //! Argument handling that the JSON functions share.
 
-use datafusion::arrow::array::{AsArray, StringViewArray};
+use datafusion::arrow::array::{ArrayRef, AsArray, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
@@ -24,6 +24,15 @@ pub(super) fn json_texts(args: &ScalarFunctionArgs, idx: usize) -> Result<String
         array = nested_to_string::json(&array)?;
     }
     Ok(cast(&array, &DataType::Utf8View)?.as_string_view().clone())
+}
+
+/// The values of a string array that is neither large nor a dictionary.
+pub(super) fn plain_strings(array: &ArrayRef) -> Option<Vec<Option<&str>>> {
+    match array.data_type() {
+        DataType::Utf8View => Some(array.as_string_view().iter().collect()),
+        DataType::Utf8 => Some(array.as_string::<i32>().iter().collect()),
+        _ => None,
+    }
 }
 
 /// Runs work that recurses over documents, whatever stack the thread has left.

@@ -1,5 +1,5 @@
 //! JSON extraction by a value that is not a literal, and so may be a key in one row and a path in
-//! the next. It is looked up as a key first, which does not parse the whole document.
+//! the next. A key that is spelled like the path takes precedence.
 
 use datafusion::arrow::array::{AsArray, StringViewArray, StringViewBuilder};
 use datafusion::arrow::compute::cast;
@@ -11,8 +11,9 @@ use datafusion::logical_expr::{
 };
 use datafusion::prelude::SessionContext;
 
-use super::arguments::with_stack;
+use super::arguments::{plain_strings, with_stack};
 use super::path;
+use super::select::Selector;
 use super::value::Json;
 
 /// `json -> path`
@@ -37,6 +38,35 @@ struct ComputedPath {
 }
 
 impl ComputedPath {
+    /// Scans each document once. `None` unless every row has a path that [`Selector`] can follow.
+    fn select_batch(&self, args: &ScalarFunctionArgs) -> Option<StringViewArray> {
+        let [ColumnarValue::Array(documents), paths] = &args.args[..] else { return None };
+        let paths = match paths {
+            ColumnarValue::Scalar(path) => vec![path.try_as_str()?],
+            ColumnarValue::Array(paths) => plain_strings(paths)?,
+        };
+        // `$` visits no keys, so a key of that name would go unnoticed.
+        let paths: Vec<&str> = paths
+            .into_iter()
+            .map(|path| path.filter(|it| is_path(it) && *it != "$"))
+            .collect::<Option<_>>()?;
+        let (mut selector, mut found) = (Selector::default(), Vec::new());
+        let mut results = StringViewBuilder::with_capacity(args.number_rows);
+        let unquotes = self.name == COMPUTED_TEXT;
+        for (document, &path) in plain_strings(documents)?.into_iter().zip(paths.iter().cycle()) {
+            if let Some(document) = document {
+                selector.set_path(path, false)?;
+                selector.select(document, &mut found)?;
+            }
+            match found.pop() {
+                Some(value) if unquotes => results.append_option(value.unquote().ok()?),
+                Some(value) => results.append_value(value.minify().ok()?),
+                None => results.append_null(),
+            }
+        }
+        Some(results.finish())
+    }
+
     fn extract(&self, document: &str, path: &str) -> Result<Option<String>> {
         let json = Json::parse(document)?;
         let found = path::select(&json, &path::parse_single(path)?).pop();
@@ -59,6 +89,9 @@ impl ScalarUDFImpl for ComputedPath {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let Some(found) = with_stack(|| self.select_batch(&args)) {
+            return Ok(ColumnarValue::Array(cast(&found, args.return_type())?));
+        }
         let (operands, row_count) = (args.args.clone(), args.number_rows);
         let by_key = self.inner.invoke_with_args(args)?;
         let [documents, keys] = &operands[..] else { return Ok(by_key) };

@@ -14,9 +14,9 @@ use datafusion::logical_expr::{
 
 use super::arguments::{json_texts, with_stack, wrong_arguments};
 use super::edit::{self, Edit, Nulls};
-use super::path;
 use super::structure::structure_of;
-use super::value::Json;
+use super::value::{Json, RawJson};
+use super::{path, scan};
 use crate::common::error::Result;
 
 /// The function that `json_array` is rewritten to. Its arguments are JSON.
@@ -29,7 +29,7 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     let all: [(&str, RangeInclusive<usize>, Kernel); 14] = [
         ("json(json)", 1..=1, |row| map(row, |json| json.to_string())),
         ("json_pretty(json)", 1..=1, |row| map(row, |json| format!("{json:#}"))),
-        ("json_type(json)", 1..=1, |row| map(row, |json| json.type_name().to_string())),
+        ("json_type(json)", 1..=1, name_type),
         ("json_structure(json)", 1..=1, |row| map(row, |json| structure_of(&json).to_string())),
         ("json_normalize(json)", 1..=1, |row| map(row, normalize)),
         ("json_strip_nulls(json)", 1..=1, |row| map(row, strip_nulls)),
@@ -51,6 +51,15 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
 
 fn map(row: &[Option<&str>], convert: fn(Json<'_>) -> String) -> Result<Option<String>> {
     Ok(row[0].map(Json::parse).transpose()?.map(convert))
+}
+
+fn name_type(row: &[Option<&str>]) -> Result<Option<String>> {
+    match row[0] {
+        Some(text) if scan::accepts(text) => {
+            Ok(Some(RawJson(text.trim_ascii()).type_name().to_string()))
+        }
+        _ => map(row, |json| json.type_name().to_string()),
+    }
 }
 
 fn normalize(mut json: Json<'_>) -> String {

@@ -52,6 +52,9 @@ fn check(text: &str, row_count: usize, paths: &[&str]) {
 
 #[cfg(test)]
 mod tests {
+    use datafusion_functions_json::udfs::{json_length_udf, json_object_keys_udf};
+
+    use super::super::children;
     use super::super::index::CHILDREN_MAX;
     use super::super::value::Json;
     use super::*;
@@ -67,6 +70,32 @@ mod tests {
         for text in scan::sample_documents() {
             assert!(scan::accepts(&text) || Json::parse(&text).is_err(), "{text}");
             check(&text, 1, PATHS);
+        }
+    }
+
+    #[test]
+    fn keys_and_lengths_agree_with_the_general_parser() {
+        for text in scan::sample_documents() {
+            let array = StringViewArray::from(vec![Some(text.as_str()), None]);
+            let args = vec![ColumnarValue::Array(Arc::new(array))];
+            for (found, general) in [
+                (children::list_keys(&args), json_object_keys_udf()),
+                (children::count(&args), json_length_udf()),
+            ] {
+                let Some(found) = found else {
+                    assert!(!scan::accepts(&text), "{text}");
+                    continue;
+                };
+                let expected = general.inner().invoke_with_args(ScalarFunctionArgs {
+                    args: args.clone(),
+                    arg_fields: Vec::new(),
+                    number_rows: 2,
+                    return_field: Arc::new(Field::new("", found.data_type().clone(), true)),
+                    config_options: Arc::default(),
+                });
+                let expected = expected.and_then(|it| it.into_array(2)).expect("an array");
+                assert_eq!(&found, &expected, "{text}");
+            }
         }
     }
 

@@ -10,11 +10,11 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringBuilder};
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::array::{Array, ArrayRef, StringBuilder};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::ColumnarValue;
 
+use super::arguments::plain_strings;
 use super::scan::{self, LEVELS_MAX, Next};
 
 /// One for a column, and one for the intermediate result of `j -> 'a' ->> 'b'`.
@@ -64,11 +64,7 @@ pub(super) fn extract(args: &[ColumnarValue], unquotes: bool) -> Option<ArrayRef
             Some(at) => indexes.remove(at).1,
             None => vec![Node::default(); array.len()],
         };
-        let strings: Vec<_> = match array.data_type() {
-            DataType::Utf8View => array.as_string_view().iter().collect(),
-            DataType::Utf8 => array.as_string::<i32>().iter().collect(),
-            _ => return None,
-        };
+        let strings = plain_strings(array)?;
         let found = extract_rows(&strings, &mut nodes, &path, unquotes)?;
         indexes.insert(0, (key, nodes));
         indexes.truncate(INDEXES_MAX);

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, ListArray, StringViewArray,
+    Array, ArrayRef, AsArray, BooleanBuilder, ListArray, StringViewArray, StringViewBuilder,
 };
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
 use datafusion::arrow::compute::cast;
@@ -19,7 +19,11 @@ use datafusion::logical_expr::{
 
 use super::arguments::{json_texts, with_stack};
 use super::path::{self, Step};
-use super::value::Json;
+use super::select::Selector;
+use super::value::{Json, RawJson};
+
+/// For more paths into a document, building its tree costs less than a scan for each.
+const SCANS_MAX: usize = 4;
 
 /// The JSON at a path without wildcards.
 pub(crate) const JSON_AT: &str = "swath_json_at";
@@ -96,20 +100,25 @@ impl ScalarUDFImpl for Lookup {
         let paths = path_lists(&paths)?;
         let (values, lengths) = with_stack(|| -> Result<(ArrayRef, Vec<Option<usize>>)> {
             if self.kind == Kind::Exists {
-                let (found, lengths) =
-                    look_up(&documents, &paths, expands, |it| Some(it.is_some()))?;
-                return Ok((Arc::new(BooleanArray::from(found)), lengths));
+                let mut found = BooleanBuilder::with_capacity(documents.len());
+                let lengths = look_up(&documents, &paths, expands, |outcome| {
+                    found.append_option(outcome.map(|value| value.is_some()));
+                    Ok(())
+                })?;
+                return Ok((Arc::new(found.finish()), lengths));
             }
-            let (found, lengths) = look_up(&documents, &paths, expands, |value| {
-                let value = value?;
-                match self.kind {
-                    Kind::Value if !value.is_atom() => None,
-                    Kind::Text => value.to_unquoted(),
-                    Kind::Type => Some(value.type_name().to_string()),
-                    _ => Some(value.to_string()),
+            let mut found = StringViewBuilder::with_capacity(documents.len());
+            let lengths = look_up(&documents, &paths, expands, |outcome| {
+                match (outcome.flatten(), self.kind) {
+                    (None, _) => found.append_null(),
+                    (Some(value), Kind::Value) if !value.is_atom() => found.append_null(),
+                    (Some(value), Kind::Text) => found.append_option(value.unquote()?),
+                    (Some(value), Kind::Type) => found.append_value(value.type_name()),
+                    (Some(value), _) => found.append_value(value.minify()?),
                 }
+                Ok(())
             })?;
-            Ok((Arc::new(StringViewArray::from(found)), lengths))
+            Ok((Arc::new(found.finish()), lengths))
         })?;
         let Some(item) = item else { return Ok(ColumnarValue::Array(values)) };
         let offsets = OffsetBuffer::from_lengths(lengths.iter().map(|len| len.unwrap_or(1)));
@@ -134,37 +143,64 @@ fn path_lists(paths: &ArrayRef) -> Result<ListArray> {
     Ok(ListArray::try_new(field, offsets, texts, paths.logical_nulls())?)
 }
 
-/// The results of all rows, and how many each row has. A NULL row has one result, which is NULL.
-type Results<T> = (Vec<Option<T>>, Vec<Option<usize>>);
+/// `None` for a NULL document or path, and `Some(None)` if nothing is at the path.
+type Outcome<'a> = Option<Option<RawJson<'a>>>;
 
-/// Converts the value at each path, or each match if the path `expands`.
-fn look_up<T>(
+/// Emits the value at each path, or each match if the path `expands`, and returns how many each row
+/// has. A NULL row emits one NULL.
+fn look_up(
     documents: &StringViewArray,
     paths: &ListArray,
     expands: bool,
-    convert: impl Fn(Option<&Json<'_>>) -> Option<T>,
-) -> Result<Results<T>> {
-    let (mut results, mut lengths) = (Vec::new(), Vec::with_capacity(documents.len()));
+    mut emit: impl FnMut(Outcome<'_>) -> Result<()>,
+) -> Result<Vec<Option<usize>>> {
+    let (mut found, mut lengths) = (Vec::new(), Vec::with_capacity(documents.len()));
+    let mut selectors: [Selector<'_>; SCANS_MAX] = Default::default();
     let (texts, offsets) = (paths.values().as_string_view(), paths.value_offsets());
     for (row, document) in documents.iter().enumerate() {
         let Some(document) = document.filter(|_| paths.is_valid(row)) else {
-            results.push(None);
+            emit(None)?;
             lengths.push(None);
             continue;
         };
-        let (json, start) = (Json::parse(document)?, results.len());
-        for idx in offsets[row] as usize..offsets[row + 1] as usize {
+        let range = offsets[row] as usize..offsets[row + 1] as usize;
+        // A document is validated even if it has no path.
+        let scans = (1..=SCANS_MAX).contains(&range.len()) && texts.is_valid(range.start);
+        let mut tree = if scans { None } else { Some(Json::parse(document)?) };
+        let mut len = range.len();
+        for (position, idx) in range.enumerate() {
             if texts.is_null(idx) {
-                results.push(None);
-            } else if expands {
-                let found = path::select(&json, &path::parse(texts.value(idx))?);
-                results.extend(found.into_iter().map(|value| convert(Some(value))));
+                emit(None)?;
+                continue;
+            }
+            let text = texts.value(idx);
+            found.clear();
+            if tree.is_none()
+                && (selectors[position].set_path(text, expands).is_none()
+                    || selectors[position].select(document, &mut found).is_none())
+            {
+                tree = Some(Json::parse(document)?);
+            }
+            let match_count = if let Some(tree) = &tree {
+                let steps = if expands { path::parse(text) } else { path::parse_single(text) };
+                let values = path::select(tree, &steps?);
+                for value in &values {
+                    emit(Some(Some(RawJson(&value.to_string()))))?;
+                }
+                values.len()
             } else {
-                let found = path::select(&json, &path::parse_single(texts.value(idx))?);
-                results.push(convert(found.first().copied()));
+                for value in &found {
+                    emit(Some(Some(*value)))?;
+                }
+                found.len()
+            };
+            if expands {
+                len = match_count;
+            } else if match_count == 0 {
+                emit(Some(None))?;
             }
         }
-        lengths.push(Some(results.len() - start));
+        lengths.push(Some(len));
     }
-    Ok((results, lengths))
+    Ok(lengths)
 }

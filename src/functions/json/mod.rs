@@ -2,6 +2,7 @@
 
 pub(crate) mod arguments;
 pub(crate) mod catalog;
+mod children;
 pub(crate) mod computed_path;
 pub(crate) mod contains;
 pub(crate) mod documents;
@@ -15,6 +16,7 @@ pub(crate) mod lookup;
 pub(crate) mod path;
 mod projection;
 pub(super) mod scan;
+mod select;
 pub(crate) mod strict;
 pub(crate) mod structure;
 pub(crate) mod transform;

@@ -1,7 +1,7 @@
 //! Projected parsing for `from_json`: one pass validates a document and appends the members that a
 //! structure names to columns. No tree is built for structs and lists.
 
-use super::scan::{self, LEVELS_MAX, Next};
+use super::scan::{self, LEVELS_MAX};
 use super::structure::Shape;
 use super::value::Json;
 
@@ -117,14 +117,7 @@ fn read_array<'a>(
     items: &mut Column<'a>,
     levels: usize,
 ) -> Option<usize> {
-    let mut next = scan::first_child(text.as_bytes(), at, b']');
-    loop {
-        let end = match next {
-            Next::End(end) => return Some(end),
-            Next::Child(at) => items.read(text, at, levels)?,
-        };
-        next = scan::next_child(text.as_bytes(), end, b']')?;
-    }
+    scan::visit_elements(text.as_bytes(), at, |_, start| items.read(text, start, levels))
 }
 
 /// Appends the first value of each key to its column, which has `row` values before.
@@ -137,25 +130,16 @@ fn read_object<'a>(
     levels: usize,
 ) -> Option<usize> {
     let bytes = text.as_bytes();
-    let mut next = scan::first_child(bytes, at, b'}');
-    loop {
-        let (key, key_end) = match next {
-            Next::End(end) => return Some(end),
-            Next::Child(at) => scan::read_string(text, at)?,
-        };
-        let start = scan::skip_colon(bytes, key_end)?;
+    scan::visit_members(text, at, |key, start| {
         // Keys are too short for a call of `memcmp` to pay off.
         let found = fields.iter().position(|(name, _)| {
             name.len() == key.len() && name.bytes().zip(key.bytes()).all(|(a, b)| a == b)
         });
-        let end = match found {
-            Some(idx) if columns[idx].row_count() == row => {
-                columns[idx].read(text, start, levels)?
-            }
-            _ => scan::skip_value(bytes, start, levels)?,
-        };
-        next = scan::next_child(bytes, end, b'}')?;
-    }
+        match found {
+            Some(idx) if columns[idx].row_count() == row => columns[idx].read(text, start, levels),
+            _ => scan::skip_value(bytes, start, levels),
+        }
+    })
 }
 
 #[cfg(test)]

@@ -54,7 +54,7 @@ pub(super) fn next_child(bytes: &[u8], at: usize, close: u8) -> Option<Next> {
 #[inline(always)]
 pub(super) fn skip_colon(bytes: &[u8], at: usize) -> Option<usize> {
     let at = skip_spaces(bytes, at);
-    (*bytes.get(at)? == b':').then(|| skip_spaces(bytes, at + 1))
+    if *bytes.get(at)? == b':' { Some(skip_spaces(bytes, at + 1)) } else { None }
 }
 
 /// The end of a string, and whether it has escapes.
@@ -170,6 +170,51 @@ fn skip_children<const CLOSE: u8>(bytes: &[u8], at: usize, levels: usize) -> Opt
         };
         next = next_child(bytes, skip_value(bytes, start, levels)?, CLOSE)?;
     }
+}
+
+/// The end of an object. `visit` takes each key and the start of its value, and returns its end.
+#[inline(always)]
+pub(super) fn visit_members(
+    text: &str,
+    at: usize,
+    mut visit: impl FnMut(&str, usize) -> Option<usize>,
+) -> Option<usize> {
+    let bytes = text.as_bytes();
+    let mut next = first_child(bytes, at, b'}');
+    loop {
+        let (key, key_end) = match next {
+            Next::End(end) => return Some(end),
+            Next::Child(at) => read_string(text, at)?,
+        };
+        next = next_child(bytes, visit(&key, skip_colon(bytes, key_end)?)?, b'}')?;
+    }
+}
+
+/// The end of an array. `visit` takes the index and start of each element, and returns its end.
+#[inline(always)]
+pub(super) fn visit_elements(
+    bytes: &[u8],
+    at: usize,
+    mut visit: impl FnMut(usize, usize) -> Option<usize>,
+) -> Option<usize> {
+    let (mut next, mut index) = (first_child(bytes, at, b']'), 0);
+    loop {
+        match next {
+            Next::End(end) => return Some(end),
+            Next::Child(at) => next = next_child(bytes, visit(index, at)?, b']')?,
+        }
+        index += 1;
+    }
+}
+
+/// The length of the array at `at`.
+pub(super) fn count_elements(bytes: &[u8], at: usize) -> Option<usize> {
+    let mut len = 0;
+    visit_elements(bytes, at, |index, start| {
+        len = index + 1;
+        skip_value(bytes, start, LEVELS_MAX)
+    })?;
+    Some(len)
 }
 
 /// A document, and its variants with one character removed or replaced.

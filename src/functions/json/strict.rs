@@ -14,7 +14,7 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 use serde::de::IgnoredAny;
 
-use super::index;
+use super::{children, index};
 use crate::functions::errors::invalid_json;
 
 /// So many characters of a text are shown.
@@ -56,9 +56,14 @@ impl ScalarUDFImpl for StrictJsonFunction {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        if let name @ ("json_as_text" | "json_get_json") = self.name()
-            && let Some(found) = index::extract(&args.args, name == "json_as_text")
-        {
+        let scanned = match self.name() {
+            "json_as_text" => index::extract(&args.args, true),
+            "json_get_json" => index::extract(&args.args, false),
+            "json_length" => children::count(&args.args),
+            "json_object_keys" => children::list_keys(&args.args),
+            _ => None,
+        };
+        if let Some(found) = scanned {
             return Ok(ColumnarValue::Array(found));
         }
         let text = args.args.first().cloned();

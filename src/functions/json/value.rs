@@ -164,6 +164,48 @@ fn write_string(text: &str, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     out.write_char('"')
 }
 
+/// The text of a valid value, without surrounding spaces.
+#[derive(Clone, Copy)]
+pub(super) struct RawJson<'a>(pub(super) &'a str);
+
+impl<'a> RawJson<'a> {
+    /// As [`Json::is_atom`].
+    pub(super) fn is_atom(self) -> bool {
+        !self.0.starts_with(['{', '[', 'n'])
+    }
+
+    /// As [`Json::type_name`].
+    pub(super) fn type_name(self) -> &'static str {
+        let sample = match self.0.as_bytes().first() {
+            Some(b'{') => Json::Object(Vec::new()),
+            Some(b'[') => Json::Array(Vec::new()),
+            Some(b'"') => Json::String(Cow::Borrowed("")),
+            Some(b't' | b'f') => Json::Bool(true),
+            Some(b'n') => Json::Null,
+            _ => Json::Number(self.0),
+        };
+        sample.type_name()
+    }
+
+    /// The text as [`Json`] writes it, which can differ only in spaces and escapes.
+    pub(super) fn minify(self) -> Result<Cow<'a, str>> {
+        // Without an early exit, the loop is vectorized.
+        if self.0.bytes().fold(false, |seen, byte| seen | (byte <= b' ') | (byte == b'\\')) {
+            return Ok(Cow::Owned(Json::parse_valid(self.0)?.to_string()));
+        }
+        Ok(Cow::Borrowed(self.0))
+    }
+
+    /// As [`Json::to_unquoted`].
+    pub(super) fn unquote(self) -> Result<Option<Cow<'a, str>>> {
+        match self.0.as_bytes().first() {
+            Some(b'n') => Ok(None),
+            Some(b'"') => Reader { rest: self.0 }.read_string().map(Some),
+            _ => self.minify().map(Some),
+        }
+    }
+}
+
 /// The start of a document, for an error message.
 pub(super) fn excerpt(text: &str) -> String {
     match text.char_indices().nth(SHOWN_LEN_MAX) {
