@@ -23,6 +23,7 @@ use datafusion::logical_expr::{
 };
 
 use super::collector::{Collector, SingleGroup, Summary};
+use super::value_lists::ValueLists;
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::operators::NANOS_PER_DAY;
 
@@ -99,63 +100,77 @@ impl AggregateUDFImpl for Mad {
         &self,
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
-        Ok(Box::new(collector(&args)))
-    }
-}
-
-/// The arithmetic of one representation of values.
-struct Arithmetic<T> {
-    compare: fn(&T, &T) -> Ordering,
-    midpoint: fn(T, T) -> T,
-    distance: fn(T, T) -> T,
-}
-
-impl<T: Copy> Arithmetic<T> {
-    fn median(&self, values: &mut [T]) -> Option<T> {
-        let is_odd = values.len() % 2 == 1;
-        let rank = values.len().checked_sub(1)? / 2;
-        let (_, low, above) = values.select_nth_unstable_by(rank, self.compare);
-        match is_odd {
-            true => Some(*low),
-            false => Some((self.midpoint)(*low, above.iter().copied().min_by(self.compare)?)),
+        match (args.expr_fields[0].data_type(), args.is_distinct) {
+            (given @ DataType::Float64, false) => {
+                Ok(ValueLists::<Float64Type>::boxed(given, mad_of_doubles))
+            }
+            (given @ DataType::Decimal128(..), false) => {
+                Ok(ValueLists::<Decimal128Type>::boxed(given, mad_of_decimals))
+            }
+            _ => Ok(Box::new(collector(&args))),
         }
     }
+}
 
-    fn deviations(
-        &self,
-        value: impl Fn(usize) -> T,
-        groups: &[Vec<usize>],
-        is_distinct: bool,
-    ) -> Vec<Option<T>> {
-        let deviation = |rows: &Vec<usize>| {
-            let mut values: Vec<T> = rows.iter().map(|row| value(*row)).collect();
-            if is_distinct {
-                values.sort_unstable_by(self.compare);
-                values.dedup_by(|a, b| (self.compare)(a, b).is_eq());
-            }
-            let median = self.median(&mut values)?;
-            values.iter_mut().for_each(|value| *value = (self.distance)(*value, median));
-            self.median(&mut values)
-        };
-        groups.iter().map(deviation).collect()
+pub(super) fn median<T: Copy>(
+    values: &mut [T],
+    compare: impl Fn(&T, &T) -> Ordering + Copy,
+    midpoint: fn(T, T) -> T,
+) -> Option<T> {
+    let is_odd = values.len() % 2 == 1;
+    let rank = values.len().checked_sub(1)? / 2;
+    let (_, low, above) = values.select_nth_unstable_by(rank, compare);
+    match is_odd {
+        true => Some(*low),
+        false => Some(midpoint(*low, above.iter().copied().min_by(compare)?)),
     }
 }
 
-/// NaN is the largest number.
-const FLOATS: Arithmetic<f64> = Arithmetic {
-    compare: |a, b| a.partial_cmp(b).unwrap_or_else(|| a.is_nan().cmp(&b.is_nan())),
-    midpoint: f64::midpoint,
-    distance: |a, b| (a - b).abs(),
-};
+/// NaN is the largest number. There is no branch, which selection would often mispredict.
+fn compare_doubles(a: &f64, b: &f64) -> Ordering {
+    let canonical = |value: f64| if value.is_nan() { f64::NAN.abs() } else { value + 0.0 };
+    canonical(*a).total_cmp(&canonical(*b))
+}
+
+pub(crate) fn mad_of_doubles(values: &mut [f64]) -> Option<f64> {
+    let center = median(values, compare_doubles, f64::midpoint)?;
+    values.iter_mut().for_each(|value| *value = (*value - center).abs());
+    // Without a sign, doubles are in the order of their bits.
+    median(values, |a: &f64, b: &f64| a.to_bits().cmp(&b.to_bits()), f64::midpoint)
+}
 
 /// A distance that saturates is never the median: half of the values are closer than the limit.
-const DECIMALS: Arithmetic<i128> = Arithmetic {
-    compare: i128::cmp,
-    midpoint: i128::midpoint,
-    distance: |a, b| a.saturating_sub(b).saturating_abs(),
-};
+fn mad_of_integers(values: &mut [i128], midpoint: fn(i128, i128) -> i128) -> Option<i128> {
+    let center = median(values, i128::cmp, midpoint)?;
+    values.iter_mut().for_each(|value| *value = value.saturating_sub(center).saturating_abs());
+    median(values, i128::cmp, midpoint)
+}
 
-const TICKS: Arithmetic<i128> = Arithmetic { midpoint: |a, b| a + (b - a + 1) / 2, ..DECIMALS };
+pub(crate) fn mad_of_decimals(values: &mut [i128]) -> Option<i128> {
+    mad_of_integers(values, i128::midpoint)
+}
+
+fn mad_of_ticks(values: &mut [i128]) -> Option<i128> {
+    mad_of_integers(values, |a, b| a + (b - a + 1) / 2)
+}
+
+fn deviations<T>(
+    value: impl Fn(usize) -> T,
+    groups: &[Vec<usize>],
+    is_distinct: bool,
+    compare: impl Fn(&T, &T) -> Ordering + Copy,
+    summarize: impl Fn(&mut [T]) -> Option<T>,
+) -> Vec<Option<T>> {
+    let deviation = |rows: &Vec<usize>| {
+        let mut values: Vec<T> = rows.iter().map(|row| value(*row)).collect();
+        if is_distinct {
+            values.sort_unstable_by(compare);
+            values.dedup_by(|a, b| compare(a, b).is_eq());
+        }
+        summarize(values.as_mut_slice())
+    };
+    groups.iter().map(deviation).collect()
+}
 
 /// The median absolute deviation of each group of rows of `values`; NULL for an empty group.
 pub(super) fn median_absolute_deviations(
@@ -166,7 +181,13 @@ pub(super) fn median_absolute_deviations(
     match values.data_type() {
         DataType::Decimal128(..) => {
             let decimals = values.as_primitive::<Decimal128Type>();
-            let found = DECIMALS.deviations(|row| decimals.value(row), groups, is_distinct);
+            let found = deviations(
+                |row| decimals.value(row),
+                groups,
+                is_distinct,
+                i128::cmp,
+                mad_of_decimals,
+            );
             Ok(Arc::new(Decimal128Array::from(found).with_data_type(values.data_type().clone())))
         }
         DataType::Timestamp(unit, _) | DataType::Time64(unit) => {
@@ -177,7 +198,13 @@ pub(super) fn median_absolute_deviations(
                 let (nanos, day) = (ticks * tick_nanos, i128::from(NANOS_PER_DAY));
                 IntervalMonthDayNano::new(0, (nanos / day) as i32, (nanos % day) as i64)
             };
-            let found = TICKS.deviations(|row| i128::from(ticks.value(row)), groups, is_distinct);
+            let found = deviations(
+                |row| i128::from(ticks.value(row)),
+                groups,
+                is_distinct,
+                i128::cmp,
+                mad_of_ticks,
+            );
             let found: IntervalMonthDayNanoArray =
                 found.into_iter().map(|ticks| ticks.map(interval)).collect();
             Ok(Arc::new(found))
@@ -185,7 +212,13 @@ pub(super) fn median_absolute_deviations(
         float => {
             let doubles = cast(values, &DataType::Float64)?;
             let doubles = doubles.as_primitive::<Float64Type>();
-            let found = FLOATS.deviations(|row| doubles.value(row), groups, is_distinct);
+            let found = deviations(
+                |row| doubles.value(row),
+                groups,
+                is_distinct,
+                compare_doubles,
+                mad_of_doubles,
+            );
             Ok(cast(&Float64Array::from(found), float)?)
         }
     }

@@ -15,6 +15,8 @@ use datafusion::logical_expr::{
 };
 use datafusion_functions_aggregate_common::aggregate::groups_accumulator::prim_op::PrimitiveGroupsAccumulator;
 
+use super::min_max_strings::StringExtremes;
+
 /// `max`, under the name of the one it replaces.
 pub(crate) fn max() -> AggregateUDF {
     AggregateUDF::new_from_impl(MinMax { inner: Max::new(), is_max: true })
@@ -86,6 +88,7 @@ impl<F: AggregateUDFImpl + PartialEq + Eq + std::hash::Hash + 'static> Aggregate
         match args.return_field.data_type() {
             DataType::Float64 => of_floats!(Float64Type, f64, &DataType::Float64, self.is_max),
             DataType::Float32 => of_floats!(Float32Type, f32, &DataType::Float32, self.is_max),
+            DataType::Utf8View => Ok(Box::new(StringExtremes::new(self.is_max))),
             _ => self.inner.create_groups_accumulator(args),
         }
     }

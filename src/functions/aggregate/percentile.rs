@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::mem::size_of;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float64Array, ListArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, ListArray};
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use datafusion::common::{Result, ScalarValue};
@@ -16,16 +16,12 @@ use datafusion::logical_expr::function::{
     AccumulatorArgs, AggregateFunctionSimplification, StateFieldsArgs,
 };
 use datafusion::logical_expr::{
-    Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature,
+    Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature,
 };
 use datafusion::physical_expr::expressions::Literal;
 
 use super::compensated_sum::for_each;
-use super::{masked_rows, sum};
-use crate::common::cpu::prefetch;
-
-/// The values in a cache line.
-const LINE_LEN: usize = 8;
+use super::value_lists::ValueLists;
 
 /// `percentile_cont`, under the name of the one it replaces.
 pub(crate) fn percentile_cont() -> AggregateUDF {
@@ -70,7 +66,10 @@ impl AggregateUDFImpl for Percentile {
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
         match part_of(&args) {
-            Some(part) => Ok(Box::new(PercentileGroupsAccumulator { part, groups: Vec::new() })),
+            Some(part) => Ok(ValueLists::<Float64Type>::boxed(
+                &DataType::Float64,
+                move |values: &mut [f64]| percentile(values, part),
+            )),
             None => self.inner.create_groups_accumulator(args),
         }
     }
@@ -94,10 +93,10 @@ pub(crate) fn percentile(values: &mut [f64], part: f64) -> Option<f64> {
     Some(if low == high { low } else { low + (high - low) * weight })
 }
 
-fn lists(groups: &[Vec<f64>]) -> ListArray {
-    let offsets = OffsetBuffer::from_lengths(groups.iter().map(Vec::len));
+fn single_list(values: Vec<f64>) -> ListArray {
+    let offsets = OffsetBuffer::from_lengths([values.len()]);
     let field = Arc::new(Field::new_list_field(DataType::Float64, true));
-    ListArray::new(field, offsets, Arc::new(Float64Array::from(groups.concat())), None)
+    ListArray::new(field, offsets, Arc::new(Float64Array::from(values)), None)
 }
 
 /// The values of one group; those of a window that moves leave in the order in which they came.
@@ -123,7 +122,7 @@ impl Accumulator for PercentileAccumulator {
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        let values = lists(&[std::mem::take(&mut self.values).into()]);
+        let values = single_list(std::mem::take(&mut self.values).into());
         Ok(vec![ScalarValue::List(Arc::new(values))])
     }
 
@@ -140,93 +139,6 @@ impl Accumulator for PercentileAccumulator {
 
     fn supports_retract_batch(&self) -> bool {
         true
-    }
-}
-
-/// The values of many groups.
-#[derive(Debug)]
-struct PercentileGroupsAccumulator {
-    part: f64,
-    groups: Vec<Vec<f64>>,
-}
-
-impl PercentileGroupsAccumulator {
-    fn taken(&mut self, emit_to: EmitTo) -> Vec<Vec<f64>> {
-        emit_to.take_needed(&mut self.groups)
-    }
-
-    fn grow(&mut self, group_count: usize) {
-        self.groups.resize_with(group_count, Vec::new);
-    }
-}
-
-impl GroupsAccumulator for PercentileGroupsAccumulator {
-    fn update_batch(
-        &mut self,
-        values: &[ArrayRef],
-        group_indices: &[usize],
-        filter: Option<&BooleanArray>,
-        group_count: usize,
-    ) -> Result<()> {
-        self.grow(group_count);
-        let (values, groups) = (values[0].as_primitive::<Float64Type>(), &mut self.groups[..]);
-        masked_rows::for_each(
-            &values.values()[..],
-            group_indices,
-            sum::counted_rows(values, filter).as_ref(),
-            #[inline(always)]
-            move |group: usize, value: f64| {
-                let list = &mut groups[group];
-                // The processor's own prefetcher follows only a few lists at once.
-                prefetch(list.as_slice(), list.len().wrapping_add(LINE_LEN).min(list.capacity()));
-                list.push(value);
-            },
-        );
-        Ok(())
-    }
-
-    fn evaluate(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
-        let part = self.part;
-        let found = self.taken(emit_to).into_iter();
-        let found: Float64Array = found.map(|mut values| percentile(&mut values, part)).collect();
-        Ok(Arc::new(found))
-    }
-
-    fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
-        Ok(vec![Arc::new(lists(&self.taken(emit_to)))])
-    }
-
-    fn convert_to_state(
-        &self,
-        values: &[ArrayRef],
-        filter: Option<&BooleanArray>,
-    ) -> Result<Vec<ArrayRef>> {
-        let mut rows = vec![Vec::new(); values[0].len()];
-        for_each(values[0].as_primitive(), filter, |row, value| rows[row].push(value));
-        Ok(vec![Arc::new(lists(&rows))])
-    }
-
-    fn merge_batch(
-        &mut self,
-        states: &[ArrayRef],
-        group_indices: &[usize],
-        group_count: usize,
-    ) -> Result<()> {
-        self.grow(group_count);
-        for (values, group) in states[0].as_list::<i32>().iter().zip(group_indices) {
-            let Some(values) = values else { continue };
-            let (values, list) = (values.as_primitive::<Float64Type>(), &mut self.groups[*group]);
-            match values.null_count() {
-                0 => list.extend_from_slice(values.values()),
-                _ => list.extend(values.iter().flatten()),
-            }
-        }
-        Ok(())
-    }
-
-    fn size(&self) -> usize {
-        let values = self.groups.iter().map(|values| values.capacity() * size_of::<f64>());
-        values.sum::<usize>() + self.groups.capacity() * size_of::<Vec<f64>>()
     }
 }
 

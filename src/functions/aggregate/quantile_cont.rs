@@ -1,11 +1,14 @@
 //! `median` and `percentile_cont` for all orderable types.
 //!
 //! DataFusion accepts only numbers, and truncates the median of HUGEINT. Numbers go to the wrapped
-//! function; other values are collected and then selected by [`super::order_statistics`]. As in
-//! DuckDB, strings have a median but no interpolated quantile.
+//! function or to [`super::value_lists`]; other values are collected and then selected by
+//! [`super::order_statistics`]. As in DuckDB, strings have a median but no interpolated quantile.
+
+use std::cmp::Ordering;
 
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, FieldRef, IntervalUnit, TimeUnit,
+    DECIMAL128_MAX_PRECISION, DataType, Decimal128Type, FieldRef, Float64Type, IntervalUnit,
+    TimeUnit,
 };
 use datafusion::common::{Result, ScalarValue};
 use datafusion::execution::FunctionRegistry;
@@ -20,7 +23,9 @@ use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
 
 use super::collector::{Collector, SingleGroup, Summary};
+use super::mad;
 use super::order_statistics::invalid_fraction;
+use super::value_lists::ValueLists;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::wrong_argument_type;
 
@@ -37,6 +42,23 @@ pub(crate) fn register(context: &mut SessionContext) {
             SessionContext::register_udaf(context, AggregateUDF::new_from_impl(function));
         }
     }
+}
+
+/// The median, with the arithmetic of DataFusion's accumulator.
+pub(crate) fn median_of_doubles(values: &mut [f64]) -> Option<f64> {
+    let is_odd = values.len() % 2 == 1;
+    let rank = values.len().checked_sub(1)?.div_ceil(2);
+    let (below, high, _) = values.select_nth_unstable_by(rank, f64::total_cmp);
+    if is_odd {
+        return Some(*high);
+    }
+    let low = below.iter().copied().max_by(|a, b| a.partial_cmp(b).unwrap_or(Ordering::Less))?;
+    Some((low + *high) / 2.0)
+}
+
+/// The median, rounded towards zero.
+pub(crate) fn median_of_decimals(values: &mut [i128]) -> Option<i128> {
+    mad::median(values, i128::cmp, i128::midpoint)
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -142,7 +164,16 @@ impl AggregateUDFImpl for ContinuousQuantile {
     ) -> Result<Box<dyn GroupsAccumulator>> {
         match self.collector(&args)? {
             Some(collector) => Ok(Box::new(collector)),
-            None => self.inner.create_groups_accumulator(args),
+            None if self.has_fraction => self.inner.create_groups_accumulator(args),
+            None => match args.expr_fields[0].data_type() {
+                given @ DataType::Float64 => {
+                    Ok(ValueLists::<Float64Type>::boxed(given, median_of_doubles))
+                }
+                given @ DataType::Decimal128(..) => {
+                    Ok(ValueLists::<Decimal128Type>::boxed(given, median_of_decimals))
+                }
+                _ => self.inner.create_groups_accumulator(args),
+            },
         }
     }
 

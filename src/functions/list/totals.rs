@@ -1,16 +1,19 @@
-//! `list_sum` and `list_avg` of numbers in one pass over the child array, with the arithmetic of the
-//! aggregates but without an accumulator for each list.
+//! Sums, means and medians of lists of numbers in one pass over the child array, with the
+//! arithmetic of the aggregates but without an accumulator for each list.
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, ListArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, Float64Array, ListArray, PrimitiveArray};
 use datafusion::arrow::datatypes::{
     ArrowPrimitiveType, DataType, Decimal128Type, Float64Type, Int64Type,
 };
 use datafusion::common::Result;
 
 use crate::functions::aggregate::compensated_sum::{Statistic, Total};
+use crate::functions::aggregate::mad::{mad_of_decimals, mad_of_doubles};
+use crate::functions::aggregate::quantile_cont::{median_of_decimals, median_of_doubles};
 use crate::functions::aggregate::sum;
+use crate::functions::aggregate::value_lists::append_items;
 
 /// The aggregate of each list, or `None` if there is no kernel for it.
 pub(super) fn compute(
@@ -23,6 +26,12 @@ pub(super) fn compute(
         ("sum", DataType::Decimal128(..)) => sum_exactly::<Decimal128Type>(lists, result),
         ("sum", DataType::Float64) => Ok(sum_doubles(lists, Statistic::Sum)),
         ("avg", DataType::Float64) => Ok(sum_doubles(lists, Statistic::Mean)),
+        ("median", DataType::Float64) => Ok(select::<Float64Type>(lists, median_of_doubles)),
+        ("median", DataType::Decimal128(..)) => {
+            Ok(select::<Decimal128Type>(lists, median_of_decimals))
+        }
+        ("mad", DataType::Float64) => Ok(select::<Float64Type>(lists, mad_of_doubles)),
+        ("mad", DataType::Decimal128(..)) => Ok(select::<Decimal128Type>(lists, mad_of_decimals)),
         _ => return None,
     })
 }
@@ -43,6 +52,21 @@ where
 fn sum_doubles(lists: &ListArray, statistic: Statistic) -> ArrayRef {
     let totals = fold_lists::<Float64Type, Total>(lists, Total::add);
     Arc::new(totals.iter().map(|total| total.value(statistic)).collect::<Float64Array>())
+}
+
+/// An order statistic of each list, selected in a copy of its non-NULL items.
+fn select<T: ArrowPrimitiveType>(
+    lists: &ListArray,
+    summarize: impl Fn(&mut [T::Native]) -> Option<T::Native>,
+) -> ArrayRef {
+    let items = lists.values().as_primitive::<T>();
+    let mut values: Vec<T::Native> = Vec::new();
+    let found = (0..lists.len()).map(|row| {
+        values.clear();
+        append_items(&mut values, lists, items, row);
+        summarize(values.as_mut_slice())
+    });
+    Arc::new(found.collect::<PrimitiveArray<T>>().with_data_type(items.data_type().clone()))
 }
 
 /// The state of each list after its non-NULL items. A NULL list has no items.
@@ -73,6 +97,20 @@ mod tests {
     use datafusion::arrow::datatypes::Field;
 
     use super::*;
+
+    #[test]
+    fn order_statistics_have_kernels() {
+        let items = vec![Some(4.0), None, Some(1.0)];
+        let lists = ListArray::from_iter_primitive::<Float64Type, _, _>([Some(items), None]);
+        for (name, expected) in [("median", 2.5), ("mad", 1.5)] {
+            let found =
+                compute(name, &lists, &DataType::Float64).expect("a kernel").expect("a result");
+            assert_eq!(
+                found.as_primitive::<Float64Type>(),
+                &Float64Array::from(vec![Some(expected), None])
+            );
+        }
+    }
 
     #[test]
     fn items_of_null_lists_and_outside_a_slice_do_not_count() {
