@@ -11,6 +11,7 @@ mod few_groups;
 pub(crate) mod frame_quantile;
 pub(crate) mod grouped;
 mod higher_moments;
+pub(crate) mod list_moments;
 pub(crate) mod lttb;
 pub(crate) mod mad;
 mod masked_rows;

@@ -3,21 +3,22 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, new_empty_array};
-use datafusion::arrow::compute::cast;
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListArray, new_empty_array};
+use datafusion::arrow::compute::{cast, is_null, nullif};
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{
-    AggregateUDF, ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
-    Volatility,
+    AggregateUDF, ColumnarValue, EmitTo, GroupsAccumulator, ScalarFunctionArgs, ScalarUDF,
+    ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::physical_expr::aggregate::AggregateExprBuilder;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::prelude::SessionContext;
 
 use super::totals;
+use crate::functions::aggregate::grouped::one_group;
 use crate::functions::errors::wrong_argument_type;
 
 /// The aggregates that lists have too.
@@ -93,6 +94,21 @@ impl ListAggregate {
     }
 }
 
+/// Aggregates each list as a group. The accumulator must allow groups without rows.
+fn aggregate_as_groups(
+    accumulator: &mut dyn GroupsAccumulator,
+    lists: &ListArray,
+) -> Result<ArrayRef> {
+    let mut groups: Vec<usize> = Vec::new();
+    for (row, len) in lists.offsets().lengths().enumerate() {
+        groups.extend(std::iter::repeat_n(row, len));
+    }
+    let items = lists.values().slice(lists.value_offsets()[0] as usize, groups.len());
+    accumulator.update_batch(&[items], &groups, None, lists.len())?;
+    let found = accumulator.evaluate(EmitTo::All)?;
+    Ok(nullif(found.as_ref(), &is_null(lists)?)?)
+}
+
 impl ScalarUDFImpl for ListAggregate {
     fn name(&self) -> &str {
         &self.name
@@ -126,11 +142,18 @@ impl ScalarUDFImpl for ListAggregate {
         {
             return found.map(ColumnarValue::Array);
         }
+        // Both kinds of accumulator compare these types in the same way.
+        let is_exact = item.data_type().is_integer() || item.data_type().is_string();
         let column = Arc::new(Column::new(item.name(), 0));
         let aggregate = AggregateExprBuilder::new(Arc::clone(&self.aggregate), vec![column])
             .schema(Arc::new(Schema::new(vec![item])))
             .alias(&self.name)
             .build()?;
+        if is_exact && one_group::is_faster(&aggregate) {
+            let mut accumulator = aggregate.create_groups_accumulator()?;
+            return aggregate_as_groups(accumulator.as_mut(), lists.as_list())
+                .map(ColumnarValue::Array);
+        }
         let one = |items: Option<ArrayRef>| {
             let Some(items) = items else { return ScalarValue::try_from(args.return_type()) };
             let mut accumulator = aggregate.create_accumulator()?;

@@ -1,4 +1,4 @@
-//! Sums, means and medians of lists of numbers in one pass over the child array, with the
+//! Sums, moments and medians of lists of numbers in one pass over the child array, with the
 //! arithmetic of the aggregates but without an accumulator for each list.
 
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use datafusion::common::Result;
 use crate::functions::aggregate::compensated_sum::{Statistic, Total};
 use crate::functions::aggregate::mad::{mad_of_decimals, mad_of_doubles};
 use crate::functions::aggregate::quantile_cont::{median_of_decimals, median_of_doubles};
-use crate::functions::aggregate::sum;
 use crate::functions::aggregate::value_lists::append_items;
+use crate::functions::aggregate::{list_moments, sum};
 
 /// The aggregate of each list, or `None` if there is no kernel for it.
 pub(super) fn compute(
@@ -32,6 +32,7 @@ pub(super) fn compute(
         }
         ("mad", DataType::Float64) => Ok(select::<Float64Type>(lists, mad_of_doubles)),
         ("mad", DataType::Decimal128(..)) => Ok(select::<Decimal128Type>(lists, mad_of_decimals)),
+        (_, DataType::Float64) => list_moments::compute(aggregate, lists)?,
         _ => return None,
     })
 }
@@ -99,10 +100,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn order_statistics_have_kernels() {
+    fn statistics_have_kernels() {
         let items = vec![Some(4.0), None, Some(1.0)];
         let lists = ListArray::from_iter_primitive::<Float64Type, _, _>([Some(items), None]);
-        for (name, expected) in [("median", 2.5), ("mad", 1.5)] {
+        for (name, expected) in [("median", 2.5), ("mad", 1.5), ("var_pop", 2.25)] {
             let found =
                 compute(name, &lists, &DataType::Float64).expect("a kernel").expect("a result");
             assert_eq!(
