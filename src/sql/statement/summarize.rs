@@ -1,21 +1,24 @@
 //! SUMMARIZE: column statistics of a query, one row for each column.
 //!
-//! All statistics are aggregates of a single SELECT, so the input is read once. Those of each
-//! column are collected in a struct, and the list of structs is unnested into rows.
+//! All statistics are aggregates of a single SELECT, so the input is read once. Each statistic is
+//! collected in a list with one element per column, and the lists are unnested into rows. Rounding
+//! and formatting come after that, so they are planned once: for every expression over the
+//! aggregates, each rule of DataFusion searches all of them by name.
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::sql::sqlparser::ast::DataType as SqlType;
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, BinaryOperator, ExactNumberInfo, Expr, Ident, Query, Subscript, TimezoneInfo,
+    BinaryOperator, ExactNumberInfo, Expr, Ident, Query, TimezoneInfo,
 };
 
 use crate::common::sql_type::sql_type_name;
 use crate::sql::ast::build;
 
-/// The columns of the result, in the order of [`column_statistics`].
-const COLUMNS: [&str; 13] = [
+/// The names of the values of [`column_statistics`].
+const STATISTICS: [&str; 14] = [
     "column_name",
     "column_type",
+    "kind",
     "min",
     "max",
     "approx_unique",
@@ -25,36 +28,76 @@ const COLUMNS: [&str; 13] = [
     "q50",
     "q75",
     "count",
-    "null_percentage",
+    "non_null",
     "distribution",
 ];
 
 /// Builds the query that summarizes `source`, whose rows have this schema. If `is_small`, all
 /// values may be held in memory, which makes the quantiles exact.
 pub(crate) fn build_query(source: Query, schema: &Schema, is_small: bool) -> Query {
-    const ROW: &str = "of";
-    let structs = schema.fields().iter().map(|field| {
-        let pairs = COLUMNS.into_iter().zip(column_statistics(field, is_small));
-        build::call("named_struct", pairs.flat_map(|(name, value)| [build::text(name), value]))
+    let mut lists: [Vec<Expr>; STATISTICS.len()] = Default::default();
+    for field in schema.fields() {
+        for (list, value) in lists.iter_mut().zip(column_statistics(field, is_small)) {
+            list.push(value);
+        }
+    }
+    let lists = STATISTICS.into_iter().zip(lists.map(|list| build::call("make_array", list)));
+    let lists = select(lists, source, "summarized");
+    let rows = STATISTICS.into_iter().map(|name| (name, build::call("unnest", [reference(name)])));
+    let rows = select(rows, lists, "lists");
+    select(result_columns(), rows, "statistics")
+}
+
+fn select(
+    items: impl IntoIterator<Item = (&'static str, Expr)>,
+    input: Query,
+    alias: &str,
+) -> Query {
+    let items = items.into_iter().map(|(name, value)| build::item(value, build::name(name)));
+    build::select_from(items, build::derived(input, Some(build::alias(Ident::new(alias)))))
+}
+
+/// The columns of the result, computed from the unnested statistics.
+fn result_columns() -> [(&'static str, Expr); 13] {
+    let unchanged = |name: &'static str| (name, reference(name));
+    let moment = |name: &'static str| (name, format_number(name));
+    let quantile = |name: &'static str| (name, format_quantile(name));
+    [
+        unchanged("column_name"),
+        unchanged("column_type"),
+        unchanged("min"),
+        unchanged("max"),
+        unchanged("approx_unique"),
+        moment("avg"),
+        moment("std"),
+        quantile("q25"),
+        quantile("q50"),
+        quantile("q75"),
+        unchanged("count"),
+        ("null_percentage", null_percentage()),
+        unchanged("distribution"),
+    ]
+}
+
+fn format_number(name: &str) -> Expr {
+    to_string(round(reference(name), 6))
+}
+
+fn format_quantile(name: &str) -> Expr {
+    let time_types =
+        [("date", SqlType::Date), ("timestamp", SqlType::Timestamp(None, TimezoneInfo::None))];
+    let branches = time_types.map(|(kind, time_type)| {
+        let seconds = build::cast(reference(name), SqlType::BigInt(None));
+        let time = build::cast(build::call("to_timestamp_seconds", [seconds]), time_type);
+        (build::eq(reference("kind"), build::text(kind)), to_string(time))
     });
-    let rows = build::call("unnest", [build::call("make_array", structs)]);
-    let source = build::derived(source, Some(build::alias(Ident::new("summarized"))));
-    let rows = build::select_from([build::item(rows, Ident::new(ROW))], source);
-    let items = COLUMNS.map(|name| {
-        let access = AccessExpr::Subscript(Subscript::Index { index: build::text(name) });
-        let root = Box::new(build::identifier(ROW));
-        build::item(
-            Expr::CompoundFieldAccess { root, access_chain: vec![access] },
-            build::name(name),
-        )
-    });
-    build::select_from(items, build::derived(rows, None))
+    build::case(branches, Some(format_number(name)))
 }
 
 /// The aggregates that describe one column.
-fn column_statistics(field: &Field, is_small: bool) -> [Expr; COLUMNS.len()] {
+fn column_statistics(field: &Field, is_small: bool) -> [Expr; STATISTICS.len()] {
     let data_type = field.data_type();
-    let column = || Expr::Identifier(build::name(field.name()));
+    let column = || reference(field.name());
     let is_number = data_type.is_numeric();
     let is_date = matches!(data_type, DataType::Date32 | DataType::Date64);
     let is_time = is_date || matches!(data_type, DataType::Timestamp(..));
@@ -67,20 +110,20 @@ fn column_statistics(field: &Field, is_small: bool) -> [Expr; COLUMNS.len()] {
     };
     let string_if =
         |applies: bool, value: Expr| to_string(if applies { value } else { build::null() });
-    let moment = |name| string_if(is_number, round(build::call(name, [measure()]), 6));
-    let quantile = |fraction| {
-        let value = percentile(measure(), fraction, is_small);
-        if !is_time {
-            return string_if(is_number, round(value, 6));
-        }
-        let time = build::call("to_timestamp_seconds", [build::cast(value, SqlType::BigInt(None))]);
-        let time_type =
-            if is_date { SqlType::Date } else { SqlType::Timestamp(None, TimezoneInfo::None) };
-        to_string(build::cast(time, time_type))
+    let double_if =
+        |applies: bool, value: Expr| if applies { value } else { to_double(build::null()) };
+    let moment = |name| double_if(is_number, build::call(name, [measure()]));
+    let quantile =
+        |fraction| double_if(is_number || is_time, percentile(measure(), fraction, is_small));
+    let kind = match (is_date, is_time) {
+        (true, _) => "date",
+        (false, true) => "timestamp",
+        (false, false) => "other",
     };
     [
         build::text(field.name()),
         build::text(sql_type_name(data_type)),
+        build::text(kind),
         string_if(has_order, build::call("min", [column()])),
         string_if(has_order, build::call("max", [column()])),
         string_if(has_hash, build::call("approx_distinct", [column()])),
@@ -90,7 +133,7 @@ fn column_statistics(field: &Field, is_small: bool) -> [Expr; COLUMNS.len()] {
         quantile("0.5"),
         quantile("0.75"),
         build::count_star(None),
-        null_percentage(column()),
+        build::call("count", [column()]),
         match is_number || is_time {
             true => build::call("distribution", [measure()]),
             false => to_string(build::null()),
@@ -109,12 +152,16 @@ fn percentile(value: Expr, fraction: &str, is_exact: bool) -> Expr {
     Expr::Function(estimate)
 }
 
-fn null_percentage(column: Expr) -> Expr {
+fn null_percentage() -> Expr {
     use BinaryOperator::{Divide, Minus, Multiply};
-    let nulls = build::binary(build::count_star(None), Minus, build::call("count", [column]));
+    let nulls = build::binary(reference("count"), Minus, reference("non_null"));
     let scaled = build::binary(build::number("100.0"), Multiply, to_double(nulls));
-    let rows = build::call("nullif", [build::count_star(None), build::number(0)]);
+    let rows = build::call("nullif", [reference("count"), build::number(0)]);
     round(build::binary(scaled, Divide, rows), 2)
+}
+
+fn reference(name: &str) -> Expr {
+    Expr::Identifier(build::name(name))
 }
 
 fn round(value: Expr, decimals: u8) -> Expr {
