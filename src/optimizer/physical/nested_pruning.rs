@@ -1,29 +1,38 @@
 //! Nested column pruning: tells a Parquet scan which struct fields the operators above it use, also
-//! through `unnest` and lambdas. The other fields get placeholders, so no schema changes.
+//! through `unnest`, lambdas, windows, sorts and joins. The other fields get placeholders, so no
+//! schema changes.
 //!
 //! Invariant: an operator that is not known here uses all of its input.
 
-use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::{JoinSide, Result};
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::physical_expr::Partitioning;
+use datafusion::physical_expr::window::StandardWindowExpr;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::joins::utils::build_join_schema;
+use datafusion::physical_plan::limit::{GlobalLimitExec, LocalLimitExec};
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::unnest::UnnestExec;
 
 use crate::exec::expr::field_usage::FieldUsage;
 use crate::exec::parquet_scan::SelectiveParquetSource;
+use crate::exec::partitioned_top_n::PartitionedTopNExec;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::unnest::ListUnnestExec;
+use crate::exec::window::HashWindowExec;
+use crate::exec::window::calls::{has_filter, window_calls};
 use crate::formats::parquet::decode::Usage;
 use crate::optimizer::tree::Plan;
 
-/// The pass. It follows [`super::parquet_scan`], and knows only DataFusion's aggregates.
+/// The pass. It follows [`super::parquet_scan`], and knows only DataFusion's aggregates and joins.
 ///
 /// # Errors
 /// Those of putting the plan together.
@@ -31,17 +40,24 @@ pub(crate) fn prune_unused_fields(plan: Plan) -> Result<Plan> {
     if !plan.exists(|node| Ok(nested_scan(node).is_some()))? {
         return Ok(plan);
     }
-    // Only an operator with one input sets this, and that input is visited next.
-    let mut next: Option<Vec<Usage>> = None;
+    // An entry for each input that is yet to be visited, with the next one last.
+    let mut pending: Vec<Option<Vec<Usage>>> = Vec::new();
     plan.transform_down(|node| {
-        let used = next.take().unwrap_or_else(|| vec![Usage::All; node.schema().fields().len()]);
+        let used = pending
+            .pop()
+            .flatten()
+            .unwrap_or_else(|| vec![Usage::All; node.schema().fields().len()]);
         if let Some((config, source)) = nested_scan(&node)
             && used.iter().any(|usage| *usage != Usage::All)
         {
             let config = source.with_usage(used).into_config(config).build();
             return Ok(Transformed::yes(DataSourceExec::from_data_source(config) as Plan));
         }
-        next = usage_of_input(&node, used);
+        if let Some(join) = node.downcast_ref::<HashJoinExec>() {
+            pending.extend(usage_of_join_inputs(join, &used).into_iter().rev().map(Some));
+        } else {
+            pending.extend(vec![usage_of_input(&node, used); node.children().len()]);
+        }
         Ok(Transformed::no(node))
     })
     .data()
@@ -73,22 +89,68 @@ fn usage_of_input(node: &Plan, used: Vec<Usage>) -> Option<Vec<Usage>> {
             usage.add_all(&call.expressions());
             usage.add_all(call.order_bys().iter().map(|key| &key.expr));
         }
+    } else if carries_columns(node) {
+        usage.columns = used.get(..schema.fields().len())?.to_vec();
+        node.apply_expressions(&mut |expr| {
+            usage.add(expr, &Usage::All);
+            Ok(TreeNodeRecursion::Continue)
+        })
+        .ok()?;
     } else {
         return (passes_columns_on(node) && used.len() == schema.fields().len()).then_some(used);
     }
     Some(usage.columns)
 }
 
+/// What a join uses of its left and right input.
+fn usage_of_join_inputs(join: &HashJoinExec, used: &[Usage]) -> [Vec<Usage>; 2] {
+    let (left, right) = (join.left().schema(), join.right().schema());
+    let (_, sources) = build_join_schema(&left, &right, join.join_type());
+    [(JoinSide::Left, left), (JoinSide::Right, right)].map(|(side, schema)| {
+        let mut usage = FieldUsage::new(&schema);
+        usage
+            .add_all(join.on().iter().map(|on| if side == JoinSide::Left { &on.0 } else { &on.1 }));
+        for (idx, used) in used.iter().enumerate() {
+            let source = &sources[join.projection.as_ref().map_or(idx, |kept| kept[idx])];
+            if source.side == side {
+                usage.columns[source.index].add(used);
+            }
+        }
+        if let Some(filter) = join.filter() {
+            for source in filter.column_indices().iter().filter(|source| source.side == side) {
+                usage.columns[source.index] = Usage::All;
+            }
+        }
+        usage.columns
+    })
+}
+
+/// Whether the output of an operator starts with its input columns, and it reads them only through
+/// the expressions that it reports.
+fn carries_columns(node: &Plan) -> bool {
+    let calls = match node.downcast_ref::<HashWindowExec>() {
+        Some(window) => window.window_expr(),
+        None => window_calls(node.as_ref()),
+    };
+    if !calls.is_empty() {
+        // A window does not report the FILTER of an aggregate.
+        return calls
+            .iter()
+            .all(|call| call.as_any().is::<StandardWindowExpr>() || !has_filter(call.as_ref()));
+    }
+    node.is::<SortExec>()
+        || node.is::<SortPreservingMergeExec>()
+        || node.is::<PartitionedTopNExec>()
+        || node.downcast_ref::<RepartitionExec>().is_some_and(|exchange| !exchange.preserve_order())
+}
+
 /// Whether an operator reads no field, and returns each column or its elements at the same index.
 fn passes_columns_on(node: &Plan) -> bool {
-    let is_round_robin = |exchange: &RepartitionExec| {
-        matches!(exchange.partitioning(), Partitioning::RoundRobinBatch(_))
-            && !exchange.preserve_order()
-    };
     node.is::<ListUnnestExec>()
         || node.is::<PropertyBarrierExec>()
         || node.is::<CooperativeExec>()
         || node.is::<CoalescePartitionsExec>()
-        || node.downcast_ref::<RepartitionExec>().is_some_and(is_round_robin)
+        || node.is::<GlobalLimitExec>()
+        || node.is::<LocalLimitExec>()
         || node.downcast_ref::<UnnestExec>().is_some_and(|it| it.struct_column_indices().is_empty())
 }
