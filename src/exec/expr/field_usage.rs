@@ -73,7 +73,7 @@ impl<'a> FieldUsage<'a> {
         }
         match expr.downcast_ref::<ScalarFunctionExpr>().map(ScalarFunctionExpr::name) {
             Some("array_element" | "array_slice" | "array_reverse" | "flatten") => usage.clone(),
-            Some("array_length") => Usage::no_fields(),
+            Some("array_length" | "cardinality") => Usage::no_fields(),
             _ if expr.is::<KernelExpr>() => usage.clone(),
             _ if expr.is::<IsNullExpr>() || expr.is::<IsNotNullExpr>() => Usage::no_fields(),
             _ => Usage::All,

@@ -18,7 +18,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use super::memoize::MemoizedExpr;
-use super::{decimal, subscript, temporal};
+use super::{decimal, greatest_least, subscript, temporal};
 use crate::common::cpu::with_best_instructions;
 use crate::exec::Expr;
 
@@ -99,6 +99,7 @@ impl KernelExpr {
         }
         let data_type = expr.data_type(schema).ok()?;
         let kernel = decimal::find_kernel(expr, &data_type, schema)
+            .or_else(|| greatest_least::find_kernel(expr, &data_type))
             .or_else(|| subscript::find_kernel(expr, schema))
             .or_else(|| temporal::find_kernel(expr, &data_type, schema))?;
         (!is_volatile(expr)).then(|| KernelExpr { original: Arc::clone(expr), kernel, data_type })
@@ -254,7 +255,7 @@ mod tests {
     fn subscript_kernels_run_and_agree_with_the_original() {
         use datafusion::arrow::array::{Int64Builder, ListArray, MapBuilder, StringBuilder};
         use datafusion::functions::core::get_field;
-        use datafusion::functions_nested::expr_fn::array_element;
+        use datafusion::functions_nested::expr_fn::{array_element, cardinality, map_values};
 
         let mut maps = MapBuilder::new(None, StringBuilder::new(), Int64Builder::new());
         for len in (0..200_i64).chain([0, 1, 0]) {
@@ -268,11 +269,32 @@ mod tests {
         let maps = maps.finish();
         let lists: ArrayRef = Arc::new(ListArray::from(maps.clone()));
         let maps: ArrayRef = Arc::new(maps);
+        assert!(compare(&cardinality(col("x")), &maps));
+        assert!(compare(&cardinality(map_values(col("x"))), &maps));
+        assert!(!compare(&cardinality(col("x")), &lists));
         for index in [0_i64, 1, 2, 64, 150, -1, -70, i32::MAX.into(), i32::MIN.into(), 1 << 40] {
             let element = array_element(col("x"), logical::lit(index));
             assert_eq!(compare(&element, &lists), index != 1 << 40);
             let value = get_field().call(vec![col("x"), logical::lit(index.to_string())]);
             assert!(compare(&value, &maps));
+        }
+    }
+
+    #[test]
+    fn greatest_and_least_kernels_run_and_agree_with_the_original() {
+        use datafusion::arrow::array::Float64Array;
+        use datafusion::functions::core::{greatest, least};
+
+        let values = [1.0, -7.0, 0.0, 3.0, f64::NAN, f64::INFINITY];
+        let values: Float64Array = values.into_iter().map(Some).chain([None]).collect();
+        for data_type in [DataType::Float64, DataType::Int64, DataType::Decimal128(9, 2)] {
+            let column = cast(&values, &data_type).expect("numbers");
+            let two = ScalarValue::from(2_i64).cast_to(&data_type).expect("a number");
+            for other in [-col("x"), logical::lit(two)] {
+                for function in [greatest(), least()] {
+                    assert!(compare(&function.call(vec![col("x"), other.clone()]), &column));
+                }
+            }
         }
     }
 

@@ -5,6 +5,7 @@ mod compare;
 pub(crate) mod conjunction;
 mod decimal;
 pub(crate) mod field_usage;
+mod greatest_least;
 mod kernel;
 pub(crate) mod memoize;
 mod subscript;

@@ -1,11 +1,12 @@
 //! Kernels for `list[index]` and `map[key]`: they find the positions of all rows, then gather once.
 //!
-//! DataFusion copies one row at a time, which also loses the dictionary codes of strings.
+//! DataFusion copies one row at a time, which also loses the dictionary codes of strings. For
+//! `cardinality`, it slices each row where the offsets are enough.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, StructArray, UInt32Array, new_null_array,
+    Array, ArrayRef, AsArray, StructArray, UInt32Array, UInt64Array, new_null_array,
 };
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 use datafusion::arrow::compute::kernels::cmp::eq;
@@ -14,13 +15,16 @@ use datafusion::arrow::datatypes::{DataType, Int64Type, Schema};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::ScalarFunctionExpr;
 
-use super::kernel::{Kernel, try_map_values};
+use super::kernel::{Kernel, try_map_values, unary_kernel};
 use crate::exec::Expr;
 use crate::formats::dictionary_codes::take_utf8_with_codes;
 
 /// The kernel for an expression, if there is one.
 pub(super) fn find_kernel(expr: &Expr, schema: &Schema) -> Option<Kernel> {
     let call = expr.downcast_ref::<ScalarFunctionExpr>()?;
+    if call.name() == "cardinality" {
+        return Some(unary_kernel(0, count_entries));
+    }
     let [container, _] = call.args() else { return None };
     let data_type = || container.data_type(schema).ok();
     match call.name() {
@@ -30,6 +34,19 @@ pub(super) fn find_kernel(expr: &Expr, schema: &Schema) -> Option<Kernel> {
         "get_field" if matches!(data_type()?, DataType::Map(..)) => Some(Box::new(map_value)),
         _ => None,
     }
+}
+
+/// Declines nested elements, because the elements of inner lists count.
+fn count_entries(array: &ArrayRef) -> Option<UInt64Array> {
+    let offsets = match array.data_type() {
+        DataType::Map(..) => array.as_map().offsets(),
+        DataType::List(item) if !item.data_type().is_nested() => array.as_list::<i32>().offsets(),
+        _ => return None,
+    };
+    Some(UInt64Array::new(
+        offsets.lengths().map(|len| len as u64).collect(),
+        array.nulls().cloned(),
+    ))
 }
 
 fn list_element(operands: &[ColumnarValue]) -> Option<ArrayRef> {
