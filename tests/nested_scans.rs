@@ -23,14 +23,14 @@ fn check(dir: &Path) {
         "SELECT s.l[1].y FROM @ QUALIFY rank() OVER (PARTITION BY s.a ORDER BY s.l[1].x) = 1",
         "SELECT sum(s.l[1].x) OVER (PARTITION BY s.a) FROM @",
         "SELECT len(list(s.a) FILTER (WHERE s.l[1].x > 1) OVER (PARTITION BY s.a)) FROM @",
-        "SELECT p.s.l[1].y, q.s.l[1].x FROM @ p LEFT JOIN @ q ON p.s.a = q.s.a + 1",
+        "SELECT s.l[1].y, t.l[1].x FROM @ LEFT JOIN (SELECT s AS t FROM @) ON s.a = t.a + 1",
         "SELECT [e.y FOR e IN s.l IF e.x > 1]::VARCHAR FROM @",
     ] {
         let sql = sql.replace('@', &format!("'{}'", dir.display())) + " ORDER BY ALL";
         let run = |engine: &Engine| rows(&engine.query(&sql).expect("a result"));
         assert_eq!(run(&own), run(&plain), "{sql}");
         let plan = own.query(&format!("EXPLAIN {sql}")).expect("a plan").to_string();
-        assert!(sql.contains("FILTER") || !plan.contains("[fallback"), "{plan}");
+        assert!(!plan.contains("[fallback"), "{plan}");
     }
 }
 
