@@ -24,6 +24,7 @@ fn check(dir: &Path) {
         "SELECT sum(s.l[1].x) OVER (PARTITION BY s.a) FROM @",
         "SELECT len(list(s.a) FILTER (WHERE s.l[1].x > 1) OVER (PARTITION BY s.a)) FROM @",
         "SELECT s.l[1].y, t.l[1].x FROM @ LEFT JOIN (SELECT s AS t FROM @) ON s.a = t.a + 1",
+        "SELECT p.s.a, q.s.l[1].x FROM @ p LEFT JOIN @ q ON p.s.a = q.s.a + 1",
         "SELECT [e.y FOR e IN s.l IF e.x > 1]::VARCHAR FROM @",
     ] {
         let sql = sql.replace('@', &format!("'{}'", dir.display())) + " ORDER BY ALL";
@@ -31,6 +32,25 @@ fn check(dir: &Path) {
         assert_eq!(run(&own), run(&plain), "{sql}");
         let plan = own.query(&format!("EXPLAIN {sql}")).expect("a plan").to_string();
         assert!(!plan.contains("[fallback"), "{plan}");
+    }
+}
+
+#[test]
+fn fields_are_pruned_below_windows_and_joins_unless_all_are_used() {
+    let select = "SELECT i, [{'x': i, 'y': -i}] AS l FROM range(5) t(i)";
+    for (sql, is_pruned) in [
+        ("SELECT l[1].x, rank() OVER (ORDER BY i) FROM @", true),
+        ("SELECT p.l[q.i].x FROM @ p JOIN @ q USING (i)", true),
+        ("SELECT l[1].x, lag(l) OVER (ORDER BY i) FROM @", false),
+    ] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = format!("'{}/a.parquet'", dir.path().display());
+        let session = Engine::open().expect("opens").session();
+        session.query(&format!("COPY ({select}) TO {file}")).expect("written");
+        session.query("SET swath.trace = on").expect("is set");
+        let result = session.query(&sql.replace('@', &file)).expect("a result");
+        let is_traced = result.notes().iter().any(|note| note.message.contains("nested_pruning"));
+        assert_eq!(is_traced, is_pruned, "{sql}");
     }
 }
 

@@ -148,6 +148,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         rules.push(Arc::new(join_reorder::JoinReorder));
         rules.push(Arc::new(list_limit_pushdown::ListLimitPushdown));
     }
+    rules.push(Arc::new(workarounds::join_key_qualifiers::JoinKeyQualifiers));
     rules.push(Arc::new(aggregate_order_by::RULE));
     rules.push(Arc::new(computed_sort_keys::ComputedSortKeys));
     rules.push(Arc::new(recursive_nullability::RecursiveNullability));

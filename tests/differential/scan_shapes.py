@@ -8,5 +8,8 @@ SHAPES = {
     "struct_leaves": Shape(f"SELECT «buyer.home.city|labels['os']|lines[2].sku», count(«buyer|buyer.home|labels»), max(«buyer.home.area|buyer.age|buyer.visits[2]») FROM $baskets {WHERE} GROUP BY 1"),
     "unnested_leaves": Shape(f"SELECT «x.sku|buyer.home.city|x IS NULL», count(*), max(«x.units|len(x.sizes)») FROM (SELECT buyer, unnest(lines) AS x FROM $baskets {WHERE}) GROUP BY 1"),
     "lambda_leaves": Shape(f"SELECT id, «len(lines)|[x.units + buyer.age FOR x IN lines][1]|[x.sku FOR x IN lines IF x.units > 3][1]|[len([y FOR y IN lines IF y.sku < x.sku]) FOR x IN lines][1]» FROM $baskets {WHERE}"),
+    "window_leaves": Shape(f"SELECT id, «buyer.home.area|lines[1].sku», «rank()|max(lines[1].units)» OVER (PARTITION BY buyer.home.city ORDER BY buyer.age, id) AS r FROM $baskets {WHERE} «|QUALIFY r <= 2»"),
+    "sorted_leaves": Shape(f"SELECT id, lines[1].sku, buyer.home.city FROM (FROM $baskets {WHERE} ORDER BY «lines[1].units|buyer.age», id LIMIT «5|700»)"),
+    "joined_leaves": Shape("SELECT a.id, a.lines[1].sku, b.«lines[1].units|buyer.home.city» FROM $baskets a «|LEFT|RIGHT» JOIN $baskets b ON a.buyer.age + a.id = b.id «|AND a.lines[2].units > b.lines[2].units»"),
     "whole_nested": Shape(f"SELECT id, to_json(«buyer|buyer.home|lines|lines[1]|labels»)::VARCHAR FROM $baskets {WHERE}"),
 }  # fmt: skip

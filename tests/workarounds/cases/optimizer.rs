@@ -157,6 +157,16 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "join_key_qualifiers",
+        files: &["src/optimizer/workarounds/join_key_qualifiers.rs"],
+        defect: "A join key that is computed from a struct field of an aliased table is not found.",
+        setup: &["CREATE TABLE t AS SELECT a, named_struct('x', a) AS s FROM range(3) r(a)"],
+        sql: "SELECT p.a FROM t p JOIN t q ON p.s['x'] = q.s['x'] + 1 ORDER BY 1",
+        plain: Gives(Error(&["No field named"])),
+        right: Rows("1; 2"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "volatile_predicates",
         files: &["src/optimizer/workarounds/volatile_predicates.rs"],
         defect: "A volatile join condition is pushed into one input, where it is evaluated per \
