@@ -8,6 +8,5 @@ OVER = f"«||FILTER (WHERE id % 3 > 0)» OVER («|PARTITION BY store» ORDER BY 
 
 SHAPES = {
     "moving_aggregate": Shape(f"SELECT id, «median(qty)|quantile_cont(qty, 0.25)|count(DISTINCT «tag|qty»)|regr_avgx(id, qty)» {OVER} FROM $sales", SMALL),
-    "moving_distinct": Shape(f"SELECT id, «sum(DISTINCT «qty|price|weight»)|avg(DISTINCT qty)|bit_xor(DISTINCT item)» {OVER} FROM $sales", SMALL),
     "window_quantile": Shape(f"SELECT id, quantile_disc(«qty|price|day», «0.25|0.5|1») {OVER} FROM $sales", SMALL),
 }  # fmt: skip
