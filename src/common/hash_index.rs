@@ -10,18 +10,18 @@ use datafusion::common::{Result, exec_err};
 
 use crate::common::cpu::prefetch;
 
-/// The number of what a table that no longer grows does not have.
+/// The entry number of a key that is absent from a table that no longer grows.
 pub(crate) const UNKNOWN: u32 = u32::MAX;
-/// So many rows are looked up at once.
+/// The number of rows that are looked up at once.
 pub(crate) const STRIDE: usize = 256;
 const COUNT_MIN: usize = 1024;
-/// Beyond that, slots and entries are hardly in the processor's cache.
+/// Larger tables do not fit in the processor's cache.
 const COUNT_NEAR: usize = 1 << 15;
-/// Slots for each entry, at least, ...
+/// The minimum number of slots per entry.
 const SPARE_FAR: usize = 2;
-/// ... and in the cache, where they cost little.
+/// The same for a table that fits in the cache.
 const SPARE_NEAR: usize = 4;
-/// The upper half of a hash says where it is in a table of so many slots.
+/// The most slots that the upper half of a hash can address.
 const COUNT_MAX: usize = 1 << 32;
 const UPPER: u64 = !(u32::MAX as u64);
 /// Odd numbers without a pattern: digits of pi, and of the golden ratio.
@@ -35,16 +35,16 @@ pub(crate) fn mix(hash: u64, value: u64) -> u64 {
     (product as u64) ^ ((product >> u64::BITS) as u64)
 }
 
-/// A hash table with open addressing; at most half of the slots are taken, of few ones a quarter.
+/// A hash table with open addressing. The load factor is at most 1/2, or 1/4 while it is small.
 #[derive(Debug, Default)]
 pub(crate) struct HashIndex {
-    /// The upper half is that of a hash, the lower one the number of an entry and one. 0 is an empty
+    /// The upper half of a hash, followed by the entry number plus one. Zero marks an empty
     /// slot.
     slots: Vec<u64>,
     taken: usize,
 }
 
-/// The numbers of entries with one added; 0 if there is none.
+/// Entry numbers plus one; 0 for no entry.
 pub(crate) type Candidates = [u32; STRIDE];
 
 /// The positions at which `selected` is true, of at most [`STRIDE`], found without branches.
@@ -59,12 +59,12 @@ pub(crate) fn positions(selected: impl Iterator<Item = bool>, buffer: &mut [u8; 
 }
 
 impl HashIndex {
-    /// Bytes that are held.
+    /// The allocated bytes.
     pub(crate) fn size(&self) -> usize {
         self.slots.capacity() * size_of::<u64>()
     }
 
-    /// Whether entries are far away, so that it pays to ask for many at once.
+    /// Whether the table exceeds the cache, so that batched lookups pay off.
     #[inline]
     pub(crate) fn are_far(&self) -> bool {
         self.slots.len() > COUNT_NEAR
@@ -77,7 +77,7 @@ impl HashIndex {
         }
     }
 
-    /// Makes room for so many entries.
+    /// Reserves room for this many entries.
     pub(crate) fn reserve(&mut self, count: usize) {
         let len = (count * SPARE_FAR).next_power_of_two();
         let len = if len <= COUNT_NEAR { (count * SPARE_NEAR).next_power_of_two() } else { len };
@@ -86,7 +86,7 @@ impl HashIndex {
         }
     }
 
-    /// The first bits of a hash say where its slot is.
+    /// The leading bits of a hash select its slot.
     #[inline]
     fn shift(&self) -> u32 {
         u64::BITS.wrapping_sub(self.slots.len().trailing_zeros())
@@ -97,7 +97,7 @@ impl HashIndex {
         prefetch(&self.slots, hash.wrapping_shr(self.shift()) as usize);
     }
 
-    /// An entry that may be the one, for each of at most [`STRIDE`] hashes.
+    /// A candidate entry for each of at most [`STRIDE`] hashes.
     #[inline]
     pub(crate) fn candidates(&self, hashes: &[u64], candidates: &mut Candidates) {
         let (shift, mask) = (self.shift(), self.slots.len() - 1);
@@ -112,13 +112,13 @@ impl HashIndex {
         }
     }
 
-    /// The entry of that hash which is the one.
+    /// The matching entry with this hash.
     #[inline]
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<u32> {
         self.probe(hash, is_it).ok()
     }
 
-    /// The entry of that hash which is the one, or else the slot for [`HashIndex::add_at`].
+    /// The matching entry with this hash, or else the slot for [`HashIndex::add_at`].
     #[inline(always)]
     pub(crate) fn probe(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32, usize> {
         let (mut at, mask) = ((hash >> self.shift()) as usize, self.slots.len().wrapping_sub(1));
@@ -155,7 +155,7 @@ impl HashIndex {
 
     #[cold]
     fn grow(&mut self) -> Result<()> {
-        // Of a hash there is no more than 32 bits to say where its slot is.
+        // Only 32 bits of a hash are available to select a slot.
         if self.slots.len() >= COUNT_MAX {
             return exec_err!("an aggregation has more than two billion groups in one task");
         }

@@ -26,16 +26,16 @@ const INLINE_MAX: u32 = INLINE_LEN_MAX as u32;
 const UNUSED: u32 = UNKNOWN - 1;
 const PENDING: u32 = UNKNOWN - 2;
 
-/// So many views are kept at hand with their numbers, each at one of two places beside each other.
+/// The size of the two-way cache from views to numbers.
 const RECENT_COUNT: usize = 1024;
-/// So many where some hundred texts push each other out.
+/// Its size when several hundred strings evict each other.
 const RECENT_COUNT_MAX: usize = 4096;
-/// After so many rows it is seen whether that is of use ...
+/// The hit rate of the cache is checked after this many rows.
 const RECENT_TRIAL: usize = 1 << 14;
-/// ... and if not, for so many it is left.
+/// If it is low, the cache is bypassed for this many rows.
 const RECENT_PAUSE: usize = 1 << 19;
 
-/// A block of texts up to this length is held on to, in case that the next rows have it too.
+/// A data buffer up to this length is retained, because the next rows may share it.
 const SHARED_LEN_MAX: usize = 64 * 1024;
 
 /// How many rows ahead long strings are prefetched.
@@ -56,17 +56,17 @@ pub(crate) struct StringInterner {
     is_frozen: bool,
 }
 
-/// The numbers of texts that came last, by their views.
+/// A cache from the views of recent strings to their numbers.
 #[derive(Debug)]
 struct Recent {
     views: Vec<u128>,
     numbers: Vec<u32>,
-    /// What the views of long texts point into, if that is one short block.
+    /// The data buffer of long strings, if there is only one and it is short.
     block: Option<Buffer>,
     /// Rows that were looked up since the last decision, and those of them that were not found.
     looked_up: usize,
     missed: usize,
-    /// For so many rows it is not asked: too few texts come again.
+    /// The remaining rows for which the cache is bypassed.
     pause: usize,
 }
 
@@ -88,7 +88,7 @@ impl Recent {
         (folded.wrapping_mul(HASH_FACTOR) >> (u64::BITS - count.trailing_zeros())) as usize
     }
 
-    /// The numbers of texts that are known, and the rows of those that are not.
+    /// The numbers of the cached strings, and the rows of the others.
     #[inline]
     fn look_up(&mut self, views: &[u128], numbers: &mut [u32; STRIDE], missed: &mut Vec<usize>) {
         match self.views.len() {
@@ -116,7 +116,7 @@ impl Recent {
         let (known, known_numbers) = (&self.views[..COUNT], &self.numbers[..COUNT]);
         for (row, (view, number)) in views.iter().zip(numbers).enumerate() {
             let place = Recent::place(*view, COUNT) % COUNT;
-            // Which of the two it is, no processor can foresee: a branch would cost more than all the rest.
+            // A branch on the matching way would be unpredictable.
             let place = place ^ usize::from(known[place] != *view);
             *number = known_numbers[place];
             if known[place] != *view {
@@ -130,14 +130,14 @@ impl Recent {
         if self.views[place] == view {
             return;
         }
-        // The one that was here goes next door, and the one from there goes.
+        // The previous entry moves to the other way, and evicts that one.
         self.views[place ^ 1] = self.views[place];
         self.numbers[place ^ 1] = self.numbers[place];
         self.views[place] = view;
         self.numbers[place] = number;
     }
 
-    /// The views of long texts say where these lie among the rows that they came with: with other blocks they are forgotten.
+    /// The view of a long string is relative to its buffers, so it is evicted when those change.
     fn turn_to(&mut self, blocks: &[Buffer]) {
         self.block = match blocks {
             [] => return,
@@ -166,7 +166,7 @@ impl Default for StringInterner {
     }
 }
 
-/// Whether two views are of equal texts, as far as they show it.
+/// Whether two views agree in their length and inline bytes.
 #[inline]
 fn look_alike(one: u128, other: u128) -> bool {
     (one as u64 == other as u64) & ((one as u32 > INLINE_MAX) | (one == other))
@@ -191,7 +191,7 @@ fn translate(codes: &[u32], known: &[u32], numbers: &mut Vec<u32>) -> bool {
 }
 
 impl StringInterner {
-    /// Bytes that are held.
+    /// The allocated bytes.
     pub(crate) fn size(&self) -> usize {
         let codes = self.dictionary.as_ref().map_or(0, |(_, numbers)| numbers.len());
         self.slots.size()
@@ -200,18 +200,18 @@ impl StringInterner {
             + codes * size_of::<u32>()
     }
 
-    /// How many there are.
+    /// The number of distinct strings.
     pub(crate) fn len(&self) -> usize {
         self.strings.views().len().max(self.finished.len())
     }
 
-    /// Makes room for so many, if the table is new.
+    /// Reserves room for this many strings, if the table is empty.
     pub(crate) fn reserve(&mut self, len: usize) {
         self.slots.reserve(len);
         self.strings.reserve(len);
     }
 
-    /// From now on no text is added: one that is new has the number [`UNKNOWN`].
+    /// Stops adding strings: a new one gets the number [`UNKNOWN`].
     pub(crate) fn freeze(&mut self) {
         self.is_frozen = true;
     }
@@ -367,7 +367,7 @@ impl StringInterner {
         Ok(())
     }
 
-    /// Whether a text is that of a row.
+    /// Whether a stored string equals a row's.
     #[inline]
     fn is_it(&self, number: usize, view: u128, rows: &StringViewArray, row: usize) -> bool {
         look_alike(view, self.strings.views()[number])
@@ -383,7 +383,7 @@ impl StringInterner {
         if self.is_frozen {
             return Ok(UNKNOWN);
         }
-        // It has no slot: nothing else must be taken for it.
+        // It has no slot, so no string can match it.
         let number = self.strings.views().len() as u32;
         if number == UNKNOWN {
             return exec_err!(
@@ -415,7 +415,7 @@ impl StringInterner {
         self.finished = Arc::new(std::mem::take(&mut self.strings).into_array());
     }
 
-    /// All texts by number, once the table has grown to its end.
+    /// All strings by number, once the table is complete.
     pub(crate) fn finished(&self) -> &ArrayRef {
         &self.finished
     }

@@ -14,9 +14,9 @@ use super::scan::{self, LEVELS_MAX};
 /// The keys of each object.
 pub(super) fn list_keys(args: &[ColumnarValue]) -> Option<ArrayRef> {
     let [ColumnarValue::Array(array)] = args else { return None };
-    let texts = plain_strings(array)?;
-    let mut lists = ListBuilder::with_capacity(StringBuilder::new(), texts.len());
-    for text in texts {
+    let strings = plain_strings(array)?;
+    let mut lists = ListBuilder::with_capacity(StringBuilder::new(), strings.len());
+    for text in strings {
         let is_object = visit_keys(text.unwrap_or("null"), |key| lists.values().append_value(key))?;
         lists.append(is_object);
     }
@@ -26,9 +26,9 @@ pub(super) fn list_keys(args: &[ColumnarValue]) -> Option<ArrayRef> {
 /// The length of each array or object.
 pub(super) fn count(args: &[ColumnarValue]) -> Option<ArrayRef> {
     let [ColumnarValue::Array(array)] = args else { return None };
-    let texts = plain_strings(array)?;
-    let mut lengths = UInt64Builder::with_capacity(texts.len());
-    for text in texts {
+    let strings = plain_strings(array)?;
+    let mut lengths = UInt64Builder::with_capacity(strings.len());
+    for text in strings {
         let text = text.unwrap_or("null");
         let at = scan::skip_spaces(text.as_bytes(), 0);
         if *text.as_bytes().get(at)? == b'[' {

@@ -133,14 +133,14 @@ fn path_lists(paths: &ArrayRef) -> Result<ListArray> {
     if paths.data_type().is_nested() {
         return Ok(cast(paths, &DataType::new_list(DataType::Utf8View, true))?.as_list().clone());
     }
-    let mut texts = cast(paths, &DataType::Utf8View)?;
+    let mut strings = cast(paths, &DataType::Utf8View)?;
     if paths.data_type().is_integer() {
-        let indexes = texts.as_string_view().iter().map(|index| Some(format!("$[{}]", index?)));
-        texts = Arc::new(indexes.collect::<StringViewArray>());
+        let indexes = strings.as_string_view().iter().map(|index| Some(format!("$[{}]", index?)));
+        strings = Arc::new(indexes.collect::<StringViewArray>());
     }
     let field = Arc::new(Field::new_list_field(DataType::Utf8View, true));
     let offsets = OffsetBuffer::from_lengths(std::iter::repeat_n(1, paths.len()));
-    Ok(ListArray::try_new(field, offsets, texts, paths.logical_nulls())?)
+    Ok(ListArray::try_new(field, offsets, strings, paths.logical_nulls())?)
 }
 
 /// `None` for a NULL document or path, and `Some(None)` if nothing is at the path.
@@ -156,7 +156,7 @@ fn look_up(
 ) -> Result<Vec<Option<usize>>> {
     let (mut found, mut lengths) = (Vec::new(), Vec::with_capacity(documents.len()));
     let mut selectors: [Selector<'_>; SCANS_MAX] = Default::default();
-    let (texts, offsets) = (paths.values().as_string_view(), paths.value_offsets());
+    let (strings, offsets) = (paths.values().as_string_view(), paths.value_offsets());
     for (row, document) in documents.iter().enumerate() {
         let Some(document) = document.filter(|_| paths.is_valid(row)) else {
             emit(None)?;
@@ -165,15 +165,15 @@ fn look_up(
         };
         let range = offsets[row] as usize..offsets[row + 1] as usize;
         // A document is validated even if it has no path.
-        let scans = (1..=SCANS_MAX).contains(&range.len()) && texts.is_valid(range.start);
+        let scans = (1..=SCANS_MAX).contains(&range.len()) && strings.is_valid(range.start);
         let mut tree = if scans { None } else { Some(Json::parse(document)?) };
         let mut len = range.len();
         for (position, idx) in range.enumerate() {
-            if texts.is_null(idx) {
+            if strings.is_null(idx) {
                 emit(None)?;
                 continue;
             }
-            let text = texts.value(idx);
+            let text = strings.value(idx);
             found.clear();
             if tree.is_none()
                 && (selectors[position].set_path(text, expands).is_none()

@@ -12,6 +12,7 @@ use datafusion::arrow::buffer::Buffer;
 use super::digits::HIGHEST_BITS;
 use super::fields::{Lanes, STRIDE, Span, each_lane};
 use crate::common::cpu::with_best_instructions;
+use crate::common::hash_index::HASH_FACTOR;
 use crate::formats::csv::tokenizer::Tokenizer;
 use crate::formats::text::parse::DUMP_NULL;
 
@@ -32,7 +33,6 @@ const PROBES_MAX: usize = 8;
 const DICTIONARY_LEN_MAX: usize = 48 * 1024;
 /// For so many arrays there is no dictionary after one has overflowed.
 const DICTIONARY_PAUSE: usize = 64;
-const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Collects the texts of one column.
 #[derive(Debug)]

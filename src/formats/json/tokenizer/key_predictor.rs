@@ -8,11 +8,11 @@
 use wide::u8x16;
 
 use super::Span;
+use crate::common::hash_index::HASH_FACTOR;
 
 const SLOT_COUNT: usize = 512;
 /// The longest text that is predicted, with the whitespace before the key and the colon after it.
 const TEXT_LEN_MAX: usize = 32;
-const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Stands for the place of a key: the key before it, and the keys of the objects around it.
 pub(super) type Slot = u16;
