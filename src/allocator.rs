@@ -9,8 +9,7 @@ use mimalloc::MiMalloc;
 
 use crate::engine::{RELEASE_FREE_MEMORY, count_allocation, granted};
 
-/// What one statement frees the next one needs again, and the kernel would clear each page anew: statements of many
-/// groups take two thirds of the time that they took with the allocator's own second.
+/// Freed memory is kept for the next statement, because the kernel would zero each page again.
 const KEPT_MS: std::ffi::c_long = 10_000;
 /// Under a memory limit, only long enough for the next batch or partition to reuse it.
 const KEPT_UNDER_LIMIT_MS: std::ffi::c_long = 25;
@@ -39,7 +38,7 @@ pub fn defer_huge_pages() {
     AWAITS_HUGE_PAGES.store(true, Relaxed);
 }
 
-/// What is kept counts against a limit, and so does all of a huge page of which little is used.
+/// For use under a memory limit, against which freed memory and partly used huge pages count.
 pub fn minimize_retained_memory() {
     keep_free_memory(KEPT_UNDER_LIMIT_MS);
     RELEASE_FREE_MEMORY.get_or_init(|| release_free_memory);
@@ -83,12 +82,14 @@ fn release_free_memory() {
 
 /// Has the allocator return memory when it has been free for so many milliseconds.
 fn keep_free_memory(for_ms: std::ffi::c_long) {
-    /// `mi_option_purge_delay` of mimalloc.
+    /// `mi_option_purge_delay` and `mi_option_arena_purge_mult` of mimalloc.
     const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
+    const ARENA_DELAY_FACTOR: libmimalloc_sys::mi_option_t = 24;
     #[expect(unsafe_code, reason = "the allocator is a library in C")]
     // SAFETY: sets an option by its number, which any thread may do at any time.
     unsafe {
         libmimalloc_sys::mi_option_set(PURGE_DELAY, for_ms);
+        libmimalloc_sys::mi_option_set(ARENA_DELAY_FACTOR, 1);
     }
 }
 

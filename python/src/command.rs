@@ -9,9 +9,9 @@ use swath::allocator::{self, Allocator};
 #[global_allocator]
 static ALLOCATOR: Allocator = Allocator;
 
-/// `mi_option_arena_reserve` and `mi_option_allow_thp` of mimalloc 3.
+/// `mi_option_arena_reserve` and `mi_option_allow_thp` of mimalloc 2.
 const ARENA_KIB: mi_option_t = 23;
-const ALLOW_HUGE_PAGES: mi_option_t = 43;
+const ALLOW_HUGE_PAGES: mi_option_t = 37;
 const FIRST_ARENA_KIB: c_long = 32 << 10;
 const LATER_ARENA_KIB: c_long = 1 << 20;
 

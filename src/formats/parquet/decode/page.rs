@@ -135,6 +135,10 @@ impl PageReader {
             stored.split_at_checked(repetitions_len + definitions_len).ok_or(MALFORMED)?;
         let len = header.len.checked_sub(levels.len()).ok_or(MALFORMED)?;
         body.clear();
+        if body.capacity() < len {
+            // Growing the buffer would copy it and double its size.
+            *body = Vec::new();
+        }
         if header.is_stored_raw || codec == Compression::UNCOMPRESSED {
             body.extend_from_slice(values);
         } else if len > 0 {

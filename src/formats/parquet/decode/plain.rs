@@ -56,11 +56,17 @@ pub(super) fn decoder_for(column: &FlatColumn) -> Box<dyn PlainDecoder> {
 
 /// Spreads values over the valid rows, and puts `filler` in the others.
 pub(super) fn insert_nulls<T: Copy>(
-    values: Vec<T>,
+    mut values: Vec<T>,
     nulls: Option<&NullBuffer>,
     filler: T,
 ) -> Vec<T> {
     let Some(nulls) = nulls else { return values };
+    // A dictionary has one NULL, at its end.
+    if nulls.null_count() == 1 && nulls.is_null(nulls.len() - 1) {
+        values.reserve_exact(1);
+        values.push(filler);
+        return values;
+    }
     let (mut spread, mut rest) = (vec![filler; nulls.len().next_multiple_of(64)], &values[..]);
     let words = nulls.inner().bit_chunks();
     for (rows, mut word) in spread.as_chunks_mut::<64>().0.iter_mut().zip(words.iter_padded()) {
