@@ -1,0 +1,48 @@
+//! Row edits: the updates and deletes of a statement, addressed by row ID.
+//!
+//! A row ID is the index of a file (or of a batch, in memory), followed by the position of the row
+//! in it. Positions count from 0 and include the rows that a deletion vector hides.
+
+use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::buffer::{BooleanBuffer, ScalarBuffer};
+
+/// The name of the `UInt64` column with row IDs, which follows the columns of a target table.
+pub(crate) const ROW_ID: &str = "__swath_row_id";
+/// The low bits of a row ID, which hold the position.
+pub(crate) const POSITION_BITS: u32 = 36;
+
+/// Changes to some rows of one file. All arrays have the length of `positions`.
+#[derive(Debug, Clone)]
+pub(crate) struct RowEdits {
+    /// Strictly ascending.
+    pub(crate) positions: ScalarBuffer<u64>,
+    pub(crate) is_deleted: BooleanBuffer,
+    /// The same columns in all edits of a statement.
+    pub(crate) columns: Vec<ColumnEdits>,
+}
+
+/// The new values of one column.
+#[derive(Debug, Clone)]
+pub(crate) struct ColumnEdits {
+    /// The index of the column in the table.
+    pub(crate) column: usize,
+    /// Of the type of that column. Arbitrary where `is_assigned` is false.
+    pub(crate) values: ArrayRef,
+    /// False for deleted rows, and for those that keep their value.
+    pub(crate) is_assigned: BooleanBuffer,
+}
+
+impl RowEdits {
+    pub(crate) fn slice(&self, start: usize, len: usize) -> Self {
+        let columns = self.columns.iter().map(|edits| ColumnEdits {
+            column: edits.column,
+            values: edits.values.slice(start, len),
+            is_assigned: edits.is_assigned.slice(start, len),
+        });
+        RowEdits {
+            positions: self.positions.slice(start, len),
+            is_deleted: self.is_deleted.slice(start, len),
+            columns: columns.collect(),
+        }
+    }
+}
