@@ -11,6 +11,11 @@ pub(crate) const ROW_ID: &str = "__swath_row_id";
 /// The low bits of a row ID, which hold the position.
 pub(crate) const POSITION_BITS: u32 = 36;
 
+/// The file and the position of a row.
+pub(crate) fn split_row_id(id: u64) -> (usize, u64) {
+    ((id >> POSITION_BITS) as usize, id & ((1 << POSITION_BITS) - 1))
+}
+
 /// Changes to some rows of one file. All arrays have the length of `positions`.
 #[derive(Debug, Clone)]
 pub(crate) struct RowEdits {

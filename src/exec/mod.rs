@@ -44,6 +44,7 @@ pub(crate) mod resources;
 pub(crate) mod session_pool;
 pub(crate) mod shared_subplan;
 pub(crate) mod spill;
+pub(crate) mod spool;
 pub(crate) mod stage_graph;
 pub(crate) mod top_n_filter;
 pub(crate) mod unnest;

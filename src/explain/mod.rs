@@ -98,8 +98,8 @@ pub(crate) fn unwrap_write_statement(statement: &mut Statement) -> Result<Option
                 (format!("Insert: {}", insert.table), insert.source.clone())
             }
             _ => {
-                let change = crate::sql::statement::dml::as_query(statement)?;
-                return Ok(change.map(|change| format!("Modify table: {}", change.table)));
+                let table = crate::sql::statement::dml::as_query(statement)?;
+                return Ok(table.map(|table| format!("Modify table: {table}")));
             }
         },
         // What stands within it would be left to DataFusion, which writes wherever it is told.

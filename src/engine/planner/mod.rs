@@ -46,6 +46,7 @@ use super::runner::Runner;
 use super::session_catalog::SessionCatalog;
 use super::statement::Statement;
 use super::statements::copy::Target;
+use crate::sql::binder::identifiers::written_name;
 use crate::common::error::{Error, Result};
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::ast::build;
@@ -189,11 +190,23 @@ impl<'a> Planner<'a> {
         let hints = scan_hints::find_scan_hints(&statement, &request.statement.parsed);
         let tables = self.open(&mut statement, hints).await?;
         let is_summary = request.statement.summarize;
-        self.inputs.virtual_columns = tables.virtual_columns();
+        self.inputs.virtual_columns.extend(tables.virtual_columns());
         self.inputs.inferred = Inputs::new(&statement, is_summary, &tables, self);
         let state = self.catalog.context().state();
         let keeps_order = desugar_statement(&mut statement, is_summary, &state)?;
         Ok(Bound { statement, headers, keeps_order, tables })
+    }
+
+    /// Like [`Planner::add_hidden_table`]. `*` covers only the first `visible_count` columns.
+    pub(super) fn add_table_with_virtual_columns(
+        &mut self,
+        table: Arc<dyn TableProvider>,
+        visible_count: usize,
+    ) -> ObjectName {
+        let (schema, name) = (table.schema(), self.add_hidden_table(table));
+        let columns = schema.fields().iter().skip(visible_count).map(|field| field.name().clone());
+        self.inputs.virtual_columns.insert(written_name(&name), columns.collect());
+        name
     }
 
     /// Registers a table under a new name that no list shows, until the attempt ends.

@@ -149,7 +149,12 @@ impl Planner<'_> {
         table: Arc<dyn TableProvider>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let scan = LogicalPlanBuilder::scan("rows", provider_as_source(table), None)?.build()?;
-        self.plan_in_order(&scan).await.map_err(|unplanned| match unplanned {
+        self.plan_declared(&scan).await
+    }
+
+    /// Like [`Planner::plan_in_order`], for a query over tables with declared schemas.
+    pub(in crate::engine) async fn plan_declared(&self, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
+        self.plan_in_order(query).await.map_err(|unplanned| match unplanned {
             Unplanned::Failed(error) => error,
             Unplanned::Needs(_) => Error::internal("a table with a declared schema was sampled"),
         })

@@ -9,5 +9,5 @@ mod stream_source;
 pub(crate) use self::budget::Frugal;
 pub(super) use self::budget::MemoryBudget;
 pub(super) use self::partitioner::{Partitioner, merge_partitions};
-pub(super) use self::rows::{RowWriter, SpilledRows};
+pub(super) use self::rows::{RowWriter, SpilledRows, with_columns};
 pub(super) use self::stream_source::{Batches, sort_stream, stream_source};

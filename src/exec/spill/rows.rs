@@ -129,7 +129,7 @@ fn open(file: &dyn SpillFile) -> Result<File> {
     Ok(File::options().read(true).write(true).open(path)?)
 }
 
-pub(super) fn with_columns(
+pub(in crate::exec) fn with_columns(
     schema: &SchemaRef,
     columns: Vec<ArrayRef>,
     row_count: usize,

@@ -1,7 +1,7 @@
 //! WITH before INSERT, UPDATE, DELETE or MERGE, which the parser reads as a query around them.
 //!
 //! The clause moves into the source of an INSERT or a MERGE. An UPDATE or a DELETE has no source, so
-//! it stays inside the query until `dml::as_query` lowers it.
+//! it stays inside the query until `dml::FilteredChange` lowers it.
 
 use std::ops::ControlFlow;
 

@@ -7,6 +7,8 @@ pub(crate) mod dml;
 pub(crate) mod external_table;
 pub(crate) mod leading_with;
 pub(crate) mod merge;
+pub(crate) mod on_conflict;
+pub(crate) mod returning;
 pub(crate) mod prepare;
 pub(crate) mod refresh;
 pub(crate) mod summarize;

@@ -9,6 +9,7 @@ mod memory;
 mod planning;
 mod type_names;
 
+use datafusion::arrow::error::ArrowError;
 use datafusion::common::{Column, SchemaError, TableReference};
 use datafusion::error::DataFusionError;
 
@@ -17,6 +18,12 @@ use crate::common::units::HIDDEN;
 
 /// Recognizes one DataFusion message.
 type Translation = fn(&str) -> Option<Error>;
+
+impl From<ArrowError> for Error {
+    fn from(error: ArrowError) -> Self {
+        DataFusionError::from(error).into()
+    }
+}
 
 impl From<DataFusionError> for Error {
     fn from(error: DataFusionError) -> Self {

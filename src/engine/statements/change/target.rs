@@ -14,7 +14,7 @@ use crate::engine::constraints::TableRules;
 
 /// The kind of statement, for messages and the history of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verb {
+pub(in crate::engine) enum Verb {
     Delete,
     Insert,
     Merge,
@@ -23,21 +23,21 @@ pub(super) enum Verb {
 }
 
 /// One version of a table that a statement changes.
-pub(super) struct ChangeTarget {
+pub(in crate::engine) struct ChangeTarget {
     /// The columns as queries see them. Those that are NOT NULL are not nullable.
-    pub(super) schema: SchemaRef,
+    pub(in crate::engine) schema: SchemaRef,
     /// The rows, with these columns and then their row IDs.
-    pub(super) rows: Arc<dyn TableProvider>,
+    pub(in crate::engine) rows: Arc<dyn TableProvider>,
     /// A row in which one of these columns changes is deleted and inserted again.
-    pub(super) partition_columns: Vec<usize>,
+    pub(in crate::engine) partition_columns: Vec<usize>,
     /// The caller enforces them, and NOT NULL.
-    pub(super) rules: TableRules,
-    pub(super) writer: Box<dyn ChangeWriter>,
+    pub(in crate::engine) rules: TableRules,
+    pub(in crate::engine) writer: Box<dyn ChangeWriter>,
 }
 
 /// Applies the changes of one statement, on a thread that may block. It writes nothing until it
 /// gets the first change.
-pub(super) trait ChangeWriter: Send {
+pub(in crate::engine) trait ChangeWriter: Send {
     /// Updates or deletes rows of a file. Row IDs ascend from call to call.
     fn edit(&mut self, file: usize, edits: RowEdits) -> Result<()>;
 

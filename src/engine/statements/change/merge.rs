@@ -1,0 +1,133 @@
+//! MERGE INTO. The source is evaluated once. A join finds the matched rows, and two more queries
+//! the others, so a clause sees only the tables that it has rows of.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{AsArray, BooleanArray, BooleanBufferBuilder, RecordBatch};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, UInt64Type};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::sql::sqlparser::ast::{Expr, Join, JoinConstraint, JoinOperator, Merge};
+use futures::TryStreamExt;
+
+use super::collect::Changes;
+use super::{Change, alias_of, new_spool, register};
+use crate::common::error::Result;
+use crate::common::row_edits::{ROW_ID, split_row_id};
+use crate::common::units::unique_names;
+use crate::engine::planner::Planner;
+use crate::exec::spool::SpoolWriter;
+use crate::sql::ast::build;
+use crate::sql::statement::dml::{Rows, select_values};
+use crate::sql::statement::merge::{LoweredMerge, Side};
+use crate::sql::types::logical::LogicalTypes;
+
+/// The source of a MERGE.
+pub(super) struct Source {
+    pub(super) plan: Arc<dyn ExecutionPlan>,
+    pub(super) side: Side,
+    pub(super) types: LogicalTypes,
+}
+
+/// The rows that the join has matched.
+pub(super) struct Matches {
+    pub(super) source_row_id: Expr,
+    /// A bit for each row of each batch of the source.
+    is_unmatched: Vec<BooleanBufferBuilder>,
+    /// The row IDs of the target, if a clause is for the others.
+    targets: Option<SpoolWriter>,
+}
+
+impl Matches {
+    /// `pairs` starts with the row IDs of the target and of the source.
+    pub(super) fn record(&mut self, pairs: &RecordBatch) -> Result<()> {
+        for id in pairs.column(1).as_primitive::<UInt64Type>().values() {
+            let (batch, position) = split_row_id(*id);
+            self.is_unmatched[batch].set_bit(position as usize, false);
+        }
+        self.targets.as_mut().map_or(Ok(()), |targets| Ok(targets.push(&pairs.project(&[0])?)?))
+    }
+}
+
+pub(super) async fn collect_merge(
+    planner: &mut Planner<'_>,
+    change: &Change<'_>,
+    merge: &Merge,
+) -> Result<Changes> {
+    // A sample of the files of a location may lack some of its columns.
+    planner.executor.files.select_all();
+    let query = build::statement(build::select_all(merge.source.clone()));
+    let (plan, types) = planner
+        .plan_with(&query, change.request, async |planner, bound| {
+            let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+            Ok((planner.plan_in_order(&plan).await?, types))
+        })
+        .await?;
+    let columns = unique_names(plan.schema().fields().iter().map(|field| field.name().clone()));
+    let side = Side { alias: alias_of(planner, &merge.source), columns };
+    let lowered = LoweredMerge::new(merge, &change.side, &side)?;
+    merge_source(planner, change, lowered, Source { plan, side, types }).await
+}
+
+pub(super) async fn merge_source(
+    planner: &Planner<'_>,
+    change: &Change<'_>,
+    merge: LoweredMerge,
+    source: Source,
+) -> Result<Changes> {
+    // The chosen column types are those of the source's locations.
+    let planner = &mut planner.with_inferred_types();
+    let has_clause = |rows: Rows| merge.clauses.iter().any(|clause| clause.rows == rows);
+    let mut changes = Changes::new(planner, change, merge.clauses.clone())?;
+    let (schema, mut spool) = (source.plan.schema(), new_spool(planner));
+    let mut batches = planner.executor.stream_rows(source.plan).await?;
+    while let Some(batch) = batches.try_next().await? {
+        spool.push(&batch)?;
+    }
+    drop(batches);
+    let fields = schema.fields().iter().zip(&source.side.columns);
+    let fields = fields.map(|(field, name)| Field::new(name, field.data_type().clone(), true));
+    let rows = spool.to_table(&Schema::new(fields.collect::<Vec<_>>()));
+    let all_set = |len: usize| {
+        let mut bits = BooleanBufferBuilder::new(len);
+        bits.append_n(len, true);
+        bits
+    };
+    let mut matches = Matches {
+        source_row_id: source.side.column(build::name(ROW_ID)),
+        is_unmatched: rows.batch_lens().map(all_set).collect(),
+        targets: has_clause(Rows::TargetOnly).then(|| new_spool(planner)),
+    };
+
+    let target = change.register_target(planner);
+    let relation = register(planner, Arc::new(rows.clone()), &source.side, &source.types);
+    let join = |values| {
+        let mut select = select_values(values, target.clone());
+        let join_operator = JoinOperator::Join(JoinConstraint::On(merge.condition.clone()));
+        select.from[0].joins.push(Join { relation, global: false, join_operator });
+        build::select_query(select)
+    };
+    changes.collect(planner, change, Rows::Matched, join, Some(&mut matches)).await?;
+
+    if let Some(matched) = &matches.targets {
+        let schema = Schema::new(vec![Field::new("id", DataType::UInt64, true)]);
+        let matched = planner.add_hidden_table(Arc::new(matched.to_table(&schema)));
+        let mut same = select_values(vec![build::number(1)], build::table(matched, None, None));
+        same.selection =
+            Some(build::eq(build::identifier("id"), change.side.column(build::name(ROW_ID))));
+        let unmatched = |values| {
+            let (mut select, subquery) =
+                (select_values(values, target), Box::new(build::select_query(same)));
+            select.selection = Some(Expr::Exists { subquery, negated: true });
+            build::select_query(select)
+        };
+        changes.collect(planner, change, Rows::TargetOnly, unmatched, None).await?;
+    }
+    if has_clause(Rows::SourceOnly) {
+        let bits = matches.is_unmatched.iter_mut().map(|bits| BooleanArray::from(bits.finish()));
+        let rows = Arc::new(rows.with_selection(bits.collect()));
+        let rows = register(planner, rows, &source.side, &source.types);
+        let unmatched = |values| build::select_query(select_values(values, rows));
+        changes.collect(planner, change, Rows::SourceOnly, unmatched, None).await?;
+    }
+    Ok(changes)
+}

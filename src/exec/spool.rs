@@ -1,0 +1,246 @@
+//! A spool: rows that a statement keeps between its queries, in memory up to a budget and then on
+//! disk. It can be scanned any number of times, with a row ID for each row.
+
+use std::fmt;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::physical_plan::statistics::StatisticsArgs;
+use datafusion::arrow::array::{ArrayRef, BooleanArray, RecordBatch, UInt64Array};
+use datafusion::arrow::compute::filter_record_batch;
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::stats::Precision;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{Result, Statistics, internal_datafusion_err};
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::logical_expr::{Expr, TableType};
+use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_plan::coop::cooperative;
+use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType, SchedulingType};
+use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, SpillMetrics};
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use datafusion::physical_plan::{
+    DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
+};
+
+use super::spill::{Frugal, RowWriter, SpilledRows, with_columns};
+use crate::common::row_edits::{POSITION_BITS, ROW_ID};
+use crate::common::string_view::compact_batch;
+
+/// A scan has one partition for at least this many rows.
+const PARTITION_ROWS_MIN: usize = 100_000;
+
+/// Collects the batches of a [`Spool`].
+pub(crate) struct SpoolWriter {
+    parts: Vec<Part>,
+    reservation: MemoryReservation,
+    memory_bytes: usize,
+    disk: RowWriter,
+}
+
+impl SpoolWriter {
+    pub(crate) fn new(context: &Arc<TaskContext>, memory_bytes: usize) -> Self {
+        SpoolWriter {
+            parts: Vec::new(),
+            reservation: MemoryConsumer::new("Spool").register(context.memory_pool()),
+            memory_bytes: if Frugal::is_on(context) { 0 } else { memory_bytes },
+            disk: RowWriter::new(context, SpillMetrics::new(&ExecutionPlanMetricsSet::new(), 0)),
+        }
+    }
+
+    pub(crate) fn push(&mut self, batch: &RecordBatch) -> Result<()> {
+        if batch.num_rows() == 0 {
+            return Ok(());
+        }
+        let batch = compact_batch(batch)?;
+        let len_bytes = batch.get_array_memory_size();
+        if self.reservation.size() + len_bytes <= self.memory_bytes
+            && self.reservation.try_grow(len_bytes).is_ok()
+        {
+            self.parts.push(Part::InMemory(batch));
+        } else {
+            let mut rows = SpilledRows::default();
+            self.disk.write(&batch, &mut rows)?;
+            self.parts.push(Part::OnDisk(rows));
+        }
+        Ok(())
+    }
+
+    /// The rows so far, which have the types of `schema`.
+    pub(crate) fn to_table(&self, schema: &Schema) -> Spool {
+        Spool::new(schema, self.parts.iter().cloned().collect())
+    }
+}
+
+/// One batch.
+#[derive(Clone)]
+enum Part {
+    InMemory(RecordBatch),
+    OnDisk(SpilledRows),
+}
+
+/// A table of batches, whose last column has the row IDs.
+#[derive(Clone)]
+pub(crate) struct Spool {
+    schema: SchemaRef,
+    parts: Arc<[Part]>,
+    /// For each batch, the only rows that scans return.
+    selection: Option<Arc<[BooleanArray]>>,
+}
+
+impl fmt::Debug for Spool {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Spool({} batches)", self.parts.len())
+    }
+}
+
+impl Spool {
+    fn new(schema: &Schema, parts: Arc<[Part]>) -> Self {
+        let mut fields = schema.fields().to_vec();
+        fields.push(Arc::new(Field::new(ROW_ID, DataType::UInt64, false)));
+        Spool { schema: Arc::new(Schema::new(fields)), parts, selection: None }
+    }
+
+    pub(crate) fn from_batches(schema: &Schema, batches: &[RecordBatch]) -> Self {
+        Spool::new(schema, batches.iter().cloned().map(Part::InMemory).collect())
+    }
+
+    pub(crate) fn with_selection(&self, selection: Vec<BooleanArray>) -> Self {
+        Spool { selection: Some(selection.into()), ..self.clone() }
+    }
+
+    /// The number of rows in each batch.
+    pub(crate) fn batch_lens(&self) -> impl Iterator<Item = usize> {
+        self.parts.iter().map(|part| match part {
+            Part::InMemory(batch) => batch.num_rows(),
+            Part::OnDisk(rows) => rows.row_count(),
+        })
+    }
+
+    /// All batches as they were added, without row IDs.
+    pub(crate) fn into_batches(self) -> impl Iterator<Item = Result<RecordBatch>> + Send {
+        (0..self.parts.len()).map(move |idx| self.read(idx))
+    }
+
+    fn read(&self, idx: usize) -> Result<RecordBatch> {
+        match self.parts[idx].clone() {
+            Part::InMemory(batch) => Ok(batch),
+            Part::OnDisk(rows) => {
+                rows.read().next().ok_or_else(|| internal_datafusion_err!("an empty spool part"))?
+            }
+        }
+    }
+
+    fn estimate(&self, schema: &Schema) -> Statistics {
+        let row_count = Precision::Inexact(self.batch_lens().sum());
+        Statistics::new_unknown(schema).with_num_rows(row_count)
+    }
+}
+
+#[async_trait]
+impl TableProvider for Spool {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Temporary
+    }
+
+    fn statistics(&self) -> Option<Statistics> {
+        Some(self.estimate(&self.schema))
+    }
+
+    async fn scan(
+        &self,
+        state: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        _filters: &[Expr],
+        _limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let all = || (0..self.schema.fields().len()).collect();
+        let projection = projection.cloned().unwrap_or_else(all);
+        let useful_count = self.batch_lens().sum::<usize>() / PARTITION_ROWS_MIN;
+        let partition_count = useful_count.min(state.config().target_partitions()).max(1);
+        let properties = PlanProperties::new(
+            EquivalenceProperties::new(Arc::new(self.schema.project(&projection)?)),
+            Partitioning::UnknownPartitioning(partition_count),
+            EmissionType::Incremental,
+            Boundedness::Bounded,
+        );
+        let properties = Arc::new(properties.with_scheduling_type(SchedulingType::Cooperative));
+        Ok(Arc::new(SpoolScanExec { spool: self.clone(), projection, properties }))
+    }
+}
+
+#[derive(Debug, Clone)]
+struct SpoolScanExec {
+    spool: Spool,
+    projection: Vec<usize>,
+    properties: Arc<PlanProperties>,
+}
+
+impl SpoolScanExec {
+    fn read(&self, idx: usize) -> Result<RecordBatch> {
+        let batch = self.spool.read(idx)?;
+        let (first, row_count) = ((idx as u64) << POSITION_BITS, batch.num_rows());
+        let row_ids = || -> ArrayRef {
+            Arc::new(UInt64Array::from((first..first + row_count as u64).collect::<Vec<_>>()))
+        };
+        let columns =
+            self.projection.iter().map(|at| batch.columns().get(*at).map_or_else(row_ids, Arc::clone));
+        let batch = with_columns(&self.schema(), columns.collect(), row_count)?;
+        match &self.spool.selection {
+            Some(selection) => Ok(filter_record_batch(&batch, &selection[idx])?),
+            None => Ok(batch),
+        }
+    }
+}
+
+impl DisplayAs for SpoolScanExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl ExecutionPlan for SpoolScanExec {
+    fn name(&self) -> &'static str {
+        "SpoolScanExec"
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        &self.properties
+    }
+
+    fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
+        Vec::new()
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(
+        self: Arc<Self>,
+        _: Vec<Arc<dyn ExecutionPlan>>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(self)
+    }
+
+    fn statistics_from_inputs(&self, _: &[Arc<Statistics>], _: &StatisticsArgs) -> Result<Arc<Statistics>> {
+        Ok(Arc::new(self.spool.estimate(&self.schema())))
+    }
+
+    fn execute(&self, partition: usize, _: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        let (scan, partition_count) = (self.clone(), self.properties.partitioning.partition_count());
+        let start = |partition: usize| self.spool.parts.len() * partition / partition_count;
+        let batches = (start(partition)..start(partition + 1)).map(move |idx| scan.read(idx));
+        let batches = RecordBatchStreamAdapter::new(self.schema(), futures::stream::iter(batches));
+        Ok(Box::pin(cooperative(batches)))
+    }
+}
