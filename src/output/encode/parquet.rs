@@ -273,7 +273,7 @@ impl PageStore for Shared {
 
 /// The pages of a column chunk as they stand in the file, each with its checksum, and what is to be said of
 /// them in the footer.
-pub(super) fn with_checksums(
+pub(in crate::output) fn with_checksums(
     blobs: Vec<Bytes>,
     mut close: ColumnCloseResult,
 ) -> Result<(Chunk, ColumnCloseResult)> {
@@ -368,9 +368,15 @@ fn with_checksum(header: &[u8], body: &[u8]) -> Option<(Bytes, bool)> {
 }
 
 /// Pages that follow each other.
-pub(super) struct Chunk {
+pub(in crate::output) struct Chunk {
     blobs: VecDeque<Bytes>,
     len: usize,
+}
+
+impl From<Bytes> for Chunk {
+    fn from(pages: Bytes) -> Self {
+        Chunk { len: pages.len(), blobs: VecDeque::from([pages]) }
+    }
 }
 
 impl Length for Chunk {
@@ -396,7 +402,7 @@ impl ChunkReader for Chunk {
 }
 
 /// What is left to be read of pages.
-pub(super) struct Blob(VecDeque<Bytes>);
+pub(in crate::output) struct Blob(VecDeque<Bytes>);
 
 impl Blob {
     fn skip(&mut self, mut count: usize) {

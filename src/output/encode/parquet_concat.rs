@@ -14,7 +14,7 @@ use parquet::column::reader::ColumnReaderImpl;
 use parquet::column::writer::{ColumnCloseResult, ColumnWriterImpl};
 use parquet::data_type::{self as physical, DataType};
 use parquet::errors::ParquetError;
-use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
+use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData, RowGroupMetaData};
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesPtr};
 use parquet::file::serialized_reader::SerializedPageReader;
 use parquet::file::writer::{SerializedFileWriter, SerializedPageWriter, TrackedWrite};
@@ -148,11 +148,8 @@ fn copy_chunk<T: DataType>(
     writer: &mut ColumnWriterImpl<'_, T>,
 ) -> Result<(), ParquetError> {
     let row_count = usize::try_from(source.metadata.num_rows())?;
-    let chunk = source.metadata.column(leaf).clone().into_builder();
-    let chunk = chunk.set_dictionary_page_offset(None).set_data_page_offset(0).build()?;
-    let bytes = Arc::new(source.chunks[leaf].clone());
-    let pages = SerializedPageReader::new(bytes, &chunk, row_count, None)?;
-    let mut reader = ColumnReaderImpl::<T>::new(Arc::clone(column), Box::new(pages));
+    let mut reader =
+        open_chunk::<T>(source.metadata.column(leaf), &source.chunks[leaf], row_count)?;
     let (mut values, mut definitions, mut repetitions) = (Vec::new(), Vec::new(), Vec::new());
     let mut copied_count = 0;
     loop {
@@ -183,8 +180,20 @@ fn copy_chunk<T: DataType>(
     Ok(())
 }
 
+/// A decoder for the bytes of a column chunk.
+pub(in crate::output) fn open_chunk<T: DataType>(
+    chunk: &ColumnChunkMetaData,
+    bytes: &Bytes,
+    row_count: usize,
+) -> Result<ColumnReaderImpl<T>, ParquetError> {
+    let chunk = chunk.clone().into_builder();
+    let chunk = chunk.set_dictionary_page_offset(None).set_data_page_offset(0).build()?;
+    let pages = SerializedPageReader::new(Arc::new(bytes.clone()), &chunk, row_count, None)?;
+    Ok(ColumnReaderImpl::<T>::new(chunk.column_descr_ptr(), Box::new(pages)))
+}
+
 /// Collects the header and the body of each page.
-struct PageCollector<'a>(&'a mut Vec<Bytes>);
+pub(in crate::output) struct PageCollector<'a>(pub(in crate::output) &'a mut Vec<Bytes>);
 
 impl PageWriter for PageCollector<'_> {
     fn write_page(&mut self, page: CompressedPage) -> Result<PageWriteSpec, ParquetError> {

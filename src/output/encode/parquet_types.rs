@@ -14,7 +14,7 @@ use datafusion::arrow::error::ArrowError;
 use crate::common::nested_types::map_scalar_types;
 
 /// The type in which a column is written, with `finest` in place of nanoseconds.
-pub(super) fn storable_type(data_type: &DataType, finest: TimeUnit) -> DataType {
+pub(in crate::output) fn storable_type(data_type: &DataType, finest: TimeUnit) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         DataType::Timestamp(unit, zone) => {
             DataType::Timestamp((*unit).clamp(TimeUnit::Millisecond, finest), zone.clone())

@@ -1,0 +1,171 @@
+//! A Parquet file that is being rewritten: its column chunks as they are stored, and the metadata
+//! that remains valid when they are copied.
+//!
+//! The new file names another writer and declares column orders, so readers trust all its bounds.
+//! Those that are unsound must not be copied.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
+use parquet::arrow::arrow_reader::{
+    ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder,
+};
+use parquet::arrow::{ProjectionMask, parquet_to_arrow_schema};
+use parquet::bloom_filter::Sbbf;
+use parquet::column::writer::ColumnCloseResult;
+use parquet::errors::{ParquetError, Result};
+use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
+use parquet::file::reader::ChunkReader;
+
+use super::metadata::catch_decoder_errors;
+use super::raw_types::{decode_column, decoded_type, map_leaves};
+use super::validate_metadata::check_pages;
+use super::{ParquetLayout, inspect, int96};
+use crate::common::error::Error;
+use crate::formats::FormatDetails;
+use crate::formats::compression::Compression;
+use crate::formats::source_file::{OpenFile, SourceFile};
+
+pub(crate) struct Original {
+    /// Without the column mapping of a table.
+    pub(crate) layout: ParquetLayout,
+    pub(crate) file: OpenFile,
+    source: Arc<SourceFile>,
+    /// The footer with its page index, if every chunk has a readable offset index.
+    indexed: Option<ParquetMetaData>,
+    memory_bytes: usize,
+}
+
+impl Original {
+    pub(crate) fn open(source: &Arc<SourceFile>, memory_bytes: usize) -> Result<Self> {
+        let file = source.open()?;
+        let FormatDetails::Parquet(layout) = inspect(source, Compression::None)?.details else {
+            return Err(Error::internal("a Parquet file has no footer").into());
+        };
+        let indexed = catch_decoder_errors(&source.name, || {
+            let reader = ParquetMetaDataReader::new_with_metadata(layout.metadata.as_ref().clone());
+            let mut reader = reader.with_page_index_policy(PageIndexPolicy::Optional);
+            reader.read_page_indexes(&file)?;
+            reader.finish()
+        });
+        let indexed = indexed.ok().filter(|footer| footer.offset_index().is_some());
+        Ok(Original { layout, file, source: Arc::clone(source), indexed, memory_bytes })
+    }
+
+    pub(crate) fn has_page_index(&self) -> bool {
+        self.indexed.is_some()
+    }
+
+    /// The schema from which to derive a new Arrow hint. INT96 columns keep their hinted unit.
+    pub(crate) fn hinted_schema(&self) -> Result<Schema> {
+        let file = self.layout.sanitized.file_metadata();
+        parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
+    }
+
+    /// The name of the type that makes a column unreadable, if any.
+    pub(crate) fn unsupported_type(&self, column: &str) -> Option<&String> {
+        self.layout.types.unsupported.get(column)
+    }
+
+    pub(crate) fn read_chunk(&self, group: usize, leaf: usize) -> Result<Bytes> {
+        let group = self.layout.metadata.row_group(group);
+        let (start, len) = group.column(leaf).byte_range();
+        let bytes = self.file.get_bytes(start, usize::try_from(len)?)?;
+        check_pages(&bytes, group.num_rows() as u64, Some(self.memory_bytes))?;
+        Ok(bytes)
+    }
+
+    /// The metadata for a copy of a chunk, with offsets from the start of the chunk.
+    pub(crate) fn describe_chunk(&self, group: usize, leaf: usize) -> Result<ColumnCloseResult> {
+        let chunk = self.layout.metadata.row_group(group).column(leaf);
+        let sanitized = self.layout.sanitized.row_group(group).column(leaf);
+        let start = chunk.byte_range().0 as i64;
+        let metadata = (chunk.clone().into_builder())
+            .set_dictionary_page_offset(chunk.dictionary_page_offset().map(|_| 0))
+            .set_data_page_offset(chunk.data_page_offset() - start);
+        let statistics = chunk.statistics().zip(sanitized.statistics());
+        let is_sound = statistics.is_some_and(|(stored, safe)| {
+            safe.min_bytes_opt().is_some() && safe.min_is_exact() == stored.min_is_exact()
+        });
+        let metadata = match statistics {
+            _ if is_sound => metadata,
+            // Sanitizing makes up a null count where there is none.
+            Some((stored, safe)) if stored.null_count_opt().is_some() => {
+                metadata.set_statistics(safe.clone())
+            }
+            _ => metadata.clear_statistics(),
+        };
+        let indexed = self.indexed.as_ref();
+        let column_index = indexed
+            .filter(|_| is_sound || sanitized.column_index_offset().is_some())
+            .and_then(|footer| footer.column_index()?.get(group)?.get(leaf).cloned());
+        let mut offset_index =
+            indexed.and_then(|footer| footer.offset_index()?.get(group)?.get(leaf).cloned());
+        for page in offset_index.iter_mut().flat_map(|index| &mut index.page_locations) {
+            page.offset -= start;
+        }
+        let bloom_filter = catch_decoder_errors(&self.source.name, || {
+            match chunk.bloom_filter_length().unwrap_or(0) as u64 > self.source.identity.len {
+                true => Ok(None),
+                false => Sbbf::read_from_column_chunk(chunk, &self.file),
+            }
+        });
+        Ok(ColumnCloseResult {
+            bytes_written: chunk.byte_range().1,
+            rows_written: self.layout.metadata.row_group(group).num_rows() as u64,
+            metadata: metadata.build()?,
+            bloom_filter: bloom_filter.ok().flatten(),
+            column_index,
+            offset_index,
+        })
+    }
+
+    /// Decodes a top-level column of a row group. Fails if that would drop digits.
+    pub(crate) fn decode(
+        &self,
+        group: usize,
+        root: usize,
+        mut consume: impl FnMut(ArrayRef) -> Result<()>,
+    ) -> Result<()> {
+        let ParquetLayout { sanitized, schema, types, .. } = &self.layout;
+        let mask = ProjectionMask::roots(sanitized.file_metadata().schema_descr(), [root]);
+        let chunks = sanitized.row_group(group).columns().iter().enumerate();
+        for (leaf, chunk) in chunks.filter(|(leaf, _)| mask.leaf_included(*leaf)) {
+            let pages = self.read_chunk(group, leaf)?;
+            if types.truncated_leaves.contains(&leaf) && int96::has_nanoseconds(chunk, &pages) {
+                let message = "another type would lose the nanoseconds of its INT96 timestamps";
+                return Err(ParquetError::NYI(message.into()));
+            }
+        }
+        let options = ArrowReaderOptions::new().with_schema(Arc::clone(schema));
+        let footer = ArrowReaderMetadata::try_new(Arc::clone(sanitized), options)?;
+        let reader =
+            ParquetRecordBatchReaderBuilder::new_with_metadata(self.source.open()?, footer);
+        for batch in reader.with_row_groups(vec![group]).with_projection(mask).build()? {
+            consume(decode_column(batch?.column(0), &schema.fields()[root])?)?;
+        }
+        Ok(())
+    }
+}
+
+/// A column as its values are: decoded, without dictionaries, and with strings and bytes as views.
+pub(crate) fn value_field(field: &FieldRef) -> FieldRef {
+    let decoded = Arc::new(field.as_ref().clone().with_data_type(decoded_type(field)));
+    map_leaf_types(&decoded, |leaf| {
+        let values = if let DataType::Dictionary(_, values) = leaf { &**values } else { leaf };
+        match values {
+            DataType::Utf8 | DataType::LargeUtf8 => DataType::Utf8View,
+            DataType::Binary | DataType::LargeBinary => DataType::BinaryView,
+            other => other.clone(),
+        }
+    })
+}
+
+/// Replaces the types of the leaves of a column. A dictionary is a leaf.
+pub(crate) fn map_leaf_types(field: &FieldRef, map: impl Fn(&DataType) -> DataType) -> FieldRef {
+    map_leaves(field, &mut |leaf| {
+        Arc::new(leaf.as_ref().clone().with_data_type(map(leaf.data_type())))
+    })
+}
