@@ -34,6 +34,7 @@ use super::table_functions::files::{numbers, texts};
 use super::{Dataset, DatasetFile, LayoutCache, OpenRequest, REQUESTS_MAX, in_parallel};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{Counts, Notes};
+use crate::common::time_zone::UTC;
 use crate::formats::column_cache::ColumnCache;
 use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
@@ -253,7 +254,27 @@ impl DeltaTable {
 
     /// All files as a dataset, for the functions that describe files. Blocks.
     pub(crate) fn open_all_files(&self) -> Result<Dataset> {
-        self.open_files(&(0..self.0.files.len()).collect::<Vec<_>>())
+        let all: Vec<usize> = (0..self.0.files.len()).collect();
+        self.open_files(&all).map_err(|error| self.retry_if_latest(error))
+    }
+
+    /// Makes a missing file a conflict if there is a newer version, for which VACUUM may have
+    /// deleted it. Blocks.
+    fn retry_if_superseded(&self, error: Error) -> Error {
+        let version = &self.0.version;
+        let latest = || version.log().table_version(None, &UTC.into());
+        let is_superseded = error.code() == ErrorCode::UndefinedFile
+            && latest().is_ok_and(|latest| latest.number() > version.number());
+        if is_superseded {
+            error.with_code(ErrorCode::SerializationFailure).transient()
+        } else {
+            error
+        }
+    }
+
+    /// The same, except for time travel, where another attempt would read the same version.
+    fn retry_if_latest(&self, error: Error) -> Error {
+        if self.0.options.as_of.is_some() { error } else { self.retry_if_superseded(error) }
     }
 
     /// Reads the footers and deletion vectors of the files at these positions. Blocks.

@@ -32,7 +32,11 @@ impl DeltaTable {
     }
 
     /// The positions of the files that may have matching rows.
-    fn prune(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<usize>> {
+    pub(in crate::dataset) fn prune(
+        &self,
+        state: &dyn Session,
+        filters: &[Expr],
+    ) -> Result<Vec<usize>> {
         let table = self.0.as_ref();
         let (on_partitions, on_rows): (Vec<Expr>, Vec<Expr>) =
             filters.iter().cloned().partition(|filter| self.is_partition_filter(filter));
@@ -101,6 +105,22 @@ impl DeltaTable {
         }
     }
 
+    /// Runs [`Self::open_for_scan`] on a thread that may block.
+    pub(in crate::dataset) async fn open_untimed(
+        &self,
+        positions: Vec<usize>,
+        limit: Option<usize>,
+    ) -> crate::Result<Dataset> {
+        let table = self.clone();
+        let opened = tokio::task::spawn_blocking(move || {
+            let mut opened = None;
+            (table.0.run_untimed)(&mut || opened = Some(table.open_for_scan(&positions, limit)));
+            opened.map(|opened| opened.map_err(|error| table.retry_if_latest(error)))
+        });
+        let failed = || Error::internal("the task that opens data files failed");
+        opened.await.ok().flatten().ok_or_else(failed)?
+    }
+
     /// Opens the files at `positions`, or only the first ones if these have `limit` rows.
     fn open_for_scan(&self, positions: &[usize], limit: Option<usize>) -> crate::Result<Dataset> {
         if let Some(limit) = limit.map(|limit| limit as u64) {
@@ -162,16 +182,8 @@ impl TableProvider for DeltaTable {
         let positions = self.prune(state, filters)?;
         let mut filters = filters.to_vec();
         filters.retain(|filter| !self.is_partition_filter(filter));
-        let (table, row_limit) = (self.clone(), limit.filter(|_| filters.is_empty()));
-        let opened = tokio::task::spawn_blocking(move || {
-            let mut opened = None;
-            (table.0.run_untimed)(&mut || {
-                opened = Some(table.open_for_scan(&positions, row_limit))
-            });
-            opened
-        });
-        let failed = || Error::internal("the task that opens data files failed");
-        let dataset = opened.await.ok().flatten().ok_or_else(failed)??;
+        let row_limit = limit.filter(|_| filters.is_empty());
+        let dataset = self.open_untimed(positions, row_limit).await?;
         // The dataset has its partition columns last.
         let all: Vec<usize> = (0..self.0.schema.fields().len()).collect();
         let names = projection.unwrap_or(&all).iter().map(|idx| self.0.schema.field(*idx).name());

@@ -1,8 +1,10 @@
-//! Access to chosen files of a Delta Lake table, for a compaction that rewrites them.
+//! Access to chosen files of a Delta Lake table, for a statement that rewrites them.
 
 use super::DeltaTable;
 use crate::common::error::Result;
-use crate::dataset::Dataset;
+use crate::dataset::layout_cache::Layouts;
+use crate::dataset::{Dataset, DatasetFile};
+use crate::formats::{FormatOptions, InputFormat};
 use crate::storage::delta::DataFile;
 
 impl DeltaTable {
@@ -14,6 +16,14 @@ impl DeltaTable {
     /// The files at these positions of [`DeltaTable::files`] as a dataset, in the given order and
     /// with the partition columns last. Blocks.
     pub(crate) fn open_subset(&self, positions: &[usize]) -> Result<Dataset> {
-        self.open_files(positions)
+        self.open_files(positions).map_err(|error| self.retry_if_superseded(error))
+    }
+
+    /// A file with its layout as stored, and its deleted rows. Blocks.
+    pub(crate) fn open_stored(&self, file: &DataFile) -> Result<(DatasetFile, Vec<u64>)> {
+        let format =
+            FormatOptions { format: Some(InputFormat::Parquet), ..FormatOptions::default() };
+        let layouts = Layouts::load(&self.0.layouts, None, "", &[], &format);
+        self.open_file(file, &layouts).map_err(|error| self.retry_if_superseded(error))
     }
 }

@@ -22,12 +22,12 @@ use crate::storage::sandbox::Sandbox;
 /// Follows the stem of the first replaced file in the name of a new one.
 const MARKER: &str = ".compacted-";
 /// Leaves room for the marker, the ID and the extension in a file name of 255 bytes.
-const STEM_LEN_MAX_BYTES: usize = 180;
+pub(super) const STEM_LEN_MAX_BYTES: usize = 180;
 
 /// A commit that replaces files. If it is dropped before it is published, nothing changes.
 #[derive(Debug)]
 pub(crate) struct Replacement {
-    commit: Commit,
+    pub(super) commit: Commit,
     created_count: usize,
 }
 
@@ -108,8 +108,14 @@ impl Replacement {
 }
 
 impl Commit {
-    /// Fails unless each replaced file is still part of the dataset. The caller holds the lock.
+    /// Fails unless each replaced file is still part of the dataset, and each one that was read is
+    /// unchanged. The caller holds the lock.
     pub(super) fn check_replaced(&self) -> io::Result<()> {
+        for (path, then) in &self.read {
+            if !fs::metadata(self.target.join(path)).is_ok_and(|now| is_unchanged(then, &now)) {
+                return Err(conflict(path));
+            }
+        }
         let parents = self.replaced.iter().flat_map(|(path, _)| path.ancestors().skip(1));
         // A writer that died in a partition leaves files that only its own journal marks as removed.
         let mut removed = HashSet::new();
@@ -181,11 +187,11 @@ impl Commit {
 
 /// Whether a file is as it was `then`, and nobody can add to it without opening it.
 fn is_idle(path: &Path, then: &Metadata, open: &OpenFiles) -> bool {
-    fs::symlink_metadata(path).is_ok_and(|now| {
-        is_same(then, &now)
-            && (then.len(), then.modified().ok()) == (now.len(), now.modified().ok())
-            && !open.contains(&now)
-    })
+    fs::symlink_metadata(path).is_ok_and(|now| is_unchanged(then, &now) && !open.contains(&now))
+}
+
+fn is_unchanged(then: &Metadata, now: &Metadata) -> bool {
+    is_same(then, now) && (then.len(), then.modified().ok()) == (now.len(), now.modified().ok())
 }
 
 fn conflict(path: &Path) -> io::Error {

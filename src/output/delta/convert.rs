@@ -63,6 +63,12 @@ impl Converter {
         Ok(Converter { logical, physical, sources })
     }
 
+    /// Converts values of the column at a position in the table, without checking its NOT NULL.
+    pub(super) fn convert_column(&self, at: usize, values: &ArrayRef) -> Result<ArrayRef> {
+        let logical = self.logical.field(at);
+        Column(logical.name()).convert(values, logical, self.physical.field(at))
+    }
+
     pub(super) fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch> {
         let mut columns = Vec::with_capacity(self.sources.len());
         for (at, source) in self.sources.iter().enumerate() {

@@ -3,8 +3,10 @@
 //! Invariant: readers see the files only through the log, so a failed or killed write leaves the
 //! old version. Files are deleted unless the commit is, or may be, in the log.
 
+mod change;
 mod convert;
 mod data_files;
+mod footer_statistics;
 mod statistics;
 mod types;
 
@@ -14,6 +16,7 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use parking_lot::Mutex;
 
+pub(crate) use self::change::DeltaChange;
 use self::convert::Converter;
 use self::data_files::DataFiles;
 use self::statistics::Statistics;
@@ -54,12 +57,31 @@ impl DeltaWrite {
     pub(crate) fn begin(
         self,
         file: FileOptions,
-        mut options: PartitionedWriteOptions,
+        options: PartitionedWriteOptions,
         schema: &Schema,
         keys: Vec<usize>,
         objects: &Objects,
         notes: &Notes,
     ) -> Result<Option<PartitionedWriter>> {
+        let prepared = self.prepare(file, options, schema, keys, objects, notes)?;
+        let Some((destination, file, options)) = prepared else { return Ok(None) };
+        let layout = &destination.transaction.layout;
+        let (physical, keys) = (Arc::clone(&layout.physical), layout.keys.clone());
+        let format = OutputFormat::Parquet;
+        PartitionedWriter::new(Box::new(destination), format, file, options, physical, keys)
+            .map(Some)
+    }
+
+    /// The destination of the write, and the options as the table needs them.
+    fn prepare(
+        self,
+        file: FileOptions,
+        mut options: PartitionedWriteOptions,
+        schema: &Schema,
+        keys: Vec<usize>,
+        objects: &Objects,
+        notes: &Notes,
+    ) -> Result<Option<(TableDestination, FileOptions, PartitionedWriteOptions)>> {
         let DeltaWrite { table, operation, reads_table } = self;
         if options.batch.as_deref().map_or(Ok(false), |batch| table.has_batch(batch))? {
             return Ok(None);
@@ -76,7 +98,6 @@ impl DeltaWrite {
         let converter = Converter::new(&schema, &layout, notes)?;
         options.keeps_keys |= table.stores_partition_columns();
         let file = with_physical_names(file, &layout);
-        let (physical, keys) = (Arc::clone(&layout.physical), layout.keys.clone());
         let destination = TableDestination {
             files: DataFiles::new(&table, objects, &options.roots)?,
             indexed_columns: indexed_columns(&table, &layout, &file),
@@ -93,9 +114,7 @@ impl DeltaWrite {
             },
             table,
         };
-        let format = OutputFormat::Parquet;
-        PartitionedWriter::new(Box::new(destination), format, file, options, physical, keys)
-            .map(Some)
+        Ok(Some((destination, file, options)))
     }
 }
 
@@ -216,7 +235,10 @@ impl Destination for TableDestination {
         }
         match outcome {
             Outcome::Committed { replaced, checkpoint_error } => {
-                if !matches!(self.transaction.operation, Operation::Optimize(_)) {
+                if !matches!(
+                    self.transaction.operation,
+                    Operation::Optimize(_) | Operation::Change(..)
+                ) {
                     replaced.report(files.iter().map(|file| file.row_count).sum(), &self.notes);
                 }
                 if let Some(error) = checkpoint_error {

@@ -21,13 +21,13 @@ const STRING_CHARS_MAX: usize = 32;
 
 /// The statistics of each indexed column.
 #[derive(Debug, Default)]
-pub(super) struct Statistics(Vec<ColumnStatistics>);
+pub(super) struct Statistics(pub(super) Vec<ColumnStatistics>);
 
 #[derive(Debug)]
-struct ColumnStatistics {
-    null_count: u64,
+pub(super) struct ColumnStatistics {
+    pub(super) null_count: u64,
     /// `None` if all values are NULL, or the type has no bounds in the log.
-    bounds: Option<(ScalarValue, ScalarValue)>,
+    pub(super) bounds: Option<(ScalarValue, ScalarValue)>,
 }
 
 #[derive(Default, Serialize)]

@@ -18,6 +18,8 @@ pub(crate) enum Operation {
     ReplacePartitions,
     /// These, whose rows the new files contain. They must still be in the table, unchanged.
     Optimize(Vec<LiveFile>),
+    /// These, whose rows a statement such as `MERGE` has changed. The same condition applies.
+    Change(&'static str, Vec<LiveFile>),
 }
 
 impl Operation {
@@ -114,6 +116,7 @@ impl Transaction {
                 ("WRITE", json!({"mode": "Overwrite", "partitionBy": keys}))
             }
             Operation::Optimize(_) => ("OPTIMIZE", json!({})),
+            Operation::Change(name, _) => (name, json!({})),
         };
         let sum = |number: fn(&NewFile) -> u64| self.files.iter().map(number).sum::<u64>();
         json!({

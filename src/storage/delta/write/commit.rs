@@ -39,7 +39,7 @@ pub(crate) enum Outcome {
 }
 
 /// The result of the race for one version.
-enum Race {
+pub(super) enum Race {
     Won,
     Lost,
     Unknown(Error),
@@ -55,7 +55,11 @@ impl DeltaTable {
         let mut latest = self.clone();
         for attempt in 0..ATTEMPTS_MAX {
             gate.check()?;
+            let checked = latest.version();
             latest.refresh()?;
+            if matches!(transaction.operation, Operation::Change(..)) {
+                latest.check_commits_after(checked)?;
+            }
             if let Some(batch) = &transaction.batch
                 && latest.version() != self.version()
                 && latest.has_batch(batch)?
@@ -98,7 +102,7 @@ impl DeltaTable {
         Err(self.conflict(&format!("other writers took each of the next {ATTEMPTS_MAX} versions")))
     }
 
-    fn refresh(&mut self) -> Result<()> {
+    pub(super) fn refresh(&mut self) -> Result<()> {
         self.snapshot = match self.snapshot.take() {
             Some(known) => {
                 let latest = Snapshot::builder_from(known).build(self.log.engine());
@@ -148,20 +152,19 @@ impl DeltaTable {
                 }
                 Ok(removed)
             }
-            Operation::Optimize(merged) => {
+            Operation::Optimize(read) | Operation::Change(_, read) => {
                 let vectors: HashMap<_, _> =
                     live.iter().map(|file| (&file.path, &file.deletion_vector)).collect();
-                match merged.iter().all(|one| vectors.get(&one.path) == Some(&&one.deletion_vector))
-                {
-                    true => Ok(merged.clone()),
-                    false => Err(self.conflict("another writer changed a file that was merged")),
+                match read.iter().all(|one| vectors.get(&one.path) == Some(&&one.deletion_vector)) {
+                    true => Ok(read.clone()),
+                    false => Err(self.conflict("another writer changed a file that was read")),
                 }
             }
         }
     }
 
     /// The in-commit timestamp of the next version, if the table has them. They must increase.
-    fn next_timestamp(&self) -> Result<Option<i64>> {
+    pub(super) fn next_timestamp(&self) -> Result<Option<i64>> {
         let Some(snapshot) = &self.snapshot else { return Ok(None) };
         let last = snapshot.get_in_commit_timestamp(self.log.engine());
         let last = last.map_err(|error| self.log.error(error))?;
@@ -169,7 +172,7 @@ impl DeltaTable {
     }
 
     /// Tries to create a commit file, and finds out who did.
-    fn race(&self, url: &Url, bytes: Bytes) -> Result<Race> {
+    pub(super) fn race(&self, url: &Url, bytes: Bytes) -> Result<Race> {
         let storage = self.log.engine().storage_handler();
         let mut sent_count = 0;
         loop {
@@ -189,7 +192,7 @@ impl DeltaTable {
         }
     }
 
-    fn read_commit(&self, url: &Url) -> Result<Option<Bytes>, KernelError> {
+    pub(super) fn read_commit(&self, url: &Url) -> Result<Option<Bytes>, KernelError> {
         let storage = self.log.engine().storage_handler();
         match storage
             .read_files(vec![(url.clone(), None)])
@@ -208,7 +211,7 @@ impl DeltaTable {
     }
 
     /// Writes a checkpoint of the version that follows this one, if the table asks for it.
-    fn checkpoint_if_due(&self, version: u64) -> Result<()> {
+    pub(super) fn checkpoint_if_due(&self, version: u64) -> Result<()> {
         let is_due = self.is_checkpoint_due(version);
         let Some(previous) = self.snapshot.as_ref().filter(|_| is_due) else { return Ok(()) };
         let engine = self.log.engine();
@@ -217,14 +220,14 @@ impl DeltaTable {
         written.map(drop).map_err(|error| self.log.error(error))
     }
 
-    fn conflict(&self, cause: &str) -> Error {
+    pub(super) fn conflict(&self, cause: &str) -> Error {
         self.invalid(cause)
             .with_code(ErrorCode::SerializationFailure)
             .hint("nothing was written; run the statement again")
             .transient()
     }
 
-    fn unknown(&self, version: u64, cause: &Error) -> Error {
+    pub(super) fn unknown(&self, version: u64, cause: &Error) -> Error {
         let cause = cause.message();
         self.invalid(format!("it is unknown whether version {version} was committed: {cause}"))
             .with_code(ErrorCode::IoError)
@@ -242,7 +245,7 @@ fn sum_up(removed: &[LiveFile]) -> Replaced {
 }
 
 /// Waits for a random time, whose bound doubles with each attempt.
-fn back_off(attempt: u32) {
+pub(super) fn back_off(attempt: u32) {
     let bound_ms = 2_u64.saturating_pow(attempt.saturating_add(2)).min(BACKOFF_MAX_MS);
     std::thread::sleep(Duration::from_millis(rand::random_range(0..=bound_ms)));
 }

@@ -6,6 +6,7 @@
 //! layout     the columns of the data files, and changes to the schema
 //! actions    the contents of a commit
 //! commit     put-if-absent, conflicts and checkpoints
+//! conflicts  which concurrent commits a row change can follow
 //! ```
 //!
 //! The kernel replays the log and writes checkpoints. Commits are serialized here, because a lost
@@ -13,6 +14,7 @@
 
 mod actions;
 mod commit;
+mod conflicts;
 mod features;
 mod layout;
 

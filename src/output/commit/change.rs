@@ -1,0 +1,165 @@
+//! A row change in a local Parquet directory: patched files and new rows in one commit.
+//!
+//! Invariant: the commit fails with a transient error if a file that the statement has read was
+//! changed or removed. Files that were appended meanwhile stay.
+
+use std::collections::BTreeSet;
+use std::fs::{self, Metadata};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::SchemaRef;
+use parking_lot::Mutex;
+
+use super::destination::{Destination, join};
+use super::journal::Journal;
+use super::replace::{Replacement, STEM_LEN_MAX_BYTES};
+use super::turn::{Turn, dataset_root};
+use super::{Commit, JOURNAL};
+use crate::common::error::{Error, Result};
+use crate::output::partition::names::record_varchar_keys;
+use crate::output::{
+    FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
+};
+
+/// Follows the stem of a replaced file. It sorts next to `.parquet`, so files keep their order.
+const MARKER: &str = ".patch-";
+
+/// Starts the replacement of a file, on any thread.
+pub(crate) type CreateFile = Box<dyn FnOnce() -> Result<OutputFile> + Send>;
+
+/// How files with new rows are written.
+#[derive(Clone)]
+pub(crate) struct NewFiles {
+    pub(crate) schema: SchemaRef,
+    /// The positions of the partition keys, which are the last columns.
+    pub(crate) keys: Vec<usize>,
+    /// For each key, whether its directories have a leading zero, as in `month=01`.
+    pub(crate) is_padded: Vec<bool>,
+    pub(crate) file: FileOptions,
+    pub(crate) options: PartitionedWriteOptions,
+}
+
+/// All clones share one commit. If they are dropped before it is published, nothing changes.
+#[derive(Clone)]
+pub(crate) struct DirectoryChange {
+    commit: Arc<Mutex<Commit>>,
+    new: NewFiles,
+}
+
+impl DirectoryChange {
+    /// `read` has each file of the table: its path below `target`, and its metadata when it was
+    /// listed. The other methods take positions in this list.
+    pub(crate) fn begin(
+        target: &Path,
+        mut read: Vec<(PathBuf, Metadata)>,
+        turn: &Turn,
+        new: NewFiles,
+    ) -> Result<Self> {
+        let mut commit = Replacement::begin(target, &new.options.roots, &new.options.gate)?.commit;
+        read.push(turn.file.clone());
+        commit.read = read;
+        Ok(DirectoryChange { commit: Arc::new(Mutex::new(commit)), new })
+    }
+
+    /// Removes a file. The result starts its replacement, if it gets one.
+    pub(crate) fn replace(&self, file: usize) -> Result<CreateFile> {
+        let mut commit = self.commit.lock();
+        let (path, metadata) = commit.read[file].clone();
+        let absolute = commit.target.join(&path);
+        if fs::canonicalize(&absolute).map_err(|error| commit.to_error(&error))? != absolute {
+            let shown = absolute.display();
+            return Err(Error::unsupported(format!("changing {shown} through a symbolic link"))
+                .hint("change the directory that holds the file, or replace the link by a copy"));
+        }
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let split = name.rsplit_once('.').filter(|(_, end)| end.starts_with(['p', 'P']));
+        let (stem, extension) = split.unwrap_or((name.as_str(), "parquet"));
+        let stem = stem.split_once(MARKER).map_or(stem, |(original, _)| original);
+        let stem = &stem[..stem.floor_char_boundary(STEM_LEN_MAX_BYTES)];
+        let name = format!("{stem}{MARKER}{}-{file:05}.{extension}", commit.id);
+        let folder = path.parent().unwrap_or(Path::new("")).to_string_lossy().into_owned();
+        let (shared, permissions) = (Arc::clone(&self.commit), metadata.permissions());
+        commit.replaced.push((path, metadata));
+        Ok(Box::new(move || {
+            let mut commit = shared.lock();
+            let file = commit.stage_file(folder, name)?;
+            fs::set_permissions(file.target(), permissions).map_err(|it| commit.to_error(&it))?;
+            Ok(file)
+        }))
+    }
+
+    /// A writer of new rows. Its files wait for [`DirectoryChange::publish`].
+    pub(crate) fn row_writer(&self) -> Result<PartitionedWriter> {
+        let NewFiles { schema, keys, file, options, .. } = self.new.clone();
+        let (destination, format) = (Box::new(self.clone()), OutputFormat::Parquet);
+        let writer = PartitionedWriter::new(destination, format, file, options, schema, keys)?;
+        Ok(writer.with_existing_partitions(&self.commit.lock().target))
+    }
+
+    /// Adds a file without rows, which records the columns.
+    pub(crate) fn add_empty_file(&self, partition: &str) -> Result<()> {
+        let NewFiles { schema, keys, options, .. } = &self.new;
+        let count = schema.fields().len() - if options.keeps_keys { 0 } else { keys.len() };
+        let mut schema = Arc::unwrap_or_clone(record_varchar_keys(schema, keys));
+        schema.fields = schema.fields[..count].into();
+        let (file, format) = (self.create(partition, "parquet")?, OutputFormat::Parquet);
+        let writer = format.file_writer(Box::new(file.handle()), &Arc::new(schema), &self.new.file);
+        let written = writer.and_then(|writer| writer.finish());
+        written.map_err(|error| Error::cannot_write(file.target(), &error))?;
+        file.check(format, 0).map(drop)
+    }
+
+    pub(crate) fn publish(&self) -> Result<()> {
+        let commit = self.commit.lock();
+        commit.publish_change().map_err(|error| commit.to_error(&error))
+    }
+}
+
+impl Destination for DirectoryChange {
+    fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
+        let mut commit = self.commit.lock();
+        let mut folder = String::new();
+        for (depth, name) in partition.split('/').enumerate() {
+            folder = join(&folder, name);
+            if self.new.is_padded.get(depth) == Some(&true)
+                && matches!(name.as_bytes(), [.., b'=', b'0'..=b'9'])
+                && !commit.target.join(&folder).is_dir()
+            {
+                folder.insert(folder.len() - 1, '0');
+            }
+        }
+        commit.create(&folder, extension)
+    }
+
+    fn commit(self: Box<Self>, _files: &mut [Written]) -> Result<bool> {
+        Ok(true)
+    }
+}
+
+impl Commit {
+    fn publish_change(&self) -> io::Result<()> {
+        let parents = self.replaced.iter().flat_map(|(path, _)| path.ancestors().skip(1));
+        let parents = parents.filter(|folder| !folder.as_os_str().is_empty());
+        let folders: BTreeSet<PathBuf> = parents.map(|folder| self.target.join(folder)).collect();
+        // The writers of a subdirectory that is not a partition lock only its own journal.
+        let mut held = Vec::new();
+        for folder in folders.iter().rev() {
+            if dataset_root(folder) == folder.as_path() && folder.join(JOURNAL).is_dir() {
+                held.push(Journal::lock(folder, &self.disk, &self.gate)?);
+            }
+        }
+        held.extend(self.lock_dataset()?);
+        self.publish_through_journal()?;
+        // The name of an empty directory is a deleted value. The lock keeps other commits from
+        // moving files into one.
+        if let Ok(_journal) = Journal::lock(&self.target, &self.disk, &self.gate) {
+            for folder in folders.iter().rev() {
+                let _ = self.disk.0.pin(folder).and_then(fs::remove_dir);
+            }
+        }
+        drop(held);
+        Ok(())
+    }
+}

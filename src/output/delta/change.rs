@@ -1,0 +1,157 @@
+//! A row change in a Delta table: patched files and new rows in one commit.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
+use datafusion::arrow::datatypes::Schema;
+use parquet::file::metadata::ParquetMetaData;
+use percent_encoding::percent_decode_str;
+
+use super::footer_statistics::footer_statistics;
+use super::{DeltaWrite, TableDestination};
+use crate::common::error::{Error, Result};
+use crate::common::notes::Notes;
+use crate::output::commit::CreateFile;
+use crate::output::commit::destination::{Destination, join};
+use crate::output::{
+    FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
+};
+use crate::storage::delta::write::{DeltaTable, Layout, NewFile, Operation};
+use crate::storage::object_store::Objects;
+
+/// If it is dropped before the commit, its files are deleted.
+pub(crate) struct DeltaChange {
+    destination: Arc<TableDestination>,
+    /// The operation in the history of the table.
+    name: &'static str,
+    file: FileOptions,
+    options: PartitionedWriteOptions,
+    /// The name of each replacement, by the logged path of the file that it replaces.
+    replacements: HashMap<String, String>,
+}
+
+impl DeltaChange {
+    /// Fails if the table cannot be written to. New rows have the columns `schema`.
+    pub(crate) fn new(
+        table: DeltaTable,
+        name: &'static str,
+        schema: &Schema,
+        (file, options): (FileOptions, PartitionedWriteOptions),
+        objects: &Objects,
+        notes: &Notes,
+    ) -> Result<Self> {
+        let write = DeltaWrite { table, operation: Operation::Append, reads_table: false };
+        let prepared = write.prepare(file, options, schema, Vec::new(), objects, notes)?;
+        let (destination, file, options) =
+            prepared.ok_or_else(|| Error::internal("a row change has no batch"))?;
+        let destination = Arc::new(destination);
+        Ok(DeltaChange { destination, name, file, options, replacements: HashMap::new() })
+    }
+
+    pub(crate) fn layout(&self) -> &Layout {
+        &self.destination.transaction.layout
+    }
+
+    pub(crate) fn matches_field_ids(&self) -> bool {
+        let table = &self.destination.table;
+        table.maps_columns() && table.property("delta.columnMapping.mode") == Some("id")
+    }
+
+    /// Converts new values of a column to the type that data files have.
+    pub(crate) fn convert(&self, column: usize, values: &ArrayRef) -> Result<ArrayRef> {
+        self.destination.converter.convert_column(column, values)
+    }
+
+    /// Fails if the table is append-only.
+    pub(crate) fn check_removable(&self) -> Result<()> {
+        self.destination.table.check_writable(&Operation::Change(self.name, Vec::new()))
+    }
+
+    /// Prepares the replacement of the file that the log has as `path`.
+    pub(crate) fn replace(&mut self, path: &str) -> Result<CreateFile> {
+        if self.replacements.is_empty() {
+            self.check_removable()?;
+        }
+        // A path can lead anywhere, so only partition directories are kept.
+        let decoded = percent_decode_str(path).decode_utf8_lossy();
+        let folder = decoded.rsplit_once('/').map(|(folder, _)| folder);
+        let folder = folder.filter(|folder| folder.split(['/', '\\']).all(|it| it.contains('=')));
+        let name = format!("part-{:05}-{}.parquet", self.replacements.len(), uuid::Uuid::new_v4());
+        let name = join(folder.unwrap_or_default(), &name);
+        self.replacements.insert(path.to_string(), name.clone());
+        let destination = Arc::clone(&self.destination);
+        Ok(Box::new(move || {
+            destination.table.check_no_change_feed()?;
+            destination.files.create(&name)
+        }))
+    }
+
+    /// A writer of new rows. Its files wait for [`DeltaChange::commit`].
+    pub(crate) fn row_writer(&self) -> Result<PartitionedWriter> {
+        let destination = Box::new(NewRows(Arc::clone(&self.destination)));
+        let (file, options) = (self.file.clone(), self.options.clone());
+        let (schema, keys) = (Arc::clone(&self.layout().physical), self.layout().keys.clone());
+        PartitionedWriter::new(destination, OutputFormat::Parquet, file, options, schema, keys)
+    }
+
+    /// `removed` has logged paths, each with the size and the footer of its replacement, if any.
+    pub(crate) fn commit(
+        self,
+        mut removed: HashMap<&str, Option<(u64, ParquetMetaData)>>,
+        mut added: Vec<Written>,
+    ) -> Result<()> {
+        let matches_field_ids = self.matches_field_ids();
+        let mut destination = Arc::into_inner(self.destination)
+            .ok_or_else(|| Error::internal("a data file is still being written"))?;
+        let TableDestination { table, transaction, indexed_columns, .. } = &mut destination;
+        if !removed.is_empty() && !added.is_empty() {
+            table.check_no_change_feed()?;
+        }
+        let mut files = if removed.is_empty() { Vec::new() } else { table.files()?.live };
+        files.retain(|file| removed.contains_key(file.path.as_str()));
+        if files.len() != removed.len() {
+            let name = table.shown();
+            return Err(Error::data(format!(
+                "cannot modify {name}: its log lists a data file twice"
+            )));
+        }
+        for file in &files {
+            let Some((size, footer)) = removed.remove(file.path.as_str()).flatten() else {
+                continue;
+            };
+            let schema = &transaction.layout.physical;
+            transaction.files.push(NewFile {
+                path: self.replacements[&file.path].clone(),
+                size,
+                row_count: footer.file_metadata().num_rows().unsigned_abs(),
+                // Another spelling could mean another value in another time zone.
+                partition_values: file.partition_values.clone(),
+                statistics: footer_statistics(&footer, schema, indexed_columns, matches_field_ids),
+            });
+        }
+        transaction.operation = Operation::Change(self.name, files);
+        Box::new(destination).commit(&mut added).map(drop)
+    }
+}
+
+/// Writes to the table, and leaves the commit to the [`DeltaChange`].
+struct NewRows(Arc<TableDestination>);
+
+impl Destination for NewRows {
+    fn convert(&self, batch: &RecordBatch) -> Result<RecordBatch> {
+        self.0.convert(batch)
+    }
+
+    fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
+        self.0.create(partition, extension)
+    }
+
+    fn observe(&self, number: usize, rows: &RecordBatch) -> Result<()> {
+        self.0.observe(number, rows)
+    }
+
+    fn commit(self: Box<Self>, _files: &mut [Written]) -> Result<bool> {
+        Ok(true)
+    }
+}

@@ -1,0 +1,95 @@
+//! Conflict detection for statements that change rows, at Delta's level WriteSerializable.
+//!
+//! A blind append has read nothing, so it can be ordered after the statement although it was
+//! committed first. Any other change of the data may contradict what the statement has read.
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::DeltaTable;
+use crate::common::error::Result;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Action {
+    commit_info: Option<Value>,
+    add: Option<FileAction>,
+    remove: Option<FileAction>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct FileAction {
+    data_change: Option<bool>,
+}
+
+impl DeltaTable {
+    /// Bases a write on the version that a statement has read.
+    pub(crate) fn rewind_to(&mut self, version: u64) -> Result<()> {
+        if self.version() != Some(version) {
+            self.snapshot = Some(self.log.snapshot(Some(version))?);
+        }
+        Ok(())
+    }
+
+    /// Fails if the table has a change data feed. Readers derive that from the data files only
+    /// where a commit adds new rows or removes whole files.
+    pub(crate) fn check_no_change_feed(&self) -> Result<()> {
+        match self.is_enabled("delta.enableChangeDataFeed") {
+            true => Err(self.refusal("this change needs change files (feature `changeDataFeed`)")),
+            false => Ok(()),
+        }
+    }
+
+    /// Fails if a commit after the version `checked`, up to this one, conflicts with a row change.
+    pub(super) fn check_commits_after(&self, checked: Option<u64>) -> Result<()> {
+        let Some((checked, latest)) = checked.zip(self.version()) else { return Ok(()) };
+        for version in checked..latest {
+            let commit = self.read_commit(&self.commit_url(version + 1)?);
+            let commit = commit.map_err(|error| self.log.error(error))?;
+            if commit.and_then(|bytes| is_compatible(&bytes)) != Some(true) {
+                return Err(self.conflict("another writer changed it after the statement read it"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether a commit is a blind append or changes no data; `None` if it cannot be parsed.
+fn is_compatible(commit: &[u8]) -> Option<bool> {
+    let changes_data =
+        |action: Option<FileAction>| action.is_some_and(|it| it.data_change != Some(false));
+    let (mut info, mut adds, mut removes) = (Value::Null, false, false);
+    for action in serde_json::Deserializer::from_slice(commit).into_iter::<Action>() {
+        let action = action.ok()?;
+        info = action.commit_info.unwrap_or(info);
+        adds |= changes_data(action.add);
+        removes |= changes_data(action.remove);
+    }
+    // Not all writers record `isBlindAppend`.
+    let is_append = info["operation"] == "WRITE" && info["operationParameters"]["mode"] == "Append";
+    Some(!removes && (!adds || info["isBlindAppend"].as_bool().unwrap_or(is_append)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_blind_appends_may_change_data() {
+        let append = r#""operation":"WRITE","operationParameters":{"mode":"Append"}"#;
+        for (info, action, changes_data, expected) in [
+            (r#""isBlindAppend":true"#, "add", true, true),
+            (r#""isBlindAppend":false"#, "add", true, false),
+            (r#""operation":"MERGE""#, "add", true, false),
+            (append, "add", true, true),
+            (append, "remove", true, false),
+            ("", "remove", false, true),
+        ] {
+            let commit = format!(
+                r#"{{"commitInfo":{{{info}}}}} {{"{action}":{{"dataChange":{changes_data}}}}}"#
+            );
+            assert_eq!(is_compatible(commit.as_bytes()), Some(expected), "{commit}");
+        }
+    }
+}
