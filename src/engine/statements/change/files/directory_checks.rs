@@ -39,12 +39,6 @@ pub(super) fn find_obstacle(dataset: &Dataset, directory: &Path) -> Option<Strin
     let is_declared = |name: &str| dataset.options.types.contains_key(&name.to_lowercase());
     let declared: Vec<_> = dataset.columns.iter().filter(|it| is_declared(&it.name)).collect();
     for layout in dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()) {
-        if let Some(index) = layout.parquet().and_then(|footer| footer.range_index.as_ref()) {
-            return Some(format!(
-                "column `{}` is a pandas range index, which is not stored",
-                index.name
-            ));
-        }
         for column in &declared {
             let found = layout.position_of_column(column).map(|idx| &layout.columns[idx].found);
             if matches!(found, Some(Found::Typed(stored)) if *stored != column.data_type) {
