@@ -94,7 +94,8 @@ fn is_whole_table(planner: &Planner<'_>, name: &ObjectName) -> bool {
     let is_location = args.is_some() || first.is_some_and(|it| it.quote_style == Some('\''));
     !view.is_materialized
         && alias.as_ref().is_none_or(|alias| alias.columns.is_empty())
-        && view.query.to_string() == format!("SELECT * FROM {}", from.relation)
+        && view.query.to_string().trim_start_matches("SELECT * ")
+            == format!("FROM {}", from.relation)
         && (is_location || view_key(inner) != view_key(name) && is_whole_table(planner, inner))
 }
 
