@@ -15,10 +15,10 @@ use datafusion::logical_expr::{
 };
 use datafusion::sql::parser::{CopyToSource, Statement};
 use datafusion::sql::sqlparser::ast::{
-    ColumnOption, Cte, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg,
-    FunctionArgExpr, FunctionArguments, GroupByExpr, Join, JoinConstraint, JoinOperator,
-    ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr, Statement as SqlStatement,
-    TableAlias, TableFactor, Value, Visitor, WildcardAdditionalOptions,
+    AlterTableOperation, ColumnDef, ColumnOption, Cte, DataType as SqlType, DuplicateTreatment,
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Join,
+    JoinConstraint, JoinOperator, ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr,
+    Statement as SqlStatement, TableAlias, TableFactor, Value, Visitor, WildcardAdditionalOptions,
 };
 
 use super::binder::CUBE_KEYS_MAX;
@@ -88,37 +88,31 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
             "use SET name = value to change a setting, and SHOW ALL to list them",
         ));
     }
-    if let SqlStatement::CreateTable(table) = statement {
-        let is_key = |option: &ColumnOption| {
-            matches!(
-                option,
-                ColumnOption::PrimaryKey(_) | ColumnOption::Unique(_) | ColumnOption::ForeignKey(_)
-            )
-        };
-        let mut options = table.columns.iter().flat_map(|column| &column.options);
-        if !table.constraints.is_empty() || options.any(|option| is_key(&option.option)) {
-            let hint =
-                "remove it; to find duplicates: SELECT key, count(*) ... HAVING count(*) > 1";
-            return Err(unsupported("a key or table constraint", hint));
+    match statement {
+        SqlStatement::CreateTable(table) => table.columns.iter().try_for_each(check_column)?,
+        SqlStatement::AlterTable(alter) => {
+            for operation in &alter.operations {
+                if let AlterTableOperation::AddColumn { column_def, .. } = operation {
+                    check_column(column_def)?;
+                }
+            }
         }
-    }
-    if let SqlStatement::CreateTable(table) = statement {
-        let mut options = table.columns.iter().flat_map(|column| &column.options);
-        if options.any(|option| {
-            matches!(
-                option.option,
-                ColumnOption::Generated { .. }
-                    | ColumnOption::Collation(_)
-                    | ColumnOption::DialectSpecific(_)
-                    | ColumnOption::Identity(_)
-            )
-        }) {
-            let hint = "to compute a column: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; \
-                           to compare strings case-insensitively: lower(a) = 'x'";
-            return Err(unsupported("a generated column, AUTO_INCREMENT or COLLATE", hint));
-        }
+        _ => {}
     }
     result(walk(statement, &mut UnsupportedClauses))
+}
+
+fn check_column(column: &ColumnDef) -> Result<()> {
+    use ColumnOption::{Collation, DialectSpecific, Generated, Identity};
+    if column.options.iter().any(|it| {
+        matches!(it.option, Generated { .. } | Collation(_) | DialectSpecific(_) | Identity(_))
+    }) {
+        let hint = "to compute a column: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; \
+                    to number rows: CREATE SEQUENCE ids, and DEFAULT nextval('ids'); \
+                    to compare strings case-insensitively: lower(a) = 'x'";
+        return Err(unsupported("a generated column, AUTO_INCREMENT or COLLATE", hint));
+    }
+    Ok(())
 }
 
 /// Checks a plan for what DataFusion would take for something else.

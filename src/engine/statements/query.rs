@@ -4,20 +4,24 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Schema;
+use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
+use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{
-    CreateMemoryTable, DdlStatement, LogicalPlan, Statement as LogicalStatement,
+    CreateMemoryTable, DdlStatement, LogicalPlan, LogicalPlanBuilder, Statement as LogicalStatement,
 };
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{ColumnDef, ObjectType, Query, Statement as SqlStatement};
+use datafusion::sql::sqlparser::ast::{CreateTable, ObjectType, Query, Statement as SqlStatement};
 
-use super::dml::{is_in_memory, scan_of};
+use super::dml::{check_not_null, is_in_memory, scan_of};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::engine::answer::AnswerKind;
+use crate::engine::constraints::{Declarations, RowChecks, check_unique, remove_constraints};
 use crate::engine::description::conform;
 use crate::engine::executor::Executor;
+use crate::engine::forward::relabel;
 use crate::engine::names::relation_key;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::rebind::Planning;
@@ -35,9 +39,11 @@ use crate::sql::types::logical::LogicalTypes;
 
 /// What the plan of a CREATE TABLE does not say.
 #[derive(Debug, Default)]
-struct NewTable {
-    is_temporary: bool,
-    columns: Vec<ColumnDef>,
+pub(super) struct NewTable {
+    pub(super) is_temporary: bool,
+    /// Whether ALTER TABLE recreates it: the rows keep their order, and the plan lacks the defaults.
+    pub(super) is_altered: bool,
+    pub(super) declared: Declarations,
 }
 
 /// What remains to be done once a statement is planned.
@@ -50,14 +56,12 @@ enum Action {
 
 pub(super) async fn plan_with_datafusion(
     planner: &mut Planner<'_>,
-    statement: DfStatement,
+    mut statement: DfStatement,
     request: Request<'_>,
 ) -> Result<Planned> {
     // Desugaring removes TEMP, and rewrites the defaults.
-    let create = match identifiers::sql_of(&statement) {
-        Some(SqlStatement::CreateTable(table)) => {
-            Some(NewTable { is_temporary: table.temporary, columns: table.columns.clone() })
-        }
+    let create = match identifiers::sql_of_mut(&mut statement) {
+        Some(SqlStatement::CreateTable(table)) => Some(take_declarations(planner, table, request)?),
         Some(SqlStatement::Query(query)) => selects_into(query),
         _ => None,
     };
@@ -71,7 +75,34 @@ pub(super) async fn plan_with_datafusion(
         drop_stored(planner.catalog, &planner.executor, &[relation_key(&name)], false)?;
         return Ok(Planned::done());
     }
-    let new_table = create.unwrap_or_default();
+    plan_command(planner, statement, create.unwrap_or_default(), request).await
+}
+
+fn take_declarations(
+    planner: &Planner<'_>,
+    table: &mut CreateTable,
+    request: Request<'_>,
+) -> Result<NewTable> {
+    let query = table.query.take();
+    let mut definition = build::statement(table.clone());
+    table.query = query;
+    remove_constraints(table);
+    // Later statements have other parameters.
+    planner.resolver().bind_params(&mut definition, request.params, false)?;
+    let Some(SqlStatement::CreateTable(definition)) = identifiers::sql_of(&definition) else {
+        return Err(Error::internal("expected CREATE TABLE"));
+    };
+    let mut declared = Declarations::from_sql(definition, &planner.executor.notes)?;
+    planner.catalog.pin_sequences(&mut declared)?;
+    Ok(NewTable { is_temporary: table.temporary, is_altered: false, declared })
+}
+
+pub(super) async fn plan_command(
+    planner: &mut Planner<'_>,
+    statement: DfStatement,
+    new_table: NewTable,
+    request: Request<'_>,
+) -> Result<Planned> {
     let (action, types) = planner
         .plan_with(&statement, request, async |planner, bound| {
             let (plan, types) = planner.logical_with_types(&bound.statement).await?;
@@ -79,26 +110,71 @@ pub(super) async fn plan_with_datafusion(
             Ok((plan_action(planner, plan, bound, &new_table, mode).await?, types))
         })
         .await?;
+    let NewTable { is_altered, declared, .. } = new_table;
     match action {
         Action::Return(planned) => Ok(*planned),
         Action::CreateStoredTable(create, rows) => {
-            create_stored_table(
-                planner.catalog,
-                &planner.executor,
-                &create,
-                &types,
-                &new_table.columns,
-                rows,
-            )
-            .await
+            if is_altered {
+                declared.bind_defaults(planner, &rows.schema(), request).await?;
+            }
+            Box::pin(create_stored_table(planner, &create, &types, &declared, rows, request)).await
         }
         Action::Execute(mut command, input) => {
-            if let Some(input) = input {
-                materialize_input(&planner.executor, &mut command, input).await?;
+            match (command.as_mut(), input) {
+                (LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)), input)
+                    if !declared.columns.is_empty() =>
+                {
+                    let rows = checked_rows(planner, create, &types, &declared, input, request);
+                    let rows = Box::pin(rows).await?;
+                    if is_altered {
+                        create.column_defaults =
+                            declared.bind_defaults(planner, &rows.schema(), request).await?;
+                    }
+                    let scan = LogicalPlanBuilder::scan("rows", provider_as_source(rows), None)?;
+                    create.input = Arc::new(scan.build()?);
+                }
+                (other, Some(input)) => materialize_input(&planner.executor, other, input).await?,
+                (_, None) => {}
             }
-            execute_command(planner.catalog, &planner.executor, *command, types).await
+            execute_command(planner.catalog, &planner.executor, *command, types, declared).await
         }
     }
+}
+
+/// Runs the query of a new table in memory, if it has one, and checks its constraints.
+async fn checked_rows(
+    planner: &Planner<'_>,
+    create: &CreateMemoryTable,
+    types: &LogicalTypes,
+    declared: &Declarations,
+    input: Option<Arc<dyn ExecutionPlan>>,
+    request: Request<'_>,
+) -> Result<Arc<dyn TableProvider>> {
+    let (schema, mut parts) = match input {
+        Some(input) => (input.schema(), planner.executor.collect(input).await?),
+        None => (Arc::clone(create.input.schema().inner()), Vec::new()),
+    };
+    let (name, schema) = (create.name.table(), Arc::new(declared.with_nullability(&schema)));
+    let checks = RowChecks::compile_with_types(
+        planner,
+        name,
+        &schema,
+        types.clone(),
+        &declared.checks,
+        request,
+    )
+    .await?;
+    for batch in parts.iter_mut().flatten() {
+        for (field, column) in schema.fields().iter().zip(batch.columns()) {
+            check_not_null(field, column)?;
+        }
+        checks.check(batch)?;
+        *batch = relabel(batch, &schema)?;
+    }
+    parts.resize(parts.len().max(1), Vec::new());
+    let rows: Arc<dyn TableProvider> = Arc::new(MemTable::try_new(schema, parts)?);
+    check_unique(planner, name, &declared.keys, Arc::clone(&rows), None).await?;
+    Ok(rows)
 }
 
 async fn plan_action(
@@ -144,7 +220,7 @@ async fn plan_action(
             if let Some(name) = check_setting(&command)? {
                 planner.executor.runtime.check_setting_access(&name)?;
             }
-            let input = plan_input(planner, &command, bound).await?;
+            let input = plan_input(planner, &command, bound, new_table.is_altered).await?;
             return Ok(Action::Execute(Box::new(command), input));
         }
     };
@@ -169,6 +245,7 @@ async fn execute_command(
     executor: &Executor,
     logical: LogicalPlan,
     types: LogicalTypes,
+    declared: Declarations,
 ) -> Result<Planned> {
     executor.files.check_confirmed()?;
     let created = new_table_name(catalog, &logical)?;
@@ -179,6 +256,7 @@ async fn execute_command(
     if let Some(name) = created {
         let table = catalog.context().table_provider(name).await?;
         catalog.default_schema().logical_types.set(&table, types);
+        catalog.default_schema().declared.set(&table, declared);
     }
     Ok(rows_or_nothing(plan))
 }
@@ -189,6 +267,7 @@ async fn plan_input(
     planner: &Planner<'_>,
     command: &LogicalPlan,
     bound: &Bound<'_>,
+    keeps_order: bool,
 ) -> Planning<Option<Arc<dyn ExecutionPlan>>> {
     let sql = identifiers::sql_of(&bound.statement);
     let has_query = !matches!(sql, Some(SqlStatement::CreateTable(table)) if table.query.is_none());
@@ -205,7 +284,8 @@ async fn plan_input(
     };
     let query = tie_break::break_ties(rows.as_ref().clone(), planner.ties)?;
     // The order of the rows is visible when the table is read later.
-    planner.runnable(&query, bound.keeps_order || planner.ties == Ties::All).await.map(Some)
+    let keeps_order = keeps_order || bound.keeps_order || planner.ties == Ties::All;
+    planner.runnable(&query, keeps_order).await.map(Some)
 }
 
 /// Runs the query of a CREATE TABLE or INSERT, and replaces it by its rows.
@@ -227,7 +307,7 @@ async fn materialize_input(
 /// The table of `SELECT ... INTO`.
 fn selects_into(query: &Query) -> Option<NewTable> {
     let into = query.body.as_select()?.into.as_ref()?;
-    Some(NewTable { is_temporary: into.temporary, columns: Vec::new() })
+    Some(NewTable { is_temporary: into.temporary, ..NewTable::default() })
 }
 
 /// Returns the lower-case name of the setting that a plan changes. Resource limits are set by whoever

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
@@ -13,6 +14,7 @@ use super::schema::Snapshot;
 use super::table::{StoredTable, format_table};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::Notes;
+use crate::engine::constraints::Declarations;
 use crate::engine::executor::Executor;
 use crate::engine::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA};
 use crate::engine::planner::resolve::Resolver;
@@ -22,6 +24,7 @@ use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::locations::anchor_locations;
 use crate::sql::parser::markers::without_markers;
+use crate::sql::types::logical::LogicalTypes;
 use crate::storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
 
 /// What CREATE does if the name is taken.
@@ -127,12 +130,27 @@ pub(super) fn stored_name(name: &TableReference) -> Result<TableReference> {
 }
 
 /// What a later process would load from this text.
-pub(super) fn reload(kind: Kind, text: &str, store: &Store) -> Option<Object> {
+fn reload(kind: Kind, text: &str, store: &Store) -> Option<Object> {
     let file = FileId { kind, stem: String::new() };
     Entry::load(&file, &Ok(text.into()), store).object.ok()
 }
 
-pub(super) fn not_storable(kind: Kind) -> Error {
+/// Whether a change uses something that format version 1 lacks.
+pub(super) fn needs_version_2(change: &Change, store: &Store) -> bool {
+    match change.text.as_ref().and_then(|text| reload(change.file.kind, text, store)) {
+        Some(Object::Sequence(_)) => true,
+        Some(Object::Table(table)) => {
+            let Declarations { columns, checks, keys, comment } = &table.declared;
+            !checks.is_empty()
+                || !keys.is_empty()
+                || comment.is_some()
+                || columns.iter().any(|it| it.comment.is_some())
+        }
+        _ => false,
+    }
+}
+
+fn not_storable(kind: Kind) -> Error {
     let keyword = kind.name().to_uppercase();
     Error::unsupported(format!("storing this {} in a catalog", kind.name()))
         .hint(format!("to keep it for this session only, use CREATE TEMP {keyword}"))
@@ -253,18 +271,39 @@ pub(in crate::engine) fn drop_stored(
     })
 }
 
-pub(in crate::engine) fn rename_stored(
+/// The definition of a table, if a later process would load the same table from it.
+pub(super) fn table_text(
+    name: &TableReference,
+    schema: &SchemaRef,
+    types: &LogicalTypes,
+    declared: &Declarations,
+    store: &Store,
+) -> Result<String> {
+    let text = format_table(name, schema, types, declared)?;
+    let constraints = |of: &Declarations| of.format_items(Vec::new(), schema);
+    let is_same = matches!(reload(Kind::Table, &text, store), Some(Object::Table(table))
+        if table.schema().is_ok_and(|loaded| loaded == *schema)
+            && table.files.is_empty()
+            && constraints(&table.declared) == constraints(declared));
+    if is_same { Ok(text) } else { Err(not_storable(Kind::Table)) }
+}
+
+/// Gives a table another name or other declarations, and keeps its data files.
+pub(in crate::engine) fn redeclare_stored(
     catalog: &SessionCatalog,
     executor: &Executor,
     table: &StoredTable,
     name: &TableReference,
+    declared: &Declarations,
 ) -> Result<()> {
     let reference = stored_name(name)?;
     let name = &reference.to_string();
+    let persistent = &catalog.open_snapshot()?.catalog;
+    let schema = Arc::new(declared.with_nullability(table.schema()?.as_ref()));
     let definition =
-        format_table(&reference, table.schema()?.as_ref(), &table.logical_types(), &table.columns)?;
+        table_text(&reference, &schema, &table.logical_types(), declared, &persistent.store)?;
     let text = with_data_files(&definition, &table.files);
-    catalog.open_snapshot()?.catalog.commit(None, executor, |now| {
+    persistent.commit(None, executor, |now| {
         let old = now.unchanged(table)?;
         if name.to_lowercase() == table.name.to_lowercase() {
             return Ok(vec![Change { file: old, text: Some(text) }]);

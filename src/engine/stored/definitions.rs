@@ -10,10 +10,11 @@ use std::sync::Arc;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{SchemaName, Statement as SqlStatement};
 
+use super::sequences::Sequence;
 use super::table::StoredTable;
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::engine::names::DEFAULT_SCHEMA;
-use crate::sql::binder::identifiers::{is_same_name, view_key, written_name};
+use crate::engine::names::{DEFAULT_SCHEMA, relation_key};
+use crate::sql::binder::identifiers::{is_same_name, table_reference, view_key, written_name};
 use crate::sql::binder::locations::anchor_locations;
 use crate::sql::macros::{self, Macros};
 use crate::sql::statement::table_names::MAIN_SCHEMA;
@@ -35,6 +36,7 @@ pub(in crate::engine) struct StoredSql {
 pub(super) enum Object {
     Macro(Arc<StoredSql>),
     Schema,
+    Sequence(Box<Sequence>),
     Table(Arc<StoredTable>),
     View(Arc<StoredSql>),
 }
@@ -54,6 +56,7 @@ pub(super) struct Definitions {
     entries: BTreeMap<FileId, Entry>,
     /// Tables and views by lower-case name.
     pub(super) relations: BTreeMap<String, Entry>,
+    pub(super) sequences: BTreeMap<String, Entry>,
     /// The schemas other than the default one.
     pub(super) schemas: Vec<String>,
     pub(super) macros: Macros,
@@ -80,10 +83,15 @@ impl Definitions {
             entries.partition(|entry| entry.file.kind == Kind::Macro);
         for mut entry in relations {
             let key = entry.name.to_lowercase();
-            if let Some(other) = new.relations.get(&key) {
+            let named = if entry.file.kind == Kind::Sequence {
+                &mut new.sequences
+            } else {
+                &mut new.relations
+            };
+            if let Some(other) = named.get(&key) {
                 entry.object = Err(defined_twice(&entry, &other.file, store));
             }
-            new.relations.insert(key, entry);
+            named.insert(key, entry);
         }
         macros.sort_by_key(Entry::has_qualified_file);
         macros.into_iter().for_each(|entry| new.add_macro(entry, store));
@@ -113,19 +121,19 @@ impl Definitions {
     /// The files that define an object, or all overloads of a macro, by lower-case name.
     pub(super) fn files_of(&self, key: &str, is_macro: bool) -> impl Iterator<Item = &FileId> {
         let is_wanted = move |entry: &&Entry| {
-            entry.file.kind != Kind::Schema
+            !matches!(entry.file.kind, Kind::Schema | Kind::Sequence)
                 && (entry.file.kind == Kind::Macro) == is_macro
                 && entry.name.to_lowercase() == key
         };
         self.entries.values().filter(is_wanted).map(|entry| &entry.file)
     }
 
-    /// The files that define a schema, its tables and its views, including the invalid ones.
+    /// The files that define a schema and its objects, including the invalid ones.
     pub(super) fn files_in_schema(&self, name: &str) -> impl Iterator<Item = &FileId> {
         let prefix = format!("{}.", name.to_lowercase());
         let is_wanted = move |entry: &&Entry| match (entry.schema(), entry.file.kind) {
             (Some(schema), _) => is_same_name(schema, name),
-            (None, Kind::View) => entry.name.starts_with(&prefix),
+            (None, Kind::Sequence | Kind::View) => entry.name.starts_with(&prefix),
             (None, Kind::Table) => entry.object.is_err() && entry.name.starts_with(&prefix),
             (None, Kind::Macro | Kind::Schema) => false,
         };
@@ -146,6 +154,7 @@ impl Entry {
         let schema = match self.object.as_ref().ok()? {
             Object::Macro(_) => None,
             Object::Schema => Some(self.name.as_str()),
+            Object::Sequence(sequence) => sequence.name.schema(),
             Object::Table(table) => qualifier.filter(|_| table.is_qualified),
             Object::View(stored) => match &stored.statement {
                 SqlStatement::CreateView(view) if view.name.0.len() == 2 => qualifier,
@@ -200,6 +209,11 @@ fn parse(kind: Kind, text: &str, catalog: &Path) -> Result<(String, Object)> {
             Kind::Schema,
             SqlStatement::CreateSchema { schema_name: SchemaName::Simple(name), .. },
         ) => Ok((written_name(&name), Object::Schema)),
+        (Kind::Sequence, SqlStatement::CreateSequence { name, sequence_options, .. }) => {
+            let sequence =
+                Sequence::new(table_reference(&name)?, &sequence_options)?.resume(text)?;
+            Ok((relation_key(&sequence.name), Object::Sequence(Box::new(sequence))))
+        }
         (Kind::Table, SqlStatement::CreateTable(table)) => {
             let table = StoredTable::new(table, text)?;
             Ok((table.name.clone(), Object::Table(Arc::new(table))))

@@ -9,16 +9,18 @@ use chrono::{DateTime, Offset, TimeDelta, TimeZone, Utc};
 use chrono_tz::{OffsetComponents, TZ_VARIANTS};
 use datafusion::arrow::array::{
     ArrayRef, BooleanArray, Int32Array, Int64Array, IntervalMonthDayNanoArray, RecordBatch,
-    StringArray, new_empty_array,
+    StringArray,
 };
-use datafusion::arrow::datatypes::{DataType, Fields, IntervalMonthDayNano};
+use datafusion::arrow::datatypes::{Fields, IntervalMonthDayNano};
 use datafusion::catalog::MemTable;
 use datafusion::sql::sqlparser::ast::{Query, Statement as SqlStatement, TableFactor, VisitorMut};
 
 use super::information_schema::columns_of;
+use super::sequences::Sequence;
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::common::sql_type::sql_type_name;
+use crate::engine::constraints::{Declarations, all_declarations, table_declarations};
 use crate::engine::names::{DATABASE, DATAFUSION_CATALOG, DEFAULT_SCHEMA, RelationName};
 use crate::engine::planner::Planner;
 use crate::engine::session_catalog::SessionCatalog;
@@ -55,6 +57,7 @@ struct Relation {
     /// `None` if they cannot be determined.
     fields: Option<Fields>,
     sql: Option<String>,
+    declared: Declarations,
 }
 
 pub(super) async fn bind_metadata_functions(
@@ -71,8 +74,8 @@ pub(super) async fn bind_metadata_functions(
         let columns = match function {
             DATABASES => list_databases(planner.catalog, &planner.executor.runtime),
             FUNCTIONS => list_functions(planner.catalog),
-            INDEXES => list_indexes(),
-            SEQUENCES => list_sequences(),
+            INDEXES => list_indexes(&all_declarations(planner.catalog).await),
+            SEQUENCES => list_sequences(planner.catalog),
             SETTINGS => list_settings(planner.catalog, &planner.executor.runtime),
             TIME_ZONES => list_time_zones(),
             SCHEMAS => list_schemas(&planner.catalog.schema_names()),
@@ -178,39 +181,50 @@ async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relati
             _ => create_statement(planner.resolver(), &key).await.ok().flatten(),
         };
         let is_temporary = planner.catalog.has_catalog() && planner.catalog.has_own_relation(&key);
-        relations.push(Relation { name, is_temporary, fields, sql });
+        let declared =
+            table_declarations(planner.catalog, &name.reference()).await.unwrap_or_default();
+        relations.push(Relation { name, is_temporary, fields, sql, declared });
     }
     relations
 }
 
-/// swath has no indexes.
-fn list_indexes() -> Columns {
-    no_rows(&[
-        (DataType::Utf8, "database_name schema_name index_name table_name comment"),
-        (DataType::Boolean, "is_unique is_primary"),
-        (DataType::Utf8, "expressions sql"),
-    ])
-}
-
-/// swath has no sequences.
-fn list_sequences() -> Columns {
-    no_rows(&[
-        (DataType::Utf8, "database_name schema_name sequence_name comment"),
-        (DataType::Boolean, "temporary"),
-        (DataType::Int64, "start_value min_value max_value increment_by"),
-        (DataType::Boolean, "cycle"),
-        (DataType::Int64, "last_value"),
-        (DataType::Utf8, "sql"),
-    ])
-}
-
-/// Empty columns. Each type comes with the names of its columns, separated by spaces.
-fn no_rows(groups: &[(DataType, &'static str)]) -> Columns {
-    let mut columns = Columns::new();
-    for (data_type, names) in groups {
-        columns.extend(names.split(' ').map(|name| (name, new_empty_array(data_type))));
+fn list_indexes(tables: &[(RelationName, Declarations)]) -> Columns {
+    let mut rows = Vec::new();
+    for (table, declared) in tables {
+        rows.extend(declared.index_names().map(|index| (table, index)));
     }
-    columns
+    vec![
+        ("database_name", strings(rows.iter().map(|_| DATABASE))),
+        ("schema_name", strings(rows.iter().map(|(table, _)| &table.schema))),
+        ("index_name", strings(rows.iter().map(|(_, index)| index))),
+        ("table_name", strings(rows.iter().map(|(table, _)| &table.name))),
+        ("comment", no_comments(rows.len())),
+        ("is_unique", booleans(rows.iter().map(|_| true))),
+        ("is_primary", booleans(rows.iter().map(|_| false))),
+        ("expressions", optional_strings(rows.iter().map(|_| None))),
+        ("sql", optional_strings(rows.iter().map(|_| None))),
+    ]
+}
+
+fn list_sequences(catalog: &SessionCatalog) -> Columns {
+    let (rows, are_own): (Vec<Sequence>, Vec<bool>) = catalog.sequences().into_iter().unzip();
+    let numbers = |value: fn(&Sequence) -> Option<i64>| -> ArrayRef {
+        Arc::new(rows.iter().map(value).collect::<Int64Array>())
+    };
+    vec![
+        ("database_name", strings(rows.iter().map(|_| DATABASE))),
+        ("schema_name", strings(rows.iter().map(|it| it.name.schema().unwrap_or(DEFAULT_SCHEMA)))),
+        ("sequence_name", strings(rows.iter().map(|it| it.name.table()))),
+        ("comment", no_comments(rows.len())),
+        ("temporary", booleans(are_own.iter().map(|is_own| *is_own && catalog.has_catalog()))),
+        ("start_value", numbers(|it| Some(it.start))),
+        ("min_value", numbers(|it| Some(it.min))),
+        ("max_value", numbers(|it| Some(it.max))),
+        ("increment_by", numbers(|it| Some(it.increment))),
+        ("cycle", booleans(rows.iter().map(|it| it.cycles))),
+        ("last_value", numbers(|it| it.last)),
+        ("sql", strings(rows.iter().map(Sequence::to_sql))),
+    ]
 }
 
 fn list_schemas(names: &[String]) -> Columns {
@@ -230,7 +244,7 @@ fn list_relations(rows: &[Relation], name_column: &'static str) -> Columns {
         ("database_name", strings(rows.iter().map(|_| DATABASE))),
         ("schema_name", strings(rows.iter().map(|row| &row.name.schema))),
         (name_column, strings(rows.iter().map(|row| &row.name.name))),
-        ("comment", no_comments(rows.len())),
+        ("comment", optional_strings(rows.iter().map(|row| row.declared.comment.as_deref()))),
         ("internal", booleans(rows.iter().map(|_| false))),
         ("temporary", booleans(rows.iter().map(|row| row.is_temporary))),
         ("column_count", Arc::new(counts) as ArrayRef),
@@ -241,19 +255,21 @@ fn list_relations(rows: &[Relation], name_column: &'static str) -> Columns {
 fn list_columns(relations: &[Relation]) -> Columns {
     let mut rows = Vec::new();
     for relation in relations {
+        let mut declared = relation.declared.columns.iter();
         for (field, position) in relation.fields.iter().flatten().zip(1_i32..) {
-            rows.push((&relation.name, field, position));
+            let comment = declared.next().and_then(|column| column.comment.as_deref());
+            rows.push((&relation.name, field, comment, position));
         }
     }
     let positions = Int32Array::from_iter_values(rows.iter().map(|(.., position)| *position));
-    let fields = || rows.iter().map(|(_, field, _)| *field);
+    let fields = || rows.iter().map(|(_, field, ..)| *field);
     vec![
         ("database_name", strings(rows.iter().map(|_| DATABASE))),
         ("schema_name", strings(rows.iter().map(|(table, ..)| &table.schema))),
         ("table_name", strings(rows.iter().map(|(table, ..)| &table.name))),
         ("column_name", strings(fields().map(|field| field.name()))),
         ("column_index", Arc::new(positions) as ArrayRef),
-        ("comment", no_comments(rows.len())),
+        ("comment", optional_strings(rows.iter().map(|(_, _, comment, _)| *comment))),
         ("internal", booleans(rows.iter().map(|_| false))),
         ("is_nullable", booleans(fields().map(|field| field.is_nullable()))),
         ("data_type", strings(fields().map(|field| sql_type_name(field.data_type())))),
@@ -281,6 +297,10 @@ fn list_time_zones() -> Columns {
 
 fn strings(values: impl Iterator<Item = impl AsRef<str>>) -> ArrayRef {
     Arc::new(values.map(Some).collect::<StringArray>())
+}
+
+fn optional_strings<'a>(values: impl Iterator<Item = Option<&'a str>>) -> ArrayRef {
+    Arc::new(values.collect::<StringArray>())
 }
 
 fn booleans(values: impl Iterator<Item = bool>) -> ArrayRef {

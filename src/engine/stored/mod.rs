@@ -11,6 +11,7 @@ mod metadata_functions;
 pub(super) mod rows;
 mod schema;
 pub(super) mod schemas;
+pub(super) mod sequences;
 mod table;
 
 use std::fs::File;
@@ -97,7 +98,7 @@ impl Catalog {
     /// Commits the changes that `decide` derives from the latest definitions.
     fn commit(
         &self,
-        staged: Option<StagedFile>,
+        staged: impl IntoIterator<Item = StagedFile>,
         executor: &Executor,
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
@@ -107,7 +108,11 @@ impl Catalog {
         }
         self.store.commit(staged, |files| {
             let changes = decide(&self.definitions(files))?;
-            executor.commit().map(|()| changes)
+            executor.commit()?;
+            if changes.iter().any(|change| ddl::needs_version_2(change, &self.store)) {
+                self.store.upgrade_format()?;
+            }
+            Ok(changes)
         })
     }
 }
@@ -267,24 +272,33 @@ pub(super) async fn lock_written_table(
     executor: &mut Executor,
     statement: Option<&SqlStatement>,
 ) -> Result<Option<File>> {
-    let Some(snapshot) = catalog.snapshot() else { return Ok(None) };
     let Some(written) = statement.and_then(written_table) else { return Ok(None) };
     if identifiers::name_parts(written).iter().any(|part| part.quote_style == Some('\'')) {
         return Ok(None);
     }
     let key = identifiers::view_key(written);
     let is_stored = match statement {
-        Some(SqlStatement::CreateTable(table)) => !table.temporary,
+        Some(SqlStatement::CreateTable(table)) => !table.temporary && catalog.has_catalog(),
         _ => catalog.stored_kind(&key) == Some(Kind::Table),
     };
     if !is_stored {
         return Ok(None);
     }
+    lock_table(catalog, executor, &key).await.map(Some)
+}
+
+/// Takes the lock of the stored table with this lower-case name, and rereads the definitions.
+pub(super) async fn lock_table(
+    catalog: &SessionCatalog,
+    executor: &mut Executor,
+    key: &str,
+) -> Result<File> {
+    let snapshot = catalog.open_snapshot()?;
     let _paused = executor.timer.pause();
     loop {
-        if let Some(lock) = snapshot.catalog.store.try_lock_table(&key)? {
+        if let Some(lock) = snapshot.catalog.store.try_lock_table(key)? {
             executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
-            return Ok(Some(lock));
+            return Ok(lock);
         }
         tokio::time::sleep(LOCK_POLL_INTERVAL).await;
     }

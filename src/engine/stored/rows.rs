@@ -3,7 +3,6 @@
 //! A statement streams its rows into one new Parquet file, and then commits a definition that
 //! lists it. It runs while it is planned, on a thread that may block.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
@@ -14,21 +13,18 @@ use datafusion::common::TableReference;
 use datafusion::common::tree_node::TreeNode;
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::dml::InsertOp;
-use datafusion::logical_expr::{CreateMemoryTable, DdlStatement, LogicalPlan, WriteOp};
+use datafusion::logical_expr::{CreateMemoryTable, LogicalPlan, WriteOp};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
-use datafusion::sql::sqlparser::ast::{
-    ColumnDef, DataType as SqlType, Insert, Statement as SqlStatement, TableObject,
-};
+use datafusion::sql::sqlparser::ast::{Insert, Statement as SqlStatement, TableObject};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::Catalog;
-use super::ddl::{IfExists, not_storable, reload, stored_name};
-use super::definitions::Object;
-use super::table::{StoredTable, default_of, format_table, stored_schema};
+use super::ddl::{IfExists, stored_name, table_text};
+use super::table::{StoredTable, stored_schema};
 use crate::common::error::{Error, Result};
 use crate::common::time_zone::schema_in_time_zone;
 use crate::common::units::unique_names;
+use crate::engine::constraints::{Declarations, RowChecks, check_unique};
 use crate::engine::executor::Executor;
 use crate::engine::forward::Batches;
 use crate::engine::planner::rebind::Planning;
@@ -70,15 +66,16 @@ pub(in crate::engine) async fn plan_stored_table(
     plan_stored_rows(planner, &create.input, keeps_order).await.map(Some)
 }
 
-/// CREATE TABLE. `declared` has the columns of the statement, if it lists them.
+/// CREATE TABLE.
 pub(in crate::engine) async fn create_stored_table(
-    catalog: &SessionCatalog,
-    executor: &Executor,
+    planner: &Planner<'_>,
     create: &CreateMemoryTable,
     types: &LogicalTypes,
-    declared: &[ColumnDef],
+    declared: &Declarations,
     plan: Arc<dyn ExecutionPlan>,
+    request: Request<'_>,
 ) -> Result<Planned> {
+    let (catalog, executor) = (planner.catalog, &planner.executor);
     let (reference, persistent) = (stored_name(&create.name)?, &catalog.open_snapshot()?.catalog);
     let name = &reference.to_string();
     let key = name.to_lowercase();
@@ -88,19 +85,50 @@ pub(in crate::engine) async fn create_stored_table(
     let fields = schema.fields().iter().zip(names);
     let fields = fields.map(|(field, name)| field.as_ref().clone().with_name(name));
     let schema = stored_schema(&Schema::new(fields.collect::<Vec<_>>()), declared)?;
-    let definition = format_table(&reference, &schema, types, declared)?;
-    if !matches!(reload(Kind::Table, &definition, &persistent.store),
-        Some(Object::Table(table)) if table.schema().is_ok_and(|loaded| loaded == schema))
-    {
-        return Err(not_storable(Kind::Table));
-    }
+    let definition = table_text(&reference, &schema, types, declared, &persistent.store)?;
+    let checks = RowChecks::compile_with_types(
+        planner,
+        name,
+        &schema,
+        types.clone(),
+        &declared.checks,
+        request,
+    )
+    .await?;
+    let rows = rows.map(move |batch| batch.and_then(|it| checks.check(&it).map(|()| it))).boxed();
     let (staged, _) = write_data_file(executor, persistent, name, &schema, rows).await?;
     let files: Vec<String> = staged.iter().map(|file| file.name().to_string()).collect();
+    if !declared.keys.is_empty() {
+        check_unique(planner, name, &declared.keys, persistent.scan(&schema, &files)?, None)
+            .await?;
+    }
     let text = with_data_files(&definition, &files);
     persistent
         .commit(staged, executor, |now| now.create_relation(Kind::Table, name, text, if_exists))?;
     catalog.drop_own_relation(&key)?;
     Ok(Planned::done())
+}
+
+/// Checks that the rows of a table meet the constraints that it is about to get.
+pub(in crate::engine) async fn check_stored_rows(
+    planner: &Planner<'_>,
+    table: &StoredTable,
+    rows: Arc<dyn TableProvider>,
+    declared: &Declarations,
+    request: Request<'_>,
+) -> Result<()> {
+    let schema = Arc::new(declared.with_nullability(&rows.schema()));
+    let checks =
+        RowChecks::compile(planner, &table.name, &schema, &declared.checks, request).await?;
+    let plan = planner.plan_full_scan(Arc::clone(&rows)).await?;
+    let mut batches = planner.executor.stream_rows(plan).await?;
+    let paused = planner.executor.timer.pause();
+    while let Some(batch) = batches.try_next().await? {
+        checks.check(&conform(&batch, &schema)?)?;
+        tokio::task::yield_now().await;
+    }
+    drop(paused);
+    check_unique(planner, &table.name, &declared.keys, rows, None).await
 }
 
 /// The table of the catalog that an INSERT names.
@@ -147,28 +175,8 @@ pub(in crate::engine) async fn empty_copy(
 ) -> Result<Arc<dyn TableProvider>> {
     let schema =
         schema_in_time_zone(table.schema()?.as_ref(), &planner.catalog.open_snapshot()?.time_zone);
-    // The planner does not know all stored types, and does not need them for the defaults.
-    let columns = table.columns.iter().filter(|column| default_of(column).is_some());
-    let columns = columns.map(|column| ColumnDef {
-        name: build::name(&column.name.value),
-        data_type: SqlType::Text,
-        options: column.options.clone(),
-    });
-    let columns: Vec<ColumnDef> = columns.collect();
-    let mut defaults = HashMap::new();
-    if !columns.is_empty() {
-        let create = CreateTableBuilder::new(build::name("defaults").into()).columns(columns);
-        let mut own = planner.with_inferred_types();
-        let statement = build::statement(create.build());
-        let plan = own
-            .plan_with(&statement, request, async |planner, bound| {
-                planner.logical(&bound.statement).await
-            })
-            .await?;
-        if let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan {
-            defaults.extend(create.column_defaults);
-        }
-    }
+    let defaults =
+        table.declared.bind_defaults(planner, &schema, request).await?.into_iter().collect();
     let copy: Arc<dyn TableProvider> =
         Arc::new(MemTable::try_new(schema, vec![Vec::new()])?.with_column_defaults(defaults));
     planner.catalog.default_schema().logical_types.set(&copy, table.logical_types());

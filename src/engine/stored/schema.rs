@@ -14,8 +14,10 @@ use parking_lot::{Mutex, RwLock};
 
 use super::Catalog;
 use super::definitions::{Definitions, Entry, Object, invalid_definition};
+use super::sequences::SessionSequences;
 use crate::common::error::{Error, Result};
 use crate::common::time_zone::{UTC, schema_in_time_zone};
+use crate::engine::constraints::DeclaredTables;
 use crate::engine::logical_types::TableTypes;
 use crate::engine::zoned_table::ZonedTable;
 use crate::sql::binder::identifiers::is_same_name;
@@ -30,8 +32,10 @@ pub(in crate::engine) struct SessionSchema {
     /// Unlisted tables, which exist for as long as their statement holds them.
     hidden: Mutex<HashMap<String, Weak<dyn TableProvider>>>,
     hidden_count: AtomicU64,
-    /// Those of all schemas are kept in the default one.
+    /// The default schema keeps this field and the next two for all schemas.
     pub(in crate::engine) logical_types: TableTypes,
+    pub(in crate::engine) declared: DeclaredTables,
+    pub(super) sequences: Mutex<SessionSequences>,
     /// The schemas of a session share it.
     snapshot: Arc<Mutex<Option<Arc<Snapshot>>>>,
     /// The state that owns this schema, and has the settings.

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use datafusion::sql::sqlparser::ast::ObjectName;
 
 use super::definitions::Definitions;
+use super::sequences::Sequence;
 use super::{SessionSchema, quote_name};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
@@ -151,7 +152,9 @@ pub(in crate::engine) fn drop_schema(
             .hint(format!("to drop its tables and views too: DROP SCHEMA {name} CASCADE"))
     };
     let members: Vec<String> = catalog.schema_members(&schema).iter().map(|it| it.key()).collect();
-    if !cascades && !members.is_empty() {
+    let is_member = |sequence: &Sequence| sequence.name.schema() == Some(schema.as_str());
+    let has_sequences = catalog.sequences().iter().any(|(it, _)| is_member(it));
+    if !cascades && (has_sequences || !members.is_empty()) {
         return Err(not_empty());
     }
     let views: Vec<&String> = members.iter().filter(|key| catalog.is_view(key)).collect();
@@ -169,6 +172,7 @@ pub(in crate::engine) fn drop_schema(
         catalog.remove_view(key);
         discard_view_store(catalog, &executor.runtime, key);
     }
+    catalog.default_schema().sequences.lock().temporary.retain(|_, it| !is_member(it));
     catalog.remove_schema(&schema);
     catalog.remove_from_search_path(&schema);
     Ok(Planned::done())

@@ -11,14 +11,14 @@ use datafusion::common::{DFSchema, TableReference};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ExprSchemable;
 use datafusion::prelude::SessionConfig;
-use datafusion::sql::sqlparser::ast::{
-    ColumnDef, ColumnOption, CreateTable, DataType as SqlType, Expr,
-};
+use datafusion::sql::sqlparser::ast::{ColumnDef, CreateTable, DataType as SqlType};
 use datafusion::sql::sqlparser::keywords::ALL_KEYWORDS;
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::Notes;
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
+use crate::engine::constraints::Declarations;
 use crate::formats::parquet::viewed;
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
@@ -35,7 +35,8 @@ pub(in crate::engine) struct StoredTable {
     pub(super) is_qualified: bool,
     /// The text of its file without the list of data files.
     pub(in crate::engine) definition: String,
-    pub(super) columns: Vec<ColumnDef>,
+    columns: Vec<ColumnDef>,
+    pub(in crate::engine) declared: Declarations,
     /// In the order of their rows.
     pub(super) files: Vec<String>,
     schema: OnceLock<Result<SchemaRef>>,
@@ -54,6 +55,7 @@ impl StoredTable {
             name,
             is_qualified,
             definition,
+            declared: Declarations::from_sql(&table, &Notes::default())?,
             columns: table.columns,
             files,
             schema: OnceLock::new(),
@@ -77,12 +79,12 @@ impl StoredTable {
             };
             let name = &column.name.value;
             let unknown = || Error::data(format!("column `{name}` has an unsupported type"));
-            Ok(Field::new(name, data_type.ok_or_else(unknown)?, !is_not_null(column)))
+            Ok(Field::new(name, data_type.ok_or_else(unknown)?, true))
         };
         let parse = || {
             let fields = self.columns.iter().map(field).collect::<Result<Vec<_>>>()?;
             check_names(&fields)?;
-            Ok(Arc::new(Schema::new(fields)))
+            Ok(Arc::new(self.declared.with_nullability(&Schema::new(fields))))
         };
         self.schema.get_or_init(parse).clone()
     }
@@ -90,41 +92,25 @@ impl StoredTable {
     pub(in crate::engine) fn logical_types(&self) -> LogicalTypes {
         self.columns.iter().map(|column| LogicalType::from_sql(&column.data_type)).collect()
     }
-
-    /// Whether a column has NOT NULL or DEFAULT.
-    pub(in crate::engine) fn has_constraints(&self) -> bool {
-        self.columns.iter().any(|column| is_not_null(column) || default_of(column).is_some())
-    }
 }
 
-fn is_not_null(column: &ColumnDef) -> bool {
-    column.options.iter().any(|option| option.option == ColumnOption::NotNull)
-}
-
-pub(super) fn default_of(column: &ColumnDef) -> Option<&Expr> {
-    column.options.iter().find_map(|option| match &option.option {
-        ColumnOption::Default(value) => Some(value),
-        _ => None,
-    })
-}
-
-/// The schema in which rows of this one are stored. `declared` may be empty.
-pub(super) fn stored_schema(schema: &Schema, declared: &[ColumnDef]) -> Result<SchemaRef> {
-    let field = |(idx, field): (usize, &FieldRef)| -> Result<Field> {
+/// The schema in which rows of this one are stored.
+pub(super) fn stored_schema(schema: &Schema, declared: &Declarations) -> Result<SchemaRef> {
+    let field = |field: &FieldRef| -> Result<Field> {
         let data_type = stored_type(field.data_type()).ok_or_else(|| unsupported_type(field))?;
-        Ok(Field::new(field.name(), data_type, !declared.get(idx).is_some_and(is_not_null)))
+        Ok(Field::new(field.name(), data_type, true))
     };
-    let fields = schema.fields().iter().enumerate().map(field).collect::<Result<Vec<_>>>()?;
+    let fields = schema.fields().iter().map(field).collect::<Result<Vec<_>>>()?;
     check_names(&fields)?;
-    Ok(Arc::new(Schema::new(fields)))
+    Ok(Arc::new(declared.with_nullability(&Schema::new(fields))))
 }
 
-/// The CREATE TABLE statement for a stored schema, with the defaults of `declared`.
+/// The CREATE TABLE statement for a stored schema.
 pub(super) fn format_table(
     name: &TableReference,
     schema: &Schema,
     types: &[Option<LogicalType>],
-    declared: &[ColumnDef],
+    declared: &Declarations,
 ) -> Result<String> {
     let column = |(idx, field): (usize, &FieldRef)| -> Result<String> {
         let logical =
@@ -136,14 +122,12 @@ pub(super) fn format_table(
         let data_type = logical
             .or_else(|| format_type(field.data_type()))
             .ok_or_else(|| unsupported_type(field))?;
-        let not_null = if field.is_nullable() { "" } else { " NOT NULL" };
-        let default = declared.get(idx).and_then(default_of);
-        let default = default.map(|value| format!(" DEFAULT {value}")).unwrap_or_default();
-        Ok(format!("    {} {data_type}{not_null}{default}", quote_name(field.name())))
+        Ok(format!("{} {data_type}", quote_name(field.name())))
     };
     let columns = schema.fields().iter().enumerate().map(column).collect::<Result<Vec<_>>>()?;
     let parts: Vec<String> = name.to_vec().iter().map(|part| quote_name(part)).collect();
-    Ok(format!("CREATE TABLE {} (\n{}\n);", parts.join("."), columns.join(",\n")))
+    let items = declared.format_items(columns, schema).join(",\n    ");
+    Ok(format!("CREATE TABLE {} (\n    {items}\n){};", parts.join("."), declared.format_options()))
 }
 
 fn check_names(fields: &[Field]) -> Result<()> {

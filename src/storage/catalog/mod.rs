@@ -1,9 +1,9 @@
 //! The files of a persistent catalog, and how several processes change them safely.
 //!
 //! ```text
-//! format-version              1
+//! format-version              1, or 2 once it has had a key, check, comment or sequence
 //! views/ macros/ tables/      one .sql file for each definition
-//! schemas/                    likewise
+//! schemas/ sequences/         likewise
 //! data/                       immutable Parquet files, which the tables list
 //! .work/                      locks, the journal, and records of data files to delete
 //! ```
@@ -34,7 +34,9 @@ pub(crate) use self::sweep::{Lease, StagedFile};
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 
-const FORMAT_VERSION: u64 = 1;
+/// That of a new catalog, which every release can open.
+const FIRST_VERSION: u64 = 1;
+const FORMAT_VERSION: u64 = 2;
 const VERSION_FILE: &str = "format-version";
 const DATA: &str = "data";
 const WORK: &str = ".work";
@@ -154,7 +156,7 @@ impl Store {
     /// Makes the changes that `decide` derives from the latest definitions, all or none of them.
     pub(crate) fn commit(
         &self,
-        staged: Option<StagedFile>,
+        staged: impl IntoIterator<Item = StagedFile>,
         decide: impl FnOnce(&Files) -> Result<Vec<Change>>,
     ) -> Result<()> {
         let failed = |error: io::Error| self.cannot_write(&error);
@@ -165,9 +167,7 @@ impl Store {
         let changes = decide(&before)?;
         let mut after = before.clone();
         overlay(&mut after, &changes);
-        if let Some(staged) = staged {
-            staged.leave_to_sweep();
-        }
+        staged.into_iter().for_each(StagedFile::leave_to_sweep);
         self.retire(&before, &after).map_err(failed)?;
         self.publish(&changes).map_err(failed)?;
         // The commit has taken effect, and the next one sweeps what this leaves.
@@ -205,20 +205,29 @@ impl Store {
             if !rules.contains(&own) {
                 self.write_atomically(&ignore, &(own + &rules))?;
             }
-            self.write_atomically(&version, &format!("{FORMAT_VERSION}\n"))
+            self.write_atomically(&version, &format!("{FIRST_VERSION}\n"))
         };
         write().map_err(|error| self.cannot_write(&error))
     }
 
-    fn check_version(&self) -> Result<()> {
+    /// Raises the format version to the latest. Requires the exclusive lock of a commit.
+    pub(crate) fn upgrade_format(&self) -> Result<()> {
+        if self.check_version()? == FORMAT_VERSION {
+            return Ok(());
+        }
+        self.write_atomically(&self.directory.join(VERSION_FILE), &format!("{FORMAT_VERSION}\n"))
+            .map_err(|error| self.cannot_write(&error))
+    }
+
+    fn check_version(&self) -> Result<u64> {
         let path = self.directory.join(VERSION_FILE);
         let name = path.display().to_string();
         let text =
             self.read_text(&path).map_err(|error| Error::io("read the catalog", &name, &error))?;
         let error = match text.trim().parse::<u64>() {
-            Ok(FORMAT_VERSION) => return Ok(()),
+            Ok(version @ FIRST_VERSION..=FORMAT_VERSION) => return Ok(version),
             Ok(version) if version > FORMAT_VERSION => Error::data(format!(
-                "the catalog has format version {version}, but this swath supports only version {FORMAT_VERSION}"
+                "the catalog has format version {version}, but this swath supports only versions up to {FORMAT_VERSION}"
             ))
             .with_code(ErrorCode::FeatureNotSupported)
             .hint("upgrade swath"),

@@ -18,17 +18,20 @@ const DATA_LINE: &str = "-- data: ";
 pub(crate) enum Kind {
     Macro,
     Schema,
+    Sequence,
     Table,
     View,
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 4] = [Kind::Macro, Kind::Schema, Kind::Table, Kind::View];
+    pub(super) const ALL: [Kind; 5] =
+        [Kind::Macro, Kind::Schema, Kind::Sequence, Kind::Table, Kind::View];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Kind::Macro => "macro",
             Kind::Schema => "schema",
+            Kind::Sequence => "sequence",
             Kind::Table => "table",
             Kind::View => "view",
         }
@@ -38,6 +41,7 @@ impl Kind {
         match self {
             Kind::Macro => "macros",
             Kind::Schema => "schemas",
+            Kind::Sequence => "sequences",
             Kind::Table => "tables",
             Kind::View => "views",
         }
