@@ -34,6 +34,7 @@ use crate::engine::stored::ddl::drop_stored;
 use crate::engine::stored::rows::{create_stored_table, plan_stored_table};
 use crate::optimizer::logical::tie_break::{self, Ties};
 use crate::optimizer::passes::with_partitions;
+use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::types::logical::LogicalTypes;
 

@@ -124,7 +124,7 @@ pub(in crate::engine) async fn check_stored_rows(
     let mut batches = planner.executor.stream_rows(plan).await?;
     let paused = planner.executor.timer.pause();
     while let Some(batch) = batches.try_next().await? {
-        checks.check(&conform(&batch, &schema)?)?;
+        checks.check(&conform(batch.columns(), &schema)?)?;
         tokio::task::yield_now().await;
     }
     drop(paused);
