@@ -11,7 +11,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::execute_stream;
 use futures::StreamExt;
 
-use super::{CompactOptions, CompactReport, Job};
+use super::{CompactReport, Job};
 use crate::common::error::{Error, Result};
 use crate::common::notes::Notes;
 use crate::dataset::delta::DeltaTable as TableReader;
@@ -38,7 +38,7 @@ pub(super) fn compact(
     table.check_writable(&Operation::Optimize(Vec::new()))?;
     let reader = open_reader(location, version, job, notes)?;
     let files = reader.files();
-    let partitions = choose_files(files, &job.options);
+    let partitions = choose_files(files, job);
     if job.options.is_dry_run || partitions.is_empty() {
         for positions in &partitions {
             let lens: Vec<_> = positions.iter().map(|idx| files[*idx].len_bytes).collect();
@@ -101,10 +101,12 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
 
 /// The positions of the small files of each partition that has several, or one with deleted rows.
 /// The partitions are in the order of their values, so the writer has one file open at a time.
-fn choose_files(files: &[DataFile], options: &CompactOptions) -> Vec<Vec<usize>> {
+fn choose_files(files: &[DataFile], job: &Job) -> Vec<Vec<usize>> {
     let values = |idx: &usize| (&files[*idx].local_time_columns, &files[*idx].partition_values);
-    let mut small: Vec<usize> =
-        (0..files.len()).filter(|idx| options.is_small(files[*idx].len_bytes)).collect();
+    let is_chosen = |file: &DataFile| {
+        job.options.is_small(file.len_bytes) || job.purges && file.deleted_row_count > 0
+    };
+    let mut small: Vec<usize> = (0..files.len()).filter(|idx| is_chosen(&files[*idx])).collect();
     small.sort_by(|a, b| values(a).partial_cmp(&values(b)).unwrap_or(Ordering::Equal));
     let has_work = |group: &&[usize]| group.len() > 1 || files[group[0]].deleted_row_count > 0;
     small.chunk_by(|a, b| values(a) == values(b)).filter(has_work).map(<[_]>::to_vec).collect()

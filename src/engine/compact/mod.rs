@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use super::answer::Handle;
 use super::cancel::Cancellation;
+use super::executor::Executor;
 use super::session_runtime::SessionRuntime;
 use super::{Engine, Session, done};
 use crate::common::commit_gate::CommitGate;
@@ -91,6 +92,9 @@ struct Job {
     options: CompactOptions,
     runtime: Arc<SessionRuntime>,
     gate: CommitGate,
+    /// Whether large files are rewritten too if they have a deletion vector.
+    #[cfg(feature = "delta")]
+    purges: bool,
 }
 
 impl Job {
@@ -135,6 +139,20 @@ impl Job {
     }
 }
 
+/// The OPTIMIZE statement. Returns the numbers of removed and added files, and then their sizes.
+pub(super) fn optimize(location: &str, executor: &Executor) -> Result<[u64; 4]> {
+    let job = Job {
+        options: CompactOptions::default(),
+        runtime: Arc::clone(&executor.runtime),
+        gate: executor.cancellation.gate.clone(),
+        #[cfg(feature = "delta")]
+        purges: true,
+    };
+    let report = job.run(location)?;
+    report.notes.iter().for_each(|note| executor.notes.add(note.kind, note.message.clone()));
+    Ok([report.files_removed, report.files_added, report.bytes_removed, report.bytes_added])
+}
+
 /// How many of the first files fit into `room` bytes; at least one.
 fn count_fitting(lens: impl IntoIterator<Item = u64>, room: u64) -> usize {
     let mut total = 0_u64;
@@ -161,6 +179,8 @@ impl Session {
             options: options.clone(),
             runtime: Arc::clone(&self.runtime),
             gate: cancellation.gate.clone(),
+            #[cfg(feature = "delta")]
+            purges: false,
         };
         let location = location.to_string();
         let work = async move {

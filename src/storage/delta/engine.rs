@@ -37,7 +37,7 @@ const BATCH_ROWS: usize = 8192;
 /// Cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct LogEngine {
-    storage: Arc<Storage>,
+    pub(super) storage: Arc<Storage>,
     /// The kernel reads each file twice: for the protocol and metadata, and for the data files.
     contents: Arc<Mutex<HashMap<Url, Bytes>>>,
 }

@@ -62,7 +62,7 @@ fn has_needless_escape(path: &str) -> bool {
 }
 
 /// One string for all spellings of a path: decoded, and relative if it is below the table.
-fn file_id<'a>(path: &'a str, root: &Url) -> Cow<'a, str> {
+pub(super) fn file_id<'a>(path: &'a str, root: &Url) -> Cow<'a, str> {
     if is_plain(path) {
         return Cow::Borrowed(path);
     }

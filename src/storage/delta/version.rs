@@ -49,6 +49,7 @@ pub(crate) struct DataFile {
     /// As the log has it: a URL, or a percent-encoded path below the table.
     pub path: String,
     pub len_bytes: u64,
+    pub(super) modified_ms: i64,
     /// One value for each partition column.
     pub partition_values: Vec<ScalarValue>,
     /// The partition columns whose value has no offset, and so depends on the session time zone.
@@ -152,6 +153,7 @@ impl TableVersion {
                 partition_values: values,
                 local_time_columns,
                 path: file.path,
+                modified_ms: file.modification_time,
                 len_bytes: u64::try_from(file.size).unwrap_or(0),
                 statistics,
                 stored_row_count: file.stats.map(|stats| stats.num_records),

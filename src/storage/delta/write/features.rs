@@ -1,7 +1,9 @@
 //! Writer features: a write either keeps the promises that a table makes, or is refused by name.
 //!
-//! Older protocol versions imply features that most tables do not use, so constraints and generated
-//! columns are judged by the schema and the properties, not by the protocol.
+//! Older protocol versions imply features that most tables do not use, so invariants and generated
+//! columns are judged by the schema, not by the protocol. The engine enforces CHECK constraints.
+
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
@@ -78,13 +80,6 @@ impl DeltaTable {
         if !operation.changes_data() {
             return Ok(());
         }
-        let properties = snapshot.metadata_configuration().keys();
-        if let Some(name) =
-            properties.filter_map(|key| key.strip_prefix("delta.constraints.")).min()
-        {
-            let reason = format!("it has the constraint `{name}` (feature `checkConstraints`)");
-            return Err(self.refusal(&reason));
-        }
         if *operation != Operation::Append && self.is_enabled("delta.appendOnly") {
             return Err(Error::sql("cannot replace rows of a Delta table with `delta.appendOnly`")
                 .at(Place::file(self.shown()))
@@ -102,7 +97,7 @@ impl DeltaTable {
         self.protocol().is_ok_and(|protocol| writer_features(&protocol).any(|own| own == name))
     }
 
-    fn protocol(&self) -> Result<Value> {
+    pub(super) fn protocol(&self) -> Result<Value> {
         let protocol = self.snapshot.as_ref().map(|one| one.table_configuration().protocol());
         serde_json::to_value(protocol).map_err(|error| self.invalid(error))
     }
@@ -114,23 +109,9 @@ impl DeltaTable {
             let oldest = json!({"minReaderVersion": 1, "minWriterVersion": 2});
             return Ok(self.snapshot.is_none().then_some(oldest));
         }
-        let current = self.protocol()?;
-        let version = current["minWriterVersion"].as_i64().unwrap_or_default();
-        let is_implied = |since: i64| (since..LISTING_WRITER_VERSION).contains(&version);
-        let implied = IMPLIED_FEATURES.iter().filter(|(since, _)| is_implied(*since));
-        let mut writers: Vec<&str> = implied.map(|(_, name)| *name).collect();
-        writers.extend(writer_features(&current).chain([FEATURE]));
-        let mut readers: Vec<&str> = names(&current["readerFeatures"]).chain([FEATURE]).collect();
-        if current["minReaderVersion"] == 2 {
-            readers.push("columnMapping");
-            writers.extend((!writers.contains(&"columnMapping")).then_some("columnMapping"));
-        }
-        Ok(Some(json!({
-            "minReaderVersion": 3,
-            "minWriterVersion": LISTING_WRITER_VERSION,
-            "readerFeatures": readers,
-            "writerFeatures": writers,
-        })))
+        let mut protocol = self.protocol()?;
+        add_feature(&mut protocol, FEATURE);
+        Ok(Some(protocol))
     }
 
     pub(super) fn refusal(&self, reason: &str) -> Error {
@@ -140,7 +121,54 @@ impl DeltaTable {
     }
 }
 
-fn writer_features(protocol: &Value) -> impl Iterator<Item = &str> {
+/// The features that a protocol implies by its versions or lists.
+fn all_features(protocol: &Value) -> BTreeSet<&str> {
+    let version = protocol["minWriterVersion"].as_i64().unwrap_or_default();
+    let is_implied = |since: i64| (since..LISTING_WRITER_VERSION).contains(&version);
+    let implied = IMPLIED_FEATURES.iter().filter(|(since, _)| is_implied(*since));
+    let mut features: BTreeSet<&str> = writer_features(protocol).collect();
+    features.extend(implied.map(|(_, name)| *name));
+    features.extend((protocol["minReaderVersion"] == 2).then_some("columnMapping"));
+    features
+}
+
+pub(super) fn supports(protocol: &Value, feature: &str) -> bool {
+    all_features(protocol).contains(feature)
+}
+
+/// Raises a protocol to the lowest one that has a feature too, which the most tools support.
+pub(super) fn add_feature(protocol: &mut Value, feature: &str) {
+    if supports(protocol, feature) {
+        return;
+    }
+    let current = protocol.clone();
+    let version = current["minWriterVersion"].as_i64().unwrap_or_default();
+    let is_listing = version >= LISTING_WRITER_VERSION;
+    let since = IMPLIED_FEATURES.iter().find(|(_, name)| *name == feature);
+    let mut writers = all_features(&current);
+    writers.insert(feature);
+    match since {
+        Some(_) if is_listing => protocol["writerFeatures"] = json!(writers),
+        Some((since, _)) => protocol["minWriterVersion"] = json!(since),
+        None if feature == "columnMapping" && !is_listing => {
+            *protocol = json!({"minReaderVersion": 2, "minWriterVersion": version.max(5)});
+        }
+        // The other features that we add concern readers too.
+        None => {
+            let mut readers: BTreeSet<&str> = names(&current["readerFeatures"]).collect();
+            readers.insert(feature);
+            readers.extend(writers.get("columnMapping").copied());
+            *protocol = json!({
+                "minReaderVersion": 3,
+                "minWriterVersion": LISTING_WRITER_VERSION,
+                "readerFeatures": readers,
+                "writerFeatures": writers,
+            });
+        }
+    }
+}
+
+pub(super) fn writer_features(protocol: &Value) -> impl Iterator<Item = &str> {
     names(&protocol["writerFeatures"])
 }
 

@@ -1,0 +1,131 @@
+//! VACUUM, RESTORE and table properties of a Delta table: their arguments and results.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::arrow::array::{Int64Array, StringArray};
+use datafusion::sql::sqlparser::ast::Expr;
+
+use super::{blocking, count_row, evaluate, result_rows};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::delta::parse_timestamp_ms;
+use crate::engine::executor::Executor;
+use crate::engine::planner::{Planned, Planner, Request};
+use crate::sql::statement::maintain::Command;
+use crate::storage::delta::DeltaLog;
+use crate::storage::delta::write::DeltaTable;
+
+const HOUR_SECONDS: f64 = 3600.0;
+
+/// `None` if there is no Delta table at the path or URL.
+pub(super) async fn open_table(planner: &Planner<'_>, path: &str) -> Result<Option<DeltaTable>> {
+    let path = path.to_string();
+    blocking(planner, move |executor| {
+        let places = executor.runtime.places();
+        if DeltaLog::find(&path, &places.objects, &places.roots)?.is_none() {
+            return Ok(None);
+        }
+        let table = DeltaTable::open(&path, &places.objects, &places.roots)?;
+        if table.version().is_none() {
+            return Err(Error::sql(format!(
+                "the Delta table {} has no version yet",
+                table.shown()
+            ))
+            .with_code(ErrorCode::UndefinedTable));
+        }
+        Ok(Some(table))
+    })
+    .await
+}
+
+pub(super) async fn run_command(
+    planner: &Planner<'_>,
+    table: DeltaTable,
+    command: Command,
+    args: &[&Expr],
+    request: Request<'_>,
+) -> Result<Planned> {
+    let (zone, mut values) = (planner.catalog.time_zone(), Vec::new());
+    for arg in args {
+        values.push(evaluate(planner, arg, request).await?);
+    }
+    blocking(planner, move |executor| run(executor, &table, command, &values, &zone)).await
+}
+
+fn run(
+    executor: &Executor,
+    table: &DeltaTable,
+    command: Command,
+    args: &[String],
+    zone: &str,
+) -> Result<Planned> {
+    let (gate, notes) = (&executor.cancellation.gate, &executor.notes);
+    match (command, args) {
+        (Command::Vacuum | Command::VacuumDryRun, [force, hours @ ..]) => {
+            let is_dry_run = command == Command::VacuumDryRun;
+            let retention = match hours {
+                [hours] => parse_retention(table, hours, is_dry_run || force == "true")?,
+                _ => table.retention()?,
+            };
+            let files = table.vacuum(retention, is_dry_run, gate, notes)?;
+            let sizes = files.iter().map(|(_, size)| *size);
+            if !is_dry_run {
+                return count_row(command, &[files.len() as u64, sizes.sum()]);
+            }
+            let root = table.shown().trim_end_matches('/');
+            let names = files.iter().map(|(name, _)| format!("{root}/{name}"));
+            let sizes = Int64Array::from_iter_values(sizes.map(u64::cast_signed));
+            result_rows(
+                command,
+                vec![Arc::new(StringArray::from_iter_values(names)), Arc::new(sizes)],
+            )
+        }
+        (Command::RestoreVersion, [version]) => {
+            let version = version.parse().map_err(|_| invalid("a version number", version))?;
+            count_row(command, &table.restore(version, gate, notes)?)
+        }
+        (Command::RestoreTimestamp, [time]) => {
+            let version = table.version_at(parse_timestamp_ms(time, zone)?)?;
+            count_row(command, &table.restore(version, gate, notes)?)
+        }
+        (Command::SetProperties, _) => {
+            let mut alteration = table.alter()?;
+            for [key, value] in args.as_chunks::<2>().0 {
+                alteration.set_property(key, value)?;
+            }
+            alteration.commit(gate, notes).map(|()| Planned::done())
+        }
+        (Command::UnsetProperties, [if_exists, keys @ ..]) => {
+            let mut alteration = table.alter()?;
+            keys.iter().try_for_each(|key| alteration.unset_property(key, if_exists == "true"))?;
+            alteration.commit(gate, notes).map(|()| Planned::done())
+        }
+        (Command::ShowProperties, []) => {
+            let properties = table.properties();
+            let keys = StringArray::from_iter_values(properties.keys());
+            let values = StringArray::from_iter_values(properties.values());
+            result_rows(command, vec![Arc::new(keys), Arc::new(values)])
+        }
+        _ => Err(Error::sql("wrong number of arguments")),
+    }
+}
+
+fn parse_retention(table: &DeltaTable, hours: &str, may_be_short: bool) -> Result<Duration> {
+    let seconds = hours.parse::<f64>().unwrap_or(f64::NAN) * HOUR_SECONDS;
+    let retention =
+        Duration::try_from_secs_f64(seconds).map_err(|_| invalid("a number of hours", hours))?;
+    if may_be_short || retention >= table.retention()? {
+        return Ok(retention);
+    }
+    let minimum = table.retention()?.as_secs_f64() / HOUR_SECONDS;
+    Err(Error::sql(format!(
+        "RETAIN {hours} HOURS is less than the {minimum} hours that the table keeps"
+    ))
+    .with_code(ErrorCode::InvalidParameterValue)
+    .hint("add FORCE; older versions are then lost, and queries that still read them fail"))
+}
+
+fn invalid(expected: &str, found: &str) -> Error {
+    Error::sql(format!("expected {expected} from 0, found {found}"))
+        .with_code(ErrorCode::InvalidParameterValue)
+}

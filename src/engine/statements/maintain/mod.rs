@@ -1,0 +1,202 @@
+//! Table maintenance: VACUUM and OPTIMIZE, and for Delta tables also RESTORE, ALTER TABLE and table
+//! properties.
+
+#[cfg(feature = "delta")]
+mod alter;
+#[cfg(feature = "delta")]
+mod checks;
+#[cfg(feature = "delta")]
+mod delta;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::error::DataFusionError;
+use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr, ObjectName, Select};
+
+#[cfg(feature = "delta")]
+pub(super) use self::alter::alter_delta_table;
+#[cfg(feature = "delta")]
+pub(in crate::engine) use self::checks::{delta_checks, delta_checks_for};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::NoteKind;
+use crate::dataset::listing;
+use crate::engine::compact::optimize;
+use crate::engine::done;
+use crate::engine::executor::Executor;
+use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::statement::Statement;
+use crate::output::commit::Replacement;
+use crate::sql::ast::build;
+use crate::sql::ast::inspect::text_in;
+use crate::sql::binder::view_location::find_location;
+use crate::sql::statement::maintain::Command;
+use crate::storage::catalog::Kind;
+use crate::storage::object_store::{self, Objects};
+use crate::storage::table_format::check_outside_table;
+
+pub(super) async fn plan_maintenance(
+    planner: &Planner<'_>,
+    command: Command,
+    args: &[&Expr],
+    request: Request<'_>,
+) -> Result<Planned> {
+    let location = match args.first() {
+        Some(Expr::CompoundIdentifier(parts)) => {
+            let name = ObjectName::from(parts.clone());
+            let Some(location) = location_of(planner, &name) else {
+                return skip_relation(planner, command, &name);
+            };
+            location
+        }
+        Some(location) => evaluate(planner, location, request).await?,
+        None => return Err(Error::sql("the statement names no table")),
+    };
+    let path = resolve_location(&planner.executor, &location)?;
+    if command == Command::Optimize {
+        let counts = blocking(planner, move |executor| optimize(&path, executor)).await?;
+        return count_row(command, &counts);
+    }
+    #[cfg(feature = "delta")]
+    if let Some(table) = delta::open_table(planner, &path).await? {
+        return delta::run_command(planner, table, command, &args[1..], request).await;
+    }
+    blocking(planner, move |executor| vacuum_directory(executor, command, &path)).await
+}
+
+/// The result of a command without its rows.
+pub(super) fn describe_maintenance(command: Command) -> Planned {
+    match command.gives_rows() {
+        true => Planned::from_batch(RecordBatch::new_empty(result_schema(command))),
+        false => Planned::done(),
+    }
+}
+
+fn result_schema(command: Command) -> SchemaRef {
+    let (strings, counts): (&[&str], &[&str]) = match command {
+        Command::Vacuum => (&[], &["files_deleted", "bytes_deleted"]),
+        Command::VacuumDryRun => (&["filename"], &["file_size_bytes"]),
+        Command::Optimize => {
+            (&[], &["files_removed", "files_added", "bytes_removed", "bytes_added"])
+        }
+        Command::RestoreVersion | Command::RestoreTimestamp => {
+            (&[], &["files_removed", "files_added"])
+        }
+        Command::ShowProperties => (&["key", "value"], &[]),
+        Command::SetProperties | Command::UnsetProperties => (&[], &[]),
+    };
+    let strings = strings.iter().map(|name| Field::new(*name, DataType::Utf8, false));
+    let counts = counts.iter().map(|name| Field::new(*name, DataType::Int64, false));
+    Arc::new(Schema::new(strings.chain(counts).collect::<Vec<_>>()))
+}
+
+fn result_rows(command: Command, columns: Vec<ArrayRef>) -> Result<Planned> {
+    let batch = RecordBatch::try_new(result_schema(command), columns);
+    Ok(Planned::from_batch(batch.map_err(DataFusionError::from)?))
+}
+
+fn count_row(command: Command, counts: &[u64]) -> Result<Planned> {
+    let column = |count: &u64| Arc::new(Int64Array::from(vec![*count as i64])) as ArrayRef;
+    result_rows(command, counts.iter().map(column).collect())
+}
+
+/// The result of a command on something that is not a Delta table.
+fn empty_result(command: Command, name: &str) -> Result<Planned> {
+    match command {
+        Command::Vacuum => count_row(command, &[0; 2]),
+        Command::Optimize => count_row(command, &[0; 4]),
+        Command::VacuumDryRun => Ok(describe_maintenance(command)),
+        _ => Err(Error::sql(format!("{name} is not a Delta table"))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("to convert it: COPY (FROM ...) TO 'new' (FORMAT delta)")),
+    }
+}
+
+fn skip_relation(planner: &Planner<'_>, command: Command, name: &ObjectName) -> Result<Planned> {
+    let hint = "to name a location, put it in single quotes";
+    match planner.catalog.relation_kind(&planner.catalog.resolve_key(name)) {
+        Some(Kind::Table) => empty_result(command, &name.to_string()).inspect(|_| {
+            let message = format!("nothing was done: table {name} needs no maintenance");
+            planner.executor.notes.add(NoteKind::Skipped, message);
+        }),
+        Some(_) => Err(Error::sql(format!("view {name} is not a plain location")).hint(hint)),
+        None => Err(Error::sql(format!("table `{name}` does not exist"))
+            .with_code(ErrorCode::UndefinedTable)
+            .hint(hint)),
+    }
+}
+
+fn vacuum_directory(executor: &Executor, command: Command, location: &str) -> Result<Planned> {
+    let (places, path) = (executor.runtime.places(), Path::new(location));
+    let (shown, is_local) = (object_store::shown(location), !object_store::is_url(location));
+    check_outside_table(path, &places.objects, &places.roots)?;
+    if is_local {
+        path.read_dir().map_err(|error| Error::io("list the directory", &shown, &error))?;
+    }
+    let planned = empty_result(command, &shown)?;
+    if is_local && command == Command::Vacuum {
+        Replacement::recover(path, &places.roots, &executor.cancellation.gate)?;
+    }
+    let message = format!("{shown} is not a Delta table, so it has no old versions to delete");
+    executor.notes.add(NoteKind::Skipped, message);
+    Ok(planned)
+}
+
+/// The location that a name is, or that its view stands for.
+fn location_of(planner: &Planner<'_>, name: &ObjectName) -> Option<String> {
+    let resolved = planner.catalog.resolve_key(name);
+    // Only the name in the statement depends on the search path.
+    let first = std::cell::Cell::new(Some(resolved.as_str()));
+    find_location(name, &|key| {
+        let view = planner.resolver().view_definition(first.take().unwrap_or(key))?;
+        (!view.is_materialized).then_some(view.query)
+    })
+}
+
+fn resolve_location(executor: &Executor, location: &str) -> Result<String> {
+    let places = executor.runtime.places();
+    let path = match object_store::is_url(location) {
+        true => Objects::check_writable(location).map(|()| location.to_string())?,
+        false if location.is_empty() => return Err(Error::sql("the location is an empty string")),
+        false => listing::resolve(location, places)?,
+    };
+    places.roots.check_target(Path::new(&path))?;
+    Ok(path)
+}
+
+/// The value of an argument, as a string.
+async fn evaluate(planner: &Planner<'_>, value: &Expr, request: Request<'_>) -> Result<String> {
+    if let Some(text) = text_in(value) {
+        return Ok(text.to_string());
+    }
+    let item = build::item(build::cast(value.clone(), SqlType::Text), build::name("value"));
+    query_value(planner, build::select([item], []), request).await?.ok_or_else(|| {
+        Error::sql(format!("{value} must not be NULL")).with_code(ErrorCode::InvalidParameterValue)
+    })
+}
+
+/// The first value of a query, as a string.
+async fn query_value(
+    planner: &Planner<'_>,
+    select: Select,
+    request: Request<'_>,
+) -> Result<Option<String>> {
+    let query = build::statement(build::select_query(select));
+    let statement = Statement::new(query, Arc::clone(&request.statement.text));
+    let answer = planner.runner.run_nested(statement, request.params, &planner.executor).await?;
+    let Some(batch) = answer.batches().iter().find(|it| it.num_rows() > 0) else { return Ok(None) };
+    let values = cast(batch.column(0), &DataType::Utf8).map_err(DataFusionError::from)?;
+    Ok(values.as_string::<i32>().iter().next().flatten().map(str::to_string))
+}
+
+/// Runs work on another thread, so that the statement can be canceled meanwhile.
+async fn blocking<T: Send + 'static>(
+    planner: &Planner<'_>,
+    work: impl FnOnce(&Executor) -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let (_paused, executor) = (planner.executor.timer.pause(), planner.executor.clone());
+    done(Some(tokio::task::spawn_blocking(move || work(&executor)))).await?
+}

@@ -1,0 +1,70 @@
+//! Views that stand for a location, as the subjects of time travel and of table maintenance.
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, FunctionArg, FunctionArgExpr, ObjectName, Query, SetExpr, TableFactor,
+};
+
+use super::identifiers::{name_parts, view_key};
+use crate::common::error::{Error, Result};
+use crate::dataset::options::ReadOptions;
+use crate::sql::ast::build;
+use crate::sql::ast::inspect::{positional, text_in};
+
+/// Bounds a chain of views, which may be a cycle.
+const DEPTH_MAX: usize = 32;
+
+/// The location that a name is, or that its view reads whole and without options.
+pub(crate) fn find_location(
+    name: &ObjectName,
+    view: &dyn Fn(&str) -> Option<Query>,
+) -> Option<String> {
+    let mut name = name.clone();
+    for _ in 0..DEPTH_MAX {
+        if let [only] = &name_parts(&name)[..]
+            && only.quote_style == Some('\'')
+        {
+            return Some(only.value.clone());
+        }
+        let query = view(&view_key(&name))?;
+        match only_table(&query)? {
+            (inner, None) => name = inner.clone(),
+            (function, Some([location])) => {
+                ReadOptions::for_function(&function.to_string().to_lowercase())?;
+                return text_in(positional(location)?).map(str::to_string);
+            }
+            _ => return None,
+        }
+    }
+    None
+}
+
+/// Replaces the view in `delta_scan((SELECT * FROM v))` and `history(...)` by its location.
+pub(super) fn inline_location(
+    table: &mut TableFactor,
+    view: &dyn Fn(&str) -> Option<Query>,
+) -> Result<()> {
+    if let TableFactor::Table { name, alias, args: Some(args), .. } = table
+        && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) = args.args.first_mut()
+        && let Expr::Subquery(query) = &*first
+        && matches!(name.to_string().as_str(), "delta_scan" | "history")
+        && let Some((subject, None)) = only_table(query)
+    {
+        let location = find_location(subject, view).ok_or_else(|| {
+            Error::sql(format!("{subject} is not a Delta table, so it has no versions"))
+                .hint("name the location of a Delta table, or a view that is only FROM 'location'")
+        })?;
+        *alias = alias.take().or_else(|| name_parts(subject).pop().map(build::alias));
+        *first = build::text(location);
+    }
+    Ok(())
+}
+
+/// The name and the arguments of the table in a query that is `SELECT * FROM table` and no more.
+fn only_table(query: &Query) -> Option<(&ObjectName, Option<&[FunctionArg]>)> {
+    let SetExpr::Select(select) = query.body.as_ref() else { return None };
+    let table = &select.from.first()?.relation;
+    let TableFactor::Table { name, args, alias, sample: None, .. } = table else { return None };
+    let is_plain = alias.as_ref().is_none_or(|alias| alias.columns.is_empty())
+        && query.to_string().trim_start_matches("SELECT * ") == format!("FROM {table}");
+    is_plain.then(|| (name, args.as_ref().map(|args| &args.args[..])))
+}

@@ -1,0 +1,326 @@
+//! ALTER TABLE: changes the columns, constraints and properties of a table, and raises its protocol
+//! as far as they need.
+
+use std::collections::BTreeMap;
+
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use delta_kernel::engine::arrow_conversion::TryFromArrow;
+use delta_kernel::schema::{StructField, StructType};
+use delta_kernel::table_properties::TableProperties;
+use serde_json::{Value, json};
+
+use super::Change;
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::Notes;
+use crate::common::units::quote_literal;
+use crate::storage::delta::write::features::add_feature;
+use crate::storage::delta::write::{DeltaTable, Operation};
+
+pub(super) const MAX_COLUMN_ID: &str = "delta.columnMapping.maxColumnId";
+const MAPPING_MODE: &str = "delta.columnMapping.mode";
+const CHANGE_FEED: &str = "delta.enableChangeDataFeed";
+const CONSTRAINT_PREFIX: &str = "delta.constraints.";
+const CHANGE_COLUMNS: [&str; 3] = ["_change_type", "_commit_version", "_commit_timestamp"];
+
+/// The `delta.` properties that can be changed, with the feature that the value `true` needs.
+const PROPERTIES: [(&str, Option<&str>); 8] = [
+    ("delta.appendOnly", Some("appendOnly")),
+    ("delta.checkpointInterval", None),
+    (MAPPING_MODE, None),
+    ("delta.dataSkippingNumIndexedCols", None),
+    ("delta.deletedFileRetentionDuration", None),
+    (CHANGE_FEED, Some("changeDataFeed")),
+    ("delta.enableDeletionVectors", Some("deletionVectors")),
+    ("delta.logRetentionDuration", None),
+];
+
+/// The definition of a table while a statement changes it.
+pub(crate) struct Alteration {
+    table: DeltaTable,
+    protocol: Value,
+    /// The columns, as the log has them.
+    fields: Vec<Value>,
+    keys: Vec<String>,
+    properties: BTreeMap<String, String>,
+    /// What the history calls the last change; `None` if nothing has changed.
+    operation: Option<&'static str>,
+    /// Whether the rows were validated, so that any other commit is a conflict.
+    reads_table: bool,
+}
+
+impl DeltaTable {
+    pub(crate) fn properties(&self) -> BTreeMap<String, String> {
+        self.snapshot.iter().flat_map(|one| one.metadata_configuration().clone()).collect()
+    }
+
+    /// The names of the CHECK constraints, with their conditions in Spark SQL.
+    pub(crate) fn constraints(&self) -> Vec<(String, String)> {
+        let all = self.properties().into_iter();
+        all.filter_map(|(key, text)| Some((constraint_name(&key)?, text))).collect()
+    }
+
+    pub(crate) fn alter(&self) -> Result<Alteration> {
+        self.check_writable(&Operation::Append)?;
+        let metadata = self.metadata_json()?;
+        let schema = serde_json::from_str(metadata["schemaString"].as_str().unwrap_or_default());
+        let schema: Value = schema.map_err(|error| self.invalid(error))?;
+        Ok(Alteration {
+            table: self.clone(),
+            protocol: self.protocol()?,
+            fields: schema["fields"].as_array().cloned().unwrap_or_default(),
+            keys: self.partition_columns().to_vec(),
+            properties: self.properties(),
+            operation: None,
+            reads_table: false,
+        })
+    }
+}
+
+impl Alteration {
+    pub(crate) fn find_column(&self, name: &str) -> Option<usize> {
+        let is_named = |own: &str| own.to_lowercase() == name.to_lowercase();
+        self.fields.iter().position(|field| field["name"].as_str().is_some_and(is_named))
+    }
+
+    /// `field` must have a type that Delta stores.
+    pub(crate) fn add_column(&mut self, field: &Field) -> Result<()> {
+        if self.find_column(field.name()).is_some() {
+            return Err(already_exists("column", field.name()));
+        }
+        let declared = StructField::try_from_arrow(field);
+        let mut declared = json!(declared.map_err(|error| self.table.invalid(error))?);
+        if self.table.maps_columns() {
+            let mut last_id = self
+                .last_column_id()
+                .ok_or_else(|| self.table.refusal(&format!("it lacks `{MAX_COLUMN_ID}`")))?;
+            // Files may still have a dropped or renamed column of the same name.
+            map_fields(&mut declared, &mut last_id, &|_| format!("col-{}", uuid::Uuid::new_v4()));
+            self.properties.insert(MAX_COLUMN_ID.to_string(), last_id.to_string());
+        }
+        let is_ntz = |it: &&Field| matches!(it.data_type(), DataType::Timestamp(_, None));
+        if Schema::new(vec![field.clone()]).flattened_fields().iter().any(is_ntz) {
+            add_feature(&mut self.protocol, "timestampNtz");
+        }
+        self.fields.push(declared);
+        self.operation = Some("ADD COLUMNS");
+        Ok(())
+    }
+
+    pub(crate) fn rename_column(&mut self, old: &str, new: &str) -> Result<()> {
+        let at = self.find_changeable(old, "rename")?;
+        if self.find_column(new).is_some_and(|other| other != at) {
+            return Err(already_exists("column", new));
+        }
+        if let Some(key) = self.find_key(at) {
+            self.keys[key] = new.to_string();
+        }
+        self.fields[at]["name"] = new.into();
+        self.operation = Some("RENAME COLUMN");
+        Ok(())
+    }
+
+    pub(crate) fn drop_column(&mut self, name: &str) -> Result<()> {
+        let at = self.find_changeable(name, "drop")?;
+        if self.find_key(at).is_some() || self.fields.len() <= self.keys.len() + 1 {
+            return Err(Error::sql(format!(
+                "cannot drop `{name}`: a table needs its partition columns and one other column"
+            ))
+            .hint("write a new table: COPY (SELECT ... FROM 'old') TO 'new' (FORMAT delta)"));
+        }
+        self.fields.remove(at);
+        self.operation = Some("DROP COLUMNS");
+        Ok(())
+    }
+
+    fn last_column_id(&self) -> Option<i64> {
+        self.properties.get(MAX_COLUMN_ID)?.parse().ok()
+    }
+
+    fn find_key(&self, column: usize) -> Option<usize> {
+        self.keys.iter().position(|key| self.find_column(key) == Some(column))
+    }
+
+    /// The position of a column, if neither files nor properties depend on its name.
+    fn find_changeable(&self, name: &str, verb: &str) -> Result<usize> {
+        let at = self.find_column(name).ok_or_else(|| {
+            Error::sql(format!("column `{name}` does not exist in the Delta table"))
+                .with_code(ErrorCode::UndefinedColumn)
+        })?;
+        let alter = format!("first run ALTER TABLE {}", quote_literal(self.table.shown()));
+        let error = |cause: &str| Error::sql(format!("cannot {verb} column `{name}`: {cause}"));
+        if !self.table.maps_columns() {
+            return Err(error("the Delta table has no column mapping")
+                .hint(format!("{alter} SET TBLPROPERTIES ('{MAPPING_MODE}' = 'name')")));
+        }
+        for (key, _) in self.properties.iter().filter(|(_, text)| mentions(text, name)) {
+            if let Some(constraint) = constraint_name(key) {
+                return Err(error(&format!("the constraint `{constraint}` mentions it"))
+                    .hint(format!("{alter} DROP CONSTRAINT {constraint}")));
+            } else if key == "delta.dataSkippingStatsColumns" {
+                return Err(error(&format!("the property `{key}` mentions it")));
+            }
+        }
+        Ok(at)
+    }
+
+    /// The caller validates the rows of this version against `condition`, which is in Spark SQL.
+    pub(crate) fn add_constraint(&mut self, name: &str, condition: String) -> Result<()> {
+        if self.find_constraint(name).is_some() {
+            return Err(already_exists("constraint", name));
+        }
+        self.properties.insert(format!("{CONSTRAINT_PREFIX}{}", name.to_lowercase()), condition);
+        add_feature(&mut self.protocol, "checkConstraints");
+        (self.operation, self.reads_table) = (Some("ADD CONSTRAINT"), true);
+        Ok(())
+    }
+
+    pub(crate) fn drop_constraint(&mut self, name: &str, if_exists: bool) -> Result<()> {
+        let Some(key) = self.find_constraint(name) else {
+            return if if_exists { Ok(()) } else { Err(self.undefined("constraint", name)) };
+        };
+        self.properties.remove(&key);
+        self.operation = Some("DROP CONSTRAINT");
+        Ok(())
+    }
+
+    fn find_constraint(&self, name: &str) -> Option<String> {
+        self.properties
+            .keys()
+            .find(|key| constraint_name(key) == Some(name.to_lowercase()))
+            .cloned()
+    }
+
+    pub(crate) fn set_property(&mut self, key: &str, value: &str) -> Result<()> {
+        let known = find_property(key)?;
+        let (key, feature) = known.unwrap_or((key, None));
+        let value = if known.is_some() { value.to_lowercase() } else { value.to_string() };
+        let parsed = TableProperties::from([(key, value.as_str())]);
+        if known.is_some() && !parsed.unknown_properties.is_empty() {
+            return Err(Error::sql(format!("invalid value '{value}' for the property `{key}`"))
+                .with_code(ErrorCode::InvalidParameterValue)
+                .hint("values are written like 'true', '10', 'name' or 'interval 30 days'"));
+        }
+        if key == MAPPING_MODE {
+            self.set_mapping_mode(&value)?;
+        }
+        if let Some(feature) = feature.filter(|_| value == "true") {
+            add_feature(&mut self.protocol, feature);
+        }
+        self.properties.insert(key.to_string(), value);
+        self.operation = Some("SET TBLPROPERTIES");
+        Ok(())
+    }
+
+    pub(crate) fn unset_property(&mut self, key: &str, if_exists: bool) -> Result<()> {
+        let (key, _) = find_property(key)?.unwrap_or((key, None));
+        if key == MAPPING_MODE {
+            self.set_mapping_mode("none")?;
+        }
+        if self.properties.remove(key).is_some() {
+            self.operation = Some("UNSET TBLPROPERTIES");
+        } else if !if_exists {
+            return Err(self.undefined("property", key));
+        }
+        Ok(())
+    }
+
+    fn set_mapping_mode(&mut self, mode: &str) -> Result<()> {
+        let current = self.properties.get(MAPPING_MODE).map_or("none", String::as_str);
+        if mode == "name" && !self.table.maps_columns() {
+            // RESTORE can bring back the IDs of an earlier mapping.
+            let mut last_id = self.last_column_id().unwrap_or(0);
+            for field in &mut self.fields {
+                map_fields(field, &mut last_id, &str::to_string);
+            }
+            self.properties.insert(MAX_COLUMN_ID.to_string(), last_id.to_string());
+            add_feature(&mut self.protocol, "columnMapping");
+        } else if mode != current {
+            let change = format!("column mapping would change from '{current}' to '{mode}'");
+            return Err(self.table.refusal(&change));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn commit(self, gate: &CommitGate, notes: &Notes) -> Result<()> {
+        let (table, Some(operation)) = (&self.table, self.operation) else { return Ok(()) };
+        if self.properties.get(CHANGE_FEED).is_some_and(|value| value == "true")
+            && let Some(name) = CHANGE_COLUMNS.iter().find(|name| self.find_column(name).is_some())
+        {
+            return Err(table.invalid(format!("the change data feed reserves the name `{name}`")));
+        }
+        let schema = json!({"type": "struct", "fields": self.fields}).to_string();
+        // A schema that the kernel rejects would make the table unreadable.
+        serde_json::from_str::<StructType>(&schema).map_err(|error| table.invalid(error))?;
+        let before = (table.metadata_json()?, table.protocol()?);
+        let mut metadata = before.0.clone();
+        metadata["schemaString"] = schema.into();
+        metadata["partitionColumns"] = json!(self.keys);
+        metadata["configuration"] = json!(self.properties);
+        table.commit_change(gate, notes, |latest, _| {
+            if (latest.metadata_json()?, latest.protocol()?) != before
+                || self.reads_table && latest.version() != table.version()
+            {
+                return Err(table.conflict("another writer changed it after the statement read it"));
+            }
+            let protocol = (self.protocol != before.1).then(|| json!({"protocol": self.protocol}));
+            let actions = protocol.into_iter().chain([json!({"metaData": metadata})]).collect();
+            Ok(Change { operation, parameters: json!({}), actions })
+        })
+    }
+
+    fn undefined(&self, kind: &str, name: &str) -> Error {
+        Error::sql(format!("{kind} `{name}` does not exist in the Delta table"))
+            .with_code(ErrorCode::UndefinedObject)
+            .hint(format!("to list them: SHOW TBLPROPERTIES {}", quote_literal(self.table.shown())))
+    }
+}
+
+fn already_exists(kind: &str, name: &str) -> Error {
+    Error::sql(format!("{kind} `{name}` already exists in the Delta table"))
+        .with_code(ErrorCode::DuplicateObject)
+}
+
+fn constraint_name(key: &str) -> Option<String> {
+    key.to_lowercase().strip_prefix(CONSTRAINT_PREFIX).map(str::to_string)
+}
+
+/// The entry of [`PROPERTIES`]; `None` for a property of the user.
+fn find_property(key: &str) -> Result<Option<(&str, Option<&str>)>> {
+    let known = PROPERTIES.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(key));
+    if known.is_some() || !key.to_lowercase().starts_with("delta.") {
+        return Ok(known);
+    }
+    let hint = match constraint_name(key) {
+        Some(_) => "use ADD CONSTRAINT or DROP CONSTRAINT".to_string(),
+        None => format!("supported properties: {}", PROPERTIES.map(|(name, _)| name).join(", ")),
+    };
+    Err(Error::unsupported(format!("changing the property `{key}`")).hint(hint))
+}
+
+/// Whether SQL, which may have any syntax of Spark, contains a name as a whole word.
+fn mentions(sql: &str, name: &str) -> bool {
+    let [sql, name] = [sql, name].map(|text| text.to_lowercase().replace("``", "`"));
+    let is_word = |c: char| c.is_alphanumeric() || c == '_';
+    sql.match_indices(name.as_str()).any(|(at, _)| {
+        !sql[..at].ends_with(is_word) && !sql[at + name.len()..].starts_with(is_word)
+    })
+}
+
+/// Gives an ID and a physical name to each field in a part of a schema.
+fn map_fields(part: &mut Value, last_id: &mut i64, physical_name: &dyn Fn(&str) -> String) {
+    if let Some(name) = part["name"].as_str().map(physical_name) {
+        *last_id = last_id.saturating_add(1);
+        part["metadata"]["delta.columnMapping.id"] = (*last_id).into();
+        part["metadata"]["delta.columnMapping.physicalName"] = name.into();
+    }
+    for key in ["type", "fields", "elementType", "keyType", "valueType"] {
+        match part.get_mut(key) {
+            Some(Value::Array(fields)) => {
+                fields.iter_mut().for_each(|field| map_fields(field, last_id, physical_name));
+            }
+            Some(inner) => map_fields(inner, last_id, physical_name),
+            None => {}
+        }
+    }
+}

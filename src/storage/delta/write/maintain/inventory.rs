@@ -1,0 +1,151 @@
+//! The files below the root of a table, and the files that an action refers to.
+//!
+//! Invariant: the listing follows no link, and has nothing from a hidden directory or a nested table.
+
+use std::collections::{BTreeMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+use std::{fs, io};
+
+use delta_kernel::actions::deletion_vector::DeletionVectorDescriptor;
+use serde::Deserialize;
+use serde_json::Value;
+use url::Url;
+
+use crate::common::error::{Error, Result};
+use crate::storage::delta::FileLocation;
+use crate::storage::delta::write::DeltaTable;
+use crate::storage::object_store::bucket_and_key;
+use crate::storage::table_format::TableFormat;
+
+const CHANGE_DIRECTORY: &str = "_change_data";
+
+/// By [`identify`].
+pub(super) type Inventory = BTreeMap<PathBuf, StoredFile>;
+
+pub(super) struct StoredFile {
+    /// Relative to the table.
+    pub(super) name: String,
+    pub(super) size: u64,
+    pub(super) modified_ms: i64,
+}
+
+impl StoredFile {
+    /// Whether a writer of the table would give a file this name and directory.
+    pub(super) fn looks_like_data(&self) -> bool {
+        let mut parts = self.name.rsplit('/');
+        let name = parts.next().unwrap_or_default();
+        (name.ends_with(".parquet") || name.starts_with("deletion_vector_"))
+            && parts.all(|directory| directory.contains('=') || directory == CHANGE_DIRECTORY)
+    }
+}
+
+/// One path for all spellings of a file: without links, or the key of an object, because a bucket
+/// has several URLs.
+pub(super) fn identify(url: &Url) -> Result<PathBuf> {
+    Ok(match FileLocation::from_url(url)? {
+        FileLocation::Local(path) => path.canonicalize().unwrap_or(path),
+        FileLocation::Object(url) => bucket_and_key(&url)?.1.into(),
+    })
+}
+
+fn is_hidden(name: &str) -> bool {
+    name.starts_with(['_', '.']) && !name.contains('=') && name != CHANGE_DIRECTORY
+}
+
+impl DeltaTable {
+    /// The file of an `add`, `remove` or `cdc` action, and that of its deletion vector.
+    pub(super) fn referenced_files(&self, fields: &Value) -> Result<Vec<Url>> {
+        let Some(path) = fields["path"].as_str() else { return Ok(Vec::new()) };
+        let mut urls = vec![self.log.url().join(path).map_err(|error| self.invalid(error))?];
+        if fields["deletionVector"].is_object() {
+            let vector = DeletionVectorDescriptor::deserialize(&fields["deletionVector"]);
+            let url = vector.map_err(|error| self.invalid(error))?.absolute_path(self.log.url());
+            urls.extend(url.map_err(|error| self.log.error(error))?);
+        }
+        Ok(urls)
+    }
+
+    pub(super) fn take_inventory(&self) -> Result<Inventory> {
+        let root = identify(self.log.url())?;
+        let files = match FileLocation::from_url(self.log.url())? {
+            FileLocation::Local(_) => self
+                .list_directory(&root)
+                .map_err(|error| Error::io("list the directory", self.shown(), &error))?,
+            FileLocation::Object(prefix) => self.list_objects(&prefix)?,
+        };
+        Ok(files.into_iter().map(|file| (root.join(&file.name), file)).collect())
+    }
+
+    fn list_directory(&self, root: &Path) -> io::Result<Vec<StoredFile>> {
+        let sandbox = &self.log.engine.storage.sandbox;
+        let (mut files, mut pending) = (Vec::new(), vec![String::new()]);
+        while let Some(prefix) = pending.pop() {
+            for entry in if_found(fs::read_dir(root.join(&prefix)))?.into_iter().flatten() {
+                let entry = entry?;
+                let name = entry.file_name().into_string().ok().filter(|name| !is_hidden(name));
+                let Some((name, metadata)) = name.zip(if_found(entry.metadata())?) else {
+                    continue;
+                };
+                let name = format!("{prefix}{name}");
+                if metadata.is_file() {
+                    let since = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+                    let modified_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
+                    files.push(StoredFile { name, size: metadata.len(), modified_ms });
+                } else if metadata.is_dir()
+                    && TableFormat::of_root(&entry.path(), sandbox).is_none()
+                {
+                    pending.push(format!("{name}/"));
+                }
+            }
+        }
+        Ok(files)
+    }
+
+    fn list_objects(&self, prefix: &str) -> Result<Vec<StoredFile>> {
+        let objects = self.log.engine.storage.objects.list(prefix, usize::MAX)?;
+        let named = objects.iter().filter_map(|it| Some((it.url.strip_prefix(prefix)?, it)));
+        let tables: HashSet<&str> =
+            named.clone().filter_map(|(name, _)| Some(TableFormat::of_log_file(name)?.0)).collect();
+        let own = named.filter(|(name, object)| {
+            // An empty object may stand for a directory.
+            object.len_bytes() > 0
+                && !name.split('/').any(is_hidden)
+                && !name.match_indices('/').any(|(at, _)| tables.contains(&name[..=at]))
+        });
+        let files = own.map(|(name, object)| StoredFile {
+            name: name.to_string(),
+            size: object.len_bytes(),
+            modified_ms: i64::try_from(object.modified_ns() / 1_000_000).unwrap_or(i64::MAX),
+        });
+        Ok(files.collect())
+    }
+
+    /// Also deletes directories that become empty, because their names hold partition values.
+    pub(super) fn delete_stored(&self, files: &[StoredFile]) -> Result<()> {
+        let storage = &self.log.engine.storage;
+        let root = match FileLocation::from_url(self.log.url())? {
+            FileLocation::Local(root) => root,
+            FileLocation::Object(prefix) => {
+                let urls: Vec<_> = files.iter().map(|it| format!("{prefix}{}", it.name)).collect();
+                return storage.objects.delete_all(&urls);
+            }
+        };
+        for file in files {
+            let path = root.join(&file.name);
+            if_found(storage.sandbox.pin(&path).and_then(fs::remove_file))
+                .map_err(|error| Error::io("delete", &path.display().to_string(), &error))?;
+            let mut parents = path.ancestors().skip(1).take(file.name.matches('/').count());
+            let _ = parents.try_for_each(|it| storage.sandbox.pin(it).and_then(fs::remove_dir));
+        }
+        Ok(())
+    }
+}
+
+/// Other writers delete files and directories at any time.
+fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
