@@ -74,7 +74,7 @@ pub(super) async fn plan_insert(
     plan_write(planner, query, target, &columns, request).await
 }
 
-async fn open_dataset(planner: &Planner<'_>, source: &Source) -> Result<Arc<Dataset>> {
+pub(super) async fn open_dataset(planner: &Planner<'_>, source: &Source) -> Result<Arc<Dataset>> {
     let opened =
         planner.open_source(&HashSet::new(), source, &HashMap::new(), ScanHints::default()).await?;
     Ok(Arc::clone(opened.as_dataset().ok_or_else(internal)?.dataset()))
@@ -136,7 +136,7 @@ fn source_of(insert: &Insert) -> Result<DfStatement> {
 }
 
 /// Whether a view is a location and nothing else.
-fn is_plain_location(query: &Query) -> bool {
+pub(super) fn is_plain_location(query: &Query) -> bool {
     let SetExpr::Select(select) = query.body.as_ref() else { return false };
     let [from] = &select.from[..] else { return false };
     matches!(from.relation, TableFactor::Table { .. })

@@ -125,6 +125,17 @@ enum Stage {
 }
 
 impl OutputFile {
+    /// [`Self::create`], after creating the missing local directories.
+    pub(crate) fn create_with_parents(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<Self> {
+        if !target.to_str().is_some_and(object_store::is_url) {
+            roots.check_target(target)?;
+            std::path::absolute(folder_of(target))
+                .and_then(|folder| Disk(roots.clone()).create_dir_all(&folder))
+                .map_err(|error| Error::cannot_write(target, &error))?;
+        }
+        OutputFile::create(target, objects, roots)
+    }
+
     /// Starts a file that will be published as `target`, a path or a URL.
     ///
     /// # Errors

@@ -41,6 +41,12 @@ impl Disk {
         file.sync_all()
     }
 
+    /// The file is durable once its directory is synced.
+    pub(super) fn create_empty(&self, path: &Path) -> io::Result<()> {
+        step()?;
+        self.0.open_with(path, File::options().write(true).create_new(true)).map(drop)
+    }
+
     pub(in crate::output) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         step()?;
         fs::rename(self.0.pin(from)?, self.0.pin(to)?)

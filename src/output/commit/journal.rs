@@ -10,6 +10,7 @@
 //!                     ... the removed files are deleted, then commit-ID ...
 //!        versions/ID  gets a new name with each begin and each commit
 //!        done-BATCH   marks a committed batch, so that a writer can safely run again
+//!        loaded/PART  names files that COPY INTO has loaded
 //! ```
 //!
 //! A reader checks the journal before and after it lists a directory, and lists again if it changed
@@ -30,6 +31,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::loaded::{list_parts, part_path};
 use super::fs_ops::Disk;
 use super::{is_same, new_id};
 use crate::common::commit_gate::CommitGate;
@@ -139,9 +141,9 @@ impl Journal {
         paths.iter().try_for_each(|path| self.disk.remove_file(&self.target.join(path)))
     }
 
-    /// The files that say which batches are in.
-    pub(super) fn batches(&self) -> io::Result<Vec<PathBuf>> {
-        let mut files = Vec::new();
+    /// The files that say which batches and loads are in.
+    pub(super) fn markers(&self) -> io::Result<Vec<PathBuf>> {
+        let mut files: Vec<_> = list_parts(&self.target)?.into_iter().map(part_path).collect();
         for entry in fs::read_dir(&self.folder)? {
             let name = entry?.file_name();
             if name.to_string_lossy().starts_with(&done_name("")) {

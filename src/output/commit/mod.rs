@@ -17,6 +17,7 @@ mod background_sync;
 pub(super) mod destination;
 pub(super) mod fs_ops;
 mod journal;
+mod loaded;
 mod open_files;
 mod replace;
 mod stage;
@@ -34,11 +35,13 @@ use self::atomic_file::OutputFile;
 use self::fs_ops::Disk;
 use self::journal::{Change, Journal, check_journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
+pub(crate) use self::loaded::read_load_record;
 pub(crate) use self::open_files::OpenFiles;
 pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
 use super::partition::names::{is_code, key_and_value, legacy_name};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
+use crate::storage::load_record::Load;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::catalog::check_no_catalog_below;
@@ -70,6 +73,7 @@ pub(crate) struct Commit {
     target: PathBuf,
     if_exists: IfExists,
     batch: Option<String>,
+    load: Option<Arc<Load>>,
     made_from: Option<Version>,
     observer: Option<Arc<dyn RemovalObserver>>,
     id: String,
@@ -143,6 +147,7 @@ impl Commit {
             target,
             if_exists,
             batch,
+            load: options.load.clone(),
             made_from: options.made_from.clone(),
             observer: options.observer.clone(),
             id,
@@ -221,6 +226,7 @@ impl Commit {
     pub(crate) fn publish(mut self) -> Result<bool> {
         if self.files.is_empty()
             && self.batch.is_none()
+            && self.load.is_none()
             && !self.is_beside()
             && self.if_exists != IfExists::Overwrite
         {
@@ -277,17 +283,6 @@ impl Commit {
         })
     }
 
-    /// Gives the staged folder the files that say which batches are in.
-    fn stage_batches(&self, batches: &[PathBuf]) -> io::Result<()> {
-        if batches.is_empty() {
-            return Ok(());
-        }
-        let (stage, journal) = (&self.stage.path, self.stage.create_dir_all(Path::new(JOURNAL))?);
-        batches.iter().try_for_each(|done| self.disk.write(&stage.join(done), b""))?;
-        self.disk.sync_folder(&journal)?;
-        self.disk.sync_folder(stage)
-    }
-
     /// Waits for the commits before this one; None if one of them has brought its batch.
     fn lock_journal(&self) -> io::Result<Option<Journal>> {
         let journal = Journal::lock(&self.target, &self.disk, &self.gate)?;
@@ -305,16 +300,16 @@ impl Commit {
 
     /// The staged folder becomes the target.
     fn publish_by_rename(&mut self) -> io::Result<bool> {
-        if let Some(batch) = &self.batch {
-            self.stage_batches(&[Path::new(JOURNAL).join(done_name(batch))])?;
-        }
+        let mut markers = self.load_markers()?;
+        markers.extend(self.batch.iter().map(|batch| Path::new(JOURNAL).join(done_name(batch))));
+        self.write_markers(&self.stage.path, &markers)?;
         self.sync_folders(&self.stage.path)?;
         if self.if_exists == IfExists::Overwrite && self.target.is_dir() {
             // Whoever adds to the old folder comes before, or finds that it is another one.
             let Some(journal) = self.lock_journal()? else { return Ok(false) };
-            // Rows that are written anew are still those of their batches.
+            // Rows that are written anew are still those of their batches and loads.
             if self.made_from.is_some() {
-                self.stage_batches(&journal.batches()?)?;
+                self.write_markers(&self.stage.path, &journal.markers()?)?;
             }
             let mut replaced = Vec::new();
             files_below(&self.target, Path::new(""), &mut replaced)?;
@@ -368,8 +363,9 @@ impl Commit {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
         self.check_staged()?;
         self.check_replaced()?;
-        let add: Vec<PathBuf> =
-            self.files.iter().map(|(folder, name)| Path::new(folder).join(name)).collect();
+        let markers = self.load_markers()?;
+        let add = self.files.iter().map(|(folder, name)| Path::new(folder).join(name));
+        let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
         let mut remove: Vec<PathBuf> = self.replaced.iter().map(|(path, _)| path.clone()).collect();
         if self.if_exists == IfExists::ReplacePartitions {
             let folders: BTreeSet<&str> =
@@ -389,7 +385,7 @@ impl Commit {
         if self.if_exists == IfExists::Overwrite {
             files_below(&self.target, Path::new(""), &mut remove)?;
             if self.made_from.is_none() {
-                remove.extend(journal.batches()?);
+                remove.extend(journal.markers()?);
             }
         }
         journal.check_within(add.iter().chain(&remove))?;
@@ -408,6 +404,7 @@ impl Commit {
                 self.disk.rename(&self.staged_path(folder, name), &parent.join(name))?;
             }
             self.sync_folders(&self.target)?;
+            self.write_markers(&self.target, &markers)?;
             // Other programs take no lock, so this comes as late as it can.
             self.check_replaced_idle()?;
             self.gate.pass().map_err(io::Error::other)?;

@@ -2,7 +2,8 @@
 //! parquet, PARTITION_BY (year))`.
 //!
 //! The DataFusion syntax (`STORED AS`, `PARTITIONED BY`, `OPTIONS ('key' 'value')`) is accepted
-//! too. `COPY ... FROM` is parsed here and lowered in [`super::copy_from`].
+//! too. `COPY ... FROM` is parsed here and lowered in [`super::copy_from`]. `COPY INTO`
+//! is a `COPY ... TO` with the option [`INTO`].
 
 use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{CopyToSource, CopyToStatement, Statement};
@@ -15,11 +16,16 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
+use crate::sql::binder::tables::takes_locations;
 use crate::common::error::{Error, ErrorCode};
 use crate::formats::InputFormat;
 use crate::formats::compression::Compression;
 use crate::sql::ast::build;
 use crate::sql::parser::normalize;
+
+/// The option that marks COPY INTO. It is `true` if the target is a location. Otherwise it occurs
+/// once for each part of the name of the target.
+pub(crate) const INTO: &str = "copy into";
 
 /// Reads what follows the word COPY.
 ///
@@ -30,6 +36,15 @@ pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<Statement, DataFusionErro
         let query = parser.parse_query()?;
         parser.expect_token(&Token::RParen)?;
         return parse_to(parser, CopyToSource::Query(query)).map(Statement::CopyTo);
+    }
+    // A table may be named `into`.
+    let is_direction = |word: Keyword| matches!(word, Keyword::TO | Keyword::FROM);
+    let starts_load = match parser.peek_nth_token(1).token {
+        Token::Word(word) => !is_direction(word.keyword),
+        other => other != Token::LParen && other != Token::Period,
+    };
+    if starts_load && parser.parse_keyword(Keyword::INTO) {
+        return Ok(Statement::CopyTo(parse_into(parser)?));
     }
     let table = parser.parse_object_name(true)?;
     let columns = parser.parse_parenthesized_column_list(IsOptional::Optional, false)?;
@@ -43,6 +58,59 @@ pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<Statement, DataFusionErro
         CopyToSource::Query(Box::new(build::select_from(items, build::table(table, None, None))))
     };
     parse_to(parser, source).map(Statement::CopyTo)
+}
+
+/// `target FROM source [WITH] (options)`
+fn parse_into(parser: &mut Parser<'_>) -> Result<CopyToStatement, ParserError> {
+    let (target, markers) = match parser.peek_token().token {
+        Token::Word(_) => {
+            let name = parser.parse_object_name(false)?;
+            let parts = name.0.iter().filter_map(ObjectNamePart::as_ident);
+            let parts = parts.map(|part| Value::SingleQuotedString(part.value.clone()));
+            (name.to_string(), parts.collect())
+        }
+        _ => (parser.parse_literal_string()?, vec![Value::Boolean(true)]),
+    };
+    parser.expect_keyword(Keyword::FROM)?;
+    let mut copy = CopyToStatement {
+        source: CopyToSource::Query(parse_loaded_query(parser)?),
+        target,
+        partitioned_by: Vec::new(),
+        stored_as: None,
+        options: markers.into_iter().map(|value| (INTO.to_string(), value)).collect(),
+    };
+    if parser.parse_keyword(Keyword::WITH) || parser.peek_token().token == Token::LParen {
+        options(parser, &mut copy.options, &mut copy.partitioned_by)?;
+    }
+    Ok(copy)
+}
+
+/// A query in parentheses, a call such as `read_csv(..)`, a location or a view.
+fn parse_loaded_query(parser: &mut Parser<'_>) -> Result<Box<Query>, ParserError> {
+    if parser.consume_token(&Token::LParen) {
+        let query = parser.parse_query()?;
+        parser.expect_token(&Token::RParen)?;
+        return Ok(query);
+    }
+    let name = parser.parse_object_name(true)?;
+    // After any other name, a parenthesis starts the options.
+    let is_call =
+        takes_locations(&name.to_string().to_lowercase()) && parser.consume_token(&Token::LParen);
+    let args = is_call.then(|| parser.parse_optional_args()).transpose()?;
+    Ok(Box::new(build::select_all(build::table(name, args, None))))
+}
+
+/// Whether the statement is a COPY INTO.
+pub(crate) fn is_load(copy: &CopyToStatement) -> bool {
+    copy.options.iter().any(|(name, _)| name == INTO)
+}
+
+/// The target of a COPY INTO, unless it is a location.
+pub(crate) fn loaded_table(copy: &CopyToStatement) -> Option<ObjectName> {
+    let markers = copy.options.iter().filter(|(name, _)| name == INTO);
+    let parts: Vec<Ident> =
+        markers.filter_map(|(_, part)| build::text_of(part)).map(Ident::new).collect();
+    (!parts.is_empty()).then(|| parts.into())
 }
 
 /// `'file' [WITH] (options)`

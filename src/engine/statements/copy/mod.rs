@@ -5,6 +5,7 @@
 #[cfg(feature = "delta")]
 mod delta;
 mod existing_files;
+mod load;
 mod options;
 mod refused_value;
 mod replaced_rows;
@@ -25,6 +26,7 @@ pub(crate) use self::options::OPTION_DOCS;
 use self::time_zones::cast_appended_times;
 use self::type_guard::{TypeGuard, plan_type_guard};
 use super::append_check::{self, DirectoryColumn, check_appended_numbers};
+use crate::engine::planner::load_source::LoadSource;
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
@@ -62,6 +64,8 @@ pub(crate) struct Target {
     stored: Option<Arc<Dataset>>,
     existing: Option<ExistingFiles>,
     guard: Option<TypeGuard>,
+    /// Whether a query without rows writes nothing, because its column types are only guesses.
+    needs_rows: bool,
 }
 
 /// How rows are written into a directory.
@@ -130,6 +134,9 @@ pub(super) async fn plan_copy(
     may_replace: bool,
     request: Request<'_>,
 ) -> Result<Planned> {
+    if crate::sql::statement::copy::is_load(copy) {
+        return Box::pin(load::plan_load(planner, copy, request)).await;
+    }
     let mut target = Target::from_copy(copy, planner.executor.runtime.places())?;
     target.check_free(may_replace)?;
     #[cfg(feature = "delta")]
@@ -192,6 +199,9 @@ async fn plan_written_rows(
     if !is_query(&logical) {
         return Err(Error::sql("only the result of a query can be written to files").into());
     }
+    if planner.load.is_some() {
+        LoadSource::check_plan(&logical)?;
+    }
     planner.insert_columns.check_numbers(&logical)?;
     let names = shape::names(&logical, bound.headers.as_deref());
     target.existing = target.find_existing_files();
@@ -252,6 +262,7 @@ impl Target {
             stored: None,
             existing: None,
             guard: None,
+            needs_rows: false,
         }
     }
 

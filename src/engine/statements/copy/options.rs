@@ -150,25 +150,25 @@ impl CopyOptions {
 }
 
 /// One option of COPY.
-struct OptionValue<'a> {
-    name: &'a str,
-    value: &'a Value,
+pub(super) struct OptionValue<'a> {
+    pub(super) name: &'a str,
+    pub(super) value: &'a Value,
 }
 
 impl OptionValue<'_> {
-    fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         match self.value {
             Value::DoubleQuotedString(text) => text.clone(),
             other => build::text_of(other).map_or_else(|| other.to_string(), str::to_string),
         }
     }
 
-    fn wrong(&self, wanted: &str) -> Error {
+    pub(super) fn wrong(&self, wanted: &str) -> Error {
         Error::sql(format!("{} must be {wanted}, got {}", self.name, self.text()))
             .with_code(ErrorCode::InvalidParameterValue)
     }
 
-    fn flag(&self) -> Result<bool> {
+    pub(super) fn flag(&self) -> Result<bool> {
         match self.text().to_lowercase().as_str() {
             "true" | "1" | "on" => Ok(true),
             "false" | "0" | "off" => Ok(false),

@@ -32,9 +32,15 @@ impl Target {
         mut self,
         schema: SchemaRef,
         executor: &Executor,
-        batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
+        mut batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
     ) -> Result<RecordBatch> {
         let (notes, gate) = (&executor.notes, executor.cancellation.gate.clone());
+        let mut first = None;
+        while self.needs_rows && first.is_none() {
+            let Some(batch) = batches.next().await.transpose()? else { return counted(0) };
+            first = (batch.num_rows() > 0).then_some(Ok(batch));
+        }
+        let batches = futures::stream::iter(first).chain(batches);
         let returns_stats = self.returns_stats;
         let batch = self.folder.as_ref().and_then(|folder| folder.options.batch.clone());
         let format = self.format;
@@ -251,7 +257,7 @@ pub(in crate::engine) fn result_schema(
     Ok(result.schema().as_ref().clone())
 }
 
-fn counted(row_count: i64) -> Result<RecordBatch> {
+pub(super) fn counted(row_count: i64) -> Result<RecordBatch> {
     let counts: ArrayRef = Arc::new(Int64Array::from(vec![row_count]));
     answer(vec![("count", counts)])
 }

@@ -1,0 +1,73 @@
+//! The load record of a directory: one empty file in `.swath/loaded` for each part.
+//!
+//! A commit lists these files among those that it adds, so every release rolls them back together
+//! with the data files.
+
+use std::collections::HashSet;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::{Commit, JOURNAL, State};
+
+/// So many fit into a file name.
+const KEYS_PER_PART: usize = 7;
+const LOADED: &str = "loaded";
+
+/// The committed parts of the record. It takes no lock.
+///
+/// # Errors
+/// When the journal cannot be read.
+pub(crate) fn read_load_record(target: &Path) -> io::Result<HashSet<String>> {
+    loop {
+        let Some(state) = State::of(target)? else { return Ok(HashSet::new()) };
+        let mut parts = list_parts(target)?;
+        if State::of(target)?.as_ref() == Some(&state) {
+            for name in state.left_out().filter_map(|path| path.file_name()?.to_str()) {
+                parts.remove(name);
+            }
+            return Ok(parts);
+        }
+    }
+}
+
+pub(super) fn list_parts(target: &Path) -> io::Result<HashSet<String>> {
+    let folder = target.join(JOURNAL).join(LOADED);
+    if folder.is_symlink() {
+        return Err(io::Error::other(format!("{} is a symbolic link", folder.display())));
+    }
+    let entries = match fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(HashSet::new()),
+        entries => entries?.collect::<io::Result<Vec<_>>>()?,
+    };
+    let names = entries.iter().filter_map(|entry| entry.file_name().into_string().ok());
+    // File managers leave hidden files.
+    Ok(names.filter(|name| !name.starts_with('.')).collect())
+}
+
+/// Relative to the target.
+pub(super) fn part_path(part: String) -> PathBuf {
+    Path::new(JOURNAL).join(LOADED).join(part)
+}
+
+impl Commit {
+    /// The files that record this load. The caller holds the lock, or creates the directory.
+    pub(super) fn load_markers(&self) -> io::Result<Vec<PathBuf>> {
+        let Some(load) = &self.load else { return Ok(Vec::new()) };
+        let parts = load.new_parts(&list_parts(&self.target)?, KEYS_PER_PART);
+        Ok(parts.map_err(io::Error::other)?.into_iter().map(part_path).collect())
+    }
+
+    /// Creates empty files in the journal of `top`, which is the target or the stage.
+    pub(super) fn write_markers(&self, top: &Path, markers: &[PathBuf]) -> io::Result<()> {
+        let mut folders: Vec<&Path> =
+            markers.iter().flat_map(|marker| marker.ancestors().skip(1)).collect();
+        folders.sort();
+        folders.dedup();
+        // The first is `top`, which must not be created again if it is gone.
+        let below = folders.iter().skip(1).map(|folder| top.join(folder));
+        below.filter(|path| !path.is_dir()).try_for_each(|path| self.disk.create_dir(&path))?;
+        markers.iter().try_for_each(|marker| self.disk.create_empty(&top.join(marker)))?;
+        folders.iter().rev().try_for_each(|folder| self.disk.sync_folder(&top.join(folder)))
+    }
+}

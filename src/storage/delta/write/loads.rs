@@ -1,0 +1,106 @@
+//! The load record of a table: one `txn` action for each part.
+//!
+//! These need no table feature, and every writer copies them into its checkpoints. They have no
+//! `lastUpdated`, so `delta.setTransactionRetentionDuration` never expires them.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, AsArray, RecordBatch};
+use datafusion::arrow::datatypes::{Int64Type, Schema};
+use delta_kernel::engine::arrow_data::EngineDataArrowExt;
+use delta_kernel::schema::{DataType, StructField, StructType};
+use delta_kernel::{KernelError, KernelResult, Snapshot};
+use serde_json::{Value, json};
+
+use super::{DeltaTable, Operation, Transaction};
+use crate::common::error::Result;
+
+const PREFIX: &str = "swath-load:";
+const KEYS_PER_PART: usize = 256;
+/// The versions of a transaction. An action can be superseded, but not deleted.
+const LOADED: i64 = 1;
+const FORGOTTEN: i64 = 0;
+
+impl DeltaTable {
+    /// The parts of the record, from one pass over the log.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub(crate) fn load_record(&self) -> Result<HashSet<String>> {
+        let Some(snapshot) = &self.snapshot else { return Ok(HashSet::new()) };
+        self.read_parts(snapshot).map_err(|error| self.log.error(error))
+    }
+
+    fn read_parts(&self, snapshot: &Snapshot) -> KernelResult<HashSet<String>> {
+        let txn = DataType::try_struct_type([
+            StructField::nullable("appId", DataType::STRING),
+            StructField::nullable("version", DataType::LONG),
+        ])?;
+        let schema = Arc::new(StructType::try_new([StructField::nullable("txn", txn)])?);
+        let mut versions = HashMap::new();
+        // The newest actions come first.
+        for batch in snapshot.log_segment().read_actions(self.log.engine(), schema)? {
+            add_versions(&batch?.actions.try_into_record_batch()?, &mut versions)
+                .ok_or_else(|| KernelError::generic("the `txn` actions have unexpected types"))?;
+        }
+        versions.retain(|_, version| *version == LOADED);
+        Ok(versions.into_keys().collect())
+    }
+
+    /// The lines by which a commit after this version changes the record.
+    pub(super) fn record_load(&self, transaction: &Transaction) -> Result<String> {
+        let actions = match &self.pending_load {
+            Some(load) => {
+                let parts = load.new_parts(&self.load_record()?, KEYS_PER_PART)?;
+                parts.iter().map(|part| action(part, LOADED)).collect()
+            }
+            // Rows that are computed from the table are still those of their files.
+            None if transaction.operation == Operation::Overwrite && !transaction.reads_table => {
+                self.replace_load_record(&HashSet::new())?
+            }
+            None => Vec::new(),
+        };
+        Ok(actions.iter().fold(String::new(), |lines, action| lines + &format!("{action}\n")))
+    }
+
+    /// The actions after which the record has exactly these parts.
+    pub(super) fn replace_load_record(&self, parts: &HashSet<String>) -> Result<Vec<Value>> {
+        let current = self.load_record()?;
+        let forgotten = current.difference(parts).map(|part| action(part, FORGOTTEN));
+        Ok(forgotten.chain(parts.difference(&current).map(|part| action(part, LOADED))).collect())
+    }
+
+    /// Makes the next write add columns to the table, in the same commit as its rows.
+    ///
+    /// # Errors
+    /// When the table uses column mapping, or Delta does not allow the columns.
+    pub(crate) fn add_columns_on_write(&mut self, new: &Schema) -> Result<()> {
+        let Some(old) = self.layout()?.filter(|_| !new.fields().is_empty()) else { return Ok(()) };
+        if self.maps_columns() {
+            return Err(self
+                .invalid("a load cannot add columns to a table with column mapping")
+                .hint("add them first: ALTER TABLE 'table' ADD COLUMN name type"));
+        }
+        let schema = Schema::new([old.logical.fields().to_vec(), new.fields().to_vec()].concat());
+        self.pending_layout = Some(Arc::new(self.new_layout(&schema, old.keys, |_| true)?));
+        Ok(())
+    }
+}
+
+fn action(part: &str, version: i64) -> Value {
+    json!({"txn": {"appId": format!("{PREFIX}{part}"), "version": version}})
+}
+
+/// Adds the versions of the parts that have none yet.
+fn add_versions(batch: &RecordBatch, known: &mut HashMap<String, i64>) -> Option<()> {
+    let actions = batch.column_by_name("txn")?.as_struct_opt()?;
+    let ids = actions.column_by_name("appId")?.as_string_opt::<i32>()?;
+    let versions = actions.column_by_name("version")?.as_primitive_opt::<Int64Type>()?;
+    for row in (0..ids.len()).filter(|row| actions.is_valid(*row) && ids.is_valid(*row)) {
+        if let Some(part) = ids.value(row).strip_prefix(PREFIX) {
+            known.entry(part.to_string()).or_insert(versions.value(row));
+        }
+    }
+    Some(())
+}
