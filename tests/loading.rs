@@ -57,7 +57,10 @@ fn a_file_is_loaded_once_under_any_spelling() {
         Gives(LOAD, "1"),
         Gives("COPY INTO '@/lake/' FROM 'file://@/raw/../raw/*.csv'", "0"),
         SECOND,
-        Gives("CREATE VIEW v AS FROM '@/lake'; COPY INTO v FROM read_csv('@/raw', header => true)", "1"),
+        Gives(
+            "CREATE VIEW v AS FROM '@/lake'; COPY INTO v FROM read_csv('@/raw', header => true)",
+            "1",
+        ),
         Gives(ROWS, "1 x, 2 y"),
         Gives("COPY INTO '@/lake' FROM '@/raw/a.csv' (FORCE)", "1"),
         Gives(LOAD, "0"),
@@ -182,7 +185,10 @@ fn a_query_reads_one_source_and_perhaps_the_target() {
         Fails("COPY INTO '@/lake' FROM (FROM '@/raw/a.csv' UNION FROM '@/raw')", "one location"),
         Fails("CREATE TABLE t (id INT); COPY INTO t FROM '@/raw'", "cannot load into t"),
         Fails("COPY INTO '@/lake' FROM '@/raw' (OVERWRITE)", "does not apply"),
-        Gives("COPY INTO '@/lake' FROM (FROM '@/raw' WHERE id NOT IN (SELECT id FROM '@/lake'))", "1"),
+        Gives(
+            "COPY INTO '@/lake' FROM (FROM '@/raw' WHERE id NOT IN (SELECT id FROM '@/lake'))",
+            "1",
+        ),
     ]);
 }
 
@@ -193,7 +199,8 @@ fn concurrent_loaders_load_each_file_once() {
         fs::create_dir(dir.path().join("raw")).expect("creates");
         let root = dir.path().display();
         let load = format!("COPY INTO '{root}/lake' FROM '{root}/raw' (FORMAT {format})");
-        let run = |sql: &str| super::slt::rows(&Engine::open().expect("opens").query(sql).expect(sql));
+        let run =
+            |sql: &str| super::slt::rows(&Engine::open().expect("opens").query(sql).expect(sql));
         for id in 1..=3 {
             fs::write(format!("{root}/raw/{id}.csv"), format!("id\n{id}\n")).expect("writes");
             std::thread::scope(|scope| {

@@ -93,10 +93,12 @@ impl Load {
         let added = LoadRecord::decode(latest.difference(&self.base))?;
         let was_overtaken = self.base.is_empty() && !latest.is_empty();
         if was_overtaken || self.files.iter().any(|key| added.has_address(key)) {
-            return Err(Error::data("another writer loaded files into the target at the same time")
-                .with_code(ErrorCode::SerializationFailure)
-                .hint("nothing was written; run the statement again")
-                .transient());
+            return Err(Error::data(
+                "another writer loaded files into the target at the same time",
+            )
+            .with_code(ErrorCode::SerializationFailure)
+            .hint("nothing was written; run the statement again")
+            .transient());
         }
         let parts = self.files.chunks(keys_per_part).map(FileKey::encode);
         Ok(parts.filter(|part| !latest.contains(part)).collect())

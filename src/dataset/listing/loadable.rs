@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::pattern::has_glob;
-use super::{SkipReason, Skipped, StorageContext, list, resolve};
+use super::{SkipReason, StorageContext, list, resolve};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::dataset::options::ReadOptions;
+use crate::dataset::snapshot::Snapshot;
 use crate::formats::source_file::SourceFile;
 use crate::storage::load_record::FileKey;
 
@@ -45,9 +46,9 @@ pub(crate) fn list_loadable(
         if let Some(format) = options.format.format {
             listing.skip_other_formats(format, location);
         }
-        listing.skipped.retain(|it| !matches!(it.reason, SkipReason::NotData));
-        let skipped = Skipped::describe(&listing.skipped).map(|(_, it)| (NoteKind::Skipped, it));
-        skipped.chain(listing.notes).for_each(|(kind, message)| notes.add(kind, message));
+        listing.skipped.retain(|entry| entry.reason != SkipReason::NotData);
+        Snapshot::report_skipped(&listing.skipped, notes);
+        listing.notes.into_iter().for_each(|(kind, message)| notes.add(kind, message));
         files.extend(listing.files);
     }
     files.sort_by(|one, other| one.name.cmp(&other.name));
@@ -59,7 +60,8 @@ pub(crate) fn list_loadable(
         let address = find_address(&file, &mut directories)?;
         let address = address.as_os_str().as_encoded_bytes();
         if outputs.iter().any(|output| address.starts_with(output.as_os_str().as_encoded_bytes())) {
-            let message = format!("cannot load {}: the statement writes to its directory", file.name);
+            let message =
+                format!("cannot load {}: the statement writes to its directory", file.name);
             return Err(Error::sql(message).hint("choose a target outside the source"));
         }
         let key = FileKey::new(address, &describe_version(&file));
@@ -89,7 +91,8 @@ pub(crate) fn canonical_address(path: &Path) -> Option<PathBuf> {
     let Some((scheme, rest)) = path.to_str().and_then(|url| url.split_once("://")) else {
         return path.canonicalize().ok();
     };
-    let (scheme, (bucket, key)) = (scheme.to_lowercase(), rest.split_once('/').unwrap_or((rest, "")));
+    let (scheme, (bucket, key)) =
+        (scheme.to_lowercase(), rest.split_once('/').unwrap_or((rest, "")));
     let scheme = match scheme.as_str() {
         "s3a" => "s3",
         "azure" | "abfs" | "abfss" => "az",

@@ -56,6 +56,7 @@ impl LoadSource {
 
 fn contains(plan: &LogicalPlan, is_wanted: impl Fn(&LogicalPlan) -> bool) -> bool {
     use TreeNodeRecursion::{Continue, Stop};
-    let found = plan.apply_with_subqueries(|node| Ok(if is_wanted(node) { Stop } else { Continue }));
+    let found =
+        plan.apply_with_subqueries(|node| Ok(if is_wanted(node) { Stop } else { Continue }));
     matches!(found, Ok(Stop))
 }

@@ -126,7 +126,11 @@ enum Stage {
 
 impl OutputFile {
     /// [`Self::create`], after creating the missing local directories.
-    pub(crate) fn create_with_parents(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<Self> {
+    pub(crate) fn create_with_parents(
+        target: &Path,
+        objects: &Objects,
+        roots: &Sandbox,
+    ) -> Result<Self> {
         if !target.to_str().is_some_and(object_store::is_url) {
             roots.check_target(target)?;
             std::path::absolute(folder_of(target))

@@ -31,8 +31,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::loaded::{list_parts, part_path};
 use super::fs_ops::Disk;
+use super::loaded::{list_parts, part_path};
 use super::{is_same, new_id};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode};

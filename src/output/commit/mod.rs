@@ -41,10 +41,10 @@ pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
 use super::partition::names::{is_code, key_and_value, legacy_name};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
-use crate::storage::load_record::Load;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::catalog::check_no_catalog_below;
+use crate::storage::load_record::Load;
 
 /// In hexadecimal digits, the longest name of a batch fits into that of a file.
 const BATCH_LEN_MAX: usize = 120;

@@ -16,11 +16,11 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use crate::sql::binder::tables::takes_locations;
 use crate::common::error::{Error, ErrorCode};
 use crate::formats::InputFormat;
 use crate::formats::compression::Compression;
 use crate::sql::ast::build;
+use crate::sql::binder::tables::takes_locations;
 use crate::sql::parser::normalize;
 
 /// The option that marks COPY INTO. It is `true` if the target is a location. Otherwise it occurs

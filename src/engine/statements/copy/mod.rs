@@ -26,10 +26,10 @@ pub(crate) use self::options::OPTION_DOCS;
 use self::time_zones::cast_appended_times;
 use self::type_guard::{TypeGuard, plan_type_guard};
 use super::append_check::{self, DirectoryColumn, check_appended_numbers};
-use crate::engine::planner::load_source::LoadSource;
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
+use crate::engine::planner::load_source::LoadSource;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::rebind::Planning;
 use crate::engine::planner::{Bound, Planned, Planner, Request};
@@ -64,8 +64,8 @@ pub(crate) struct Target {
     stored: Option<Arc<Dataset>>,
     existing: Option<ExistingFiles>,
     guard: Option<TypeGuard>,
-    /// Whether a query without rows writes nothing, because its column types are only guesses.
-    needs_rows: bool,
+    /// Set for COPY INTO.
+    load: Option<load::LoadedColumns>,
 }
 
 /// How rows are written into a directory.
@@ -199,7 +199,7 @@ async fn plan_written_rows(
     if !is_query(&logical) {
         return Err(Error::sql("only the result of a query can be written to files").into());
     }
-    if planner.load.is_some() {
+    if target.load.is_some() {
         LoadSource::check_plan(&logical)?;
     }
     planner.insert_columns.check_numbers(&logical)?;
@@ -219,6 +219,7 @@ async fn plan_written_rows(
     // Columns that were cast for a directory already have its names.
     let headers = bound.headers.clone().filter(|_| !target.has_columns());
     let planned = Planned::from_plan(physical, headers);
+    target.match_loaded_columns(&planned.schema, &planner.executor.notes)?;
     target.guard = plan_type_guard(planner, &target, &planned.schema, read_set).await;
     Ok(Planned { target: Some(target), ..planned })
 }
@@ -262,7 +263,7 @@ impl Target {
             stored: None,
             existing: None,
             guard: None,
-            needs_rows: false,
+            load: None,
         }
     }
 

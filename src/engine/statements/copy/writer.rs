@@ -35,8 +35,10 @@ impl Target {
         mut batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
     ) -> Result<RecordBatch> {
         let (notes, gate) = (&executor.notes, executor.cancellation.gate.clone());
+        // Types that were inferred from no rows must not become those of a new target.
+        let needs_rows = self.load.as_ref().is_some_and(|load| load.stored.is_empty());
         let mut first = None;
-        while self.needs_rows && first.is_none() {
+        while needs_rows && first.is_none() {
             let Some(batch) = batches.next().await.transpose()? else { return counted(0) };
             first = (batch.num_rows() > 0).then_some(Ok(batch));
         }

@@ -19,7 +19,8 @@ pub(super) fn source_types(query: &DfStatement, target: &[Field]) -> BTreeMap<St
     if let Some(sql) = sql_of(query) {
         let _ = walk(sql, &mut aliases);
     }
-    let scalars = target.iter().filter(|it| !it.data_type().is_nested() && !it.data_type().is_null());
+    let scalars =
+        target.iter().filter(|it| !it.data_type().is_nested() && !it.data_type().is_null());
     let typed = |field: &Field| Some((aliases.trace(field.name())?, viewed(field.data_type())));
     scalars.filter_map(typed).collect()
 }

@@ -31,6 +31,14 @@ use crate::storage::load_record::{FileKey, Load, LoadRecord};
 
 type KeyedFile = (Arc<SourceFile>, FileKey);
 
+/// The columns that the rows of a load may have.
+#[derive(Debug, Clone)]
+pub(super) struct LoadedColumns {
+    /// Empty if the target is new.
+    pub(super) stored: Vec<Field>,
+    allows_new: bool,
+}
+
 #[derive(Default, Clone, Copy, PartialEq)]
 enum OnChanged {
     #[default]
@@ -68,8 +76,13 @@ impl LoadOptions {
                 ("allow_new_columns", _) => options.allows_new_columns = value.flag()?,
                 ("force", _) => options.is_forced = value.flag()?,
                 (
-                    "append" | "batch" | "error" | "overwrite" | "overwrite_or_ignore"
-                    | "replace_partitions" | "return_stats",
+                    "append"
+                    | "batch"
+                    | "error"
+                    | "overwrite"
+                    | "overwrite_or_ignore"
+                    | "replace_partitions"
+                    | "return_stats",
                     _,
                 ) => {
                     let message = format!("{} does not apply to COPY INTO", name.to_uppercase());
@@ -126,6 +139,7 @@ pub(super) async fn plan_load(
         types: columns::source_types(&resolved, &typed),
         on_error: options.on_error,
     };
+    target.load = Some(LoadedColumns { stored: fields, allows_new: options.allows_new_columns });
     input.apply(&mut source);
     planner.load = Some(input.clone());
     executor.files.forbid_provisional_layouts();
@@ -135,10 +149,6 @@ pub(super) async fn plan_load(
     let Some(target) = planned.target.as_mut().filter(|_| !files.is_empty()) else {
         return nothing();
     };
-    target.needs_rows = fields.is_empty();
-    if !fields.is_empty() {
-        target.match_columns(&planned.schema, &fields, options.allows_new_columns, notes)?;
-    }
     rejects::save_rejects(planner, source, &files, &rejects).await?;
     target.set_load(Load { base, files: files.iter().map(|(_, key)| *key).collect() });
     Ok(planned)
@@ -165,7 +175,9 @@ fn find_source(
             Ok((first.clone(), !own.is_empty()))
         }
         _ => Err(Error::sql("COPY INTO must read exactly one location besides its target")
-            .hint("to join other files, make them a table first: CREATE TEMP TABLE t AS FROM 'file'")
+            .hint(
+                "to join other files, make them a table first: CREATE TEMP TABLE t AS FROM 'file'",
+            )
             .hint("to add the rows of any query: COPY (SELECT ...) TO 'target' (APPEND)")),
     }
 }

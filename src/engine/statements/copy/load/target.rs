@@ -31,7 +31,13 @@ use crate::storage::table_format::TableFormat;
 pub(super) fn resolve(planner: &Planner<'_>, copy: &mut CopyToStatement) -> Result<Source> {
     let Some(name) = loaded_table(copy) else {
         let (locations, options) = (vec![copy.target.clone()], ReadOptions::default());
-        return Ok(Source { id: 0, table: String::new(), locations, options, purpose: Purpose::Read });
+        return Ok(Source {
+            id: 0,
+            table: String::new(),
+            locations,
+            options,
+            purpose: Purpose::Read,
+        });
     };
     let view = planner.resolver().view_definition(&planner.catalog.resolve_key(&name));
     if let Some(view) = view.filter(|it| !it.is_materialized && is_plain_location(&it.query))
@@ -44,10 +50,12 @@ pub(super) fn resolve(planner: &Planner<'_>, copy: &mut CopyToStatement) -> Resu
         copy.target.clone_from(location);
         return Ok(source.clone());
     }
-    Err(Error::sql(format!("cannot load into {name}: it is not a view of one location without format options"))
-        .with_code(ErrorCode::FeatureNotSupported)
-        .hint("name a directory or a Delta table in quotes: COPY INTO 'lake' FROM ...")
-        .hint(format!("to add all rows to a table: INSERT INTO {name} BY NAME FROM ...")))
+    Err(Error::sql(format!(
+        "cannot load into {name}: it is not a view of one location without format options"
+    ))
+    .with_code(ErrorCode::FeatureNotSupported)
+    .hint("name a directory or a Delta table in quotes: COPY INTO 'lake' FROM ...")
+    .hint(format!("to add all rows to a table: INSERT INTO {name} BY NAME FROM ...")))
 }
 
 /// Opens a dataset whose notes do not concern the statement.
@@ -112,13 +120,11 @@ impl Target {
     }
 
     pub(super) fn set_load(&mut self, load: Load) {
-        match &mut self.folder {
-            #[cfg(feature = "delta")]
-            Some(Directory { kind: DirectoryKind::Delta(write), .. }) => {
-                write.table.pending_load = Some(Arc::new(load));
-            }
-            Some(folder) => folder.options.load = Some(Arc::new(load)),
-            None => {}
+        let Some(folder) = &mut self.folder else { return };
+        folder.options.load = Some(Arc::new(load));
+        #[cfg(feature = "delta")]
+        if let DirectoryKind::Delta(write) = &mut folder.kind {
+            write.table.pending_load = folder.options.load.take();
         }
     }
 
@@ -156,17 +162,19 @@ impl Target {
     }
 
     /// Compares the columns of the query with those of an existing target.
-    pub(super) fn match_columns(
+    pub(in crate::engine::statements::copy) fn match_loaded_columns(
         &mut self,
         given: &Schema,
-        stored: &[Field],
-        allows_new_columns: bool,
         notes: &Notes,
     ) -> Result<()> {
+        let Some(load) = self.load.as_ref().filter(|it| !it.stored.is_empty()) else {
+            return Ok(());
+        };
+        let stored = &load.stored;
         let is_same = |one: &Field, other: &Field| one.name().eq_ignore_ascii_case(other.name());
         let mut new = given.fields().to_vec();
         new.retain(|field| !stored.iter().any(|it| is_same(it, field)));
-        if let Some(field) = new.first().filter(|_| !allows_new_columns) {
+        if let Some(field) = new.first().filter(|_| !load.allows_new) {
             return Err(Error::sql(format!("the target has no column `{}`", field.name()))
                 .with_code(ErrorCode::DatatypeMismatch)
                 .hint("to add new columns to it, add the option ALLOW_NEW_COLUMNS")
