@@ -41,7 +41,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "NAME")]
     pub(super) format: Option<String>,
 
-    /// Bind a value to the parameter $NAME, e.g. -P day=2024-01-01
+    /// Bind a value to the parameter $NAME, e.g. -P day=2024-01-01 or -P day:DATE=2024-01-01
     #[arg(short = 'P', long = "param", value_name = "NAME=VALUE")]
     pub(super) params: Vec<String>,
 
@@ -60,6 +60,10 @@ pub(super) struct Args {
     /// Format of notes, errors and the summary on stderr, or off to hide all notes
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(super) notes: NotesForm,
+
+    /// Fail a statement that has a warning note, before it commits anything
+    #[arg(long)]
+    pub(super) fatal_notes: bool,
 
     /// When to use colors
     #[arg(long, value_name = "WHEN", default_value = "auto")]
@@ -307,7 +311,12 @@ impl Args {
             .iter()
             .map(|pair| match pair.split_once('=') {
                 Some((name, value)) if !name.is_empty() => {
-                    Ok((name.trim_start_matches('$').to_string(), Param::parse(value)))
+                    let (name, type_name) = match name.split_once(':') {
+                        Some((name, type_name)) => (name, Some(type_name.to_string())),
+                        None => (name, None),
+                    };
+                    let param = Param::Input { text: value.to_string(), type_name };
+                    Ok((name.trim_start_matches('$').to_string(), param))
                 }
                 _ => Err(Error::usage(format!("invalid parameter '{pair}': expected NAME=VALUE"))
                     .hint("use -P day=2024-01-01 and refer to it as $day")),

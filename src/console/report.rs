@@ -49,7 +49,12 @@ impl Report {
     pub(crate) fn error(&self, error: &Error, sql: Option<&str>) {
         if self.json {
             let place = error.place().map(ToString::to_string);
-            let object = serde_json::json!({"error": error.message(), "place": place, "hints": error.hints()});
+            let object = serde_json::json!({
+                "error": error.message(),
+                "error_code": error.code().name(),
+                "place": place,
+                "hints": error.hints(),
+            });
             say!("{object}");
             return;
         }

@@ -203,6 +203,7 @@ impl StatementRunner<'_> {
                 }
             }
         };
+        notes.check_fatal()?;
         Ok(RunSummary { has_answer, row_count, notes, elapsed })
     }
 
@@ -408,8 +409,11 @@ impl StatementRunner<'_> {
         if let Some(kept) = self.kept {
             answer.batches().iter().for_each(|batch| kept.borrow_mut().push(batch));
         }
+        notes.check_fatal()?;
         let chart = Chart::from_result(answer.schema(), answer.batches(), &Request::default())?;
         if let Some(note) = chart.write(picture, self.session.output(path)?)? {
+            // The picture is already published.
+            notes.set_fatal(false);
             notes.add(NoteKind::Lost, note);
         }
         Ok(answer.row_count() as u64)
@@ -434,6 +438,7 @@ impl StatementRunner<'_> {
             }
             writer.write(&batch).map_err(failed_write)?;
         }
+        notes.check_fatal()?;
         writer.finish().map_err(failed_write)?;
         Ok(row_count)
     }

@@ -2,6 +2,7 @@
 //! never pasted into the SQL text.
 
 mod convert;
+mod input;
 mod literal;
 
 use std::collections::BTreeMap;
@@ -42,6 +43,14 @@ pub enum Param {
     Value(ScalarValue),
     /// A list. Its items are converted to a common type, as in a list literal.
     List(Vec<Param>),
+    /// A value as a user typed it, for example on a command line.
+    Input {
+        /// The value.
+        text: String,
+        /// Its SQL type. Without one, it is a string where it is used as one, as in `name = $x`,
+        /// and otherwise what [`Param::parse`] makes of it.
+        type_name: Option<String>,
+    },
 }
 
 /// Parameters by name, without the `$`. Positional parameters have the keys `"1"`, `"2"` and so on.
@@ -105,6 +114,8 @@ impl Param {
             Param::Integer(value) => number(&value.to_string())?,
             Param::Number(text) => number(text)?,
             Param::Double(value) => double(&value.to_string()),
+            Param::Input { text, type_name: Some(name) } => input::with_type(text, name)?,
+            Param::Input { text, type_name: None } => Param::parse(text).to_expr()?,
             Param::Value(value) => literal::typed_literal(value)?,
             Param::List(items) => {
                 let items = items.iter().map(Param::to_expr);
@@ -141,20 +152,34 @@ pub(super) fn bind(
     variable: impl Fn(&str) -> Option<Expr>,
 ) -> Result<()> {
     let Some(statement) = identifiers::sql_of_mut(statement) else { return Ok(()) };
+    if params.values().any(|param| matches!(param, Param::Input { .. })) {
+        let _ = visit_expressions_mut(statement, |expr| {
+            input::bind_operands(expr, params);
+            ControlFlow::<()>::Continue(())
+        });
+    }
     result(visit_expressions_mut(statement, |expr| {
         let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
-        *expr = flow(match params.get(key) {
-            Some(param) => param
-                .in_session_zone(zone)
-                .to_expr()
-                .map_err(|reason| invalid(expr, param, &reason)),
-            None => variable(key).ok_or_else(|| undefined(expr, key)),
-        })?;
+        *expr = flow(value_of(&expr.to_string(), key, params, zone, &variable))?;
         ControlFlow::Continue(())
     }))
 }
 
-fn invalid(placeholder: &Expr, param: &Param, reason: &str) -> Error {
+/// The value of one parameter. `placeholder` is how the statement spells it.
+pub(super) fn value_of(
+    placeholder: &str,
+    key: &str,
+    params: &Params,
+    zone: &str,
+    variable: &dyn Fn(&str) -> Option<Expr>,
+) -> Result<Expr> {
+    let Some(param) = params.get(key) else {
+        return variable(key).ok_or_else(|| undefined(placeholder, key));
+    };
+    param.in_session_zone(zone).to_expr().map_err(|reason| invalid(placeholder, param, &reason))
+}
+
+fn invalid(placeholder: &str, param: &Param, reason: &str) -> Error {
     let error = Error::sql(format!("invalid value for parameter {placeholder}: {reason}"))
         .with_code(ErrorCode::InvalidParameterValue);
     match param {
@@ -163,7 +188,7 @@ fn invalid(placeholder: &Expr, param: &Param, reason: &str) -> Error {
     }
 }
 
-fn undefined(placeholder: &Expr, key: &str) -> Error {
+fn undefined(placeholder: &str, key: &str) -> Error {
     let hint = match key.parse::<usize>() {
         Ok(_) => format!("pass a value for each positional parameter, or use swath -P {key}=VALUE"),
         Err(_) => format!("use SET VARIABLE {key} = ..., or swath -P {key}=VALUE"),

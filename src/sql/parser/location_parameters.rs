@@ -1,0 +1,162 @@
+//! Parameters that stand for a location or a BATCH name, as in `DELETE FROM $lake`.
+//!
+//! The grammar accepts only a name or a string there, so such a parameter is parsed as a string with
+//! a reserved prefix. Its value replaces that string in the syntax tree, and is never parsed.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::parser::{CopyToSource, Statement as DfStatement};
+use datafusion::sql::sqlparser::ast::{
+    ObjectName, ObjectNamePart, Statement, Value, ValueWithSpan, VisitorMut,
+};
+use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+
+use crate::common::error::{Error, Result};
+use crate::sql::ast::visit::{flow, result, walk_mut};
+
+/// No path contains a NUL character.
+const PREFIX: &str = "\0__swath_parameter";
+
+/// What has been seen of a statement, or within one pair of brackets.
+#[derive(Default)]
+struct Scope {
+    /// The last token in lower case, if it can be a keyword.
+    previous: String,
+    /// Whether FROM belongs to a call, as in `substring(s FROM $n)`.
+    is_call: bool,
+    is_in_from: bool,
+    /// The word before a further location of the statement: TO for COPY, or USING.
+    preposition: Option<&'static str>,
+    expects_location: bool,
+}
+
+impl Scope {
+    fn advance(&mut self, token: &Token) {
+        let word = match token {
+            Token::Word(_) if self.previous == "." => "name".to_string(),
+            Token::Word(_) | Token::Comma | Token::Period => token.to_string().to_lowercase(),
+            _ => "other".to_string(),
+        };
+        match (self.previous.as_str(), word.as_str()) {
+            ("", "from" | "with") | (_, "select" | "union") => self.is_call = false,
+            ("" | "explain" | "analyze", "copy") => self.preposition = Some("to"),
+            ("delete", "from") | ("merge", "into") => self.preposition = Some("using"),
+            _ => {}
+        }
+        self.expects_location = match word.as_str() {
+            "from" if self.is_call || self.previous == "distinct" => false,
+            word if word == "from" || self.preposition == Some(word) => {
+                self.is_in_from = true;
+                true
+            }
+            "by" | "limit" | "returning" | "select" | "set" | "values" | "where" => {
+                self.is_in_from = false;
+                false
+            }
+            "," => {
+                // `SELECT a AS from, $b`
+                self.is_in_from &= self.previous != "from";
+                self.is_in_from
+            }
+            "batch" | "copy" | "history" | "into" | "join" | "optimize" | "overwrite"
+            | "restore" | "summarize" | "table" | "truncate" | "update" | "vacuum" => true,
+            _ => false,
+        };
+        self.previous = word;
+    }
+}
+
+/// Turns the parameters in the place of a location into marked strings.
+pub(super) fn mark(tokens: &mut [TokenWithSpan]) {
+    let (mut scope, mut outer) = (Scope::default(), Vec::new());
+    for TokenWithSpan { token, .. } in tokens {
+        if let Token::Placeholder(name) = &*token
+            && scope.expects_location
+        {
+            *token = Token::SingleQuotedString(format!("{PREFIX}{name}"));
+        }
+        match &*token {
+            Token::Whitespace(_) => {}
+            Token::SemiColon => scope = Scope::default(),
+            Token::LParen | Token::LBracket | Token::LBrace => {
+                scope.advance(token);
+                let inner = Scope { is_call: true, ..Scope::default() };
+                outer.push(std::mem::replace(&mut scope, inner));
+            }
+            Token::RParen | Token::RBracket | Token::RBrace => {
+                scope = outer.pop().unwrap_or_default();
+            }
+            other => scope.advance(other),
+        }
+    }
+}
+
+/// The key of the parameter that a marked string stands for.
+pub(crate) fn key_of(text: &str) -> Option<&str> {
+    text.strip_prefix(PREFIX)?.get(1..)
+}
+
+/// A printed statement with its parameters as they were written.
+pub(crate) fn unmark(sql: &str) -> String {
+    let start = format!("'{PREFIX}");
+    let parts = sql.split(&start).enumerate();
+    parts.map(|(idx, part)| part.replacen('\'', "", idx.min(1))).collect()
+}
+
+/// Gives the value for the key of a parameter.
+type Lookup<'a> = &'a mut dyn FnMut(&str) -> Result<String>;
+
+/// Replaces each marked string by its value.
+pub(crate) fn substitute(statement: &mut DfStatement, lookup: Lookup<'_>) -> Result<()> {
+    let mut values = Substitution(lookup);
+    match statement {
+        DfStatement::Explain(explain) => substitute(&mut explain.statement, values.0),
+        DfStatement::Statement(sql) => result(walk_mut(sql, &mut values)),
+        DfStatement::CopyTo(copy) => {
+            result(match &mut copy.source {
+                CopyToSource::Relation(name) => values.pre_visit_relation(name),
+                CopyToSource::Query(query) => walk_mut(query, &mut values),
+            })?;
+            values.replace(&mut copy.target)?;
+            copy.options.iter_mut().try_for_each(|(_, value)| values.replace_value(value))
+        }
+        _ => Ok(()),
+    }
+}
+
+struct Substitution<'a>(Lookup<'a>);
+
+impl Substitution<'_> {
+    fn replace(&mut self, text: &mut String) -> Result<()> {
+        if let Some(key) = key_of(text) {
+            *text = (self.0)(key)?;
+        }
+        Ok(())
+    }
+
+    fn replace_value(&mut self, value: &mut Value) -> Result<()> {
+        let Value::SingleQuotedString(text) = value else { return Ok(()) };
+        self.replace(text)
+    }
+}
+
+impl VisitorMut for Substitution<'_> {
+    type Break = Error;
+
+    fn pre_visit_statement(&mut self, statement: &mut Statement) -> ControlFlow<Self::Break> {
+        // The traversal does not count these names as relations.
+        let Statement::Drop { names, .. } = statement else { return ControlFlow::Continue(()) };
+        names.iter_mut().try_for_each(|name| self.pre_visit_relation(name))
+    }
+
+    fn pre_visit_relation(&mut self, name: &mut ObjectName) -> ControlFlow<Self::Break> {
+        let [ObjectNamePart::Identifier(name)] = &mut name.0[..] else {
+            return ControlFlow::Continue(());
+        };
+        flow(self.replace(&mut name.value))
+    }
+
+    fn pre_visit_value(&mut self, literal: &mut ValueWithSpan) -> ControlFlow<Self::Break> {
+        flow(self.replace_value(&mut literal.value))
+    }
+}

@@ -1,0 +1,104 @@
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// The last line of the output, or the error.
+fn run(dir: &Path, flags: &[&str], sql: &str) -> Result<String, String> {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    command.current_dir(dir).env_clear().stdin(Stdio::null()).args(["--format", "csv"]);
+    let output = command.args(flags).arg(sql).output().expect("runs");
+    let [out, error] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+    match output.status.success() {
+        true => Ok(out.lines().last().unwrap_or_default().to_string()),
+        false => Err(error.into_owned()),
+    }
+}
+
+/// Runs scripts in one directory. Each has its last line, or a part of its error.
+fn check(flags: &[&str], cases: &[(&str, Result<&str, &str>)]) {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("good.csv"), "n,s\n1,a\n2,b\n").expect("written");
+    std::fs::write(dir.path().join("na.csv"), "n,s\n1,a\nNA,b\n3,c\n").expect("written");
+    for (sql, expected) in cases {
+        match (run(dir.path(), flags, sql), *expected) {
+            (Ok(line), Ok(expected)) => assert_eq!(line, expected, "{sql}"),
+            (Err(error), Err(part)) => assert!(error.contains(part), "{sql}: {error}"),
+            (found, _) => panic!("{sql}: {found:?}"),
+        }
+    }
+}
+
+#[test]
+fn parameters_are_targets_sources_and_batch_names() {
+    let append = "COPY $source TO $t (APPEND, BATCH $day); SELECT count(*) FROM $t";
+    check(
+        &["-Pt=it's; --a lake", "-Psource=good.csv", "-Pday=1e3", "-Pempty="],
+        &[
+            ("COPY INTO $t FROM $source (FORMAT delta)", Ok("2")),
+            (append, Ok("4")),
+            (append, Ok("4")),
+            ("COPY $source TO $t (APPEND, BATCH '1e3')", Ok("0")),
+            ("COPY $source TO $t (APPEND, BATCH '$day')", Ok("2")),
+            ("INSERT INTO $t VALUES (3, 'c')", Ok("1")),
+            ("UPDATE $t t SET s = 'x' FROM $source u WHERE t.n = u.n", Ok("6")),
+            ("DELETE FROM $t t USING $source u WHERE t.n = u.n + 2", Ok("1")),
+            ("MERGE INTO $t t USING $source u ON t.n = u.n + 1 WHEN MATCHED THEN DELETE", Ok("3")),
+            ("ALTER TABLE $t ADD COLUMN c INT; SELECT count(c) FROM $t", Ok("0")),
+            ("OPTIMIZE $t; TRUNCATE $t; VACUUM $t; SELECT count(*) FROM $t", Ok("0")),
+            ("RESTORE $t TO VERSION AS OF 0; SELECT count(*) FROM 'it''s; --a lake'", Ok("2")),
+            ("FROM '$source'", Err("no file matches")),
+            ("COPY $source TO $empty (OVERWRITE)", Err("NULL or empty")),
+            ("TRUNCATE $other", Err("no value for parameter $other")),
+        ],
+    );
+}
+
+#[test]
+fn a_type_is_stated_or_decided_by_the_use_or_guessed() {
+    let count = |condition: &str| {
+        format!(
+            "SELECT count(*) FROM (VALUES ('1e3'), ('1000'), ('007'), ('7'), ('x')) t(s) WHERE {condition}"
+        )
+    };
+    check(
+        &["-Pe=1e3", "-Pz=007", "-Pn=7", "-Pd=2024-03-01", "-Ph=false"],
+        &[
+            (&count("s = $e AND $e = s AND s LIKE $e"), Ok("1")),
+            (&count("s = $z"), Ok("1")),
+            (&count("s IN ($e, $n)"), Ok("2")),
+            (&count("s IS DISTINCT FROM $n"), Ok("4")),
+            ("SELECT 1000 = $e, $n + 1, $e::VARCHAR LIMIT $n", Ok("true,8,1e3")),
+            ("SELECT s > $n FROM (VALUES ('10')) t(s)", Ok("true")),
+            ("SELECT ($d - INTERVAL 1 DAY)::DATE", Ok("2024-02-29")),
+            ("SELECT count(*) FROM read_csv('good.csv', header = $h)", Ok("3")),
+        ],
+    );
+    check(
+        &["-Ps:varchar=1e3", "-Pp:DECIMAL(5,2)=1", "-Pd:DATE=2024-03-01", "-Px:INT) + (1=1"],
+        &[
+            ("SELECT $s, $p, $d + 1", Ok("1e3,1.00,2024-03-02")),
+            ("SELECT $x", Err("is not a type")),
+        ],
+    );
+}
+
+#[test]
+fn fatal_notes_fail_before_the_commit_and_allow_reruns() {
+    let fatal = Err("because of --fatal-notes");
+    check(
+        &["--fatal-notes", "--catalog=c"],
+        &[
+            ("FROM 'na.csv'", fatal),
+            ("COPY 'na.csv' TO 'out.csv'", fatal),
+            ("FROM 'out.csv'", Err("no file matches")),
+            ("COPY 'good.csv' TO 'd/' (APPEND, BATCH 'b')", Ok("2")),
+            ("COPY 'good.csv' TO 'd/' (APPEND, BATCH 'b')", Ok("0")),
+            ("COPY 'good.csv' TO 'd/' (OVERWRITE)", Ok("2")),
+            ("COPY INTO 'lake' FROM 'good.csv' (FORMAT delta)", Ok("2")),
+            ("COPY INTO 'lake' FROM 'good.csv' (FORMAT delta)", Ok("0")),
+            ("CREATE TABLE t AS FROM 'd'; INSERT INTO t FROM 'na.csv'", fatal),
+            ("INSERT INTO 'd' FROM 'na.csv'", fatal),
+            ("DELETE FROM 'lake' WHERE n IN (SELECT n FROM 'na.csv')", fatal),
+            ("SELECT count(*) FROM t, 'd' a, 'lake' b", Ok("8")),
+        ],
+    );
+}
