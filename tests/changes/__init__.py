@@ -1,0 +1,1 @@
+"""Randomized checks of the statements that change tables. `.ci/changes` runs them."""
