@@ -58,8 +58,8 @@ impl Scope {
                 self.is_in_from &= self.previous != "from";
                 self.is_in_from
             }
-            "batch" | "copy" | "history" | "into" | "join" | "optimize" | "overwrite"
-            | "restore" | "summarize" | "table" | "truncate" | "update" | "vacuum" => true,
+            "batch" | "copy" | "into" | "join" | "optimize" | "overwrite" | "restore"
+            | "summarize" | "table" | "tblproperties" | "truncate" | "update" | "vacuum" => true,
             _ => false,
         };
         self.previous = word;
