@@ -173,7 +173,7 @@ fn edits_are_picked_up_and_never_executed() {
     rows(&open(dir.path()), "CREATE TABLE u AS SELECT 1; DROP TABLE u");
     write("tables/t.sql", &table);
     check(&session, "FROM t", "1");
-    write("format-version", "2\n");
+    write("format-version", "3\n");
     check_error(&session, "FROM t", ErrorCode::FeatureNotSupported);
     assert!(Engine::builder().catalog(dir.path()).build().is_err());
 }
@@ -452,4 +452,59 @@ fn logical_types_survive() {
             "small 8; large 7",
         );
     }
+}
+
+#[test]
+fn format_version_2_can_be_read() {
+    let dir = scratch();
+    let copy = Command::new("cp").args(["-R", "testdata/catalog/v2/."]).arg(dir.path()).status();
+    assert!(copy.expect("cp runs").success());
+    let session = open(dir.path());
+    check(&session, "INSERT INTO items (code) VALUES ('oil') RETURNING id", "3");
+    check_error(&session, "UPDATE items SET code = 'tea'", ErrorCode::UniqueViolation);
+    check_error(&session, "ALTER TABLE items ALTER n SET NOT NULL", ErrorCode::NotNullViolation);
+    rows(
+        &session,
+        "DROP INDEX by_code; UPDATE items SET code = 'tea'; ALTER TABLE items RENAME n TO m",
+    );
+    let session = open(dir.path());
+    check(&session, "SELECT comment FROM duckdb_tables()", "In stock");
+    check_error(&session, "INSERT INTO items (id) VALUES (1)", ErrorCode::UniqueViolation);
+    check_error(&session, "INSERT INTO items (m) VALUES (0)", ErrorCode::CheckViolation);
+    check_error(&session, "CREATE UNIQUE INDEX i ON items (code)", ErrorCode::UniqueViolation);
+}
+
+#[test]
+fn only_new_features_raise_the_format_version() {
+    for (sql, version) in [
+        ("ALTER TABLE t ADD b INT NOT NULL DEFAULT 1; CREATE INDEX i ON t (a)", "1\n"),
+        ("CREATE TEMP SEQUENCE s; CREATE TEMP TABLE u (a INT UNIQUE)", "1\n"),
+        ("ALTER TABLE t ADD PRIMARY KEY (a)", "2\n"),
+        ("CREATE TABLE u (a INT CHECK (a > 0)) AS FROM t", "2\n"),
+        ("COMMENT ON COLUMN t.a IS 'x'", "2\n"),
+        ("CREATE SEQUENCE s", "2\n"),
+    ] {
+        let dir = scratch();
+        rows(&open(dir.path()), &format!("CREATE TABLE t AS SELECT 1 AS a; {sql}"));
+        let found = fs::read_to_string(dir.path().join("format-version")).expect("a version");
+        assert_eq!(found, version, "{sql}");
+    }
+}
+
+#[test]
+fn concurrent_writers_share_a_sequence() {
+    let dir = scratch();
+    rows(&open(dir.path()), "CREATE SEQUENCE s");
+    let script = "SELECT nextval('s') FROM range(3);".repeat(10);
+    let draw = || stdout(swath(dir.path()).args(["--catalog", ".", "-c", &script]));
+    let printed = std::thread::scope(|scope| {
+        [(); 3].map(|()| scope.spawn(draw)).map(|writer| writer.join().expect("a writer")).join(" ")
+    });
+    let mut values: Vec<u32> =
+        printed.split_whitespace().map(|it| it.parse().expect("a number")).collect();
+    values.sort_unstable();
+    assert_eq!(values, (1..=90).collect::<Vec<_>>());
+    let engine = Engine::builder().catalog(dir.path()).build().expect("a catalog");
+    let reader = engine.session_with(swath::SessionOptions::default().read_only(true));
+    check_error(&reader, "SELECT nextval('s')", ErrorCode::ReadOnlySession);
 }

@@ -389,3 +389,17 @@ fn unpack(archive: &Path, into: &Path) {
     tar.stdin.take().expect("a pipe").write_all(&bytes).expect("written");
     assert!(tar.wait().expect("tar ends").success(), "{archive:?}");
 }
+
+#[test]
+fn row_changes_apply_deletion_vectors_and_open_no_pruned_file() {
+    let mut table = Table::new(&[field("n", "long")], &[], json!({}));
+    let add = table.file("a.parquet", "FROM range(6) r(n)", json!({}));
+    let stats = json!({"numRecords": 1, "minValues": {"n": 99}, "maxValues": {"n": 99}});
+    let pruned = table.file("0.parquet", "SELECT 99 AS n", json!({"stats": stats.to_string()}));
+    table.commit(&[add.clone(), pruned]);
+    table.delete_rows(&add, &[0, 3]);
+    fs::remove_file(table.dir.path().join("0.parquet")).expect("removed");
+    table.check("UPDATE $t SET n = -n WHERE n BETWEEN 2 AND 4", &["2"]);
+    table.check("FROM $t WHERE n < 9 ORDER BY n", &["-4", "-2", "1", "5"]);
+    table.check("TRUNCATE $t", &["5"]);
+}

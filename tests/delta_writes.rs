@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 use swath::{CompactOptions, Engine, ErrorCode};
 
 /// A table, which statements call `'T'`.
-struct Table {
+pub(super) struct Table {
     directory: tempfile::TempDir,
     engine: Engine,
 }
 
 impl Table {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         Table { directory, engine: Engine::open().expect("an engine") }
     }
@@ -51,11 +51,11 @@ impl Table {
         table
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join("t").join(name)
     }
 
-    fn commit_path(&self, version: u64) -> PathBuf {
+    pub(super) fn commit_path(&self, version: u64) -> PathBuf {
         self.path(&format!("_delta_log/{version:020}.json"))
     }
 
@@ -63,12 +63,12 @@ impl Table {
         fs::read_to_string(self.commit_path(version)).expect("a commit")
     }
 
-    fn query(&self, sql: &str) -> swath::Result<swath::Answer> {
+    pub(super) fn query(&self, sql: &str) -> swath::Result<swath::Answer> {
         self.engine.query(&sql.replace("'T'", &format!("'{}'", self.path("").display())))
     }
 
     /// The values of the result, separated by spaces.
-    fn run(&self, sql: &str) -> String {
+    pub(super) fn run(&self, sql: &str) -> String {
         let answer = self.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
         super::slt::rows(&answer).concat().join(" ")
     }
@@ -81,7 +81,7 @@ impl Table {
     }
 
     /// The statement must fail with a message that contains `expected`, and change no file.
-    fn check_refused(&self, sql: &str, expected: &str) -> ErrorCode {
+    pub(super) fn check_refused(&self, sql: &str, expected: &str) -> ErrorCode {
         let before = super::table_formats::contents(self.directory.path());
         let error = self.query(sql).expect_err(sql);
         assert!(error.to_string().contains(expected), "{sql}: {error}");
@@ -197,7 +197,7 @@ fn features_are_honored_or_refused_by_name() {
     let generated = json!({"metadata": {"delta.generationExpression": "1"}});
     for (feature, properties, column) in [
         ("futureFeature", none(), none()),
-        ("checkConstraints", json!({"delta.constraints.positive": "n > 0"}), none()),
+        ("checkConstraints", json!({"delta.constraints.positive": "log(n) > 0"}), none()),
         ("generatedColumns", none(), generated),
     ] {
         let table = Table::foreign(&[feature], properties, column);
@@ -435,4 +435,35 @@ fn compaction_keeps_partition_values_as_they_are_logged() {
     assert_eq!(table.compact(), (4, 2));
     let hours = "SET TimeZone = 'America/New_York'; SELECT hour(k) FROM 'T' ORDER BY n";
     assert_eq!(table.run(hours), "0 0 5 19 19");
+}
+
+#[test]
+fn row_changes_log_their_name_and_new_bounds() {
+    for mode in ["name", "id"] {
+        let properties = json!({"delta.columnMapping.mode": mode});
+        let table = Table::foreign(&["columnMapping"], properties, json!({"nullable": false}));
+        table.run("INSERT INTO 'T' VALUES (1, 'a %'), (2, 'a %'), (3, 'a %')");
+        table.run("UPDATE 'T' SET n = 7 WHERE n = 1; DELETE FROM 'T' WHERE n = 2");
+        assert_eq!(table.run(ROWS), "a % 3 a % 7");
+        assert_eq!(table.run("SELECT operation FROM history('T') LIMIT 2"), "DELETE UPDATE");
+        let commit = table.commit(3).replace(['\\', '"'], "");
+        assert!(commit.contains("minValues:{col-1:3},maxValues:{col-1:7}"), "{commit}");
+        table.check_refused("UPDATE 'T' SET n = NULL", "NOT NULL");
+        table.check_refused("UPDATE 'T' SET k = '' WHERE n = 3", "empty string");
+    }
+}
+
+#[test]
+fn row_changes_honor_append_only_and_change_feeds() {
+    for (feature, property) in
+        [("appendOnly", "delta.appendOnly"), ("changeDataFeed", "delta.enableChangeDataFeed")]
+    {
+        let table = Table::foreign(&[feature], json!({property: "true"}), json!({}));
+        table.run("MERGE INTO 'T' t USING range(2) s(n) ON t.n = s.n WHEN NOT MATCHED THEN INSERT VALUES (s.n, 'a')");
+        for sql in ["DELETE FROM 'T' WHERE n = 1", "UPDATE 'T' SET n = 5", "UPDATE 'T' SET k = 'b'"]
+        {
+            table.check_refused(sql, feature);
+        }
+        assert_eq!(table.query("DELETE FROM 'T' WHERE k = 'a'").is_ok(), feature != "appendOnly");
+    }
 }

@@ -84,9 +84,7 @@ fn datediff_takes_the_full_name_of_a_part_without_quotes() {
 #[test]
 fn the_hint_for_delete_works() {
     let dir = tempfile::tempdir().expect("dir");
-    for (name, options) in
-        [("a.csv", "FORMAT csv"), ("plain/", "FORMAT csv"), ("delta", "FORMAT delta")]
-    {
+    for (name, options) in [("a.csv", "FORMAT csv"), ("plain/", "FORMAT csv")] {
         let path = dir.path().join(name).display().to_string();
         stdout(&[&format!("COPY (FROM range(5) t(n)) TO '{path}' ({options})")]);
         let stderr = swath(&[&format!("DELETE FROM '{path}' WHERE n < 3")]).stderr;

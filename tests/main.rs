@@ -11,6 +11,8 @@ mod cache;
 mod cached_plans;
 /// The persistent catalog.
 mod catalog;
+/// UPDATE, DELETE, MERGE and TRUNCATE of files.
+mod change_files;
 /// Charts in the terminal and as images.
 mod charts;
 /// The command line: what it prints, where, and with which exit code.
@@ -30,6 +32,8 @@ mod copy_from;
 /// Random CSV tables keep every row.
 mod csv_rows;
 mod csv_shape;
+/// Maintenance of Delta tables.
+mod delta_maintenance;
 /// Reading Delta Lake tables.
 mod delta_read;
 /// Writes to local Delta tables.
@@ -48,6 +52,8 @@ mod json;
 mod layers;
 /// The library as other programs use it.
 mod library;
+/// COPY INTO.
+mod loading;
 /// Materialized views equal their queries, and read only what has changed.
 mod materialized_views;
 mod mock_store;
@@ -90,6 +96,8 @@ mod reuse;
 /// The sandbox.
 #[cfg(target_os = "linux")]
 mod roots;
+/// What scheduled scripts use: `-P` and `--fatal-notes`.
+mod scripts;
 /// Our Parquet scan and hash join against plain plans.
 mod selective_scans;
 /// The server, with clients in Rust. `.ci/server-clients` runs those in other languages.

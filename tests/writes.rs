@@ -558,7 +558,7 @@ fn batch_names_are_kept_only_by_a_rewrite_of_the_same_directory() {
 
 #[test]
 fn the_rewrite_that_replaces_a_delete_keeps_the_partitions() {
-    for format in ["csv", "parquet", "delta"] {
+    for format in ["csv", "jsonl"] {
         let dir = tempfile::tempdir().expect("dir");
         let engine = Engine::open().expect("an engine");
         let script = format!(
@@ -568,9 +568,8 @@ fn the_rewrite_that_replaces_a_delete_keeps_the_partitions() {
         let error = outcome(&engine, &script, dir.path());
         let (_, rewrite) = error.split_once("rows to keep: ").expect("a hint");
         let script = format!(
-            "{}; SELECT v FROM '$/t' WHERE filename LIKE '%/k=_/a%b=x/%.{}' ORDER BY v",
-            rewrite.replace("...", "v > 0"),
-            format.replace("delta", "parquet")
+            "{}; SELECT v FROM '$/t' WHERE filename LIKE '%/k=_/a%b=x/%.{format}' ORDER BY v",
+            rewrite.lines().next().expect("a line").replace("...", "v > 0")
         );
         assert_eq!(outcome(&engine, &script, dir.path()), "1 2", "{error}");
     }

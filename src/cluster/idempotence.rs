@@ -59,6 +59,9 @@ fn is_idempotent_statement(statement: &Statement) -> bool {
 /// recorded, so earlier statements of the script would commit again.
 fn is_idempotent_copy(copy: &CopyToStatement) -> bool {
     let names = || copy.options.iter().map(|(name, _)| name.trim_start_matches("format."));
+    if crate::sql::statement::copy::is_load(copy) {
+        return !names().any(|name| name == "force");
+    }
     names().any(|name| name == "batch") && !names().any(|name| name.starts_with("overwrite"))
 }
 

@@ -7,10 +7,11 @@
 use tokio::sync::watch;
 
 use super::error::{Error, ErrorKind, Result};
+use super::notes::Notes;
 
 /// The gate of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct CommitGate(watch::Sender<State>);
+pub(crate) struct CommitGate(watch::Sender<State>, Option<Notes>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum State {
@@ -21,6 +22,12 @@ enum State {
 }
 
 impl CommitGate {
+    /// Makes this handle and its clones refuse to pass if one of these notes is a warning.
+    pub(crate) fn refuse_warnings(&mut self, notes: &Notes) {
+        notes.set_fatal(true);
+        self.1 = Some(notes.clone());
+    }
+
     /// Fails if the statement is stopped: what is left to do would be in vain.
     pub(crate) fn check(&self) -> Result<()> {
         if *self.0.borrow() == State::Closed { Err(interrupted()) } else { Ok(()) }
@@ -28,6 +35,10 @@ impl CommitGate {
 
     /// Fails if the statement is stopped; else it no longer can be.
     pub(crate) fn pass(&self) -> Result<()> {
+        if let Some(notes) = &self.1 {
+            notes.check_fatal()?;
+            notes.set_fatal(false);
+        }
         self.turn(State::Open, State::Passed);
         self.check()
     }

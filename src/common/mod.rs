@@ -15,6 +15,7 @@ pub(crate) mod normalized_key;
 pub(crate) mod notes;
 pub(crate) mod parallel;
 pub(crate) mod replaced;
+pub(crate) mod row_edits;
 pub(crate) mod sql_type;
 pub(crate) mod string_store;
 pub(crate) mod string_view;

@@ -160,6 +160,11 @@ impl FileSelection {
 
     /// Lists the locations of a dataset, as far as earlier attempts have not done so.
     pub(super) fn list(&self, request: &OpenRequest<'_>) -> Result<Listing> {
+        if let Some(subset) = &request.options.subset {
+            let mut listing = Listing::default();
+            listing.files.clone_from(&subset.files);
+            return Ok(listing);
+        }
         let locations = request.locations;
         let (reused, remote, limit) = {
             let mut inner = self.0.lock();

@@ -103,6 +103,7 @@ impl Dataset {
         }
         let mut options = options.clone();
         options.name_types(&readable[0].1.columns)?;
+        options.apply_text_types(&readable, &partitions.fields);
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
         report_sampling(&seen, listed_count, notes);
         for (name, layout) in &readable {

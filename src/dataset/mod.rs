@@ -22,9 +22,11 @@ pub(crate) mod options;
 mod partition_types;
 pub(crate) mod provider;
 pub(crate) mod pruning;
+pub(crate) mod row_ids;
 pub(crate) mod schema_merge;
 pub(crate) mod snapshot;
 pub(crate) mod stray_value;
+pub(crate) mod subset;
 pub(crate) mod table_functions;
 mod unlisted;
 
@@ -62,7 +64,7 @@ pub(crate) const REQUESTS_MAX: usize = 32;
 const REMEMBERED_LEN_MIN_BYTES: u64 = 256 * 1024;
 
 /// Many files seen as one table.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Dataset {
     /// The number that errors refer to.
     pub id: u64,
@@ -91,7 +93,7 @@ pub(crate) struct Dataset {
 }
 
 /// One file of a dataset.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct DatasetFile {
     /// The file.
     pub source: Arc<SourceFile>,
@@ -155,7 +157,7 @@ impl Dataset {
     /// # Errors
     /// When nothing matches, no file can be read, or columns cannot be unified.
     pub(crate) fn open(mut request: OpenRequest<'_>) -> Result<Self> {
-        if request.selection.is_quick_sample() {
+        if request.selection.is_quick_sample() || request.options.subset.is_some() {
             // Loading the cache entries of all files takes longer than inspecting a few.
             request.cache = None;
         }

@@ -4,9 +4,11 @@
 //! `docs/options.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 
+use super::subset::FileSubset;
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::units::unique_names;
@@ -101,6 +103,10 @@ pub(crate) struct ReadOptions {
     pub types_in_order: Vec<DataType>,
     /// Whether `types` may name columns that the files lack.
     pub allows_unused_types: bool,
+    /// Defaults for `types`, for the columns that exist and are parsed from text.
+    pub text_types: BTreeMap<String, DataType>,
+    /// The files to read instead of all that the location has.
+    pub subset: Option<Arc<FileSubset>>,
     /// Adds the column `filename`.
     pub filename: bool,
     /// Adds the column `file_row_number`.

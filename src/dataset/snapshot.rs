@@ -59,7 +59,7 @@ impl Snapshot {
         let values = vec![Vec::new(); files.len()];
         let partitions = Partitions { values, ..Partitions::default() };
         let mut snapshot = Snapshot { files, partitions, skipped };
-        snapshot.report_skipped(request.notes);
+        Snapshot::report_skipped(&snapshot.skipped, request.notes);
         if !request.options.no_partitions {
             snapshot.partitions = hive_partitions::find(&snapshot.file_names(), request.notes);
         }
@@ -71,8 +71,8 @@ impl Snapshot {
         self.files.iter().map(|file| file.name.as_str()).collect()
     }
 
-    fn report_skipped(&self, notes: &Notes) {
-        for (reason, mut message) in Skipped::describe(&self.skipped) {
+    pub(super) fn report_skipped(skipped: &[Skipped], notes: &Notes) {
+        for (reason, mut message) in Skipped::describe(skipped) {
             if reason.is_overridden_by_name() {
                 message.push_str(" (to read such a file, name it)");
             }

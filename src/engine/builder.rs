@@ -42,6 +42,7 @@ pub struct EngineBuilder {
     pub(super) aggregate_cache: Option<AggregateCache>,
     pub(super) reuse: bool,
     pub(super) max_scan_bytes: Option<u64>,
+    pub(crate) has_fatal_notes: bool,
     pub(super) plain_plans: bool,
     pub(super) remote: Remote,
 }

@@ -17,6 +17,7 @@ use super::statements::macros::dropped_names;
 use crate::sql::ast::visit::walk;
 use crate::sql::macros::is_variable;
 use crate::sql::parser::with_stack;
+use crate::sql::statement::maintain::Command;
 use crate::sql::statement::prepare::{self, PreparedAction};
 
 /// What a statement can change; see [`Session::effect`].
@@ -70,6 +71,11 @@ impl SessionCatalog {
         }
         match sql {
             SqlStatement::Query(query) if !contains_write(query) => Effect::Read,
+            _ if let Some((Command::ShowProperties | Command::VacuumDryRun, _)) =
+                Command::of(statement) =>
+            {
+                Effect::Read
+            }
             _ if only_inspects(statement) => Effect::Read,
             SqlStatement::Set(_) | SqlStatement::Use(_) => Effect::Setting,
             SqlStatement::CreateMacro { name, .. } if is_variable(&name.to_string()) => {

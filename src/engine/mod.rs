@@ -11,6 +11,7 @@ mod cancel;
 mod catalog;
 mod compact;
 mod config;
+mod constraints;
 mod description;
 mod directory_tables;
 mod effect;

@@ -122,7 +122,8 @@ impl DatasetOpener {
         let csv = &source.options.format.csv;
         let may_skip = csv.on_error != OnError::Error || csv.ragged == Ragged::Reject;
         if source.purpose == Purpose::Read && may_skip {
-            self.reject_options.lock().insert(source.locations.clone(), source.options.clone());
+            let options = ReadOptions { subset: None, ..source.options.clone() };
+            self.reject_options.lock().insert(source.locations.clone(), options);
         }
     }
 

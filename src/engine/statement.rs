@@ -10,8 +10,11 @@ use parking_lot::Mutex;
 
 use super::description::ParameterTypes;
 use crate::sql::binder::references;
+use crate::sql::parser::location_parameters::unmark;
 use crate::sql::parser::{ExplainView, with_stack};
 use crate::sql::statement::leading_with::skip_with;
+use crate::sql::statement::maintain::Command;
+use crate::sql::statement::returning::returned_items;
 
 /// One parsed statement.
 #[derive(Debug, Clone)]
@@ -58,6 +61,7 @@ impl Statement {
 
     /// The distinct keys that it looks up in [`crate::Params`], in order of appearance: `day` for
     /// `$day`, and `1` for `$1` or the first `?`. A variable of the session can also supply one.
+    /// Those that stand for a location or a BATCH name come first.
     pub fn parameters(&self) -> Vec<String> {
         with_stack(|| references::parameters(&self.parsed))
     }
@@ -77,6 +81,11 @@ impl Statement {
         Statement { mode: Mode::Expect(schema), ..self.clone() }
     }
 
+    /// Whether it changes rows, and returns them through a RETURNING clause.
+    pub fn has_returning(&self) -> bool {
+        matches!(&self.parsed, DfStatement::Statement(sql) if returned_items(sql).is_some())
+    }
+
     /// Whether it is a SUMMARIZE.
     pub fn is_summary(&self) -> bool {
         self.summarize
@@ -88,6 +97,7 @@ impl Statement {
             DfStatement::CopyTo(copy) => {
                 !copy.options.iter().any(|(name, _)| name.eq_ignore_ascii_case("return_stats"))
             }
+            DfStatement::Statement(_) if self.has_returning() => false,
             DfStatement::Statement(statement) => matches!(
                 skip_with(statement),
                 SqlStatement::Delete(_)
@@ -102,6 +112,9 @@ impl Statement {
 
     /// Whether it returns rows, as opposed to only taking effect.
     pub fn gives_rows(&self) -> bool {
+        if let Some((command, _)) = Command::of(&self.parsed) {
+            return command.gives_rows();
+        }
         let DfStatement::Statement(statement) = &self.parsed else {
             return !matches!(self.parsed, DfStatement::CreateExternalTable(_));
         };
@@ -125,6 +138,6 @@ impl Statement {
 
 impl std::fmt::Display for Statement {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}", self.parsed)
+        f.write_str(&unmark(&self.parsed.to_string()))
     }
 }

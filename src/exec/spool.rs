@@ -5,7 +5,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use datafusion::physical_plan::statistics::StatisticsArgs;
 use datafusion::arrow::array::{ArrayRef, BooleanArray, RecordBatch, UInt64Array};
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
@@ -15,16 +14,18 @@ use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, Statistics, internal_datafusion_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::logical_expr::{Expr, TableType};
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
 use datafusion::physical_plan::coop::cooperative;
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType, SchedulingType};
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, SpillMetrics};
+use datafusion::physical_plan::statistics::StatisticsArgs;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties,
 };
 
+use super::array_bounds::{ArrayBounds, Comparison};
 use super::spill::{Frugal, RowWriter, SpilledRows, with_columns};
 use crate::common::row_edits::{POSITION_BITS, ROW_ID};
 use crate::common::string_view::compact_batch;
@@ -88,6 +89,7 @@ pub(crate) struct Spool {
     parts: Arc<[Part]>,
     /// For each batch, the only rows that scans return.
     selection: Option<Arc<[BooleanArray]>>,
+    bounds: Arc<ArrayBounds>,
 }
 
 impl fmt::Debug for Spool {
@@ -100,11 +102,21 @@ impl Spool {
     fn new(schema: &Schema, parts: Arc<[Part]>) -> Self {
         let mut fields = schema.fields().to_vec();
         fields.push(Arc::new(Field::new(ROW_ID, DataType::UInt64, false)));
-        Spool { schema: Arc::new(Schema::new(fields)), parts, selection: None }
+        Spool {
+            schema: Arc::new(Schema::new(fields)),
+            parts,
+            selection: None,
+            bounds: Arc::default(),
+        }
     }
 
     pub(crate) fn from_batches(schema: &Schema, batches: &[RecordBatch]) -> Self {
         Spool::new(schema, batches.iter().cloned().map(Part::InMemory).collect())
+    }
+
+    /// Lets scans use the bounds that those of earlier statements have computed.
+    pub(crate) fn with_bounds(self, bounds: Arc<ArrayBounds>) -> Self {
+        Spool { bounds, ..self }
     }
 
     pub(crate) fn with_selection(&self, selection: Vec<BooleanArray>) -> Self {
@@ -153,11 +165,18 @@ impl TableProvider for Spool {
         Some(self.estimate(&self.schema))
     }
 
+    fn supports_filters_pushdown(
+        &self,
+        filters: &[&Expr],
+    ) -> Result<Vec<TableProviderFilterPushDown>> {
+        Ok(vec![TableProviderFilterPushDown::Inexact; filters.len()])
+    }
+
     async fn scan(
         &self,
         state: &dyn Session,
         projection: Option<&Vec<usize>>,
-        _filters: &[Expr],
+        filters: &[Expr],
         _limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let all = || (0..self.schema.fields().len()).collect();
@@ -171,7 +190,9 @@ impl TableProvider for Spool {
             Boundedness::Bounded,
         );
         let properties = Arc::new(properties.with_scheduling_type(SchedulingType::Cooperative));
-        Ok(Arc::new(SpoolScanExec { spool: self.clone(), projection, properties }))
+        let filters =
+            filters.iter().filter_map(|it| Comparison::from_filter(it, &self.schema)).collect();
+        Ok(Arc::new(SpoolScanExec { spool: self.clone(), projection, filters, properties }))
     }
 }
 
@@ -179,18 +200,26 @@ impl TableProvider for Spool {
 struct SpoolScanExec {
     spool: Spool,
     projection: Vec<usize>,
+    filters: Vec<Comparison>,
     properties: Arc<PlanProperties>,
 }
 
 impl SpoolScanExec {
+    fn may_match(&self, idx: usize) -> bool {
+        let Part::InMemory(batch) = &self.spool.parts[idx] else { return true };
+        !self.filters.iter().any(|filter| self.spool.bounds.excludes(batch, filter))
+    }
+
     fn read(&self, idx: usize) -> Result<RecordBatch> {
         let batch = self.spool.read(idx)?;
         let (first, row_count) = ((idx as u64) << POSITION_BITS, batch.num_rows());
         let row_ids = || -> ArrayRef {
             Arc::new(UInt64Array::from((first..first + row_count as u64).collect::<Vec<_>>()))
         };
-        let columns =
-            self.projection.iter().map(|at| batch.columns().get(*at).map_or_else(row_ids, Arc::clone));
+        let columns = self
+            .projection
+            .iter()
+            .map(|at| batch.columns().get(*at).map_or_else(row_ids, Arc::clone));
         let batch = with_columns(&self.schema(), columns.collect(), row_count)?;
         match &self.spool.selection {
             Some(selection) => Ok(filter_record_batch(&batch, &selection[idx])?),
@@ -232,14 +261,20 @@ impl ExecutionPlan for SpoolScanExec {
         Ok(self)
     }
 
-    fn statistics_from_inputs(&self, _: &[Arc<Statistics>], _: &StatisticsArgs) -> Result<Arc<Statistics>> {
+    fn statistics_from_inputs(
+        &self,
+        _: &[Arc<Statistics>],
+        _: &StatisticsArgs,
+    ) -> Result<Arc<Statistics>> {
         Ok(Arc::new(self.spool.estimate(&self.schema())))
     }
 
     fn execute(&self, partition: usize, _: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let (scan, partition_count) = (self.clone(), self.properties.partitioning.partition_count());
+        let (scan, partition_count) =
+            (self.clone(), self.properties.partitioning.partition_count());
         let start = |partition: usize| self.spool.parts.len() * partition / partition_count;
-        let batches = (start(partition)..start(partition + 1)).map(move |idx| scan.read(idx));
+        let batches = (start(partition)..start(partition + 1))
+            .filter_map(move |idx| scan.may_match(idx).then_some(idx).map(|idx| scan.read(idx)));
         let batches = RecordBatchStreamAdapter::new(self.schema(), futures::stream::iter(batches));
         Ok(Box::pin(cooperative(batches)))
     }

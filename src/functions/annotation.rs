@@ -17,6 +17,9 @@ pub(crate) const CALL_SITE: &str = "call site";
 /// The value has the logical type that a fourth argument names.
 pub(crate) const TYPE: &str = "type";
 
+/// The value was guessed from the text in a fourth argument, which a comparison with a string uses.
+pub(crate) const GUESS: &str = "guess";
+
 /// The id and all arguments of an annotation of the given kind.
 pub(crate) fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])> {
     let Expr::ScalarFunction(call) = expr else { return None };

@@ -9,6 +9,7 @@ pub(crate) mod delta;
 mod encode;
 mod format;
 pub(crate) mod partition;
+pub(crate) mod patch;
 mod terminal;
 pub(crate) mod value;
 

@@ -81,6 +81,8 @@ pub(super) struct Execution {
     canceller: Canceller,
     slot: Option<OwnedSemaphorePermit>,
     stream: Option<AnswerStream>,
+    /// Whether the current statement has a RETURNING clause.
+    pub(super) has_returning: bool,
     client_wait: Duration,
     batches_without_slot: usize,
     /// The notes of the statements that it has run before the current one.
@@ -107,6 +109,7 @@ impl Execution {
             canceller,
             slot: None,
             stream: None,
+            has_returning: false,
             client_wait: Duration::ZERO,
             batches_without_slot: 0,
             earlier_notes: Vec::new(),
@@ -160,6 +163,7 @@ impl Execution {
         params: Params,
     ) -> Result<&AnswerStream> {
         self.admit().await?;
+        self.has_returning = statement.has_returning();
         let started = session.start(statement.clone(), params, self.canceller.handle.clone()).await;
         self.earlier_notes.extend(self.stream.iter().flat_map(|stream| stream.notes().list()));
         Ok(self.stream.insert(started.map_err(|error| self.canceller.explain(error))?))
@@ -203,7 +207,7 @@ impl Execution {
     pub(super) async fn finish(&mut self) -> Result<u64> {
         let mut count = 0;
         while let Some(batch) = self.next_batch().await? {
-            count = written_count(&batch)?.saturating_add(count);
+            count = written_count(&batch, self.has_returning)?.saturating_add(count);
         }
         Ok(count)
     }
@@ -241,8 +245,11 @@ impl Drop for Execution {
     }
 }
 
-/// The number of rows in the result of a write, which is its first integer.
-pub(super) fn written_count(batch: &RecordBatch) -> Result<u64> {
+/// The number of rows that a write has changed. Without RETURNING, it is the first integer.
+pub(super) fn written_count(batch: &RecordBatch, has_returning: bool) -> Result<u64> {
+    if has_returning {
+        return Ok(batch.num_rows() as u64);
+    }
     let Some(column) = batch.columns().iter().find(|column| column.data_type().is_integer()) else {
         return Ok(0);
     };

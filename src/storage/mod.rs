@@ -6,6 +6,7 @@ pub(crate) mod column_mapping;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;
 pub(crate) mod disk_cache;
+pub(crate) mod load_record;
 pub(crate) mod object_store;
 pub(crate) mod sandbox;
 pub(crate) mod table_format;

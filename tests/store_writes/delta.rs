@@ -125,3 +125,22 @@ fn a_table_is_found_although_its_name_has_an_extension() {
     let objects = bucket.keys().into_iter().filter(|key| !key.contains('/'));
     assert_eq!(objects.collect::<Vec<_>>(), ["t.parq.parquet"]);
 }
+
+#[test]
+fn maintenance_respects_the_writer_that_takes_its_version() {
+    let vacuum = "VACUUM 's3://b/t' RETAIN 0 HOURS FORCE";
+    let restore = "RESTORE 's3://b/t' TO VERSION AS OF 0";
+    let constrain = "ALTER TABLE 's3://b/t' ADD CONSTRAINT c CHECK (n > 2)";
+    for (ours, theirs, succeeds, rows, file_count) in [
+        (vacuum, restore, true, "1", 2),
+        (restore, vacuum, false, "3", 1),
+        (INSERT, vacuum, true, "2 3", 2),
+        (INSERT, constrain, false, "3", 2),
+        (constrain, INSERT, false, "2 3", 3),
+    ] {
+        let bucket = table();
+        bucket.run(&copy(3, "OVERWRITE"));
+        assert_eq!(race(&bucket, ours, theirs).is_ok(), succeeds, "{ours} after {theirs}");
+        assert_eq!((bucket.run(ROWS), data_file_count(&bucket)), (rows.into(), file_count));
+    }
+}

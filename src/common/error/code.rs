@@ -82,6 +82,9 @@ error_codes! {
     SchemaChanged "55000" "schema_changed" "A result does not have the schema that the program expects.",
     FunctionFailed "38000" "function_failed" "A function that the program registered returned an error or panicked.",
     ReadOnlySession "25006" "read_only_sql_transaction" "A read-only session tried to write.",
+    UniqueViolation "23505" "unique_violation" "Two rows have the same value of a PRIMARY KEY or UNIQUE constraint.",
+    CheckViolation "23514" "check_violation" "A row does not meet a CHECK constraint.",
+    SequenceExhausted "2200H" "sequence_generator_limit_exceeded" "A sequence has no values left.",
 }
 
 impl ErrorCode {

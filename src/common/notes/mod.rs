@@ -5,12 +5,13 @@
 //! result. A note about particular columns or about one file is listed only if the statement uses
 //! them.
 
+mod fatal;
 mod relevance;
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -194,6 +195,7 @@ pub struct Notes {
 
 #[derive(Debug, Default)]
 struct Shared {
+    is_fatal: AtomicBool,
     counts: Counts,
     notes: Mutex<NoteList>,
     tallies: Mutex<BTreeMap<(NoteKind, String), Tally>>,

@@ -164,7 +164,7 @@ pub(crate) fn history_table(
     batch.map_err(|error| Error::internal(error.to_string()))
 }
 
-fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
+pub(crate) fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
     let parse = || {
         let moment = Notation::default().moment(text.as_bytes(), DateOrder::Iso)?;
         if moment.zoned {

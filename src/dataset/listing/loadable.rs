@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, Notes};
+use crate::common::notes::{NoteKind, NoteTag, Notes};
 use crate::dataset::options::ReadOptions;
 use crate::dataset::snapshot::Snapshot;
 use crate::formats::source_file::SourceFile;
@@ -35,7 +35,7 @@ pub(crate) fn list_loadable(
             Err(error)
                 if error.code() == ErrorCode::UndefinedFile && may_fill(&location[0], places) =>
             {
-                notes.add(NoteKind::Skipped, error.message().to_string());
+                notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, error.message().to_string());
                 continue;
             }
             listing => listing?,

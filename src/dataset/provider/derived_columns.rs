@@ -20,7 +20,7 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::scalar::ScalarValue;
 
 use super::parquet_scan::{canonicalize_nan, row_number_field};
-use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_scan};
+use super::{DatasetTable, distribute_files, file_scan};
 use crate::dataset::DatasetFile;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet::RangeIndex;
@@ -47,10 +47,7 @@ impl DatasetTable {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let (columns, table) = (&self.dataset.columns, &self.dataset.schema);
         let indexes = self.range_indexes(files, projection);
-        let row_number = match self.dataset.options.file_row_number {
-            true => FILE_ROW_NUMBER,
-            false => HIDDEN_ROW_NUMBER,
-        };
+        let row_number = self.row_number_name().unwrap_or(HIDDEN_ROW_NUMBER);
         // The start and the step of a range are constants of its file, like partition values.
         let hidden: Vec<String> = indexes.iter().flat_map(|idx| range_names(*idx)).collect();
         let mut constants = self.file_constants();

@@ -118,6 +118,12 @@ impl DatasetTable {
         &self.dataset
     }
 
+    /// The name of the column with the row number in a file, which is the last one.
+    fn row_number_name(&self) -> Option<&str> {
+        let last = self.dataset.schema.fields().last()?;
+        self.dataset.options.file_row_number.then_some(last.name().as_str())
+    }
+
     fn file_constants(&self) -> Vec<FieldRef> {
         partition_fields(&self.dataset.partitions, &self.dataset.options)
     }
@@ -205,6 +211,9 @@ impl DatasetTable {
 
 /// The bytes of the files of a table; `None` if it is not stored in files.
 pub(crate) fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
+    if let Some(with_ids) = table.downcast_ref::<super::row_ids::RowIdTable>() {
+        return file_bytes(with_ids.table.as_ref());
+    }
     #[cfg(feature = "delta")]
     if let Some(table) = table.downcast_ref::<super::delta::DeltaTable>() {
         return Some(table.len_bytes());
@@ -323,6 +332,7 @@ impl TableProvider for DatasetTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let files = self.prune_partitions(state, filters)?;
+        self.dataset.options.subset.iter().for_each(|subset| subset.mark_scanned(&files));
         let files = self.required_files(state, files, filters, limit)?;
         self.dataset.notes.use_files(files.iter().map(|file| file.source.name.as_str()));
         let counts = self.dataset.notes.counts();

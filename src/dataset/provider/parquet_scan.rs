@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use parquet::arrow::RowNumber;
 use parquet::file::metadata::{ColumnChunkMetaData, RowGroupMetaData};
 
-use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_fields};
+use super::{DatasetTable, distribute_files, file_fields};
 use crate::dataset::DatasetFile;
 use crate::dataset::pruning::FilePruner;
 use crate::formats::csv::decode::ColumnSpec;
@@ -60,8 +60,8 @@ impl DatasetTable {
         let file_schema = Arc::new(Schema::new(file_fields(&self.dataset.columns)));
         let mut builder = TableSchema::builder(Arc::clone(&file_schema))
             .with_table_partition_cols(self.file_constants());
-        if self.dataset.options.file_row_number {
-            builder = builder.with_virtual_columns(vec![row_number_field(FILE_ROW_NUMBER)]);
+        if let Some(name) = self.row_number_name() {
+            builder = builder.with_virtual_columns(vec![row_number_field(name)]);
         }
         let schema = builder.build();
         let readers = self.parquet_readers(state);
@@ -81,8 +81,7 @@ impl DatasetTable {
                 Ok(planned)
             })
             .collect::<Result<Vec<_>>>()?;
-        let all_known = planned.iter().all(|file| file.statistics.is_some())
-            && !self.dataset.options.file_row_number;
+        let all_known = planned.iter().all(|file| file.statistics.is_some());
         let groups = distribute_files(planned, task_count);
         let (groups, statistics) = if all_known {
             let schema = Arc::clone(schema.table_schema());

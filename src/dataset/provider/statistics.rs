@@ -42,7 +42,10 @@ impl DatasetTable {
             all[idx] = known;
         }
         statistics.column_statistics = all;
-        Some(self.with_constants(file, statistics))
+        let mut statistics = self.with_constants(file, statistics);
+        let row_number = self.row_number_name().map(|_| ColumnStatistics::new_unknown());
+        statistics.column_statistics.extend(row_number);
+        Some(statistics)
     }
 
     pub(super) fn table_statistics(&self) -> Statistics {

@@ -24,7 +24,7 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::source_file::{Identity, SourceFile};
 use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
-use crate::output::commit::{OpenFiles, Replacement};
+use crate::output::commit::{OpenFiles, Replacement, Turn};
 use crate::output::{OutputFile, key_and_value};
 use crate::storage::catalog;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};
@@ -103,6 +103,9 @@ pub(super) fn compact(
     check_outside_table(directory, &places.objects, &places.roots)?;
     check_no_table_below(directory, &places.roots)?;
     let top = fs::canonicalize(directory).map_err(|error| Error::io("open", &name, &error))?;
+    // Otherwise frequent row changes would make each attempt fail.
+    let takes_turn = !job.options.is_dry_run && Turn::exists(&top);
+    let _turn = takes_turn.then(|| Turn::take(&top, &places.roots, &job.gate)).transpose()?;
     let files = listing::list(&[name], places)?.files;
     let kept = Kept::default();
     let mut datasets: BTreeMap<PathBuf, Vec<_>> = BTreeMap::new();

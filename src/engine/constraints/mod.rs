@@ -6,7 +6,6 @@ mod checks;
 mod declarations;
 mod unique;
 
-use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use datafusion::catalog::TableProvider;
@@ -25,8 +24,6 @@ use crate::common::error::Result;
 /// What a write must honor, apart from the types and nullability in the schema.
 #[derive(Debug, Clone, Default)]
 pub(super) struct TableRules {
-    /// As written, by column index.
-    pub(super) defaults: HashMap<usize, ast::Expr>,
     pub(super) checks: Vec<Check>,
     pub(super) keys: Vec<UniqueKey>,
 }
@@ -90,7 +87,6 @@ pub(super) async fn table_rules(
     catalog: &SessionCatalog,
     table: &TableReference,
 ) -> Result<TableRules> {
-    let Declarations { columns, checks, keys, .. } = table_declarations(catalog, table).await?;
-    let defaults = columns.into_iter().enumerate().filter_map(|(idx, it)| Some((idx, it.default?)));
-    Ok(TableRules { defaults: defaults.collect(), checks, keys })
+    let Declarations { checks, keys, .. } = table_declarations(catalog, table).await?;
+    Ok(TableRules { checks, keys })
 }

@@ -14,6 +14,8 @@ pub(super) mod bound_inputs;
 pub(super) mod column_use;
 mod constants;
 mod lineage;
+pub(super) mod load_source;
+mod location_values;
 pub(super) mod logical;
 pub(super) mod open;
 pub(super) mod parameter_types;
@@ -46,10 +48,10 @@ use super::runner::Runner;
 use super::session_catalog::SessionCatalog;
 use super::statement::Statement;
 use super::statements::copy::Target;
-use crate::sql::binder::identifiers::written_name;
 use crate::common::error::{Error, Result};
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::ast::build;
+use crate::sql::binder::identifiers::written_name;
 
 /// What a statement is planned with.
 #[derive(Clone, Copy)]
@@ -132,6 +134,8 @@ pub(super) struct Planner<'a> {
     pub(super) overrides: Option<TypeOverrides>,
     /// Empty unless the statement is an INSERT into files.
     pub(super) insert_columns: InsertColumns,
+    /// Set if the statement is a COPY INTO.
+    pub(super) load: Option<load_source::LoadSource>,
     pub(super) views: MaterializedViews,
     /// Whether the statement is planned only to list its columns in `information_schema`.
     pub(super) lists_columns_only: bool,
@@ -153,6 +157,7 @@ impl<'a> Planner<'a> {
             ties: Ties::OfFirstGroups,
             overrides: None,
             insert_columns: InsertColumns::default(),
+            load: None,
             views: MaterializedViews::default(),
             lists_columns_only: false,
             inputs: BoundInputs::default(),

@@ -36,6 +36,11 @@ pub(in crate::engine) struct OpenTable {
 }
 
 impl OpenTable {
+    #[cfg(feature = "delta")]
+    pub(in crate::engine) fn as_delta_table(&self) -> Option<&crate::dataset::delta::DeltaTable> {
+        self.provider.downcast_ref()
+    }
+
     pub(in crate::engine) fn as_dataset(&self) -> Option<&DatasetTable> {
         self.provider.downcast_ref()
     }

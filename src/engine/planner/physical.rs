@@ -153,7 +153,10 @@ impl Planner<'_> {
     }
 
     /// Like [`Planner::plan_in_order`], for a query over tables with declared schemas.
-    pub(in crate::engine) async fn plan_declared(&self, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
+    pub(in crate::engine) async fn plan_declared(
+        &self,
+        query: &LogicalPlan,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
         self.plan_in_order(query).await.map_err(|unplanned| match unplanned {
             Unplanned::Failed(error) => error,
             Unplanned::Needs(_) => Error::internal("a table with a declared schema was sampled"),

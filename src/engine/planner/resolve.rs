@@ -78,6 +78,7 @@ impl<'a> Resolver<'a> {
         params: &Params,
     ) -> Result<Vec<Source>> {
         let mut parsed = statement.parsed.clone();
+        self.bind_locations(&mut parsed, params)?;
         self.bind_params(&mut parsed, params, false)?;
         self.expand_macros(&mut parsed)?;
         self.catalog.resolve_references(&mut parsed)?;
@@ -107,7 +108,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// Replaces parameters by their values. One that has none may name a variable.
-    fn bind_params(
+    pub(in crate::engine) fn bind_params(
         &self,
         parsed: &mut DfStatement,
         params: &Params,
@@ -166,7 +167,7 @@ impl<'a> Resolver<'a> {
 }
 
 impl Planner<'_> {
-    pub(super) async fn resolve(
+    pub(in crate::engine) async fn resolve(
         &mut self,
         statement: &mut DfStatement,
         request: Request<'_>,
@@ -182,6 +183,9 @@ impl Planner<'_> {
         let needs_rows = !self.executor.files.is_quick_sample()
             && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
         self.inputs.sources = self.resolver().bind_tables(statement, needs_rows)?;
+        if let Some(load) = &self.load {
+            self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
+        }
         bind_information_schema(self, statement).await?;
         type_copy_source(self.catalog, statement, &mut self.inputs.sources).await;
         if let Some(SqlStatement::Query(query)) = identifiers::sql_of(statement)

@@ -3,6 +3,8 @@
 //! A statement runs again only when a file changes under it, or when inference was too narrow: a
 //! value does not fit the type of its column, or a provisional JSON layout is not confirmed.
 
+use std::time::Duration;
+
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
@@ -16,6 +18,7 @@ use crate::engine::executor::Executor;
 use crate::engine::forward::catch_panic;
 use crate::engine::params::Params;
 use crate::engine::planner::column_use::TypeOverrides;
+use crate::engine::planner::open::reads_pipe;
 use crate::engine::planner::open::reads_stdin;
 use crate::engine::planning_timeout::PlanningTimer;
 use crate::engine::statement::Statement;
@@ -27,6 +30,10 @@ const WIDENINGS_MAX: usize = 200;
 
 /// How often a statement is retried because files changed under it.
 const CHANGES_MAX: usize = 5;
+/// How often a write is retried because another one committed first.
+const CONFLICTS_MAX: usize = 100;
+/// The longest wait before such a retry.
+const BACKOFF_MAX_MS: u64 = 500;
 
 impl Runner {
     /// Runs a statement until it has its first batch, with a new attempt after each curable error.
@@ -41,7 +48,7 @@ impl Runner {
         let mut widened: Vec<FileNote> = Vec::new();
         let mut mismatch: Option<Error> = None;
         let repeatable = self.session.runtime.settings().repeatable;
-        let mut change_count = 0;
+        let (mut change_count, mut conflict_count) = (0, 0);
         let files = FileSelection::new(self.may_sample(&statement));
         let overrides = TypeOverrides::default();
         loop {
@@ -59,6 +66,9 @@ impl Runner {
                 ..Executor::new(&self.session.runtime)
             };
             let mut planner = self.planner(executor);
+            if self.session.runtime.engine().options.has_fatal_notes {
+                planner.executor.cancellation.gate.refuse_warnings(&planner.executor.notes);
+            }
             planner.ties = if repeatable { Ties::All } else { Ties::OfFirstGroups };
             planner.overrides = Some(overrides.clone());
             let mut has_emitted_rows = false;
@@ -87,12 +97,24 @@ impl Runner {
                     continue;
                 }
             }
+            let is_conflict = error.code() == ErrorCode::SerializationFailure;
             if error.is_transient()
-                && change_count < CHANGES_MAX
                 && !reads_stdin(&planner.inputs.sources)
+                && !reads_pipe(&planner.inputs.sources)
             {
-                change_count += 1;
-                continue;
+                if is_conflict && conflict_count < CONFLICTS_MAX {
+                    conflict_count += 1;
+                    drop(planner);
+                    // Writers that keep conflicting must not restart at the same moment.
+                    let bound_ms = BACKOFF_MAX_MS.min(20 * conflict_count as u64);
+                    tokio::time::sleep(Duration::from_millis(rand::random_range(0..=bound_ms)))
+                        .await;
+                    continue;
+                }
+                if !is_conflict && change_count < CHANGES_MAX {
+                    change_count += 1;
+                    continue;
+                }
             }
             match self.session.opener.record_mismatch(
                 &error,
@@ -108,6 +130,7 @@ impl Runner {
                         planner.inputs.locate_error(error, &planner.executor).await,
                         mismatch,
                     );
+                    let error = if planner.load.is_some() { with_load_hints(error) } else { error };
                     let error = with_sheet_hint(error, &planner.executor.notes);
                     return Err(with_string_column_hints(error, &planner.executor.notes));
                 }
@@ -130,6 +153,16 @@ impl Runner {
             && !self.session.runtime.settings().reuse
             && !self.session.runtime.remote().is_set()
     }
+}
+
+/// A reader's hint to change the type of a column does not help if the target has fixed it.
+fn with_load_hints(error: Error) -> Error {
+    if !error.has_detail(&Detail::RejectableRow) {
+        return error;
+    }
+    error.without_hints().hint("to load the other rows, add the option ON_ERROR 'reject'").hint(
+        "if all values have another notation, state it: FROM read_csv(..., dateformat => ...)",
+    )
 }
 
 /// Adds to an error about a missing column that it may be in a sheet that was not read.

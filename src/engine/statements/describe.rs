@@ -26,10 +26,14 @@ use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::remote::Remote;
 use crate::engine::statement::{Mode, Statement};
 use crate::engine::stored::enter_catalog;
+use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::statement::copy::from_create_table;
+use crate::sql::statement::dml::target_relation;
 use crate::sql::statement::leading_with::skip_with;
+use crate::sql::statement::maintain::Command;
 use crate::sql::statement::prepare::{self, PreparedAction};
+use crate::sql::statement::returning::returning_query;
 
 /// A plan without rows that has the schema of a statement's result.
 pub(super) async fn plan_description(
@@ -44,6 +48,7 @@ pub(super) async fn plan_description(
         statement.parsed = prepared;
     }
     enter_catalog(planner.catalog, &mut planner.executor)?;
+    planner.resolver().bind_locations(&mut statement.parsed, request.params)?;
     planner.catalog.resolve_references(&mut statement.parsed)?;
     planner.executor.remote = Remote::default();
     // Materialized views are planned and not refreshed.
@@ -114,8 +119,17 @@ async fn plan_schema(
     query: Option<DfStatement>,
 ) -> Result<Planned> {
     let statement = request.statement;
+    if let Some((command, _)) = Command::of(&statement.parsed) {
+        return Ok(super::maintain::describe_maintenance(command));
+    }
     if statement.summarize || only_inspects(&statement.parsed) {
         return Box::pin(dispatch(planner, statement, request.params)).await;
+    }
+    let returning = identifiers::sql_of(&statement.parsed)
+        .and_then(|sql| returning_query(sql, target_relation(sql)?, &build::text("")));
+    if let Some(query) = returning.map(build::statement) {
+        let statement = &Statement { parsed: query.clone(), ..statement.clone() };
+        return Box::pin(plan_schema(planner, Request { statement, ..request }, Some(query))).await;
     }
     let mut rows = None;
     if let Some(mut query) = query.filter(|_| !inserts_values(&statement.parsed)) {

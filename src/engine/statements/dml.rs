@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, UInt64Array};
+use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
@@ -76,13 +76,15 @@ pub(super) fn positions(names: &[String], schema: &SchemaRef) -> Result<Vec<usiz
     let fields = || schema.fields().iter().map(|field| field.name().as_str());
     let position = |name: &String| {
         let exact = fields().position(|field| field == name);
-exact.or_else(|| fields().position(|field| field.eq_ignore_ascii_case(name))).ok_or_else(|| {
-            let error = Error::undefined_column(name);
-            match nearest(name, fields()) {
-                Some(nearest) => error.hint(format!("did you mean {nearest}?")),
-                None => error,
-            }
-        })
+        exact.or_else(|| fields().position(|field| field.eq_ignore_ascii_case(name))).ok_or_else(
+            || {
+                let error = Error::undefined_column(name);
+                match nearest(name, fields()) {
+                    Some(nearest) => error.hint(format!("did you mean {nearest}?")),
+                    None => error,
+                }
+            },
+        )
     };
     let positions: Vec<usize> = names.iter().map(position).collect::<Result<_>>()?;
     match (1..positions.len()).find(|&idx| positions[..idx].contains(&positions[idx])) {
@@ -93,7 +95,6 @@ exact.or_else(|| fields().position(|field| field.eq_ignore_ascii_case(name))).ok
         None => Ok(positions),
     }
 }
-
 
 /// Converts columns to the representation that a table has, and checks its NOT NULL constraints.
 pub(in crate::engine) fn conform(columns: &[ArrayRef], schema: &SchemaRef) -> Result<RecordBatch> {

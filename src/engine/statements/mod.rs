@@ -3,14 +3,16 @@
 //! Handlers that need the rows of a query share the pipeline in `engine::planner`.
 
 mod alter;
+mod alteration;
 mod append_check;
+pub(super) mod change;
 pub(crate) mod copy;
 pub(super) mod describe;
 pub(super) mod dml;
 mod explain;
 mod insert;
 pub(super) mod macros;
-mod merge;
+mod maintain;
 mod prepare;
 mod query;
 pub(super) mod set;
@@ -23,14 +25,13 @@ use datafusion::sql::sqlparser::ast::{
     ObjectName, ObjectType, SchemaName, Statement as SqlStatement,
 };
 
-use self::alter::plan_alter_table;
+use self::alter::{create_index, drop_index, plan_alter_table, set_comment};
+use self::change::{is_checked_insert, plan_change};
 use self::copy::plan_copy;
 use self::describe::plan_description;
-use self::dml::plan_change;
 use self::explain::plan_explain;
 use self::insert::{plan_insert, targets_files};
 use self::macros::{create_macro, drop_macros, drops_macros};
-use self::merge::plan_merge;
 use self::prepare::plan_prepared;
 use self::query::plan_with_datafusion;
 use self::set::change_setting;
@@ -44,10 +45,12 @@ use super::session_options::check_read_only;
 use super::statement::{Mode, Statement};
 use super::stored::rows::{insert_stored, stored_target};
 use super::stored::schemas::{create_schema, drop_schema};
+use super::stored::sequences::{create_sequence, drop_sequences};
 use super::stored::{enter_catalog, lock_written_table};
 use crate::common::error::{Error, Result};
 use crate::sql::binder::identifiers;
 use crate::sql::statement::leading_with::skip_with;
+use crate::sql::statement::maintain::Command;
 use crate::sql::statement::{external_table, refresh};
 
 /// Plans a statement. One that only changes the session also takes effect here.
@@ -66,6 +69,7 @@ pub(super) async fn dispatch(
     }
     enter_catalog(planner.catalog, &mut planner.executor)?;
     let mut resolved = Box::new(statement.clone());
+    planner.resolver().bind_locations(&mut resolved.parsed, params)?;
     planner.catalog.resolve_names(&mut resolved.parsed)?;
     let statement = &*resolved;
     let request = Request { statement, params };
@@ -80,6 +84,13 @@ pub(super) async fn dispatch(
     planner.catalog.check_directory_table(sql)?;
     if let Some(refresh) = &statement.refresh {
         return plan_refresh(planner, refresh, request).await;
+    }
+    if let Some((command, args)) = Command::of(&statement.parsed) {
+        return Box::pin(maintain::plan_maintenance(planner, command, &args, request)).await;
+    }
+    #[cfg(feature = "delta")]
+    if Box::pin(maintain::alter_delta_table(planner, request)).await? {
+        return Ok(Planned::done());
     }
     if let Some(view) = refresh::refreshed_view(&statement.parsed) {
         return refresh_view(planner, &planner.catalog.resolve_key(&view)).await;
@@ -107,7 +118,12 @@ pub(super) async fn dispatch(
         .await;
     }
     planner.catalog.resolve_table_case(&mut parsed);
-    match identifiers::sql_of(&parsed).map(skip_with) {
+    if let Some(sql) = identifiers::sql_of(&parsed).filter(|_| !statement.summarize)
+        && changes_rows(planner, sql).await?
+    {
+        return Box::pin(plan_change(planner, sql, request)).await;
+    }
+    match identifiers::sql_of(&parsed) {
         _ if statement.summarize => plan_summarize(planner, parsed, request).await,
         Some(SqlStatement::Insert(insert)) if targets_files(planner.resolver(), insert) => {
             plan_insert(planner, insert, request).await
@@ -117,11 +133,20 @@ pub(super) async fn dispatch(
         {
             insert_stored(planner, insert.clone(), &table, request).await
         }
-        Some(SqlStatement::Merge(_)) => Box::pin(plan_merge(planner, parsed, request)).await,
-        Some(SqlStatement::Delete(_) | SqlStatement::Update(_) | SqlStatement::Truncate(_)) => {
-            plan_change(planner, parsed, request).await
-        }
         Some(SqlStatement::AlterTable(_)) => plan_alter_table(planner, parsed, request).await,
+        Some(SqlStatement::Comment { object_type, object_name, comment, .. }) => {
+            Box::pin(set_comment(planner, object_type, object_name, comment.clone(), request)).await
+        }
+        Some(SqlStatement::CreateIndex(index)) => {
+            Box::pin(create_index(planner, index, request)).await
+        }
+        Some(SqlStatement::Drop { object_type: ObjectType::Index, names, .. }) => {
+            Box::pin(drop_index(planner, names, request)).await
+        }
+        Some(sql @ SqlStatement::CreateSequence { .. }) => create_sequence(planner, sql).await,
+        Some(SqlStatement::Drop {
+            object_type: ObjectType::Sequence, names, if_exists, ..
+        }) => drop_sequences(planner, names, *if_exists).await,
         Some(SqlStatement::CreateView(_)) => create_view(planner, parsed, request).await,
         Some(SqlStatement::Drop { object_type, names, if_exists, .. })
             if drops_views(planner.catalog, object_type, names) =>
@@ -161,6 +186,17 @@ pub(super) async fn dispatch(
             plan_show(planner, parsed, request).await
         }
         _ => plan_with_datafusion(planner, parsed, request).await,
+    }
+}
+
+/// Whether a statement is one for `change`.
+async fn changes_rows(planner: &Planner<'_>, statement: &SqlStatement) -> Result<bool> {
+    use SqlStatement::{Delete, Insert, Merge, Truncate, Update};
+    match skip_with(statement) {
+        Insert(insert) if !targets_files(planner.resolver(), insert) => {
+            is_checked_insert(planner.catalog, insert).await
+        }
+        other => Ok(matches!(other, Delete(_) | Merge(_) | Truncate(_) | Update(_))),
     }
 }
 

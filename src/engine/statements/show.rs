@@ -7,6 +7,7 @@ use super::query::plan_with_datafusion;
 use super::set::{StandardSetting, standard_setting};
 use crate::common::error::Result;
 use crate::common::sql_type::sql_type_name;
+use crate::engine::constraints::table_declarations;
 use crate::engine::names::DEFAULT_SCHEMA;
 use crate::engine::planner::resolve::Resolver;
 use crate::engine::planner::{Planned, Planner, Request};
@@ -108,5 +109,7 @@ pub(in crate::engine) async fn create_statement(
         DEFAULT_SCHEMA => quoted(&table.name),
         other => format!("{}.{}", quoted(other), quoted(&table.name)),
     };
-    Ok(Some(format!("CREATE TABLE {name} ({})", columns.collect::<Vec<_>>().join(", "))))
+    let declared = table_declarations(resolver.catalog, &table.reference()).await?;
+    let items = declared.format_items(columns.collect(), &schema).join(", ");
+    Ok(Some(format!("CREATE TABLE {name} ({items}){}", declared.format_options())))
 }

@@ -93,8 +93,11 @@ impl StoredWriter {
             let appender = match self.appender.take() {
                 Some(appender) => appender,
                 None => {
-                    let (file, options) = (self.stage()?, data_file_options(&self.executor, &schema));
-                    OutputFormat::Parquet.file_writer(Box::new(file), &schema, &options).map_err(failed)?
+                    let (file, options) =
+                        (self.stage()?, data_file_options(&self.executor, &schema));
+                    OutputFormat::Parquet
+                        .file_writer(Box::new(file), &schema, &options)
+                        .map_err(failed)?
                 }
             };
             let batch = conform(batch.columns(), &schema)?;

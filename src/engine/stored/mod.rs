@@ -4,6 +4,7 @@
 //! files until it ends. The objects of the session itself hide stored ones of the same name.
 //! `storage::catalog` has the files and the commit protocol.
 
+pub(super) mod change;
 pub(super) mod ddl;
 mod definitions;
 pub(super) mod information_schema;
@@ -28,7 +29,6 @@ use parking_lot::Mutex;
 
 pub(super) use self::ddl::{IfExists, is_definition};
 use self::definitions::{Definitions, Object};
-pub(super) use self::rows::NewRows;
 pub(super) use self::schema::SessionSchema;
 use self::schema::Snapshot;
 pub(super) use self::table::{StoredTable, quote_name};
@@ -79,6 +79,14 @@ impl Catalog {
 
     /// A table over data files.
     fn scan(&self, schema: &SchemaRef, files: &[String]) -> Result<Arc<dyn TableProvider>> {
+        let dataset = self.open_dataset(schema, files)?;
+        Ok(match files.is_empty() {
+            true => Arc::new(EmptyTable::new(dataset.schema)),
+            false => Arc::new(DatasetTable::new(Arc::new(dataset))),
+        })
+    }
+
+    fn open_dataset(&self, schema: &SchemaRef, files: &[String]) -> Result<Dataset> {
         let source = |name: &String| -> Result<Arc<SourceFile>> {
             let path = self.store.data_path(name);
             let shown = path.display().to_string();
@@ -88,11 +96,7 @@ impl Catalog {
         };
         let sources = files.iter().map(source).collect::<Result<Vec<_>>>()?;
         // The datasets of locations are numbered from 1.
-        let dataset = Dataset::from_declared(0, schema, &sources, &self.layouts)?;
-        Ok(match sources.is_empty() {
-            true => Arc::new(EmptyTable::new(dataset.schema)),
-            false => Arc::new(DatasetTable::new(Arc::new(dataset))),
-        })
+        Dataset::from_declared(0, schema, &sources, &self.layouts)
     }
 
     /// Commits the changes that `decide` derives from the latest definitions.

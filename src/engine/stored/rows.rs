@@ -1,19 +1,16 @@
-//! Writes to the tables of a catalog: CREATE TABLE, INSERT, and the replacement of all rows.
+//! Writes to the tables of a catalog: CREATE TABLE and INSERT.
 //!
 //! A statement streams its rows into one new Parquet file, and then commits a definition that
 //! lists it. It runs while it is planned, on a thread that may block.
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, RecordBatch};
-use datafusion::arrow::compute::{CastOptions, cast_with_options};
-use datafusion::arrow::datatypes::{FieldRef, Schema, SchemaRef};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::common::tree_node::TreeNode;
-use datafusion::error::DataFusionError;
-use datafusion::logical_expr::dml::InsertOp;
-use datafusion::logical_expr::{CreateMemoryTable, LogicalPlan, WriteOp};
+use datafusion::logical_expr::{CreateMemoryTable, LogicalPlan};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::sqlparser::ast::{Insert, Statement as SqlStatement, TableObject};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -30,7 +27,7 @@ use crate::engine::forward::Batches;
 use crate::engine::planner::rebind::Planning;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::session_catalog::SessionCatalog;
-use crate::engine::statements::dml::{check_not_null, row_count};
+use crate::engine::statements::dml::{conform, row_count};
 use crate::optimizer::logical::tie_break::{self, Ties};
 use crate::output::{FileOptions, OutputFormat};
 use crate::sql::ast::build;
@@ -41,12 +38,6 @@ use crate::storage::catalog::{Change, Kind, StagedFile, with_data_files};
 const MERGED_FILES_MIN: usize = 8;
 /// The most that an INSERT rewrites.
 const MERGED_LEN_MAX_BYTES: u64 = 8 << 20;
-
-/// What a statement writes to an existing table.
-pub(in crate::engine) enum NewRows {
-    Appended(Batches),
-    All(Batches),
-}
 
 /// The plan for the rows of a new table, or `None` if an existing table is kept.
 pub(in crate::engine) async fn plan_stored_table(
@@ -155,16 +146,11 @@ pub(in crate::engine) async fn insert_stored(
             let LogicalPlan::Dml(insertion) = planner.logical(&bound.statement).await? else {
                 return Err(Error::internal("expected INSERT").into());
             };
-            if insertion.op != WriteOp::Insert(InsertOp::Append) {
-                return Err(Error::unsupported("this form of INSERT")
-                    .hint("use MERGE INTO")
-                    .into());
-            }
             plan_stored_rows(planner, &insertion.input, bound.keeps_order).await
         })
         .await?;
     let rows = planner.executor.stream_rows(plan).await?;
-    row_count(write_stored(planner, table, NewRows::Appended(rows)).await?)
+    row_count(write_stored(planner, table, rows).await?)
 }
 
 /// A table in memory with the columns, constraints and defaults of a stored one, and no rows.
@@ -183,15 +169,7 @@ pub(in crate::engine) async fn empty_copy(
     Ok(copy)
 }
 
-/// All rows of a table, in order.
-pub(in crate::engine) async fn read_stored(
-    planner: &Planner<'_>,
-    table: &StoredTable,
-) -> Result<Vec<RecordBatch>> {
-    read_data_files(planner, table, &table.files).await
-}
-
-async fn read_data_files(
+pub(super) async fn read_data_files(
     planner: &Planner<'_>,
     table: &StoredTable,
     files: &[String],
@@ -206,19 +184,10 @@ async fn read_data_files(
 }
 
 /// Writes rows and commits them. Returns their number.
-pub(in crate::engine) async fn write_stored(
-    planner: &Planner<'_>,
-    table: &StoredTable,
-    rows: NewRows,
-) -> Result<u64> {
+async fn write_stored(planner: &Planner<'_>, table: &StoredTable, rows: Batches) -> Result<u64> {
     let persistent = &planner.catalog.open_snapshot()?.catalog;
-    let (kept, merged, rows) = match rows {
-        NewRows::All(rows) => (&table.files[..0], Vec::new(), rows),
-        NewRows::Appended(rows) => {
-            let (kept, small) = table.files.split_at(kept_file_count(persistent, &table.files));
-            (kept, read_data_files(planner, table, small).await?, rows)
-        }
-    };
+    let (kept, small) = table.files.split_at(kept_file_count(persistent, &table.files));
+    let merged = read_data_files(planner, table, small).await?;
     let merged_count: usize = merged.iter().map(RecordBatch::num_rows).sum();
     let rows = stream::iter(merged).map(Ok).chain(rows).boxed();
     let (staged, count) =
@@ -232,7 +201,7 @@ pub(in crate::engine) async fn write_stored(
     Ok(count - merged_count as u64)
 }
 
-async fn plan_stored_rows(
+pub(in crate::engine) async fn plan_stored_rows(
     planner: &Planner<'_>,
     query: &LogicalPlan,
     keeps_order: bool,
@@ -254,18 +223,13 @@ async fn write_data_file(
     let failed = |error: std::io::Error| persistent.store.cannot_write(&error);
     let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
     let Some(first) = rows.try_next().await? else { return Ok((None, 0)) };
-    let options = FileOptions {
-        row_group_len_bytes: Some(executor.runtime.row_group_len_max_bytes()),
-        nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
-        thread_count: executor.runtime.thread_count(),
-        ..FileOptions::default()
-    };
+    let options = data_file_options(executor, schema);
     let (staged, file) = persistent.store.stage(table).map_err(failed)?;
     let mut writer =
         OutputFormat::Parquet.file_writer(Box::new(&file), schema, &options).map_err(failed)?;
     let (mut next, mut count) = (Some(first), 0);
     while let Some(batch) = next {
-        writer.write(&conform(&batch, schema)?).map_err(failed)?;
+        writer.write(&conform(batch.columns(), schema)?).map_err(failed)?;
         count += batch.num_rows() as u64;
         // A stream that is always ready would keep a cancellation from being noticed.
         tokio::task::yield_now().await;
@@ -293,7 +257,7 @@ fn reorders_rows(query: &LogicalPlan) -> Result<bool> {
 
 /// How many files of a table an INSERT leaves as they are. A file is merged only with later ones
 /// that are together at least half as large, so each row is rewritten a logarithmic number of times.
-fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
+pub(super) fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
     let mut total = 0;
     let is_merged = |name: &&String| {
         let Ok(metadata) = std::fs::metadata(catalog.store.data_path(name)) else { return false };
@@ -307,14 +271,11 @@ fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
     }
 }
 
-/// Converts rows to the stored schema and checks its constraints.
-fn conform(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch, DataFusionError> {
-    let options = CastOptions { safe: false, ..CastOptions::default() };
-    let convert = |(field, column): (&FieldRef, &ArrayRef)| -> Result<ArrayRef, DataFusionError> {
-        let column = cast_with_options(column, field.data_type(), &options)?;
-        check_not_null(field, &column)?;
-        Ok(column)
-    };
-    let columns = schema.fields().iter().zip(batch.columns()).map(convert);
-    Ok(RecordBatch::try_new(Arc::clone(schema), columns.collect::<Result<_, _>>()?)?)
+pub(super) fn data_file_options(executor: &Executor, schema: &Schema) -> FileOptions {
+    FileOptions {
+        row_group_len_bytes: Some(executor.runtime.row_group_len_max_bytes()),
+        nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
+        thread_count: executor.runtime.thread_count(),
+        ..FileOptions::default()
+    }
 }

@@ -20,6 +20,7 @@ use crate::common::time_zone::{UTC, schema_in_time_zone};
 use crate::engine::constraints::DeclaredTables;
 use crate::engine::logical_types::TableTypes;
 use crate::engine::zoned_table::ZonedTable;
+use crate::exec::array_bounds::ArrayBounds;
 use crate::sql::binder::identifiers::is_same_name;
 use crate::storage::catalog::Kind;
 
@@ -32,9 +33,10 @@ pub(in crate::engine) struct SessionSchema {
     /// Unlisted tables, which exist for as long as their statement holds them.
     hidden: Mutex<HashMap<String, Weak<dyn TableProvider>>>,
     hidden_count: AtomicU64,
-    /// The default schema keeps this field and the next two for all schemas.
+    /// The default schema keeps this field and the next three for all schemas.
     pub(in crate::engine) logical_types: TableTypes,
     pub(in crate::engine) declared: DeclaredTables,
+    pub(in crate::engine) bounds: Arc<ArrayBounds>,
     pub(super) sequences: Mutex<SessionSequences>,
     /// The schemas of a session share it.
     snapshot: Arc<Mutex<Option<Arc<Snapshot>>>>,

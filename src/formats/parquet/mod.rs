@@ -11,6 +11,7 @@ pub(crate) mod decode;
 mod diagnose;
 mod int96;
 mod metadata;
+pub(crate) mod original;
 mod range_index;
 pub(crate) mod raw_types;
 mod reader;

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::SchemaRef;
 use parking_lot::Mutex;
 
+use super::Version;
 use super::destination::{Destination, join};
 use super::journal::Journal;
 use super::replace::{Replacement, STEM_LEN_MAX_BYTES};
@@ -111,8 +112,10 @@ impl DirectoryChange {
         file.check(format, 0).map(drop)
     }
 
-    pub(crate) fn publish(&self) -> Result<()> {
-        let commit = self.commit.lock();
+    /// With `made_from`, even an append since that version is a conflict.
+    pub(crate) fn publish(&self, made_from: Option<Version>) -> Result<()> {
+        let mut commit = self.commit.lock();
+        commit.made_from = made_from;
         commit.publish_change().map_err(|error| commit.to_error(&error))
     }
 }

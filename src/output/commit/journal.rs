@@ -9,6 +9,7 @@
 //!        commit-ID    begin-ID renamed: the commit point; readers now skip the removed files
 //!                     ... the removed files are deleted, then commit-ID ...
 //!        versions/ID  gets a new name with each begin and each commit
+//!        turn         locked by a statement that changes rows, from before it lists the files
 //!        done-BATCH   marks a committed batch, so that a writer can safely run again
 //!        loaded/PART  names files that COPY INTO has loaded
 //! ```
@@ -64,11 +65,21 @@ pub(super) struct Journal {
 impl Journal {
     /// Waits for the lock, unless the statement is stopped.
     pub(super) fn lock(target: &Path, disk: &Disk, gate: &CommitGate) -> io::Result<Self> {
+        Journal::lock_named("lock", target, disk, gate)
+    }
+
+    /// The same for any lock file in the journal.
+    pub(super) fn lock_named(
+        name: &str,
+        target: &Path,
+        disk: &Disk,
+        gate: &CommitGate,
+    ) -> io::Result<Self> {
         const ASKED_EVERY: Duration = Duration::from_millis(2);
         let folder = target.join(JOURNAL);
         check_journal(&folder)?;
         disk.create_dir_all(&folder)?;
-        let place = folder.join("lock");
+        let place = folder.join(name);
         let lock =
             disk.0.open_with(&place, File::options().create(true).truncate(false).write(true));
         // That of another user can be locked all the same.

@@ -14,6 +14,7 @@
 
 pub(super) mod atomic_file;
 mod background_sync;
+mod change;
 pub(super) mod destination;
 pub(super) mod fs_ops;
 mod journal;
@@ -22,6 +23,7 @@ mod open_files;
 mod replace;
 mod stage;
 pub(super) mod store_directory;
+mod turn;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -32,6 +34,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
 
 use self::atomic_file::OutputFile;
+pub(crate) use self::change::{CreateFile, DirectoryChange, NewFiles};
 use self::fs_ops::Disk;
 use self::journal::{Change, Journal, check_journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
@@ -39,6 +42,7 @@ pub(crate) use self::loaded::read_load_record;
 pub(crate) use self::open_files::OpenFiles;
 pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
+pub(crate) use self::turn::Turn;
 use super::partition::names::{is_code, key_and_value, legacy_name};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use crate::common::commit_gate::CommitGate;
@@ -82,6 +86,8 @@ pub(crate) struct Commit {
     files: Vec<(String, String)>,
     /// The files that a [`Replacement`] removes, as they were when they were read.
     replaced: Vec<(PathBuf, fs::Metadata)>,
+    /// The files on which a [`DirectoryChange`] depends, as they were when they were listed.
+    read: Vec<(PathBuf, fs::Metadata)>,
 }
 
 impl Commit {
@@ -154,6 +160,7 @@ impl Commit {
             stage,
             files: Vec::new(),
             replaced: Vec::new(),
+            read: Vec::new(),
         }))
     }
 

@@ -100,6 +100,7 @@ impl DeltaChange {
         self,
         mut removed: HashMap<&str, Option<(u64, ParquetMetaData)>>,
         mut added: Vec<Written>,
+        reads_table: bool,
     ) -> Result<()> {
         let matches_field_ids = self.matches_field_ids();
         let mut destination = Arc::into_inner(self.destination)
@@ -130,6 +131,7 @@ impl DeltaChange {
                 statistics: footer_statistics(&footer, schema, indexed_columns, matches_field_ids),
             });
         }
+        transaction.reads_table = reads_table;
         transaction.operation = Operation::Change(self.name, files);
         Box::new(destination).commit(&mut added).map(drop)
     }

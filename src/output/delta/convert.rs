@@ -21,6 +21,7 @@ use crate::common::notes::{NoteKind, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::storage::delta::write::Layout;
 
+#[derive(Debug)]
 pub(super) struct Converter {
     logical: SchemaRef,
     physical: SchemaRef,

@@ -8,6 +8,7 @@ mod convert;
 mod data_files;
 mod footer_statistics;
 mod statistics;
+mod stored_rows;
 mod types;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ pub(crate) use self::change::DeltaChange;
 use self::convert::Converter;
 use self::data_files::DataFiles;
 use self::statistics::Statistics;
+pub(crate) use self::stored_rows::StoredRows;
 pub(crate) use self::types::storable_schema;
 use super::commit::IfExists;
 use super::commit::atomic_file::OutputFile;

@@ -9,7 +9,7 @@ pub(super) mod inserts;
 pub(super) mod json;
 pub(super) mod markdown;
 mod parallel_encoder;
-mod parquet;
+pub(super) mod parquet;
 pub(super) mod parquet_concat;
 mod parquet_dictionary;
 pub(super) mod parquet_lookahead;

@@ -40,7 +40,7 @@ pub(crate) fn is_code(value: &str) -> bool {
 }
 
 /// The name `key=value`, escaped so that a reader gets the value back.
-pub(super) fn format(key: &str, value: Option<&str>) -> String {
+pub(crate) fn format(key: &str, value: Option<&str>) -> String {
     let value = match value {
         None => NULL_FOLDER.to_string(),
         Some(NULL_FOLDER) => NULL_FOLDER.replacen('_', "%5F", 1),
@@ -69,7 +69,7 @@ pub(in crate::output) fn legacy_name(name: &str) -> String {
 }
 
 /// Records in the metadata of a schema which of the columns `keys` are strings.
-pub(super) fn record_varchar_keys(schema: &Schema, keys: &[usize]) -> SchemaRef {
+pub(in crate::output) fn record_varchar_keys(schema: &Schema, keys: &[usize]) -> SchemaRef {
     let keys = keys.iter().map(|at| schema.field(*at));
     let strings = keys.filter(|key| value_type(key).is_string());
     let names: Vec<String> = strings.map(|key| escape(key.name())).collect();

@@ -25,6 +25,7 @@ use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::Destination;
 use crate::output::commit::{Commit, IfExists, Version};
 use crate::output::format::{FileOptions, OutputFormat, RowWriter};
+use crate::storage::load_record::Load;
 use crate::storage::sandbox::Sandbox;
 
 /// Each open file takes two file descriptors.
@@ -52,6 +53,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub if_exists: IfExists,
     /// The name of what is written, so that writing it again changes nothing.
     pub batch: Option<String>,
+    /// The source files that a local directory records as loaded.
+    pub load: Option<Arc<Load>>,
     /// The folder as it was read, if rows that replace some of it are made from it.
     pub made_from: Option<Version>,
     /// Told which files are replaced.
@@ -154,6 +157,11 @@ impl PartitionedWriter {
         };
         let writer = Self::new(Box::new(Mutex::new(commit)), format, file, options, schema, keys)?;
         Ok(Some(PartitionedWriter { existing, ..writer }))
+    }
+
+    /// Lets rows join the directories below `target` that spell their partition differently.
+    pub(in crate::output) fn with_existing_partitions(self, target: &Path) -> Self {
+        PartitionedWriter { existing: Some(ExistingPartitions::new(target, false)), ..self }
     }
 
     /// Starts to write to any destination. `schema` is that of the rows after it has converted them.

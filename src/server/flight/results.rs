@@ -30,6 +30,7 @@ const NOTES_KEY: &str = "swath.notes";
 pub(super) struct OpenResult {
     pub schema: SchemaRef,
     ready: VecDeque<RecordBatch>,
+    has_returning: bool,
     running: Option<(Execution, LogEntry)>,
 }
 
@@ -37,7 +38,12 @@ impl OpenResult {
     pub(super) fn running(mut execution: Execution, schema: &Schema, log: LogEntry) -> Self {
         execution.release_slot();
         let schema = portable_schema(schema, &execution.take_notes());
-        OpenResult { schema, ready: VecDeque::new(), running: Some((execution, log)) }
+        OpenResult {
+            schema,
+            ready: VecDeque::new(),
+            has_returning: false,
+            running: Some((execution, log)),
+        }
     }
 
     /// Runs a statement that changes something to its end.
@@ -51,7 +57,10 @@ impl OpenResult {
             while let Some(batch) = execution.next_batch().await? {
                 ready.push_back(batch);
             }
-            ready.iter().map(written_count).sum::<Result<u64>>()
+            ready
+                .iter()
+                .map(|batch| written_count(batch, execution.has_returning))
+                .sum::<Result<u64>>()
         };
         let collected = collect.await;
         log.row_count = collected.as_ref().map_or(0, |count| *count);
@@ -59,13 +68,19 @@ impl OpenResult {
         Ok(OpenResult {
             schema: portable_schema(schema, &execution.take_notes()),
             ready,
+            has_returning: execution.has_returning,
             running: None,
         })
     }
 
     /// A listing, whose schema the protocol prescribes.
     pub(super) fn listing(batch: RecordBatch) -> Self {
-        OpenResult { schema: batch.schema(), ready: [batch].into(), running: None }
+        OpenResult {
+            schema: batch.schema(),
+            ready: [batch].into(),
+            has_returning: false,
+            running: None,
+        }
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -85,7 +100,7 @@ impl OpenResult {
             };
             log.finish(finish.await)?;
         }
-        self.ready.iter().map(written_count).sum()
+        self.ready.iter().map(|batch| written_count(batch, self.has_returning)).sum()
     }
 
     /// Sends the schema and the rows, until the client stops reading.
@@ -94,7 +109,7 @@ impl OpenResult {
         messages: &mpsc::Sender<RawMessages>,
         idle_timeout: Duration,
     ) -> Result<()> {
-        let OpenResult { schema, ready, running } = self;
+        let OpenResult { schema, ready, running, .. } = self;
         let send =
             async |raw| messages.send_timeout(raw, idle_timeout).await.map_err(|_| abandoned());
         let no_metadata = Bytes::new();

@@ -324,7 +324,8 @@ fn list(batch: RecordBatch, request: InfoRequest) -> Reply<FlightInfo> {
 
 /// The encoded schemas of the result and of the parameters. They are empty if they depend on values.
 async fn describe(call: &Call, prepared: &Prepared) -> Result<(Bytes, Bytes)> {
-    let is_query = call.client.session.effect(&prepared.statement) == Effect::Read;
+    let is_query = call.client.session.effect(&prepared.statement) == Effect::Read
+        || prepared.statement.has_returning();
     let describe = async {
         call.client.authorize(&prepared.statement)?;
         let (mut execution, _turn) = call.new_execution().await?;

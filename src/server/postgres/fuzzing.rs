@@ -165,6 +165,7 @@ fn check_round_trip(value: &ScalarValue, zone: Tz) {
 fn to_scalar(parameter: Param) -> Option<ScalarValue> {
     Some(match parameter {
         Param::Null => ScalarValue::Null,
+        Param::Input { .. } => return None,
         Param::Boolean(value) => value.into(),
         Param::Integer(value) => value.into(),
         Param::Text(text) => ScalarValue::Utf8(Some(text)),

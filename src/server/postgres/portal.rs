@@ -182,7 +182,10 @@ impl Connection {
             self.open_portal(query, portal).await?;
         }
         let sent = self.send_result(portal, limit).await.map_err(|error| query.locate(error))?;
-        Ok(sent.map(|count| format!("SELECT {count}")))
+        Ok(sent.map(|count| match query.statement.has_returning() {
+            true => query.tag(Some(count)),
+            false => format!("SELECT {count}"),
+        }))
     }
 
     async fn open_portal(&mut self, query: &Query, portal: &mut Portal) -> Result<()> {

@@ -107,7 +107,7 @@ impl Query {
     /// The command tag of a statement that returns no rows. `count` is the number that it wrote.
     pub(super) fn tag(&self, count: Option<u64>) -> String {
         const VERBS: [&str; 5] = ["INSERT", "UPDATE", "DELETE", "MERGE", "COPY"];
-        const OBJECTS: [&str; 4] = ["TABLE", "VIEW", "MACRO", "FUNCTION"];
+        const OBJECTS: [&str; 6] = ["TABLE", "VIEW", "INDEX", "SEQUENCE", "MACRO", "FUNCTION"];
         let words = self.sql.split(|c: char| !c.is_ascii_alphabetic());
         let mut words = words.filter(|word| !word.is_empty()).map(str::to_ascii_uppercase);
         let mut verb = words.next().unwrap_or_default();

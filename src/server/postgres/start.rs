@@ -27,9 +27,11 @@ impl Connection {
 
     /// Whether a statement returns rows. The count of a write is sent in its command tag.
     pub(super) fn may_return_rows(&self, query: &Query) -> bool {
-        // COPY with RETURN_STATS is the only write that has rows.
+        // COPY has rows only with RETURN_STATS.
         let is_copy = query.sql.get(..4).is_some_and(|verb| verb.eq_ignore_ascii_case("copy"));
-        is_copy && !query.statement.gives_count() || self.effect(query) == Effect::Read
+        is_copy && !query.statement.gives_count()
+            || query.statement.has_returning()
+            || self.effect(query) == Effect::Read
     }
 
     pub(super) async fn start(

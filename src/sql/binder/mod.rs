@@ -33,6 +33,7 @@ pub(crate) mod tables;
 mod unnest;
 mod using_key;
 mod values;
+pub(crate) mod view_location;
 mod wide_unpivot;
 mod windows;
 
@@ -126,6 +127,7 @@ pub(crate) fn bind(
         uses_column0: false,
         alias_uses: AliasUses::default(),
         call_sites: HashMap::new(),
+        target_defaults: Vec::new(),
         last_id: 0,
     };
     let bound = binder.bind_statement(statement);
@@ -186,6 +188,8 @@ struct Binder<'a> {
     alias_uses: AliasUses,
     /// The id of each written call of a volatile function.
     call_sites: HashMap<Span, usize>,
+    /// What DEFAULT stands for at each position of the VALUES of an INSERT.
+    target_defaults: Vec<datafusion::logical_expr::Expr>,
     last_id: usize,
 }
 

@@ -13,6 +13,7 @@ use datafusion::sql::sqlparser::tokenizer::Location;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk;
 use crate::sql::macros::is_variable;
+use crate::sql::parser::location_parameters;
 use crate::sql::parser::markers::is_marker;
 use crate::sql::parser::token_rewrite::ANSWER_OF;
 use crate::sql::statement::table_names::{CteScopes, is_in_main};
@@ -37,6 +38,10 @@ pub(crate) fn parameters(statement: &DfStatement) -> Vec<String> {
         }
     }
     let mut found = References::collect(statement).parameters;
+    let _ = location_parameters::substitute(&mut statement.clone(), &mut |key| {
+        found.push((Location::empty(), key.to_string()));
+        Ok(String::new())
+    });
     found.sort_by_key(|(location, _)| *location);
     distinct(found.into_iter().map(|(_, key)| key))
 }

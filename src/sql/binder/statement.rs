@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{Field, FieldRef, Fields};
+use datafusion::catalog::TableProvider;
 use datafusion::common::{Column, DFSchema};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::dml::InsertOp;
@@ -16,7 +17,7 @@ use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuil
 
 use super::expr::column_not_found;
 use super::identifiers::{name_parts, normalize, sql_of, table_reference, written_name};
-use super::plans::{column_at, plan_columns, project};
+use super::plans::{column_at, one_row, plan_columns, project};
 use super::relation::Relation;
 use super::{Binder, Result};
 use crate::common::error::{Error, ErrorCode};
@@ -24,6 +25,9 @@ use crate::formats::text::nested::find_field;
 use crate::sql::ast::build;
 use crate::sql::parser::token_rewrite::BY_NAME;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
+
+/// Defaults become part of later statements, whose volatile calls must have other ids.
+const DEFAULT_IDS_START: usize = 1 << 30;
 
 /// Whether a statement needs the binder. DataFusion plans the others, such as DROP and SET.
 pub(crate) fn has_query_or_expressions(statement: &DfStatement) -> bool {
@@ -130,6 +134,7 @@ impl Binder<'_> {
         // The engine decides where a table is kept.
         let mut definition = ast::CreateTable { query: None, temporary: false, ..table.clone() };
         let mut defaults = Vec::new();
+        self.last_id += DEFAULT_IDS_START;
         for column in &mut definition.columns {
             for option in std::mem::take(&mut column.options) {
                 match &option.option {
@@ -180,7 +185,12 @@ impl Binder<'_> {
                 .into());
         }
         let schema = table.provider.schema();
-        let (rows, targets) = self.bind_inserted_rows(source, &insert.columns, schema.fields())?;
+        let (rows, targets) = match source {
+            Some(source) => {
+                self.bind_inserted_rows(source, &insert.columns, table.provider.as_ref())?
+            }
+            None => (one_row(), Vec::new()),
+        };
         let value = |(position, field): (usize, &FieldRef)| -> Result<Expr> {
             let value = match targets.iter().position(|target| *target == position) {
                 Some(given) => column_at(&rows, given),
@@ -214,8 +224,10 @@ impl Binder<'_> {
         &mut self,
         source: &ast::Query,
         listed: &[ast::ObjectName],
-        fields: &Fields,
+        table: &dyn TableProvider,
     ) -> Result<(LogicalPlan, Vec<usize>)> {
+        let schema = table.schema();
+        let fields = schema.fields();
         if matches!(listed, [only] if only.to_string() == BY_NAME) {
             let rows = self.bind_query(source, None)?.into_result()?;
             let targets = find_targets(
@@ -235,14 +247,16 @@ impl Binder<'_> {
         };
         let types: Vec<FieldRef> =
             targets.iter().map(|target| Arc::clone(&fields[*target])).collect();
+        let defaults = types.iter().map(|field| table.get_column_default(field.name()));
+        self.target_defaults = defaults.map(|it| it.cloned().unwrap_or_default()).collect();
         let rows = self.bind_query_for(source, &types, None)?.into_result()?;
         check_width(rows.schema().fields().len(), targets.len())?;
         Ok((rows, targets))
     }
 }
 
-/// The target and the query of an INSERT without unsupported clauses.
-fn insert_parts(insert: &ast::Insert) -> Result<(&ast::ObjectName, &ast::Query)> {
+/// The target and the query of an INSERT without unsupported clauses. DEFAULT VALUES has no query.
+fn insert_parts(insert: &ast::Insert) -> Result<(&ast::ObjectName, Option<&ast::Query>)> {
     let clauses = [
         (insert.on.is_some(), "ON CONFLICT"),
         (insert.or.is_some_and(|or| or != ast::SqliteOnConflict::Replace), "this OR clause"),
@@ -257,7 +271,9 @@ fn insert_parts(insert: &ast::Insert) -> Result<(&ast::ObjectName, &ast::Query)>
         return Err(Error::unsupported(format!("INSERT with {clause}")).into());
     }
     match (&insert.table, &insert.source) {
-        (ast::TableObject::TableName(name), Some(source)) => Ok((name, source)),
+        (ast::TableObject::TableName(name), source) if insert.assignments.is_empty() => {
+            Ok((name, source.as_deref()))
+        }
         _ => Err(Error::unsupported("this form of INSERT")
             .hint("use INSERT INTO t VALUES (...), or INSERT INTO t SELECT ...")
             .into()),

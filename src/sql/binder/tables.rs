@@ -24,7 +24,9 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionValue, ReadOptions};
 use crate::dataset::table_functions::listed::ListedFunction;
 use crate::formats::{FORMATS, InputFormat};
+use crate::functions::annotation;
 use crate::sql::ast::build;
+use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::{flow, result, walk_mut};
 use crate::sql::parser::markers::is_marker;
 use crate::sql::parser::token_rewrite::ANSWER_OF;
@@ -253,6 +255,10 @@ impl Binder<'_> {
     }
 
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
+        super::view_location::inline_location(table, &|name| {
+            let is_other = self.ctes.contains(name) || (self.context.is_materialized)(name);
+            (self.context.view)(name).filter(|_| !is_other)
+        })?;
         if self.expand_view(table)? || derived_tables::expand(table)? {
             return Ok(());
         }
@@ -498,6 +504,10 @@ fn value(expr: &Expr) -> Result<OptionValue> {
             OptionValue::Text(build::text_of(&typed.value.value).ok_or_else(fail)?.to_string())
         }
         Expr::Cast { expr, data_type: SqlType::Timestamp(..) | SqlType::Date, .. } => value(expr)?,
+        // `skip = $n` looks like a comparison.
+        _ if let Some([guess, ..]) = args_of_call(expr, annotation::NAME).as_deref() => {
+            value(guess)?
+        }
         // A typed parameter.
         Expr::Function(call) if call.name.to_string() == "arrow_cast" => {
             let FunctionArguments::List(list) = &call.args else { return Err(fail()) };

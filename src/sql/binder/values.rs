@@ -26,7 +26,8 @@ impl Binder<'_> {
     ) -> Result<Relation> {
         let input = Input::empty();
         let scope = Scope::new(&input, outer);
-        let rows = values.rows.iter().map(|row| self.bind_exprs(&row.content, &scope));
+        let rows =
+            values.rows.iter().map(|row| self.bind_values_row(&row.content, targets, &scope));
         let mut rows = rows.collect::<Result<Vec<_>>>()?;
         let width = rows.first().map_or(0, Vec::len);
         if rows.iter().any(|row| row.len() != width) {
@@ -58,6 +59,23 @@ impl Binder<'_> {
             false => LogicalPlanBuilder::values(rows)?.build()?,
         };
         Ok(Relation { columns, ..Relation::new(plan) })
+    }
+
+    fn bind_values_row(
+        &mut self,
+        row: &[ast::Expr],
+        targets: &[FieldRef],
+        scope: &Scope<'_>,
+    ) -> Result<Vec<Expr>> {
+        let bind = |(position, cell): (usize, &ast::Expr)| match cell {
+            ast::Expr::Identifier(ast::Ident { value, quote_style: None, .. })
+                if !targets.is_empty() && value.eq_ignore_ascii_case("default") =>
+            {
+                Ok(self.target_defaults.get(position).cloned().unwrap_or_default())
+            }
+            _ => self.bind_expr(cell, scope),
+        };
+        row.iter().enumerate().map(bind).collect()
     }
 }
 

@@ -6,6 +6,7 @@
 
 pub(crate) mod dialect;
 mod errors;
+pub(crate) mod location_parameters;
 pub(crate) mod markers;
 mod names;
 mod split;
@@ -27,6 +28,7 @@ use super::complexity_limits::{DEPTH_MAX, check_chains};
 use crate::common::error::{Detail, Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{arguments, is_called};
+use crate::sql::statement::ddl::{parse_create_sequence, parse_no_data};
 use dialect::SwathDialect;
 pub(crate) use split::split_statements;
 use token_rewrite::rewrite_tokens;
@@ -72,12 +74,16 @@ pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
             .hint("move parts of it into views: CREATE VIEW v AS ...")
     })?;
     let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
+    let has_parameters = tokens.iter().any(|found| matches!(found.token, Token::Placeholder(_)));
     let marked = || {
         let mut tokens = Tokenizer::new(&dialect, &rewritten.text).tokenize_with_location().ok()?;
-        super::desugar::json_operators::mark_operators(&mut tokens);
+        if has_arrows {
+            super::desugar::json_operators::mark_operators(&mut tokens);
+        }
+        location_parameters::mark(&mut tokens);
         Some(DFParserBuilder::new(tokens))
     };
-    let builder = has_arrows.then(marked).flatten();
+    let builder = (has_arrows || has_parameters).then(marked).flatten();
     let builder = builder.unwrap_or_else(|| DFParserBuilder::new(rewritten.text.as_ref()));
     let parser = builder.with_dialect(&dialect).with_recursion_limit(DEPTH_MAX).build();
     let all = parser.and_then(|mut parser| parse_all(&mut parser, &dialect));
@@ -143,7 +149,7 @@ fn parse_all(
             return Ok(all);
         }
         dialect.retries.borrow_mut().next_statement();
-        let parsed = match parse_explain_options(&mut parser.parser) {
+        let mut parsed = match parse_explain_options(&mut parser.parser) {
             Some((view, analyze)) => {
                 let options = ExplainStatementOptions { analyze, ..Default::default() };
                 let statement = Box::new(statement(parser)?);
@@ -157,10 +163,16 @@ fn parse_all(
                     build::statement(build::select_all(table))
                 } else if !summarize && consume_word(&mut parser.parser, "refresh") {
                     super::statement::refresh::parse(&mut parser.parser)?
+                } else if !summarize
+                    && let Some(command) = super::statement::maintain::parse(&mut parser.parser)?
+                {
+                    command
                 } else if let Some(definition) =
                     super::macros::parse_type_statement(&mut parser.parser)?
                 {
                     build::statement(definition)
+                } else if let Some(sequence) = parse_create_sequence(&mut parser.parser)? {
+                    build::statement(sequence)
                 } else if let Some(variable) = parse_set_variable(&mut parser.parser)? {
                     Statement::Statement(Box::new(variable))
                 } else {
@@ -169,6 +181,7 @@ fn parse_all(
                 Parsed { statement, view: ExplainView::Tree, summarize }
             }
         };
+        parse_no_data(&mut parser.parser, &mut parsed.statement);
         all.push(parsed);
         let next = parser.parser.peek_token();
         if !matches!(next.token, Token::SemiColon | Token::EOF) {
@@ -185,7 +198,7 @@ fn statement(parser: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
 }
 
 /// Takes in a word that is no keyword of the parser's, if a statement begins with it.
-fn consume_word(parser: &mut Parser<'_>, wanted: &str) -> bool {
+pub(super) fn consume_word(parser: &mut Parser<'_>, wanted: &str) -> bool {
     let is_word = matches!(parser.peek_token().token, Token::Word(word)
         if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted));
     if is_word {

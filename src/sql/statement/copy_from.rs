@@ -22,6 +22,7 @@ use crate::formats::parquet::viewed;
 use crate::formats::{FORMATS, InputFormat};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::written_name;
+use crate::sql::parser::location_parameters::key_of;
 use crate::sql::parser::token_rewrite::BY_NAME;
 
 /// The alias of the file, which marks an INSERT as a COPY.
@@ -63,6 +64,10 @@ fn reader_for(format: Option<&str>, location: &str) -> Result<(InputFormat, &'st
         found.map(|(format, function, _)| (*format, *function))
     };
     let Some(format) = format else {
+        if let Some(key) = key_of(location) {
+            return Err(Error::sql(format!("COPY ... FROM ${key} requires a format"))
+                .hint("add an option such as (FORMAT csv)"));
+        }
         let location = location.to_lowercase();
         let extension = Compression::strip_extension(&location).rsplit('.').next();
         return Ok(extension.and_then(find).unwrap_or((InputFormat::Csv, "read_csv")));

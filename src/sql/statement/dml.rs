@@ -7,8 +7,8 @@ use std::slice::from_ref;
 
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
-    Assignment, AssignmentTarget, Distinct, Expr, FromTable, Ident, Insert, ObjectName, Query, Select,
-    Statement, TableFactor, TableObject, TableWithJoins, UpdateTableFromKind, With,
+    Assignment, AssignmentTarget, Distinct, Expr, FromTable, Ident, Insert, ObjectName, Query,
+    Select, Statement, TableFactor, TableObject, TableWithJoins, UpdateTableFromKind, With,
 };
 
 use super::leading_with::{defines_table, skip_with};
@@ -193,8 +193,11 @@ pub(super) fn lower_assignments(assignments: &[Assignment]) -> Result<Assignment
             (AssignmentTarget::Tuple(names), _) => (&names[..], from_ref(value)),
         };
         if columns.len() != values.len() {
-            return Err(Error::sql(format!("SET {target} requires a list of {} values", columns.len()))
-                .hint("example: SET (a, b) = (1, 2); to take them from a query, use UPDATE ... FROM"));
+            return Err(Error::sql(format!(
+                "SET {target} requires a list of {} values",
+                columns.len()
+            ))
+            .hint("example: SET (a, b) = (1, 2); to take them from a query, use UPDATE ... FROM"));
         }
         lowered.extend(columns.iter().map(column_name).zip(values.iter().map(unless_default)));
     }
@@ -231,4 +234,3 @@ fn unsupported_form(verb: &str) -> Error {
     Error::unsupported(format!("{verb} with more than one target table or with additional clauses"))
         .hint("to refer to another table, use a subquery: WHERE id IN (SELECT id FROM other)")
 }
-

@@ -5,7 +5,9 @@ use datafusion::sql::sqlparser::ast::{
     MergeClauseKind, MergeInsertKind, ObjectName, OutputClause, TableFactor,
 };
 
-use super::dml::{Action, Assignments, Clause, Rows, column_name, lower_assignments, unless_default};
+use super::dml::{
+    Action, Assignments, Clause, Rows, column_name, lower_assignments, unless_default,
+};
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::parser::token_rewrite::BY_NAME;
@@ -70,18 +72,16 @@ impl LoweredMerge {
         if matches!(merge.output, Some(OutputClause::Output { .. })) {
             return Err(Error::unsupported("MERGE with OUTPUT").hint("use RETURNING"));
         }
-if merge.clauses.is_empty() {
+        if merge.clauses.is_empty() {
             return Err(Error::sql("MERGE requires a WHEN clause")
                 .hint("add WHEN MATCHED THEN UPDATE WHEN NOT MATCHED THEN INSERT"));
         }
         let clauses = merge.clauses.iter().map(|clause| lower_clause(clause, target, source));
         Ok(LoweredMerge {
-            
             condition: lower_condition(&merge.on, target, source)?,
             clauses: clauses.collect::<Result<_>>()?,
         })
     }
-
 }
 
 fn lower_condition(condition: &Expr, target: &Side, source: &Side) -> Result<Expr> {
@@ -149,7 +149,7 @@ fn written_action(action: &MergeAction, target: &Side) -> Result<(Action, Assign
             if update.update_predicate.is_none() && update.delete_predicate.is_none() =>
         {
             Ok((Action::Update, lower_assignments(&update.assignments)?))
-}
+        }
         MergeAction::Insert(insert) if insert.insert_predicate.is_none() => {
             let MergeInsertKind::Values(values) = &insert.kind else { return Err(unsupported()) };
             let [row] = &values.rows[..] else { return Err(unsupported()) };

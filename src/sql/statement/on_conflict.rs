@@ -5,7 +5,8 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, ConflictTarget, DoUpdate, Expr, Ident, Insert, OnConflictAction, OnInsert, SqliteOnConflict,
+    AccessExpr, ConflictTarget, DoUpdate, Expr, Ident, Insert, OnConflictAction, OnInsert,
+    SqliteOnConflict,
 };
 
 use super::dml::{Action, Clause, Rows, lower_assignments};
@@ -88,7 +89,8 @@ pub(crate) fn lower_conflict_clause(
     };
     let matched = Clause { rows: Rows::Matched, condition, action, assignments };
     let assignments = (0..target.columns.len()).map(assign).collect();
-    let new = Clause { rows: Rows::SourceOnly, condition: None, action: Action::Insert, assignments };
+    let new =
+        Clause { rows: Rows::SourceOnly, condition: None, action: Action::Insert, assignments };
     let condition = build::disjunction(keys.iter().map(matches_key));
     Ok(LoweredMerge { condition, clauses: vec![matched, new] })
 }
@@ -102,7 +104,9 @@ fn excluded_column(expr: &mut Expr) -> Option<&mut Ident> {
         },
         Expr::CompoundFieldAccess { root, access_chain } => {
             match (root.as_mut(), access_chain.first_mut()?) {
-                (Expr::Identifier(table), AccessExpr::Dot(Expr::Identifier(column))) => (table, column),
+                (Expr::Identifier(table), AccessExpr::Dot(Expr::Identifier(column))) => {
+                    (table, column)
+                }
                 _ => return None,
             }
         }

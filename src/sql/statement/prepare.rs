@@ -11,7 +11,9 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, Statement,
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
+use crate::sql::ast::inspect::text_in;
 use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::parser::location_parameters;
 
 /// A statement that waits for values.
 #[derive(Debug, Clone)]
@@ -104,11 +106,21 @@ impl Prepared {
                 .with_code(ErrorCode::UndefinedParameter)
                 .hint("use EXECUTE name(value, ...) or EXECUTE name(parameter := value)"));
         }
+        let mut statement = DfStatement::Statement(Box::new(statement));
+        location_parameters::substitute(&mut statement, &mut |key| {
+            let wanted = key.to_lowercase();
+            let given = named.iter().find(|(name, _)| *name == wanted);
+            used.insert(wanted);
+            let text = given.and_then(|(_, value)| text_in(value)).filter(|text| !text.is_empty());
+            text.map(str::to_string).ok_or_else(|| {
+                Error::sql(format!("parameter ${key} is a location, and needs a string literal"))
+                    .with_code(ErrorCode::InvalidParameterValue)
+            })
+        })?;
         if let Some((name, _)) = named.iter().find(|(name, _)| !used.contains(name)) {
             return Err(Error::sql(format!("the prepared statement has no parameter ${name}"))
                 .with_code(ErrorCode::UndefinedParameter));
         }
-        let statement = DfStatement::Statement(Box::new(statement));
         match action(&statement) {
             // It could run itself.
             Some(_) => {

@@ -30,9 +30,7 @@ pub(crate) fn returning_query(
     action: &Expr,
 ) -> Option<Query> {
     const MERGE_ACTION: &str = "merge_action";
-    let is_action = |expr: &Expr| {
-        matches!(expr, Expr::Identifier(name) if name.value.eq_ignore_ascii_case(MERGE_ACTION))
-    };
+    let is_action = |expr: &Expr| matches!(expr, Expr::Identifier(name) if name.value.eq_ignore_ascii_case(MERGE_ACTION));
     let mut items = returned_items(statement)?.to_vec();
     for item in items.iter_mut().filter(|_| matches!(statement, Statement::Merge(_))) {
         if matches!(item, SelectItem::UnnamedExpr(expr) if is_action(expr)) {

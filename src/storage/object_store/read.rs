@@ -83,6 +83,19 @@ impl Object {
         }
     }
 
+    /// Its URL as a listing spells it.
+    pub(crate) fn listed_url(&self) -> String {
+        match super::split(&self.url).filter(|_| !is_web(&self.url)) {
+            Some((bucket, _)) => format!("{bucket}/{}", self.meta.location),
+            None => self.url.clone(),
+        }
+    }
+
+    /// The ETag with which it was found.
+    pub(crate) fn listed_tag(&self) -> Option<&str> {
+        self.meta.e_tag.as_deref().map(bare)
+    }
+
     /// Whether the store names each state differently, however soon one follows another.
     pub fn has_tag(&self) -> bool {
         // On the web a tag may be a length and a second; one that came later is not in `state`.

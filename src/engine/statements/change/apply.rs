@@ -80,7 +80,8 @@ pub(super) async fn apply(
         verb: change.verb,
         updates_keys: key_columns.any(|column| changes.layout.updated.contains(column)),
         layout: changes.layout,
-        checks: RowChecks::compile(planner, &name, &table.schema, &table.rules.checks, request).await?,
+        checks: RowChecks::compile(planner, &name, &table.schema, &table.rules.checks, request)
+            .await?,
         inserted_keys: InsertedKeys::new(changes.distinct_keys, &table.schema, &context)?,
         schema: table.schema,
         writer: table.writer,
@@ -112,7 +113,9 @@ pub(super) async fn apply(
     Ok(result)
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
     let failed = |error| Error::internal(format!("the writer task failed: {error}"));
     tokio::task::spawn_blocking(work).await.map_err(failed)?
 }
@@ -135,7 +138,11 @@ async fn sort_edits(planner: &Planner<'_>, changes: &Changes) -> Result<Batches>
 }
 
 /// Runs a query to its end, and returns a plan that only repeats its rows.
-async fn evaluate(planner: &mut Planner<'_>, query: Query, request: Request<'_>) -> Result<Planned> {
+async fn evaluate(
+    planner: &mut Planner<'_>,
+    query: Query,
+    request: Request<'_>,
+) -> Result<Planned> {
     let (plan, headers) = planner
         .plan_with(&build::statement(query), request, async |planner, bound| {
             let plan = planner.logical(&bound.statement).await?;
@@ -188,7 +195,8 @@ impl Applier {
         let rows_of = |is_wanted: Vec<bool>| {
             BooleanBuffer::collect_bool(len, |row| is_wanted[clauses[row] as usize])
         };
-        let is_update = rows_of(layout.clauses.iter().map(|it| it.action == Action::Update).collect());
+        let is_update =
+            rows_of(layout.clauses.iter().map(|it| it.action == Action::Update).collect());
         let mut moves = BooleanBuffer::new_unset(len);
         for (old, column) in batch.columns()[layout.carried.len()..].iter().zip(&layout.moving) {
             moves = &moves | &(distinct(old, batch.column(*column))?.values() & &is_update);
@@ -279,7 +287,11 @@ impl Applier {
         }
     }
 
-    fn record_returned(&mut self, rows: &RecordBatch, action: impl Fn(usize) -> &'static str) -> Result<()> {
+    fn record_returned(
+        &mut self,
+        rows: &RecordBatch,
+        action: impl Fn(usize) -> &'static str,
+    ) -> Result<()> {
         let Some((schema, spool)) = &mut self.returned else { return Ok(()) };
         let mut columns = rows.columns()[..self.schema.fields().len()].to_vec();
         columns.push(Arc::new(StringViewArray::from_iter_values((0..rows.num_rows()).map(action))));

@@ -12,7 +12,9 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::arrow::compute::kernels::cmp::eq;
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, cast, ident, lit, when};
+use datafusion::logical_expr::{
+    Expr, LogicalPlan, LogicalPlanBuilder, Projection, cast, ident, lit, when,
+};
 use datafusion::sql::sqlparser::ast::{self, Query};
 use futures::TryStreamExt;
 
@@ -122,7 +124,12 @@ impl SelectList {
     }
 
     /// Adds the values of a clause. Returns the item for each column of its spool, where needed.
-    fn push_clause(&mut self, change: &Change<'_>, layout: &Layout, idx: usize) -> Vec<Option<usize>> {
+    fn push_clause(
+        &mut self,
+        change: &Change<'_>,
+        layout: &Layout,
+        idx: usize,
+    ) -> Vec<Option<usize>> {
         let (clause, schema) = (&layout.clauses[idx], &change.table.schema);
         let columns: Vec<usize> = match clause.action {
             Action::Insert => (0..schema.fields().len()).collect(),
@@ -140,7 +147,7 @@ impl SelectList {
                 Some(Some(value)) => value,
                 None if clause.action != Action::Insert => {
                     let old = change.side.column(build::name(field.name()));
-return needs_old.then(|| self.push(old, field.data_type()));
+                    return needs_old.then(|| self.push(old, field.data_type()));
                 }
                 _ => {
                     let default = change.template.as_ref()?.get_column_default(field.name())?;
@@ -148,7 +155,7 @@ return needs_old.then(|| self.push(old, field.data_type()));
                     build::null()
                 }
             };
-self.guarded.push((self.values.len(), idx as u32));
+            self.guarded.push((self.values.len(), idx as u32));
             Some(self.push(value, field.data_type()))
         };
         columns.into_iter().enumerate().map(item).collect()
@@ -174,7 +181,8 @@ self.guarded.push((self.values.len(), idx as u32));
             }
         }
         let values = values.into_iter().zip(&self.types).enumerate();
-        let values = values.map(|(idx, (value, to))| cast(value, to.clone()).alias(format!("c{idx}")));
+        let values =
+            values.map(|(idx, (value, to))| cast(value, to.clone()).alias(format!("c{idx}")));
         Ok(LogicalPlanBuilder::from(plan).project(values)?.build()?)
     }
 }
@@ -188,7 +196,11 @@ fn split_projection(plan: LogicalPlan) -> (Vec<Expr>, LogicalPlan) {
 }
 
 impl Changes {
-    pub(super) fn new(planner: &Planner<'_>, change: &Change<'_>, clauses: Vec<Clause>) -> Result<Self> {
+    pub(super) fn new(
+        planner: &Planner<'_>,
+        change: &Change<'_>,
+        clauses: Vec<Clause>,
+    ) -> Result<Self> {
         Ok(Changes {
             layout: Layout::new(change, clauses)?,
             edits: new_spool(planner),
@@ -218,10 +230,12 @@ impl Changes {
             list.push(matches.source_row_id.clone(), &DataType::UInt64);
         }
         let clauses = &self.layout.clauses;
-        let mut own: Vec<usize> = (0..clauses.len()).filter(|it| clauses[*it].rows == rows).collect();
+        let mut own: Vec<usize> =
+            (0..clauses.len()).filter(|it| clauses[*it].rows == rows).collect();
         list.push_choice(clauses, &own);
         own.retain(|idx| clauses[*idx].action != Action::Nothing);
-        let items: Vec<_> = own.iter().map(|it| list.push_clause(change, &self.layout, *it)).collect();
+        let items: Vec<_> =
+            own.iter().map(|it| list.push_clause(change, &self.layout, *it)).collect();
         let statement = build::statement(query(list.values.clone()));
         let plan = planner
             .plan_with(&statement, change.request, async |planner, bound| {
@@ -236,9 +250,10 @@ impl Changes {
             }
             for (clause, items) in own.iter().zip(&items) {
                 let chosen = match list.choice.map(|choice| batch.column(choice)) {
-                    Some(choice) => {
-                        filter_record_batch(&batch, &eq(choice, &UInt32Array::new_scalar(*clause as u32))?)?
-                    }
+                    Some(choice) => filter_record_batch(
+                        &batch,
+                        &eq(choice, &UInt32Array::new_scalar(*clause as u32))?,
+                    )?,
                     None => batch.clone(),
                 };
                 self.push(planner, change, *clause, items, &chosen)?;

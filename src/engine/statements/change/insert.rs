@@ -39,7 +39,11 @@ pub(in crate::engine::statements) async fn is_checked_insert(
     if insert.or.is_some() || insert.replace_into {
         // A program's own table may implement this itself.
         return Ok(catalog.is_stored(&name)
-            || catalog.context().table_provider(name).await.is_ok_and(|it| as_mem_table(&it).is_some()));
+            || catalog
+                .context()
+                .table_provider(name)
+                .await
+                .is_ok_and(|it| as_mem_table(&it).is_some()));
     }
     let rules = table_rules(catalog, &name).await?;
     Ok(insert.on.is_some()
@@ -101,7 +105,8 @@ fn choose_keys(
     match named {
         Some(ConflictTarget::Columns(names)) => {
             let names: Vec<_> = names.iter().map(|name| name.value.clone()).collect();
-            let wanted: HashSet<usize> = HashSet::from_iter(positions(&names, &change.table.schema)?);
+            let wanted: HashSet<usize> =
+                HashSet::from_iter(positions(&names, &change.table.schema)?);
             keys.retain(|key| wanted == key.columns.iter().copied().collect());
         }
         Some(ConflictTarget::OnConstraint(name)) => {
@@ -132,7 +137,11 @@ pub(super) struct InsertedKeys {
 }
 
 impl InsertedKeys {
-    pub(super) fn new(keys: Vec<Vec<usize>>, schema: &Schema, context: &TaskContext) -> Result<Self> {
+    pub(super) fn new(
+        keys: Vec<Vec<usize>>,
+        schema: &Schema,
+        context: &TaskContext,
+    ) -> Result<Self> {
         let keys = keys.into_iter().map(|key| {
             let fields = key.iter().map(|it| SortField::new(schema.field(*it).data_type().clone()));
             let converter = RowConverter::new(fields.collect())?;

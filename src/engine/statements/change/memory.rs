@@ -63,7 +63,9 @@ fn replace_values(old: &ArrayRef, positions: &[u64], new: &ColumnEdits) -> Resul
     let assigned = new.is_assigned.set_indices().map(|row| (row, positions[row] as usize));
     let values = if new.is_assigned.count_set_bits() == old.len() {
         Arc::clone(&new.values)
-    } else if positions.len() * 16 < old.len() && (old.data_type().is_primitive() || old.data_type().is_string()) {
+    } else if positions.len() * 16 < old.len()
+        && (old.data_type().is_primitive() || old.data_type().is_string())
+    {
         let (old, values) = (old.to_data(), new.values.to_data());
         let mut merged = MutableArrayData::new(vec![&old, &values], false, old.len());
         for (row, position) in assigned {
@@ -109,8 +111,9 @@ pub(super) async fn open_memory(
         }
     }
     let (table, gate) = (Arc::clone(table), planner.executor.cancellation.gate.clone());
+    let bounds = Arc::clone(&planner.catalog.default_schema().bounds);
     Ok(ChangeTarget {
-        rows: Arc::new(Spool::from_batches(&schema, &rows.batches)),
+        rows: Arc::new(Spool::from_batches(&schema, &rows.batches).with_bounds(bounds)),
         schema,
         partition_columns: Vec::new(),
         rules: TableRules::default(),

@@ -32,6 +32,7 @@ use crate::common::error::{Error, Result};
 use crate::engine::constraints::table_rules;
 use crate::engine::names::relation_key;
 use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::read_set::ReadSet;
 use crate::engine::remote::Remote;
 use crate::engine::stored::change::open_stored;
 use crate::engine::stored::rows::empty_copy;
@@ -66,6 +67,7 @@ pub(super) async fn plan_change(
     let filtered = FilteredChange::new(statement)?;
     // Row IDs and spools exist only in this process.
     planner.executor.remote = Remote::default();
+    planner.runner.read_set = Some(ReadSet::default());
     let change = Box::pin(open_target(planner, statement, request)).await?;
     let changes = match (statement, filtered) {
         (_, Some(filtered)) if filtered.deletes_all_rows() && !change.returns_rows() => {
@@ -79,7 +81,9 @@ pub(super) async fn plan_change(
             changes
         }
         (Statement::Merge(sql), _) => Box::pin(merge::collect_merge(planner, &change, sql)).await?,
-        (Statement::Insert(sql), _) => Box::pin(insert::collect_insert(planner, &change, sql)).await?,
+        (Statement::Insert(sql), _) => {
+            Box::pin(insert::collect_insert(planner, &change, sql)).await?
+        }
         _ => return Err(Error::internal("expected a statement that changes rows")),
     };
     Box::pin(apply::apply(&mut planner.with_inferred_types(), change, changes)).await

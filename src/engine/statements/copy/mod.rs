@@ -4,6 +4,8 @@
 
 #[cfg(feature = "delta")]
 mod delta;
+#[cfg(feature = "delta")]
+mod delta_checks;
 mod existing_files;
 mod load;
 mod options;
@@ -64,6 +66,8 @@ pub(crate) struct Target {
     stored: Option<Arc<Dataset>>,
     existing: Option<ExistingFiles>,
     guard: Option<TypeGuard>,
+    #[cfg(feature = "delta")]
+    checks: Option<Arc<delta_checks::DeltaChecks>>,
     /// Set for COPY INTO.
     load: Option<load::LoadedColumns>,
 }
@@ -180,11 +184,14 @@ pub(super) async fn plan_write(
 ) -> Result<Planned> {
     let read_set = ReadSet::default();
     planner.runner.read_set = Some(read_set.clone());
-    planner
+    let planned = planner
         .plan_with(&query, request, async |planner, bound| {
             plan_written_rows(planner, bound, target.clone(), columns, &read_set).await
         })
-        .await
+        .await?;
+    #[cfg(feature = "delta")]
+    let planned = Box::pin(delta_checks::DeltaChecks::attach(planner, planned, request)).await?;
+    Ok(planned)
 }
 
 async fn plan_written_rows(
@@ -263,6 +270,8 @@ impl Target {
             stored: None,
             existing: None,
             guard: None,
+            #[cfg(feature = "delta")]
+            checks: None,
             load: None,
         }
     }

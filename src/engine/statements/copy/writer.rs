@@ -15,7 +15,7 @@ use super::type_guard::TypeGuard;
 use super::{Directory, DirectoryKind, Target};
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
-use crate::common::notes::{NoteKind, Notes};
+use crate::common::notes::{NoteKind, NoteTag, Notes};
 use crate::engine::executor::Executor;
 use crate::engine::statements::append_check;
 use crate::output::{
@@ -51,6 +51,11 @@ impl Target {
                 notes.add(NoteKind::Lost, loss);
             }
         });
+        #[cfg(feature = "delta")]
+        let batches = {
+            let checks = self.checks.clone();
+            batches.map(move |batch| checks.iter().try_fold(batch?, |rows, it| it.check(rows)))
+        };
         let own_notes = notes.clone();
         let replaced = Arc::new(ReplacedRows::new(&self.places, self.file.thread_count, &gate));
         if let Some(folder) = &mut self.folder {
@@ -71,7 +76,7 @@ impl Target {
         let written = written.unwrap_or_else(|| {
             let batch = batch.unwrap_or_default();
             let message = format!("batch {batch:?} was already committed to this directory, so nothing was written; use another BATCH name to write it again");
-            notes.add(NoteKind::Duplicate, message);
+            notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
             Vec::new()
         });
         let row_count: u64 = written.iter().map(|file| file.row_count).sum();

@@ -44,6 +44,8 @@ pub(super) async fn plan_maintenance(
     args: &[&Expr],
     request: Request<'_>,
 ) -> Result<Planned> {
+    // Notes on the files that a killed job left behind must not fail its next run.
+    planner.executor.notes.set_fatal(false);
     let location = match args.first() {
         Some(Expr::CompoundIdentifier(parts)) => {
             let name = ObjectName::from(parts.clone());

@@ -8,6 +8,7 @@ use datafusion::sql::sqlparser::ast;
 use super::enums::comparable;
 use super::unsupported_syntax;
 use crate::common::error::Error;
+use crate::functions::annotation;
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::operators::compares;
 use crate::optimizer::analyzer::coercion;
@@ -112,6 +113,14 @@ impl Binder<'_> {
 
     /// Gives a value the type of what it is compared with, where DataFusion would not.
     fn cast_compared(&self, value: Expr, other: &Expr, scope: &Scope<'_>) -> Result<Expr> {
+        if let Some((_, [guess, _, _, text])) = annotation::parts(&value, annotation::GUESS) {
+            let is_string = scope.type_of(other).is_ok_and(|own| match own {
+                DataType::Dictionary(_, values) => values.is_string(),
+                own => own.is_string(),
+            });
+            let chosen = if is_string { text } else { guess };
+            return self.cast_compared(chosen.clone(), other, scope);
+        }
         if let Some(elapsed) = implicit_casts::elapsed_time(&value, scope.schema())
             && matches!(scope.type_of(other), Ok(DataType::Interval(_)))
         {

@@ -39,6 +39,7 @@ mod nested_join;
 mod pivot;
 mod statement;
 mod table;
+mod time_travel;
 mod types;
 pub(crate) mod using_key;
 pub(crate) mod window;
@@ -248,7 +249,9 @@ impl TokenRewriter<'_> {
             return self.rewrite_token(at).or_else(|| self.rewrite_comprehension(at, end));
         }
         let next = self
-            .rewrite_token(at)
+            .rewrite_time_travel(at, end)
+            .or_else(|| self.rewrite_history(at, start, end))
+            .or_else(|| self.rewrite_token(at))
             .or_else(|| self.separate_operator(at))
             .or_else(|| self.drop_trim_from(at, start))
             .or_else(|| self.rewrite_interval_unit(at, start))
@@ -256,6 +259,7 @@ impl TokenRewriter<'_> {
             .or_else(|| self.rewrite_table_query(at, start))
             .or_else(|| self.rewrite_pivot_operator(at, end))
             .or_else(|| self.rewrite_using_key(at, end))
+            .or_else(|| self.rewrite_with_data(at, start))
             .or_else(|| self.rewrite_merge(at, start, end))
             .or_else(|| self.rewrite_nested_type(at, start, end))
             .or_else(|| self.quote_column_definition(at, start))

@@ -4,6 +4,7 @@
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{ANSWER_OF, TokenRewriter};
+use crate::sql::statement::ddl::NO_DATA;
 
 impl TokenRewriter<'_> {
     /// Rewrites the statement that starts at this token, if one does.
@@ -26,6 +27,21 @@ impl TokenRewriter<'_> {
         self.statement_as_subquery(at, end)
             .or_else(|| self.statement_form(at, end))
             .or_else(|| self.rewrite_setting(at))
+    }
+
+    /// `WITH [NO] DATA` at the end of a CREATE TABLE.
+    pub(super) fn rewrite_with_data(&mut self, at: usize, start: usize) -> Option<usize> {
+        let is_empty = self.is(at, "with").then(|| self.is(at + 1, "no"))?;
+        let (first, last) = (self.statement_start(at, start), at + 1 + usize::from(is_empty));
+        let prefixes = ["create", "or", "replace", "temp", "temporary"];
+        let is_clause = self.is(last, "data")
+            && matches!(self.token(last + 1), None | Some(Token::SemiColon))
+            && self.is(first, "create")
+            && self.is((first..at).find(|at| !self.is_any(*at, &prefixes))?, "table");
+        is_clause.then(|| {
+            self.add(&if is_empty { format!("; {NO_DATA}") } else { String::new() });
+            last + 1
+        })
     }
 
     /// Whether a query has begun before a token, as in `CREATE VIEW v AS SELECT a AS pivot`.

@@ -76,6 +76,12 @@ impl TokenRewriter<'_> {
         if at > 3 && self.is(at - 1, "as") && self.is(at - 3, "type") {
             return true;
         }
+        if at > 3
+            && self.is_any(at - 2, &["add", "column", "exists"])
+            && self.is(self.statement_start(at, start), "alter")
+        {
+            return true;
+        }
         let Some(mut before) = start.checked_sub(2) else { return false };
         if self.is(at - 1, "as") {
             return self.is_any(before, &["cast", "try_cast", "safe_cast"]);

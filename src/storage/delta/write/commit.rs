@@ -74,11 +74,13 @@ impl DeltaTable {
             let Files { live, superseded } =
                 if lists_files { latest.files()? } else { Files::default() };
             let removed = latest.files_to_remove(transaction, live)?;
+            let record = latest.record_load(transaction)?;
             let is_empty = transaction.files.is_empty() && transaction.layout.actions.is_empty();
             if is_empty
                 && removed.is_empty()
                 && superseded.is_empty()
                 && transaction.batch.is_none()
+                && record.is_empty()
             {
                 return Ok(Outcome::Committed {
                     replaced: Replaced::default(),
@@ -89,7 +91,7 @@ impl DeltaTable {
             let text = transaction.serialize(&removed, &superseded, latest.version(), timestamp);
             let url = self.commit_url(version)?;
             gate.pass()?;
-            match self.race(&url, text.into()).inspect_err(|_| gate.reopen())? {
+            match self.race(&url, (text + &record).into()).inspect_err(|_| gate.reopen())? {
                 Race::Won => {
                     let checkpoint_error = latest.checkpoint_if_due(version).err();
                     return Ok(Outcome::Committed { replaced: sum_up(&removed), checkpoint_error });

@@ -35,6 +35,9 @@ impl DeltaTable {
     /// # Errors
     /// When the schema is invalid.
     pub(crate) fn layout(&self) -> Result<Option<Layout>> {
+        if let Some(pending) = &self.pending_layout {
+            return Ok(Some(pending.as_ref().clone()));
+        }
         let Some(snapshot) = &self.snapshot else { return Ok(None) };
         let physical = snapshot.table_configuration().physical_schema();
         let declared = snapshot.schema();

@@ -4,8 +4,10 @@
 //! (here)     the table as a write finds it, and its live files
 //! features   which table features a write honors, and which it refuses
 //! layout     the columns of the data files, and changes to the schema
+//! loads      the record of the files that COPY INTO has loaded
 //! actions    the contents of a commit
 //! commit     put-if-absent, conflicts and checkpoints
+//! maintain   ALTER TABLE, RESTORE and VACUUM
 //! conflicts  which concurrent commits a row change can follow
 //! ```
 //!
@@ -17,6 +19,8 @@ mod commit;
 mod conflicts;
 mod features;
 mod layout;
+mod loads;
+mod maintain;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,9 +36,11 @@ use url::Url;
 pub(crate) use self::actions::{NewFile, Operation, Transaction};
 pub(crate) use self::commit::Outcome;
 pub(crate) use self::layout::Layout;
+pub(crate) use self::maintain::Alteration;
 use super::DeltaLog;
 use crate::common::error::{Error, Place, Result};
 use crate::common::time_zone::UTC;
+use crate::storage::load_record::Load;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::TableFormat;
@@ -50,6 +56,10 @@ pub(crate) struct DeltaTable {
     snapshot: Option<SnapshotRef>,
     /// The time zone of partition values that have no offset.
     zone: String,
+    /// The source files that the next commit records as loaded.
+    pub(crate) pending_load: Option<Arc<Load>>,
+    /// Set if the next commit adds columns.
+    pending_layout: Option<Arc<Layout>>,
 }
 
 /// The `add` actions of a version that no `remove` action with the same spelling has followed.
@@ -117,7 +127,14 @@ impl DeltaTable {
     pub(crate) fn open(location: &str, objects: &Objects, roots: &Sandbox) -> Result<Self> {
         let log = Arc::new(DeltaLog::new(location, objects, roots)?);
         let (location, zone) = (location.to_string(), UTC.to_string());
-        let mut table = DeltaTable { location, log, snapshot: None, zone };
+        let mut table = DeltaTable {
+            location,
+            log,
+            snapshot: None,
+            zone,
+            pending_load: None,
+            pending_layout: None,
+        };
         table.snapshot = table.load()?;
         Ok(table)
     }

@@ -9,6 +9,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::error::DataFusionError;
 
 use super::writer::{FileTable, FileWriter, Removed, count_rows};
+use super::{IsReopened, watch_reads};
 use super::{open_whole, run_untimed, write_options};
 use crate::common::error::Result;
 use crate::common::row_edits::ColumnEdits;
@@ -40,6 +41,7 @@ pub(super) async fn open(
     let Some(reader) = open_whole(planner, source).await?.as_delta_table().cloned() else {
         return Ok(None);
     };
+    let is_reopened = watch_reads(planner, location.into());
     let (location, own, version) =
         (location.to_string(), places.clone(), reader.version().number());
     let load = move || {
@@ -64,13 +66,14 @@ pub(super) async fn open(
         rows: add_row_ids(Arc::new(reader.clone()))?,
         partition_columns: change.layout().keys.clone(),
         rules,
-        writer: Box::new(FileWriter::new(Table { reader, change }, executor)),
+        writer: Box::new(FileWriter::new(Table { reader, change, is_reopened }, executor)),
     }))
 }
 
 struct Table {
     reader: TableReader,
     change: DeltaChange,
+    is_reopened: IsReopened,
 }
 
 impl FileTable for Table {
@@ -119,6 +122,6 @@ impl FileTable for Table {
     fn commit(self, removed: Vec<Removed>, added: Vec<Written>) -> Result<()> {
         let files = self.reader.files();
         let removed = removed.into_iter().map(|(idx, new)| (files[idx].path.as_str(), new));
-        self.change.commit(removed.collect(), added)
+        self.change.commit(removed.collect(), added, (self.is_reopened)())
     }
 }

@@ -17,6 +17,7 @@ use datafusion::error::DataFusionError;
 
 use super::directory_checks::{find_obstacle, find_unwritable_column, is_parquet, stored_fields};
 use super::writer::{FileTable, FileWriter, Removed, count_rows};
+use super::{IsReopened, watch_reads};
 use super::{open_whole, refusal, run_untimed, unsupported_location, write_options};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::dataset::row_ids::with_row_ids;
@@ -26,6 +27,7 @@ use crate::engine::planner::Planner;
 use crate::engine::statements::change::target::ChangeTarget;
 use crate::formats::parquet::viewed;
 use crate::formats::source_file::Identity;
+use crate::output::commit::Version;
 use crate::output::commit::{CreateFile, DirectoryChange, NewFiles, Turn};
 use crate::output::partition::names;
 use crate::output::{PartitionedWriter, Written, has_nanoseconds};
@@ -55,11 +57,23 @@ pub(super) async fn open(
         Turn::take(&top, &roots, &gate)
     };
     let turn = run_untimed(planner, take).await?;
+    let version =
+        Version::of(path).map_err(|error| Error::cannot_write(path, &error).transient())?;
+    let is_reopened = watch_reads(planner, path.to_path_buf());
     let dataset = open_checked(planner, source, path, &shown).await?;
     let (schema, rows) = (Arc::clone(&dataset.schema), with_row_ids(&dataset)?);
     let partition_columns = (dataset.columns.len()..schema.fields().len()).collect();
     let new = plan_new_files(planner, &dataset, path);
-    let table = Directory { change: None, turn, path: path.to_path_buf(), shown, dataset, new };
+    let table = Directory {
+        change: None,
+        turn,
+        version,
+        is_reopened,
+        path: path.to_path_buf(),
+        shown,
+        dataset,
+        new,
+    };
     let writer = Box::new(FileWriter::new(table, &planner.executor));
     Ok(ChangeTarget { schema, rows, partition_columns, rules: TableRules::default(), writer })
 }
@@ -114,6 +128,8 @@ struct Directory {
     /// Begun by the first change.
     change: Option<DirectoryChange>,
     turn: Turn,
+    version: Version,
+    is_reopened: IsReopened,
     path: PathBuf,
     shown: String,
     dataset: Arc<Dataset>,
@@ -238,6 +254,7 @@ impl FileTable for Directory {
         {
             self.change()?.add_empty_file(&partition)?;
         }
-        self.change()?.publish()
+        let version = (self.is_reopened)().then(|| self.version.clone());
+        self.change()?.publish(version)
     }
 }

@@ -104,7 +104,18 @@ async fn open_whole(planner: &Planner<'_>, source: &Source) -> Result<OpenTable>
     let mut planner = planner.clone();
     planner.executor.files = FileSelection::default();
     planner.executor.files.select_all();
+    planner.runner.read_set = None;
     planner.open_source(&HashSet::new(), source, &HashMap::new(), ScanHints::default()).await
+}
+
+/// Tells, once the queries of a statement have run, whether one has opened the target again. It
+/// may then have seen appended rows that the scan with row IDs lacks, so any commit is a conflict.
+type IsReopened = Box<dyn Fn() -> bool + Send>;
+
+fn watch_reads(planner: &Planner<'_>, path: PathBuf) -> IsReopened {
+    let (reads, places) =
+        (planner.runner.read_set.clone(), planner.executor.runtime.places().clone());
+    Box::new(move || reads.as_ref().is_some_and(|reads| reads.includes(&path, &places)))
 }
 
 /// Runs work that waits for files or locks, which does not count as planning time.

@@ -1,0 +1,108 @@
+//! Zone maps for tables in memory: the minimum and maximum of each array that a filter has compared
+//! with a constant. An array never changes, so its bounds hold for as long as it lives.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+
+use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
+use datafusion::arrow::datatypes::{DataType, Schema};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
+use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
+use parking_lot::Mutex;
+
+/// A filter of the form `column op value`.
+#[derive(Debug, Clone)]
+pub(super) struct Comparison {
+    column: usize,
+    op: Operator,
+    value: ScalarValue,
+}
+
+impl Comparison {
+    pub(super) fn from_filter(filter: &Expr, schema: &Schema) -> Option<Self> {
+        let Expr::BinaryExpr(BinaryExpr { left, op, right }) = filter else { return None };
+        let (column, field) = schema.column_with_name(&left.try_as_col()?.name)?;
+        let (value, own) = (right.as_literal()?.clone(), field.data_type());
+        let has_order = own.is_integer()
+            || own.is_decimal()
+            || matches!(own, DataType::Date32 | DataType::Timestamp(..));
+        let is_usable = has_order && !value.is_null() && value.data_type() == *own;
+        is_usable.then_some(Comparison { column, op: *op, value })
+    }
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// Keeps the address of the array from being reused.
+    array: Weak<dyn Array>,
+    bounds: [ScalarValue; 2],
+}
+
+/// The bounds of arrays, by their addresses.
+#[derive(Debug, Default)]
+pub(crate) struct ArrayBounds(Mutex<HashMap<usize, Entry>>);
+
+impl ArrayBounds {
+    /// Whether no row of a batch can pass a filter.
+    pub(super) fn excludes(&self, batch: &RecordBatch, filter: &Comparison) -> bool {
+        let bounds = batch.columns().get(filter.column).and_then(|array| self.get(array));
+        let (Some([min, max]), value) = (&bounds, &filter.value) else { return false };
+        match filter.op {
+            Operator::Eq => value < min || value > max,
+            Operator::Lt => min >= value,
+            Operator::LtEq => min > value,
+            Operator::Gt => max <= value,
+            Operator::GtEq => max < value,
+            _ => false,
+        }
+    }
+
+    fn get(&self, array: &ArrayRef) -> Option<[ScalarValue; 2]> {
+        let address = Arc::as_ptr(array).addr();
+        if let Some(known) = self.0.lock().get(&address) {
+            return Some(known.bounds.clone());
+        }
+        let bounds = [min_batch(array).ok()?, max_batch(array).ok()?];
+        let mut entries = self.0.lock();
+        if entries.len() == entries.capacity() {
+            entries.retain(|_, entry| entry.array.strong_count() > 0);
+            let len = entries.len();
+            entries.reserve(len);
+        }
+        entries.insert(address, Entry { array: Arc::downgrade(array), bounds: bounds.clone() });
+        Some(bounds)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::arrow::array::Int32Array;
+    use datafusion::logical_expr::{binary_expr, col, lit};
+
+    use super::*;
+
+    #[test]
+    fn a_batch_is_excluded_only_if_no_row_can_pass() {
+        let values: ArrayRef = Arc::new(Int32Array::from(vec![Some(3), None, Some(2)]));
+        let batch = RecordBatch::try_from_iter([("n", values)]).expect("a batch");
+        let bounds = ArrayBounds::default();
+        for (op, expected) in [
+            (Operator::Eq, &[1, 4][..]),
+            (Operator::Lt, &[1, 2]),
+            (Operator::LtEq, &[1]),
+            (Operator::Gt, &[3, 4]),
+            (Operator::GtEq, &[4]),
+            (Operator::IsDistinctFrom, &[]),
+        ] {
+            let excluded = (1..=4).filter(|value| {
+                let filter = binary_expr(col("n"), op, lit(*value));
+                bounds.excludes(
+                    &batch,
+                    &Comparison::from_filter(&filter, &batch.schema()).expect("a comparison"),
+                )
+            });
+            assert_eq!(excluded.collect::<Vec<i32>>(), expected, "{op}");
+        }
+    }
+}
