@@ -172,3 +172,16 @@ fn concurrent_merges_insert_each_key_once() {
         lake.check("FROM '$/t' WHERE n > 9 ORDER BY n", "10 3 11 3 12 3");
     }
 }
+
+#[test]
+fn merge_takes_names_and_strings_from_the_target() {
+    let merge = "MERGE INTO '$/t' USING '$/s.csv' USING (n) WHEN MATCHED THEN UPDATE SET *";
+    for format in FORMATS {
+        let lake = Lake::new("n, 'a' AS v, 5 AS k", &format!("FORMAT {format}, PARTITION_BY (k)"));
+        for (source, row) in [("K,v,n\n7,1.50,1\n", "1 1.50 7"), ("n,x,y\n1,b,8\n", "1 b 8")] {
+            fs::write(lake.dir.path().join("s.csv"), source).expect("written");
+            lake.check(merge, "1");
+            lake.check("FROM '$/t' WHERE n = 1", row);
+        }
+    }
+}

@@ -15,6 +15,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::physical_expr::conjunction;
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_optimizer::pruning::{PruningPredicate, PruningPredicateBuilder};
 use datafusion::scalar::ScalarValue;
 
@@ -51,7 +52,12 @@ impl FilePruner {
     }
 
     /// Which files may have rows of the answer, by what is known of each over the columns of the table.
-    pub(crate) fn surviving_files(&self, statistics: Vec<Arc<Statistics>>) -> Vec<bool> {
+    pub(crate) fn surviving_files(&self, mut statistics: Vec<Arc<Statistics>>) -> Vec<bool> {
+        for column in collect_columns(self.predicate.orig_expr()) {
+            if let Ok(idx) = self.schema.index_of(column.name()) {
+                type_unknown_bounds(&mut statistics, idx);
+            }
+        }
         let count = statistics.len();
         let statistics = PrunableStatistics::new(statistics, Arc::clone(&self.schema));
         self.predicate.prune(&statistics).unwrap_or_else(|_| vec![true; count])
@@ -66,6 +72,27 @@ impl FilePruner {
     pub(crate) fn survivors(&self, learned: &ZoneMap) -> Vec<bool> {
         let ranges = RangeStatistics { ranges: &learned.ranges, skipper: self };
         self.predicate.prune(&ranges).unwrap_or_else(|_| vec![true; learned.ranges.len()])
+    }
+}
+
+/// Makes the unknown bounds of a column typed NULLs. The bounds of all files must form one array,
+/// or none of them is used.
+fn type_unknown_bounds(files: &mut [Arc<Statistics>], column: usize) {
+    let known = files.iter().find_map(|it| it.column_statistics.get(column)?.min_value.get_value());
+    let Some(null) = known.and_then(|it| ScalarValue::try_new_null(&it.data_type()).ok()) else {
+        return;
+    };
+    let is_unknown = |bound: &Precision<ScalarValue>| bound.is_exact() != Some(true);
+    for file in files {
+        let own = file.column_statistics.get(column);
+        if own.is_some_and(|own| is_unknown(&own.min_value) || is_unknown(&own.max_value)) {
+            let own = &mut Arc::make_mut(file).column_statistics[column];
+            for bound in
+                [&mut own.min_value, &mut own.max_value].into_iter().filter(|it| is_unknown(it))
+            {
+                *bound = Precision::Exact(null.clone());
+            }
+        }
     }
 }
 

@@ -25,10 +25,11 @@ pub(super) mod resolve;
 mod scan_hints;
 mod session_functions;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, StringArray};
-use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
@@ -134,6 +135,8 @@ pub(super) struct Planner<'a> {
     pub(super) overrides: Option<TypeOverrides>,
     /// Empty unless the statement is an INSERT into files.
     pub(super) insert_columns: InsertColumns,
+    /// The types with which text files are parsed, by lower-case column name, unless options give others.
+    pub(super) text_types: BTreeMap<String, DataType>,
     /// Set if the statement is a COPY INTO.
     pub(super) load: Option<load_source::LoadSource>,
     pub(super) views: MaterializedViews,
@@ -157,6 +160,7 @@ impl<'a> Planner<'a> {
             ties: Ties::OfFirstGroups,
             overrides: None,
             insert_columns: InsertColumns::default(),
+            text_types: BTreeMap::new(),
             load: None,
             views: MaterializedViews::default(),
             lists_columns_only: false,

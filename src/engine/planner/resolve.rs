@@ -183,6 +183,9 @@ impl Planner<'_> {
         let needs_rows = !self.executor.files.is_quick_sample()
             && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
         self.inputs.sources = self.resolver().bind_tables(statement, needs_rows)?;
+        for source in &mut self.inputs.sources {
+            source.options.text_types.clone_from(&self.text_types);
+        }
         if let Some(load) = &self.load {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }

@@ -130,8 +130,9 @@ fn source_of(insert: &Insert) -> Result<DfStatement> {
         Some(query) if is_plain => {
             Ok(DfStatement::Statement(Box::new(SqlStatement::Query(query.clone()))))
         }
-        _ => Err(Error::unsupported("this form of INSERT into files")
-            .hint("use INSERT INTO 'directory' [(columns)] SELECT ..., or COPY")),
+        _ => Err(Error::unsupported("this form of INSERT into files").hint(
+            "use INSERT INTO 'directory' [(columns)] SELECT ..., or MERGE INTO for an upsert",
+        )),
     }
 }
 
@@ -141,5 +142,5 @@ pub(super) fn is_plain_location(query: &Query) -> bool {
     let [from] = &select.from[..] else { return false };
     matches!(from.relation, TableFactor::Table { .. })
         && from.joins.is_empty()
-        && query.to_string() == format!("SELECT * FROM {from}")
+        && query.to_string().trim_start_matches("SELECT * ") == format!("FROM {from}")
 }

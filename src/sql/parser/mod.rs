@@ -132,6 +132,7 @@ fn finish(mut statement: &mut Statement, has_arrows: bool) {
         }
         Statement::Statement(sql) => {
             super::statement::leading_with::move_into_source(sql);
+            super::statement::on_conflict::split_insert_alias(sql);
             finish_tree(sql, has_arrows);
         }
         _ => {}

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, ConflictTarget, DoUpdate, Expr, Ident, Insert, OnConflictAction, OnInsert,
-    SqliteOnConflict,
+    SqliteOnConflict, Statement, TableAliasWithoutColumns, TableObject,
 };
 
 use super::dml::{Action, Clause, Rows, lower_assignments};
@@ -14,8 +14,27 @@ use super::merge::{LoweredMerge, Side};
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_expressions_mut;
+use crate::sql::binder::identifiers::name_parts;
 
 const EXCLUDED: &str = "excluded";
+/// Stands between the table of an INSERT and its alias, which are parsed as one name.
+pub(crate) const INSERT_ALIAS: &str = "__swath_insert_alias";
+
+pub(crate) fn split_insert_alias(statement: &mut Statement) {
+    match statement {
+        Statement::Prepare { statement, .. } => split_insert_alias(statement),
+        Statement::Insert(Insert { table: TableObject::TableName(name), table_alias, .. }) => {
+            if let [table @ .., marker, alias] = &name_parts(name)[..]
+                && marker.value == INSERT_ALIAS
+            {
+                *table_alias =
+                    Some(TableAliasWithoutColumns { explicit: true, alias: alias.clone() });
+                *name = table.to_vec().into();
+            }
+        }
+        _ => {}
+    }
+}
 
 /// What becomes of a row whose key is taken.
 #[derive(Debug)]

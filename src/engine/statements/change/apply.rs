@@ -19,6 +19,7 @@ use super::insert::InsertedKeys;
 use super::target::{ChangeWriter, Verb};
 use super::{Change, new_spool, register};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::{Note, NoteKind};
 use crate::common::row_edits::{ColumnEdits, RowEdits, split_row_id};
 use crate::engine::constraints::{RowChecks, check_unique};
 use crate::engine::forward::Batches;
@@ -43,6 +44,8 @@ struct Applier {
     inserted_keys: InsertedKeys,
     /// The last edit of the previous batch.
     previous: Option<RecordBatch>,
+    /// A note that values were rounded when they were read. A moved row would keep them so.
+    rounding: Option<Note>,
     updates_keys: bool,
     /// The rows whose keys may be new, while they are few, and the size of all such rows.
     new_rows: Vec<RecordBatch>,
@@ -86,6 +89,7 @@ pub(super) async fn apply(
         schema: table.schema,
         writer: table.writer,
         previous: None,
+        rounding: planner.executor.notes.list().into_iter().find(|it| it.kind == NoteKind::Rounded),
         new_rows: Vec::new(),
         new_bytes: 0,
         returned,
@@ -246,7 +250,14 @@ impl Applier {
             self.record_new_rows(&updated);
         }
         self.record_returned(batch, |row| if is_update.value(row) { "UPDATE" } else { "DELETE" })?;
-        if moved.num_rows() > 0 { self.writer.insert(moved) } else { Ok(()) }
+        match &self.rounding {
+            _ if moved.num_rows() == 0 => Ok(()),
+            None => self.writer.insert(moved),
+            Some(note) => {
+                Err(Error::data(format!("cannot move rows to another partition: {}", note.message))
+                    .hint("to accept that, INSERT the changed rows and DELETE the old ones"))
+            }
+        }
     }
 
     /// Keeps one edit for each row. UPDATE and DELETE may repeat one, if they join other tables.

@@ -6,17 +6,20 @@ use std::sync::Arc;
 use datafusion::arrow::array::{AsArray, BooleanArray, BooleanBufferBuilder, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, UInt64Type};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::sqlparser::ast::{Expr, Join, JoinConstraint, JoinOperator, Merge};
+use datafusion::sql::sqlparser::ast::{
+    Expr, Join, JoinConstraint, JoinOperator, Merge, TableFactor,
+};
 use futures::TryStreamExt;
 
 use super::collect::Changes;
-use super::{Change, alias_of, new_spool, register};
+use super::{Change, alias_of, is_quoted, new_spool, register};
 use crate::common::error::Result;
 use crate::common::row_edits::{ROW_ID, split_row_id};
 use crate::common::units::unique_names;
 use crate::engine::planner::Planner;
 use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::build;
+use crate::sql::binder::tables::takes_locations;
 use crate::sql::statement::dml::{Rows, select_values};
 use crate::sql::statement::merge::{LoweredMerge, Side};
 use crate::sql::types::logical::LogicalTypes;
@@ -55,6 +58,12 @@ pub(super) async fn collect_merge(
 ) -> Result<Changes> {
     // A sample of the files of a location may lack some of its columns.
     planner.executor.files.select_all();
+    if change.is_files() && is_location(&merge.source) {
+        // A few corrections may all look like numbers, and `1.50` must not become '1.5'.
+        let strings = change.table.schema.fields().iter().filter(|it| it.data_type().is_string());
+        planner.text_types =
+            strings.map(|it| (it.name().to_lowercase(), DataType::Utf8View)).collect();
+    }
     let query = build::statement(build::select_all(merge.source.clone()));
     let (plan, types) = planner
         .plan_with(&query, change.request, async |planner, bound| {
@@ -64,8 +73,26 @@ pub(super) async fn collect_merge(
         .await?;
     let columns = unique_names(plan.schema().fields().iter().map(|field| field.name().clone()));
     let side = Side { alias: alias_of(planner, &merge.source), columns };
-    let lowered = LoweredMerge::new(merge, &change.side, &side)?;
+    planner.text_types.clear();
+    let mut lowered = LoweredMerge::new(merge, &change.side, &side)?;
+    // As for INSERT: a directory has its partition keys last, wherever they were in its source.
+    if change.is_files() && sorted_names(&side) == sorted_names(&change.side) {
+        let reordered = Side { alias: side.alias.clone(), columns: change.side.columns.clone() };
+        lowered = LoweredMerge::new(merge, &change.side, &reordered)?;
+    }
     merge_source(planner, change, lowered, Source { plan, side, types }).await
+}
+
+/// Whether a table is a location or a function such as `read_csv`.
+fn is_location(table: &TableFactor) -> bool {
+    matches!(table, TableFactor::Table { name, args, .. } if is_quoted(name)
+        || args.is_some() && takes_locations(&name.to_string().to_lowercase()))
+}
+
+fn sorted_names(side: &Side) -> Vec<String> {
+    let mut names: Vec<String> = side.columns.iter().map(|name| name.to_lowercase()).collect();
+    names.sort();
+    names
 }
 
 pub(super) async fn merge_source(

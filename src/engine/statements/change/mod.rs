@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::TableReference;
-use datafusion::sql::sqlparser::ast::{Ident, SetExpr, Statement, TableFactor};
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName, SetExpr, Statement, TableFactor};
 
 use self::collect::Changes;
 pub(super) use self::insert::is_checked_insert;
@@ -105,19 +105,17 @@ async fn open_target<'a>(
     let written = written_table(statement).ok_or_else(|| not_a_table(&relation.to_string()))?;
     let name = written.to_string();
     let reference = TableReference::parse_str(&name);
-    let first = written.0.first().and_then(|part| part.as_ident());
-    let (mut table, template) = if first.is_some_and(|first| first.quote_style == Some('\''))
-        || planner.resolver().view(&relation_key(&reference)).is_some()
-    {
-        (files::open_files(planner, written, verb).await?, None)
-    } else if let Some(stored) = planner.catalog.stored_table(&reference)? {
-        let template = empty_copy(planner, &stored, request).await?;
-        (open_stored(planner, stored, template.schema()).await?, Some(template))
-    } else {
-        let provider = planner.catalog.context().table_provider(reference.clone()).await;
-        let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
-        (memory::open_memory(planner, &name, &provider).await?, Some(provider))
-    };
+    let (mut table, template) =
+        if is_quoted(written) || planner.resolver().view(&relation_key(&reference)).is_some() {
+            (files::open_files(planner, written, verb).await?, None)
+        } else if let Some(stored) = planner.catalog.stored_table(&reference)? {
+            let template = empty_copy(planner, &stored, request).await?;
+            (open_stored(planner, stored, template.schema()).await?, Some(template))
+        } else {
+            let provider = planner.catalog.context().table_provider(reference.clone()).await;
+            let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
+            (memory::open_memory(planner, &name, &provider).await?, Some(provider))
+        };
     let mut types = LogicalTypes::new();
     if let Some(template) = &template {
         table.rules = table_rules(planner.catalog, &reference).await?;
@@ -128,7 +126,16 @@ async fn open_target<'a>(
     Ok(Change { statement, request, verb, name, table, side, template, types })
 }
 
+/// Whether a name is a location in single quotes.
+fn is_quoted(name: &ObjectName) -> bool {
+    name.0.first().and_then(|part| part.as_ident()).is_some_and(|it| it.quote_style == Some('\''))
+}
+
 impl Change<'_> {
+    fn is_files(&self) -> bool {
+        self.template.is_none()
+    }
+
     fn returns_rows(&self) -> bool {
         returned_items(self.statement).is_some()
     }

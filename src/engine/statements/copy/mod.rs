@@ -222,9 +222,13 @@ async fn plan_written_rows(
     }
     let logical =
         target.shape(logical, columns, bound.headers.as_deref(), &planner.executor.notes)?;
-    let physical = planner.runnable(&logical, bound.keeps_order).await?;
     // Columns that were cast for a directory already have its names.
-    let headers = bound.headers.clone().filter(|_| !target.has_columns());
+    let mut headers = bound.headers.clone().filter(|_| !target.has_columns());
+    let logical = match &target.load {
+        Some(load) => load.put_in_order(logical, &mut headers)?,
+        None => logical,
+    };
+    let physical = planner.runnable(&logical, bound.keeps_order).await?;
     let planned = Planned::from_plan(physical, headers);
     target.match_loaded_columns(&planned.schema, &planner.executor.notes)?;
     target.guard = plan_type_guard(planner, &target, &planned.schema, read_set).await;

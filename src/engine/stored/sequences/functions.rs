@@ -21,7 +21,7 @@ use crate::engine::session_catalog::SessionCatalog;
 use crate::engine::stored::SessionSchema;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{args_of_call, text_in, unparenthesized};
-use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
+use crate::sql::ast::visit::{flow, has, result, visit_expressions_mut};
 
 const NEXTVAL: &str = "nextval";
 const CURRVAL: &str = "currval";
@@ -55,6 +55,13 @@ impl SessionCatalog {
         expr: &mut Expr,
         is_read_only: bool,
     ) -> Result<()> {
+        if let Expr::Between { expr: operand, .. } | Expr::InList { expr: operand, .. } = &*expr
+            && has(operand, |part| matches!(self.sequence_call(part), Ok(Some((NEXTVAL, _)))))
+        {
+            // The optimizer copies such an operand, and each copy would draw a value.
+            return Err(Error::unsupported("`nextval` as the operand of BETWEEN or IN")
+                .hint("give it a name in a subquery: FROM (SELECT nextval('ids') AS id ...)"));
+        }
         let Some((name, sequence)) = self.sequence_call(expr)? else { return Ok(()) };
         *expr = qualified_call(name, &sequence);
         let signature = Signature::any(1, Volatility::Volatile);

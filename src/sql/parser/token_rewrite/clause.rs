@@ -5,6 +5,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{ASOF_INNER, ASOF_LEFT, BY_NAME, Clause, POSITIONAL, TokenRewriter};
 use crate::sql::parser::markers::NameFilter;
+use crate::sql::statement::on_conflict::INSERT_ALIAS;
 
 /// Words that begin what follows the tables of a FROM.
 const CLAUSES: [&str; 7] = ["where", "group", "having", "order", "limit", "qualify", "window"];
@@ -149,12 +150,28 @@ impl TokenRewriter<'_> {
 
     /// `INSERT INTO t BY NAME`.
     pub(super) fn rewrite_by_name(&mut self, at: usize, start: usize) -> Option<usize> {
-        if self.is(at, "by") && self.is(at + 1, "name") && at > start + 1 && self.is(at - 2, "into")
-        {
-            self.add(&format!(" ({BY_NAME})"));
-            return Some(at + 2);
+        if !self.is(at, "by") || !self.is(at + 1, "name") {
+            return None;
         }
-        None
+        let has_alias = at > start + 1 && self.is(at - 2, "as");
+        self.find_into(if has_alias { at - 2 } else { at }, start)?;
+        self.add(&format!(" ({BY_NAME})"));
+        Some(at + 2)
+    }
+
+    /// `INSERT INTO t AS alias`. The parser's own support would take the FROM of a query for an alias.
+    pub(super) fn rewrite_insert_alias(&mut self, at: usize, start: usize) -> Option<usize> {
+        let into = self.is(at, "as").then(|| self.find_into(at, start))??;
+        self.is_any(into.checked_sub(1)?, &["insert", "ignore", "replace"]).then(|| {
+            self.add(&format!(".{INSERT_ALIAS}."));
+            at + 1
+        })
+    }
+
+    /// The INTO before the table name that ends before this token.
+    fn find_into(&self, at: usize, start: usize) -> Option<usize> {
+        let mut before = (start..at).rev().skip(1).step_by(2);
+        before.find(|at| self.token(*at) != Some(&Token::Period)).filter(|at| self.is(*at, "into"))
     }
 
     /// Writes a trailing `USING SAMPLE` directly after the table that it samples.

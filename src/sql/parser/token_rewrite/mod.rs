@@ -279,6 +279,7 @@ impl TokenRewriter<'_> {
         self.drop_materialized(at, start)
             .or_else(|| self.rewrite_wildcard_like(at, start))
             .or_else(|| self.rewrite_name_filter(at, start))
+            .or_else(|| self.rewrite_insert_alias(at, start))
             .or_else(|| self.rewrite_by_name(at, start))
             .or_else(|| self.rewrite_sample(at, start, end))
     }

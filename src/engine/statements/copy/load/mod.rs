@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::sql::parser::CopyToStatement;
 
 use super::options::OptionValue;
@@ -37,6 +38,29 @@ pub(super) struct LoadedColumns {
     /// Empty if the target is new.
     pub(super) stored: Vec<Field>,
     allows_new: bool,
+}
+
+impl LoadedColumns {
+    /// Orders the columns of a query as in the target. A directory takes its order from whichever
+    /// file sorts first.
+    pub(super) fn put_in_order(
+        &self,
+        query: LogicalPlan,
+        headers: &mut Option<Vec<Option<String>>>,
+    ) -> Result<LogicalPlan> {
+        let names = super::shape::names(&query, headers.as_deref());
+        let mut order: Vec<usize> = (0..names.len()).collect();
+        order.sort_by_cached_key(|at| {
+            let stored =
+                self.stored.iter().position(|it| it.name().eq_ignore_ascii_case(&names[*at]));
+            stored.unwrap_or(usize::MAX)
+        });
+        if order.is_sorted() {
+            return Ok(query);
+        }
+        *headers = Some(order.iter().map(|at| Some(names[*at].clone())).collect());
+        Ok(LogicalPlanBuilder::from(query).select(order)?.build()?)
+    }
 }
 
 #[derive(Default, Clone, Copy, PartialEq)]
