@@ -40,6 +40,11 @@ pub(crate) fn default_memory_bytes() -> usize {
 
 /// The memory of the machine or of its control group; None where the system does not tell.
 pub(crate) fn machine_bytes() -> Option<usize> {
+    static BYTES: std::sync::OnceLock<Option<usize>> = std::sync::OnceLock::new();
+    *BYTES.get_or_init(read_machine_bytes)
+}
+
+fn read_machine_bytes() -> Option<usize> {
     let machine = std::fs::read_to_string("/proc/meminfo").ok().and_then(|text| {
         let line = text.lines().find(|line| line.starts_with("MemTotal:"))?.to_string();
         let kib: usize = line.split_whitespace().nth(1)?.parse().ok()?;

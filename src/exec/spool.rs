@@ -123,6 +123,10 @@ impl Spool {
         Spool { selection: Some(selection.into()), ..self.clone() }
     }
 
+    pub(crate) fn is_in_memory(&self) -> bool {
+        self.parts.iter().all(|part| matches!(part, Part::InMemory(_)))
+    }
+
     /// The number of rows in each batch.
     pub(crate) fn batch_lens(&self) -> impl Iterator<Item = usize> {
         self.parts.iter().map(|part| match part {

@@ -186,10 +186,18 @@ pub(in crate::output) fn open_chunk<T: DataType>(
     bytes: &Bytes,
     row_count: usize,
 ) -> Result<ColumnReaderImpl<T>, ParquetError> {
+    let pages = open_pages(chunk, bytes, row_count)?;
+    Ok(ColumnReaderImpl::<T>::new(chunk.column_descr_ptr(), Box::new(pages)))
+}
+
+pub(in crate::output) fn open_pages(
+    chunk: &ColumnChunkMetaData,
+    bytes: &Bytes,
+    row_count: usize,
+) -> Result<SerializedPageReader<Bytes>, ParquetError> {
     let chunk = chunk.clone().into_builder();
     let chunk = chunk.set_dictionary_page_offset(None).set_data_page_offset(0).build()?;
-    let pages = SerializedPageReader::new(Arc::new(bytes.clone()), &chunk, row_count, None)?;
-    Ok(ColumnReaderImpl::<T>::new(chunk.column_descr_ptr(), Box::new(pages)))
+    SerializedPageReader::new(Arc::new(bytes.clone()), &chunk, row_count, None)
 }
 
 /// Collects the header and the body of each page.

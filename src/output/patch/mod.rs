@@ -11,6 +11,7 @@
 mod file;
 mod metadata;
 mod plan;
+mod recode;
 mod shred;
 mod splice;
 

@@ -15,6 +15,7 @@ use parquet::file::metadata::ColumnChunkMetaData;
 use parquet::file::properties::WriterPropertiesPtr;
 use parquet::schema::types::{ColumnDescPtr, ColumnDescriptor};
 
+use super::recode::recode;
 use super::shred::Shredded;
 use crate::output::encode::parquet::{Chunk, with_checksums};
 use crate::output::encode::parquet_concat::{PageCollector, open_chunk};
@@ -87,6 +88,9 @@ impl Splice<'_> {
         if self.may_copy && self.is_unchanged::<T>().unwrap_or(false) {
             return Ok(None);
         }
+        if let Some(recoded) = recode::<T>(&self, parse)? {
+            return Ok(Some(recoded));
+        }
         self.new.rows.next = (0, 0);
         let mut reader = self.open::<T>()?;
         let mut unread_count = self.row_count();
@@ -139,7 +143,7 @@ impl Splice<'_> {
         with_checksums(pages, close).map(Some)
     }
 
-    fn row_count(&self) -> usize {
+    pub(super) fn row_count(&self) -> usize {
         self.runs.iter().map(|(_, count)| count).sum()
     }
 

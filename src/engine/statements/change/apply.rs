@@ -5,7 +5,9 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, AsArray, BooleanArray, RecordBatch, StringViewArray};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::kernels::cmp::distinct;
-use datafusion::arrow::compute::{filter, filter_record_batch};
+use datafusion::arrow::compute::{
+    concat_batches, filter, filter_record_batch, sort_to_indices, take_record_batch,
+};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt32Type, UInt64Type};
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::provider_as_source;
@@ -32,6 +34,8 @@ use crate::sql::statement::returning::returning_query;
 
 /// Up to this size of new rows, only their keys are checked for duplicates.
 const NEW_ROWS_MAX_BYTES: usize = 4 << 20;
+/// Sorting so few edits takes less time than planning a sort.
+const UNPLANNED_SORT_ROWS_MAX: usize = 8192;
 /// The column for `merge_action`.
 const ACTION: &str = "__swath_action";
 
@@ -134,6 +138,11 @@ async fn sort_edits(planner: &Planner<'_>, changes: &Changes) -> Result<Batches>
     let edits = changes.edits.to_table(schema);
     if changes.are_sorted {
         return Ok(stream_spool(edits));
+    }
+    if edits.batch_lens().sum::<usize>() <= UNPLANNED_SORT_ROWS_MAX && edits.is_in_memory() {
+        let all = concat_batches(schema, &edits.into_batches().collect::<Result<Vec<_>, _>>()?)?;
+        let sorted = take_record_batch(&all, &sort_to_indices(all.column(width - 1), None, None)?)?;
+        return Ok(stream::iter([Ok(sorted)]).boxed());
     }
     let edits = provider_as_source(Arc::new(edits));
     let scan = LogicalPlanBuilder::scan("edits", edits, Some((0..width).collect()))?;

@@ -32,6 +32,9 @@ use crate::sql::statement::dml::{Action, Clause, Rows};
 /// The column with the index of the clause that a row has chosen.
 const CHOICE: &str = "__swath_choice";
 
+/// A table up to this size is read by one task, so that `nextval` numbers its rows in order.
+const IN_ORDER_ROWS_MAX: usize = 100_000;
+
 /// The changes of a statement.
 pub(super) struct Changes {
     pub(super) layout: Layout,
@@ -236,11 +239,17 @@ impl Changes {
         own.retain(|idx| clauses[*idx].action != Action::Nothing);
         let items: Vec<_> =
             own.iter().map(|it| list.push_clause(change, &self.layout, *it)).collect();
+        let row_count =
+            change.table.rows.statistics().and_then(|it| it.num_rows.get_value().copied());
+        let is_small = row_count.is_some_and(|count| count <= IN_ORDER_ROWS_MAX);
         let statement = build::statement(query(list.values.clone()));
         let plan = planner
             .plan_with(&statement, change.request, async |planner, bound| {
                 let plan = list.convert(planner.logical(&bound.statement).await?)?;
-                planner.runnable(&plan, bound.keeps_order || rows == Rows::SourceOnly).await
+                match bound.keeps_order || rows == Rows::SourceOnly || is_small {
+                    true => planner.plan_in_order(&plan).await,
+                    false => planner.physical(planner.catalog.context().state(), &plan).await,
+                }
             })
             .await?;
         let mut batches = planner.executor.stream_rows(plan).await?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, MutableArrayData, RecordBatch, make_array};
 use datafusion::arrow::compute::{concat_batches, filter_record_batch, interleave};
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::catalog::TableProvider;
 
 use super::target::{ChangeTarget, ChangeWriter};
 use crate::common::commit_gate::CommitGate;
@@ -101,7 +101,7 @@ pub(super) async fn open_memory(
         original.extend_from_slice(&partition.read().await);
     }
     for batch in &original {
-        let (batch, len) = (with_schema(batch, &schema)?, batch.num_rows());
+        let (batch, len) = (with_schema(batch.clone(), &schema)?, batch.num_rows());
         if len <= BATCH_ROWS_MAX {
             rows.push(batch);
             continue;
@@ -121,8 +121,8 @@ pub(super) async fn open_memory(
     })
 }
 
-fn with_schema(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
-    if batch.schema_ref() == schema { Ok(batch.clone()) } else { conform(batch.columns(), schema) }
+fn with_schema(batch: RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
+    if batch.schema_ref() == schema { Ok(batch) } else { conform(batch.columns(), schema) }
 }
 
 impl ChangeWriter for MemoryWriter {
@@ -148,13 +148,14 @@ impl ChangeWriter for MemoryWriter {
         {
             batches.splice(batches.len() - 2.., [merged]);
         }
-        self.rows.batches.clone_from(&batches);
-        Ok(Some(Arc::new(MemTable::try_new(self.table.schema(), vec![batches])?)))
+        let rows = Spool::from_batches(&self.table.schema(), &batches);
+        self.rows.batches = batches;
+        Ok(Some(Arc::new(rows)))
     }
 
     fn commit(self: Box<Self>) -> Result<()> {
         let table = as_mem_table(&self.table).ok_or_else(|| not_a_table(&self.name))?;
-        let rows = self.rows.batches.iter().map(|batch| with_schema(batch, &table.schema()));
+        let rows = self.rows.batches.into_iter().map(|batch| with_schema(batch, &table.schema()));
         let mut rows = rows.collect::<Result<Vec<_>>>()?;
         let mut partitions: Vec<_> = table.batches.iter().map(|it| it.blocking_write()).collect();
         let now: Vec<&RecordBatch> = partitions.iter().flat_map(|batches| batches.iter()).collect();

@@ -165,6 +165,12 @@ impl HybridDecoder {
     }
 }
 
+/// Decodes `count` values; `None` if they are malformed.
+pub(crate) fn read_hybrid(bytes: &[u8], width: u8, count: usize) -> Option<Vec<u32>> {
+    let mut values = vec![0; count];
+    HybridDecoder::new(width, 0).ok()?.read(bytes, &mut values).ok().map(|()| values)
+}
+
 /// Decodes `count` values of one bit; `None` if all are set.
 pub(super) fn read_bits(bytes: &[u8], count: usize) -> Decoding<Option<BooleanBuffer>> {
     let mut decoder = HybridDecoder::new(1, 0)?;

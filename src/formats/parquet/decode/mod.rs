@@ -31,6 +31,7 @@ use parquet::file::metadata::ParquetMetaData;
 
 pub(crate) use self::assemble::ShapeReader;
 pub(crate) use self::column::{Decoded, Dictionary};
+pub(crate) use self::hybrid::read_hybrid;
 use self::levels::Nesting;
 pub(crate) use self::page::ByteSource;
 pub(crate) use self::shape::{ColumnShape, Usage};
