@@ -4,12 +4,14 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
-use datafusion::arrow::datatypes::{DataType, Schema};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::datatypes::{DataType, Int32Type, Int64Type, Schema};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 use datafusion_functions_aggregate_common::min_max::{max_batch, min_batch};
 use parking_lot::Mutex;
+
+use crate::common::cpu::with_best_instructions;
 
 /// A filter of the form `column op value`.
 #[derive(Debug, Clone)]
@@ -49,7 +51,7 @@ impl ArrayBounds {
         let bounds = batch.columns().get(filter.column).and_then(|array| self.get(array));
         let (Some([min, max]), value) = (&bounds, &filter.value) else { return false };
         match filter.op {
-            Operator::Eq => value < min || value > max,
+            Operator::Eq => value < min || value > max || lacks(batch.column(filter.column), value),
             Operator::Lt => min >= value,
             Operator::LtEq => min > value,
             Operator::Gt => max <= value,
@@ -75,6 +77,18 @@ impl ArrayBounds {
     }
 }
 
+/// Whether an integer is known to be absent. Searching costs a fraction of filtering the batch.
+fn lacks(array: &ArrayRef, value: &ScalarValue) -> bool {
+    with_best_instructions(
+        #[inline(always)]
+        || match value {
+            ScalarValue::Int32(Some(n)) => !array.as_primitive::<Int32Type>().values().contains(n),
+            ScalarValue::Int64(Some(n)) => !array.as_primitive::<Int64Type>().values().contains(n),
+            _ => false,
+        },
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use datafusion::arrow::array::Int32Array;
@@ -84,18 +98,18 @@ mod tests {
 
     #[test]
     fn a_batch_is_excluded_only_if_no_row_can_pass() {
-        let values: ArrayRef = Arc::new(Int32Array::from(vec![Some(3), None, Some(2)]));
+        let values: ArrayRef = Arc::new(Int32Array::from(vec![Some(4), None, Some(2)]));
         let batch = RecordBatch::try_from_iter([("n", values)]).expect("a batch");
         let bounds = ArrayBounds::default();
         for (op, expected) in [
-            (Operator::Eq, &[1, 4][..]),
+            (Operator::Eq, &[1, 3, 5][..]),
             (Operator::Lt, &[1, 2]),
             (Operator::LtEq, &[1]),
-            (Operator::Gt, &[3, 4]),
-            (Operator::GtEq, &[4]),
+            (Operator::Gt, &[4, 5]),
+            (Operator::GtEq, &[5]),
             (Operator::IsDistinctFrom, &[]),
         ] {
-            let excluded = (1..=4).filter(|value| {
+            let excluded = (1..=5).filter(|value| {
                 let filter = binary_expr(col("n"), op, lit(*value));
                 bounds.excludes(
                     &batch,
