@@ -5,11 +5,13 @@ use std::sync::{Arc, Weak};
 
 use datafusion::arrow::array::Int64Array;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::TableReference;
+use datafusion::common::{ScalarValue, TableReference};
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::registry::FunctionRegistry;
+use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
-    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, Expr as LogicalExpr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility,
 };
 use datafusion::sql::sqlparser::ast::{Expr, ObjectName};
 
@@ -66,7 +68,7 @@ impl SessionCatalog {
         *expr = qualified_call(name, &sequence);
         let signature = Signature::any(1, Volatility::Volatile);
         let schema = Arc::downgrade(self.default_schema());
-        let function = SequenceFunction { name, signature, schema, is_read_only };
+        let function = SequenceFunction { name, key: None, signature, schema, is_read_only };
         self.context().register_udf(ScalarUDF::new_from_impl(function));
         Ok(())
     }
@@ -93,9 +95,11 @@ fn not_constant(function: &str) -> Error {
         .hint(format!("for example: {function}('ids')"))
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct SequenceFunction {
     name: &'static str,
+    /// The sequence, once it is no longer an argument.
+    key: Option<String>,
     signature: Signature,
     /// Weak, because the defaults of its tables hold this function.
     schema: Weak<SessionSchema>,
@@ -103,6 +107,11 @@ struct SequenceFunction {
 }
 
 impl SequenceFunction {
+    fn parse_key(&self, name: &ScalarValue) -> Result<String> {
+        let name = name.try_as_str().flatten().ok_or_else(|| not_constant(self.name))?;
+        Ok(relation_key(&TableReference::parse_str(name)))
+    }
+
     fn values(&self, key: &str, count: usize) -> Result<Vec<i64>> {
         let schema = self.schema.upgrade().ok_or_else(|| undefined_sequence(key))?;
         match self.name {
@@ -119,7 +128,7 @@ impl SequenceFunction {
 
 impl PartialEq for SequenceFunction {
     fn eq(&self, other: &Self) -> bool {
-        self.name == other.name && self.schema.ptr_eq(&other.schema)
+        self.name == other.name && self.key == other.key && self.schema.ptr_eq(&other.schema)
     }
 }
 
@@ -144,13 +153,29 @@ impl ScalarUDFImpl for SequenceFunction {
         Ok(DataType::Int64)
     }
 
-    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue, DataFusionError> {
-        let name = match &args.args[..] {
-            [ColumnarValue::Scalar(name)] => name.try_as_str().flatten(),
-            _ => None,
+    /// Removes the argument. DataFusion takes a call whose arguments are all constants for a constant,
+    /// and would drop a sort by it.
+    fn simplify(
+        &self,
+        args: Vec<LogicalExpr>,
+        _: &SimplifyContext,
+    ) -> Result<ExprSimplifyResult, DataFusionError> {
+        let Some(name) = args.first().and_then(LogicalExpr::as_literal) else {
+            return Ok(ExprSimplifyResult::Original(args));
         };
-        let name = TableReference::parse_str(name.ok_or_else(|| not_constant(self.name))?);
-        let values = self.values(&relation_key(&name), args.number_rows)?;
+        let (key, signature) =
+            (Some(self.parse_key(name)?), Signature::nullary(Volatility::Volatile));
+        let function =
+            ScalarUDF::new_from_impl(SequenceFunction { key, signature, ..self.clone() });
+        Ok(ExprSimplifyResult::Simplified(function.call(Vec::new())))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue, DataFusionError> {
+        let key = match &args.args[..] {
+            [ColumnarValue::Scalar(name)] => self.parse_key(name)?,
+            _ => self.key.clone().ok_or_else(|| not_constant(self.name))?,
+        };
+        let values = self.values(&key, args.number_rows)?;
         Ok(ColumnarValue::Array(Arc::new(Int64Array::from(values))))
     }
 }
