@@ -185,3 +185,18 @@ fn merge_takes_names_and_strings_from_the_target() {
         }
     }
 }
+
+#[test]
+fn merge_by_position_ignores_equal_names() {
+    for format in FORMATS {
+        let lake = Lake::new("n, 0 AS a, 0 AS b", &format!("FORMAT {format}"));
+        for (action, row) in [("BY POSITION", "1 2"), ("SET *", "2 1"), ("BY NAME", "2 1")] {
+            let source = "(SELECT 0 AS n, 1 AS B, 2 AS a) s USING (n)";
+            lake.check(
+                &format!("MERGE INTO '$/t' USING {source} WHEN MATCHED THEN UPDATE {action}"),
+                "1",
+            );
+            lake.check("SELECT a, b FROM '$/t' WHERE n = 0", row);
+        }
+    }
+}

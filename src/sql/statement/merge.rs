@@ -12,6 +12,8 @@ use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::parser::token_rewrite::BY_NAME;
 
+/// Stands for the columns of an action with `*` or without columns.
+pub(crate) const ALL_COLUMNS: &str = "__swath_all_columns";
 /// Stands for the columns of an action that takes all values from the source, in order.
 pub(crate) const BY_POSITION: &str = "__swath_by_position";
 /// Stands for the columns of `INSERT DEFAULT VALUES`.
@@ -68,7 +70,13 @@ pub(crate) fn visible_name(table: &TableFactor) -> Option<Ident> {
 }
 
 impl LoweredMerge {
-    pub(crate) fn new(merge: &Merge, target: &Side, source: &Side) -> Result<Self> {
+    /// `is_star_by_name` applies to actions with neither BY NAME nor BY POSITION.
+    pub(crate) fn new(
+        merge: &Merge,
+        target: &Side,
+        source: &Side,
+        is_star_by_name: bool,
+    ) -> Result<Self> {
         if matches!(merge.output, Some(OutputClause::Output { .. })) {
             return Err(Error::unsupported("MERGE with OUTPUT").hint("use RETURNING"));
         }
@@ -76,7 +84,10 @@ impl LoweredMerge {
             return Err(Error::sql("MERGE requires a WHEN clause")
                 .hint("add WHEN MATCHED THEN UPDATE WHEN NOT MATCHED THEN INSERT"));
         }
-        let clauses = merge.clauses.iter().map(|clause| lower_clause(clause, target, source));
+        let clauses = merge
+            .clauses
+            .iter()
+            .map(|clause| lower_clause(clause, target, source, is_star_by_name));
         Ok(LoweredMerge {
             condition: lower_condition(&merge.on, target, source)?,
             clauses: clauses.collect::<Result<_>>()?,
@@ -104,7 +115,12 @@ fn lower_condition(condition: &Expr, target: &Side, source: &Side) -> Result<Exp
     }
 }
 
-fn lower_clause(clause: &MergeClause, target: &Side, source: &Side) -> Result<Clause> {
+fn lower_clause(
+    clause: &MergeClause,
+    target: &Side,
+    source: &Side,
+    is_star_by_name: bool,
+) -> Result<Clause> {
     let rows = match clause.clause_kind {
         MergeClauseKind::Matched => Rows::Matched,
         MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => Rows::SourceOnly,
@@ -114,12 +130,13 @@ fn lower_clause(clause: &MergeClause, target: &Side, source: &Side) -> Result<Cl
     match assignments.first().map(|(column, _)| column.as_str()) {
         Some(DO_NOTHING) => (action, assignments) = (Action::Nothing, Vec::new()),
         Some(DEFAULT_VALUES) => assignments.clear(),
-        Some(BY_NAME | BY_POSITION) if rows == Rows::TargetOnly => {
+        Some(ALL_COLUMNS | BY_NAME | BY_POSITION) if rows == Rows::TargetOnly => {
             return Err(Error::sql("WHEN NOT MATCHED BY SOURCE has no source row to copy")
                 .hint("list the new values: UPDATE SET column = value"));
         }
-        Some(marker @ (BY_NAME | BY_POSITION)) => {
-            let columns = if marker == BY_NAME { &source.columns } else { &target.columns };
+        Some(marker @ (ALL_COLUMNS | BY_NAME | BY_POSITION)) => {
+            let is_by_name = marker == BY_NAME || marker == ALL_COLUMNS && is_star_by_name;
+            let columns = if is_by_name { &source.columns } else { &target.columns };
             let values = source.columns.iter().map(|name| source.column(build::name(name)));
             assignments = assign(columns.clone(), &values.collect::<Vec<_>>())?;
         }

@@ -74,12 +74,9 @@ pub(super) async fn collect_merge(
     let columns = unique_names(plan.schema().fields().iter().map(|field| field.name().clone()));
     let side = Side { alias: alias_of(planner, &merge.source), columns };
     planner.text_types.clear();
-    let mut lowered = LoweredMerge::new(merge, &change.side, &side)?;
     // As for INSERT: a directory has its partition keys last, wherever they were in its source.
-    if change.is_files() && sorted_names(&side) == sorted_names(&change.side) {
-        let reordered = Side { alias: side.alias.clone(), columns: change.side.columns.clone() };
-        lowered = LoweredMerge::new(merge, &change.side, &reordered)?;
-    }
+    let is_star_by_name = change.is_files() && sorted_names(&side) == sorted_names(&change.side);
+    let lowered = LoweredMerge::new(merge, &change.side, &side, is_star_by_name)?;
     merge_source(planner, change, lowered, Source { plan, side, types }).await
 }
 

@@ -4,7 +4,9 @@
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{BY_NAME, TokenRewriter};
-use crate::sql::statement::merge::{BY_POSITION, DEFAULT_VALUES, DO_NOTHING, USING_COLUMNS};
+use crate::sql::statement::merge::{
+    ALL_COLUMNS, BY_POSITION, DEFAULT_VALUES, DO_NOTHING, USING_COLUMNS,
+};
 
 impl TokenRewriter<'_> {
     pub(super) fn rewrite_merge(&mut self, at: usize, start: usize, end: usize) -> Option<usize> {
@@ -51,7 +53,7 @@ impl TokenRewriter<'_> {
             let (marker, next) = match self.is(at + 1, "by") {
                 true if self.is(at + 2, "name") => (BY_NAME, at + 3),
                 true if self.is(at + 2, "position") => (BY_POSITION, at + 3),
-                _ => (BY_POSITION, at + 1),
+                _ => (ALL_COLUMNS, at + 1),
             };
             match self.is(next, "set") && is_star(next + 1) {
                 true => (marker, next + 2),
