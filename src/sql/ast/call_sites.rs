@@ -1,4 +1,5 @@
-//! Call sites: the identity of a written call that has no arguments, such as `random()`.
+//! Call sites: the identity of a written call that has no arguments, such as `random()`, or of
+//! `nextval`.
 //!
 //! Macros, aliases and rewrites copy expressions. All copies of one written call must give the same
 //! value for a row, and two written calls must not. The span of the function's name tells them
@@ -18,10 +19,17 @@ pub(crate) fn is_nullary(function: &Function) -> bool {
     matches!(&function.args, FunctionArguments::List(list) if list.args.is_empty())
 }
 
+/// Whether the copies of a call must share its value, if the function is volatile.
+pub(crate) fn needs_site(function: &Function) -> bool {
+    is_nullary(function)
+        || matches!(&function.name.0[..], [ObjectNamePart::Identifier(name)]
+        if name.value.eq_ignore_ascii_case("nextval"))
+}
+
 /// The site of a call, if it has one.
 pub(crate) fn call_site(function: &Function) -> Option<Span> {
     let span = function.name.0.first()?.as_ident()?.span;
-    (is_nullary(function) && span != Span::empty()).then_some(span)
+    (needs_site(function) && span != Span::empty()).then_some(span)
 }
 
 /// Makes the calls in a template, such as the body of a macro, independent in each of its copies.
@@ -44,7 +52,7 @@ pub(crate) fn assign_call_sites(tree: &mut impl VisitMut) {
 fn change_sites(tree: &mut impl VisitMut, mut change: impl FnMut(&mut Span)) {
     let _ = visit_expressions_mut(tree, |expr| {
         if let Expr::Function(function) = expr
-            && is_nullary(function)
+            && needs_site(function)
             && let Some(ObjectNamePart::Identifier(name)) = function.name.0.first_mut()
         {
             change(&mut name.span);

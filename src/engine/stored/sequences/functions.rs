@@ -23,7 +23,7 @@ use crate::engine::session_catalog::SessionCatalog;
 use crate::engine::stored::SessionSchema;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{args_of_call, text_in, unparenthesized};
-use crate::sql::ast::visit::{flow, has, result, visit_expressions_mut};
+use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
 
 const NEXTVAL: &str = "nextval";
 const CURRVAL: &str = "currval";
@@ -57,15 +57,8 @@ impl SessionCatalog {
         expr: &mut Expr,
         is_read_only: bool,
     ) -> Result<()> {
-        if let Expr::Between { expr: operand, .. } | Expr::InList { expr: operand, .. } = &*expr
-            && has(operand, |part| matches!(self.sequence_call(part), Ok(Some((NEXTVAL, _)))))
-        {
-            // The optimizer copies such an operand, and each copy would draw a value.
-            return Err(Error::unsupported("`nextval` as the operand of BETWEEN or IN")
-                .hint("give it a name in a subquery: FROM (SELECT nextval('ids') AS id ...)"));
-        }
         let Some((name, sequence)) = self.sequence_call(expr)? else { return Ok(()) };
-        *expr = qualified_call(name, &sequence);
+        qualify_call(expr, name, &sequence);
         let signature = Signature::any(1, Volatility::Volatile);
         let schema = Arc::downgrade(self.default_schema());
         let function = SequenceFunction { name, key: None, signature, schema, is_read_only };
@@ -77,7 +70,7 @@ impl SessionCatalog {
     pub(in crate::engine) fn pin_sequences(&self, declared: &mut Declarations) -> Result<()> {
         let pin = |expr: &mut Expr| -> Result<()> {
             let Some((function, sequence)) = self.sequence_call(expr)? else { return Ok(()) };
-            *expr = qualified_call(function, &sequence);
+            qualify_call(expr, function, &sequence);
             let key = relation_key(&sequence);
             if self.has_sequence(&key) { Ok(()) } else { Err(undefined_sequence(&key)) }
         };
@@ -86,8 +79,12 @@ impl SessionCatalog {
     }
 }
 
-fn qualified_call(function: &str, sequence: &TableReference) -> Expr {
-    build::call(function, [build::text(sequence.to_quoted_string())])
+/// Replaces only the argument, because the span of the name is the call site.
+fn qualify_call(expr: &mut Expr, function: &str, sequence: &TableReference) {
+    match (expr, build::call(function, [build::text(sequence.to_quoted_string())])) {
+        (Expr::Function(call), Expr::Function(qualified)) => call.args = qualified.args,
+        (expr, qualified) => *expr = qualified,
+    }
 }
 
 fn not_constant(function: &str) -> Error {

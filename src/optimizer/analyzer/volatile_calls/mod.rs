@@ -6,10 +6,11 @@
 //! the binder has annotated with the same id share a column, also between WHERE,
 //! QUALIFY and the select list. A call in a lambda runs once per element, and one in a join
 //! condition once per pair of rows ([`parameters`]). One in a correlated subquery runs again for each
-//! outer row ([`outer_rows`]).
+//! outer row ([`outer_rows`]). `nextval` is hoisted only where it would be copied ([`sequences`]).
 
 mod outer_rows;
 mod parameters;
+mod sequences;
 
 use std::sync::Arc;
 
@@ -49,7 +50,7 @@ impl AnalyzerRule for VolatileCalls {
         if !any_node(&plan, has_calls)? {
             return Ok(plan);
         }
-        let mut count = 0;
+        let (plan, mut count) = (sequences::keep_in_place(plan)?, 0);
         let plan = plan.transform_down_with_subqueries(|node| hoist(node, &mut count))?.data;
         let plan = plan
             .transform_up_with_subqueries(|node| parameters::bind_calls(node, &mut count))?
@@ -74,6 +75,10 @@ struct Hoisted {
 }
 
 fn is_call(expr: &Expr) -> bool {
+    is_nullary_call(expr) || sequences::sequence_call(expr).is_some()
+}
+
+fn is_nullary_call(expr: &Expr) -> bool {
     matches!(expr, Expr::ScalarFunction(call) if call.args.is_empty()
         && expr.is_volatile_node()
         && !has_property(call.name(), Property::ScanMetadata))
@@ -86,8 +91,8 @@ pub(crate) fn contains_call(expr: &Expr) -> bool {
 
 /// Whether an item of a projection is a call that needs no other column.
 fn is_hoisted_item(item: &Expr) -> bool {
-    let Expr::Alias(alias) = item else { return is_call(item) };
-    is_call(&alias.expr)
+    let Expr::Alias(alias) = item else { return is_nullary_call(item) };
+    is_nullary_call(&alias.expr)
         || alias.name.strip_prefix(HIDDEN).is_some_and(|name| name.starts_with(CALL))
 }
 

@@ -15,7 +15,7 @@ use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
 use crate::functions::{adapt_arguments, annotation};
 use crate::sql::ast::build;
-use crate::sql::ast::call_sites::call_site;
+use crate::sql::ast::call_sites::{call_site, needs_site};
 use crate::sql::ast::inspect::{arguments, positional};
 use crate::sql::binder::identifiers::{name_parts, normalize};
 use crate::sql::binder::plans::{contains, is_volatile};
@@ -204,9 +204,9 @@ impl Binder<'_> {
             }
             _ => {}
         }
-        let is_nullary = args.is_empty();
+        let has_site = args.is_empty() || needs_site(call) && args[0].as_literal().is_some();
         let expr = self.call_with_casts(Arc::clone(function), args, scope)?;
-        if !is_nullary || !is_volatile(&expr) {
+        if !has_site || !is_volatile(&expr) {
             return Ok(expr);
         }
         // All copies of one written call get one id, so that the analyzer evaluates it once per row.
