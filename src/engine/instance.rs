@@ -93,6 +93,13 @@ pub(super) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
     }
 }
 
+/// Runs work that blocks, without holding up other tasks.
+pub(super) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    done(Some(tokio::task::spawn_blocking(work))).await?
+}
+
 impl Engine {
     /// Starts an engine with the defaults: all cores and 70% of the machine's memory.
     ///

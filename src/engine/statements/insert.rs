@@ -7,9 +7,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{
-    Insert, Query, SetExpr, Statement as SqlStatement, TableFactor, TableObject,
-};
+use datafusion::sql::sqlparser::ast::{Insert, Query, Statement as SqlStatement, TableObject};
 
 use super::copy::{Target, plan_write};
 use crate::common::error::{Error, Result};
@@ -21,6 +19,7 @@ use crate::engine::planner::{Planned, Planner, Request};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{view_key, written_name};
 use crate::sql::binder::tables::Source;
+use crate::sql::binder::view_location::only_table;
 use crate::sql::parser::token_rewrite::BY_NAME;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format::check_outside_table;
@@ -138,9 +137,5 @@ fn source_of(insert: &Insert) -> Result<DfStatement> {
 
 /// Whether a view is a location and nothing else.
 pub(super) fn is_plain_location(query: &Query) -> bool {
-    let SetExpr::Select(select) = query.body.as_ref() else { return false };
-    let [from] = &select.from[..] else { return false };
-    matches!(from.relation, TableFactor::Table { .. })
-        && from.joins.is_empty()
-        && query.to_string().trim_start_matches("SELECT * ") == format!("FROM {from}")
+    only_table(query).is_some()
 }

@@ -254,9 +254,9 @@ fn convert_exactly(values: &ArrayRef, to: &DataType) -> Option<ArrayRef> {
 }
 
 /// A table has UUIDs as strings, so any other spelling would be read back as another value.
-fn parse_uuids(texts: &ArrayRef) -> Result<ArrayRef> {
+fn parse_uuids(strings: &ArrayRef) -> Result<ArrayRef> {
     let mut uuids = FixedSizeBinaryBuilder::new(16);
-    for text in convert_column(texts, &DataType::Utf8View)?.as_string_view() {
+    for text in convert_column(strings, &DataType::Utf8View)?.as_string_view() {
         let Some(text) = text else {
             uuids.append_null();
             continue;

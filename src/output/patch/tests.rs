@@ -104,12 +104,12 @@ fn sample(range: std::ops::Range<i32>, is_table: bool) -> RecordBatch {
         let values = Decimal128Array::from_iter(numbers(9).map(|n| n.map(i128::from)));
         Arc::new(values.with_precision_and_scale(precision, 2).expect("a valid type"))
     };
-    let texts = StringArray::from_iter(numbers(7).map(|n| n.map(|n| format!("text {n}"))));
+    let strings = StringArray::from_iter(numbers(7).map(|n| n.map(|n| format!("text {n}"))));
     let plain: ArrayRef = Arc::new(Int32Array::from_iter_values(range.clone()));
     let mut columns: Vec<(&str, ArrayRef)> = vec![
         ("required", Arc::clone(&plain)),
         ("narrow", Arc::clone(&plain)),
-        ("text", Arc::new(texts)),
+        ("text", Arc::new(strings)),
         ("flag", Arc::new(BooleanArray::from_iter(numbers(4).map(|n| n.map(|n| n % 3 == 0))))),
         ("short", decimals(8)),
         ("long", decimals(25)),

@@ -60,7 +60,7 @@ pub(super) fn inline_location(
 }
 
 /// The name and the arguments of the table in a query that is `SELECT * FROM table` and no more.
-fn only_table(query: &Query) -> Option<(&ObjectName, Option<&[FunctionArg]>)> {
+pub(crate) fn only_table(query: &Query) -> Option<(&ObjectName, Option<&[FunctionArg]>)> {
     let SetExpr::Select(select) = query.body.as_ref() else { return None };
     let table = &select.from.first()?.relation;
     let TableFactor::Table { name, args, alias, sample: None, .. } = table else { return None };

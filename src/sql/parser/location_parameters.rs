@@ -66,7 +66,7 @@ impl Scope {
     }
 }
 
-/// Turns the parameters in the place of a location into marked strings.
+/// Turns the parameters that stand for locations into marked strings.
 pub(super) fn mark(tokens: &mut [TokenWithSpan]) {
     let (mut scope, mut outer) = (Scope::default(), Vec::new());
     for TokenWithSpan { token, .. } in tokens {

@@ -25,6 +25,7 @@ use crate::common::notes::{Note, NoteKind};
 use crate::common::row_edits::{ColumnEdits, RowEdits, split_row_id};
 use crate::engine::constraints::{RowChecks, check_unique};
 use crate::engine::forward::Batches;
+use crate::engine::instance::blocking;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::statements::dml::{check_not_null, conform, row_count};
 use crate::exec::spool::{Spool, SpoolWriter};
@@ -119,13 +120,6 @@ pub(super) async fn apply(
         blocking(move || writer.commit()).await?;
     }
     Ok(result)
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T> + Send + 'static,
-) -> Result<T> {
-    let failed = |error| Error::internal(format!("the writer task failed: {error}"));
-    tokio::task::spawn_blocking(work).await.map_err(failed)?
 }
 
 fn stream_spool(rows: Spool) -> Batches {

@@ -17,6 +17,7 @@ use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, NoteTag, Notes};
 use crate::engine::executor::Executor;
+use crate::engine::instance::{blocking, done};
 use crate::engine::statements::append_check;
 use crate::output::{
     OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
@@ -113,21 +114,11 @@ async fn fill(
         let _ = sender.send(Part::End).await;
     }
     drop(sender);
-    let written = writing.await.map_err(died)?;
+    let written = done(Some(writing)).await?;
     match failed {
         Some(error) => Err(error),
         None => written,
     }
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T> + Send + 'static,
-) -> Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(died)?
-}
-
-fn died(error: tokio::task::JoinError) -> Error {
-    Error::internal(format!("the writer task failed: {error}"))
 }
 
 impl Directory {

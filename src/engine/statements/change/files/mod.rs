@@ -11,13 +11,14 @@ use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use datafusion::sql::sqlparser::ast::{ObjectName, SetExpr, TableFactor};
+use datafusion::sql::sqlparser::ast::ObjectName;
 
 use super::target::{ChangeTarget, Verb};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::quote_literal;
 use crate::dataset::file_selection::{FileSelection, ScanHints};
 use crate::dataset::listing;
+use crate::engine::instance::blocking;
 use crate::engine::planner::Planner;
 use crate::engine::planner::open::OpenTable;
 use crate::engine::statements::copy::rewrite_options;
@@ -28,6 +29,7 @@ use crate::output::{FileOptions, PartitionedWriteOptions};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::view_key;
 use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::binder::view_location::only_table;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format::check_outside_table;
 
@@ -85,17 +87,9 @@ pub(super) async fn open_files(
 /// Whether a name is not a view, or one with all rows and columns of what it reads.
 fn is_whole_table(planner: &Planner<'_>, name: &ObjectName) -> bool {
     let Some(view) = planner.resolver().view_definition(&view_key(name)) else { return true };
-    let SetExpr::Select(select) = view.query.body.as_ref() else { return false };
-    let [from] = &select.from[..] else { return false };
-    let TableFactor::Table { name: inner, alias, args, sample: None, .. } = &from.relation else {
-        return false;
-    };
-    let first = inner.0.first().and_then(|part| part.as_ident());
-    let is_location = args.is_some() || first.is_some_and(|it| it.quote_style == Some('\''));
+    let Some((inner, args)) = only_table(&view.query) else { return false };
+    let is_location = args.is_some() || super::is_quoted(inner);
     !view.is_materialized
-        && alias.as_ref().is_none_or(|alias| alias.columns.is_empty())
-        && view.query.to_string().trim_start_matches("SELECT * ")
-            == format!("FROM {}", from.relation)
         && (is_location || view_key(inner) != view_key(name) && is_whole_table(planner, inner))
 }
 
@@ -124,8 +118,7 @@ async fn run_untimed<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let _paused = planner.executor.timer.pause();
-    let result = tokio::task::spawn_blocking(work).await;
-    result.map_err(|error| Error::internal(format!("opening the table failed: {error}")))?
+    blocking(work).await
 }
 
 fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions) {
