@@ -54,6 +54,9 @@ pub(super) struct Args {
     /// File with one user per line: name, read or write, password verifier
     #[arg(long, value_name = "FILE")]
     users: Option<PathBuf>,
+    /// Let this user see and cancel the statements of all users; can be repeated
+    #[arg(long = "admin", value_name = "USER")]
+    administrators: Vec<String>,
     /// Read a password from stdin, print its verifier for the users file, and exit
     #[arg(long, exclusive = true)]
     hash_password: bool,
@@ -185,6 +188,9 @@ fn serve(args: &Args) -> Result<()> {
         .allow_writes(args.allow_writes)
         .allow_plaintext(args.allow_plaintext)
         .limits(limits);
+    for user in &args.administrators {
+        builder = builder.administrator(user);
+    }
     if let Some(address) = args.flight {
         builder = builder.flight(address);
     }

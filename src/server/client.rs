@@ -8,9 +8,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::activity::{Activity, ActivityView, Entry};
 use super::error::{ClientError, Result, sqlstate};
-use super::execution::{Execution, Queue};
+use super::execution::Execution;
 use super::log::{Log, LogEntry};
+use super::queue::Queue;
+use super::throttle::Throttle;
 use super::tls::Tls;
 use super::{Access, Limits, ServerBuilder, Users};
 use crate::{Effect, Engine, Session, SessionOptions, Statement};
@@ -24,7 +27,10 @@ pub(super) struct Shared {
     allows_writes: bool,
     connections: Arc<Semaphore>,
     last_id: AtomicI32,
+    activity: Activity,
+    administrators: Vec<String>,
     pub users: Users,
+    pub throttle: Throttle,
     pub tls: Option<Tls>,
     pub limits: Limits,
     pub log: Log,
@@ -39,15 +45,20 @@ pub(super) struct Shared {
 
 impl Shared {
     pub(super) fn new(options: ServerBuilder) -> Self {
-        let ServerBuilder { engine, users, allows_writes, tls, limits, log, .. } = options;
+        let ServerBuilder {
+            engine, users, administrators, allows_writes, tls, limits, log, ..
+        } = options;
         Shared {
             engine,
             allows_writes,
             connections: Arc::new(Semaphore::new(limits.connections.min(Semaphore::MAX_PERMITS))),
             last_id: AtomicI32::new(0),
+            activity: Activity::default(),
+            administrators,
+            queue: Queue::new(&limits, users.count()),
             users,
+            throttle: Throttle::new(&limits),
             tls,
-            queue: Queue::new(&limits),
             limits,
             log,
             draining: CancellationToken::new(),
@@ -89,6 +100,7 @@ pub(super) struct Client {
     pub user: String,
     pub session: Session,
     pub may_write: bool,
+    pub entry: Arc<Entry>,
     /// The fields that begin its log lines.
     label: Arc<str>,
     _connection: OwnedSemaphorePermit,
@@ -107,31 +119,39 @@ impl Client {
             server.log.write(format_args!("{label} login=refused status={}", error.sqlstate));
             error.fatal()
         };
+        server.throttle.record(login, access.is_some());
         let access = access.ok_or_else(|| {
             let message = format!("password authentication failed for user \"{user}\"");
             refuse(ClientError::new(sqlstate::INVALID_PASSWORD, message))
         })?;
         let connection = server.admit_connection().map_err(refuse)?;
         let may_write = server.allows_writes && access == Access::Write;
+        let id = server.last_id.fetch_add(1, Ordering::Relaxed).wrapping_add(1) & i32::MAX;
         Ok(Client {
             server: Arc::clone(server),
-            id: server.last_id.fetch_add(1, Ordering::Relaxed).wrapping_add(1) & i32::MAX,
+            id,
             user: user.to_string(),
             session: server.new_session(!may_write),
             may_write,
+            entry: server.activity.add_client(id, login),
             label: label.into(),
             _connection: connection,
         })
     }
 
+    pub(super) fn activity(&self) -> ActivityView {
+        self.server.activity.view(&self.user, self.server.administrators.contains(&self.user))
+    }
+
+    /// Records the start of a statement.
     pub(super) fn log(&self, sql: &str) -> LogEntry {
+        self.entry.set_query(sql);
         LogEntry::new(self.server.log.clone(), Arc::clone(&self.label), sql)
     }
 
     /// Runs the parser of a text. Only a failure is logged.
     pub(super) async fn parse<T>(&self, sql: &str, parse: impl FnOnce() -> Result<T>) -> Result<T> {
-        let mut execution =
-            (sql.len() >= LONG_TEXT_BYTES).then(|| Execution::new(&self.server, None));
+        let mut execution = (sql.len() >= LONG_TEXT_BYTES).then(|| Execution::new(self, None));
         let admitted = match &mut execution {
             Some(execution) => execution.admit().await,
             None => Ok(()),

@@ -121,7 +121,7 @@ impl From<Error> for ClientError {
         own.0.hints = match error.code() {
             // The engine's hints name a flag that does not apply to a client.
             ErrorCode::OutOfMemory => {
-                vec!["the limit is set with --statement-memory when the server starts".into()]
+                vec!["the server sets the limits with --memory and --statement-memory".into()]
             }
             _ => error.hints().to_vec(),
         };

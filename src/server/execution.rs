@@ -5,19 +5,21 @@
 //! has much left to compute.
 
 use std::collections::HashSet;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::{DataType, UInt64Type};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::Limits;
-use super::client::Shared;
+use super::activity::Status;
+use super::client::{Client, Shared};
 use super::error::{ClientError, Result, sqlstate};
+use super::queue::Slot;
 use crate::{
     AnswerStream, Description, Error, ErrorKind, Handle, Note, Params, Session, Statement,
 };
@@ -27,22 +29,6 @@ const CLIENT_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// How many batches a statement may return after a pause without a slot. A few are ready by then.
 const RESUMED_BATCHES_MAX: usize = 8;
-
-#[derive(Debug)]
-pub(super) struct Queue {
-    running: Arc<Semaphore>,
-    waiting: Semaphore,
-}
-
-impl Queue {
-    pub(super) fn new(limits: &Limits) -> Self {
-        let semaphore = |count: usize| Semaphore::new(count.min(Semaphore::MAX_PERMITS));
-        Queue {
-            running: Arc::new(semaphore(limits.running_statements.max(1))),
-            waiting: semaphore(limits.queued_statements),
-        }
-    }
-}
 
 /// Cancels a statement, whether it is queued or running. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -57,7 +43,7 @@ impl Canceller {
         self.stop(ClientError::new(sqlstate::QUERY_CANCELED, "statement canceled by the client"));
     }
 
-    fn stop(&self, cause: ClientError) {
+    pub(super) fn stop(&self, cause: ClientError) {
         self.cause.get_or_init(|| cause);
         self.token.cancel();
         self.handle.cancel();
@@ -79,7 +65,9 @@ impl Canceller {
 pub(super) struct Execution {
     server: Arc<Shared>,
     canceller: Canceller,
-    slot: Option<OwnedSemaphorePermit>,
+    user: String,
+    status: Arc<Status>,
+    slot: Option<Slot>,
     stream: Option<AnswerStream>,
     /// Whether the current statement has a RETURNING clause.
     pub(super) has_returning: bool,
@@ -88,25 +76,23 @@ pub(super) struct Execution {
     /// The notes of the statements that it has run before the current one.
     earlier_notes: Vec<Note>,
     reported_notes: HashSet<String>,
+    /// The client's timeout, which applies to each command on a cursor.
+    command_timer: Option<AbortOnDropHandle<()>>,
+    /// The server's timeout, which also ends a forgotten cursor.
     _timer: AbortOnDropHandle<()>,
 }
 
 impl Execution {
     /// Starts the clock. The client's `timeout` can only shorten that of the server.
-    pub(super) fn new(server: &Arc<Shared>, timeout: Option<Duration>) -> Self {
-        let canceller = Canceller::default();
-        let limit = server.limits.statement_timeout;
-        let timeout = timeout.unwrap_or(limit).min(limit);
-        let (stopped, timed) = (server.stopped.clone(), canceller.clone());
-        let timer = tokio::spawn(async move {
-            let result = tokio::time::timeout(timeout, stopped.cancelled()).await;
-            timed.stop(
-                result.map_or_else(|_| timed_out(timeout, limit), |()| ClientError::shutdown()),
-            );
-        });
-        Execution {
+    pub(super) fn new(client: &Client, timeout: Option<Duration>) -> Self {
+        let (server, status) = (&client.server, client.entry.add_statement());
+        let canceller = status.canceller.clone();
+        let timer = start_timer(server, &canceller, server.limits.statement_timeout);
+        let mut execution = Execution {
             server: Arc::clone(server),
             canceller,
+            user: client.user.clone(),
+            status,
             slot: None,
             stream: None,
             has_returning: false,
@@ -114,7 +100,20 @@ impl Execution {
             batches_without_slot: 0,
             earlier_notes: Vec::new(),
             reported_notes: HashSet::new(),
-            _timer: AbortOnDropHandle::new(timer),
+            command_timer: None,
+            _timer: timer,
+        };
+        execution.resume(timeout);
+        execution
+    }
+
+    /// Starts the clock of a command, unless it is running.
+    pub(super) fn resume(&mut self, timeout: Option<Duration>) {
+        self.status.is_suspended.store(false, Relaxed);
+        if self.command_timer.is_none() {
+            self.command_timer = timeout
+                .filter(|timeout| *timeout < self.server.limits.statement_timeout)
+                .map(|timeout| start_timer(&self.server, &self.canceller, timeout));
         }
     }
 
@@ -124,34 +123,26 @@ impl Execution {
 
     /// Takes a slot if one is free. Returns whether it has one.
     fn try_admit(&mut self) -> bool {
-        let running = &self.server.queue.running;
-        self.slot = self.slot.take().or_else(|| Arc::clone(running).try_acquire_owned().ok());
+        self.slot = self.slot.take().or_else(|| self.server.queue.try_take(&self.user));
+        self.status.is_queued.store(false, Relaxed);
         self.slot.is_some()
     }
 
     /// Waits for a slot, unless it has one.
     pub(super) async fn admit(&mut self) -> Result<()> {
-        if self.try_admit() {
-            return Ok(());
-        }
-        let server = Arc::clone(&self.server);
-        let (queue, limits) = (&server.queue, &server.limits);
-        let _waiting = queue.waiting.try_acquire().map_err(|_| {
-            let (running, queued) = (limits.running_statements, limits.queued_statements);
-            let message =
-                format!("too many statements (limit: {running} running, {queued} queued)");
-            ClientError::new(sqlstate::INSUFFICIENT_RESOURCES, message)
-                .hint("try again later, or restart the server with a higher --max-queued")
-        })?;
-        self.wait_for_slot().await
+        self.resume(None);
+        if self.try_admit() { Ok(()) } else { self.wait_for_slot(true).await }
     }
 
-    async fn wait_for_slot(&mut self) -> Result<()> {
-        let slot = Arc::clone(&self.server.queue.running).acquire_owned();
+    async fn wait_for_slot(&mut self, is_new: bool) -> Result<()> {
+        let slot = self.server.queue.enqueue(&self.user, is_new);
+        self.status.is_queued.store(true, Relaxed);
         self.slot = self.canceller.token.run_until_cancelled(slot).await.and_then(Result::ok);
+        self.status.is_queued.store(false, Relaxed);
         match (&self.slot, self.canceller.cause.get()) {
+            (Some(_), _) => Ok(()),
             (None, Some(cause)) => Err(cause.clone().detail("it was waiting for other statements")),
-            _ => Ok(()),
+            (None, None) => Err(queue_is_full(&self.server.limits)),
         }
     }
 
@@ -193,10 +184,11 @@ impl Execution {
     }
 
     pub(super) async fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
+        self.resume(None);
         if self.client_wait < CLIENT_WAIT_MAX && !self.try_admit() {
             self.batches_without_slot += 1;
             if self.batches_without_slot > RESUMED_BATCHES_MAX {
-                self.wait_for_slot().await?;
+                self.wait_for_slot(false).await?;
             }
         }
         let Some(stream) = &mut self.stream else { return Ok(None) };
@@ -220,9 +212,11 @@ impl Execution {
         notes
     }
 
-    /// Lets another statement run while this one is paused.
+    /// Lets another statement run while this one waits for the next command of its client.
     pub(super) fn release_slot(&mut self) {
         (self.slot, self.batches_without_slot) = (None, 0);
+        self.command_timer = None;
+        self.status.is_suspended.store(true, Relaxed);
     }
 
     /// Waits for the client to take rows.
@@ -234,7 +228,7 @@ impl Execution {
             return sent;
         }
         self.client_wait = CLIENT_WAIT_MAX;
-        self.release_slot();
+        self.slot = None;
         send.await
     }
 }
@@ -255,6 +249,24 @@ pub(super) fn written_count(batch: &RecordBatch, has_returning: bool) -> Result<
     };
     let counts = arrow::compute::cast(column, &DataType::UInt64)?;
     Ok(counts.as_primitive::<UInt64Type>().iter().flatten().fold(0, u64::saturating_add))
+}
+
+/// Stops a statement after a time, or when the server stops.
+fn start_timer(server: &Shared, canceller: &Canceller, timeout: Duration) -> AbortOnDropHandle<()> {
+    let limit = server.limits.statement_timeout;
+    let (stopped, canceller) = (server.stopped.clone(), canceller.clone());
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        let result = tokio::time::timeout(timeout, stopped.cancelled()).await;
+        canceller
+            .stop(result.map_or_else(|_| timed_out(timeout, limit), |()| ClientError::shutdown()));
+    }))
+}
+
+fn queue_is_full(limits: &Limits) -> ClientError {
+    let (running, queued) = (limits.running_statements, limits.queued_statements);
+    let message = format!("too many statements (limit: {running} running, {queued} queued)");
+    ClientError::new(sqlstate::INSUFFICIENT_RESOURCES, message)
+        .hint("try again later, or restart the server with a higher --max-queued")
 }
 
 fn timed_out(timeout: Duration, limit: Duration) -> ClientError {

@@ -11,7 +11,7 @@ pub(super) const CURSORS_MAX: usize = 32;
 /// The longest name of a prepared statement, a cursor or a savepoint.
 pub(super) const NAME_BYTES_MAX: usize = 1024;
 
-/// The most connections of one protocol that have not logged in yet. Further ones wait.
+/// The most connections of one protocol that have not logged in yet.
 pub(super) const PENDING_LOGINS_MAX: usize = 256;
 
 /// What clients may use. No statement can raise these limits.
@@ -20,7 +20,8 @@ pub(super) const PENDING_LOGINS_MAX: usize = 256;
 pub struct Limits {
     /// The most clients that are logged in at once.
     pub connections: usize,
-    /// The most statements that run at once.
+    /// The most statements that run at once. With several users, up to a quarter of them are
+    /// reserved for users who have none running.
     pub running_statements: usize,
     /// The most statements that wait for one of those to end.
     pub queued_statements: usize,

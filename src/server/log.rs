@@ -50,10 +50,7 @@ pub(super) struct LogEntry {
 
 impl LogEntry {
     pub(super) fn new(log: Log, client: Arc<str>, sql: &str) -> Self {
-        let sql = match sql.char_indices().nth(SQL_CHARS_MAX) {
-            Some((end, _)) => format!("{}...", &sql[..end]),
-            None => sql.to_string(),
-        };
+        let sql = shorten(sql);
         LogEntry { log, client, sql, started: Instant::now(), status: "unfinished", row_count: 0 }
     }
 
@@ -74,5 +71,12 @@ impl Drop for LogEntry {
         let LogEntry { log, client, sql, started, status, row_count } = self;
         let ms = started.elapsed().as_secs_f64() * 1000.0;
         log.write(format_args!("{client} status={status} rows={row_count} ms={ms:.1} sql={sql:?}"));
+    }
+}
+
+pub(super) fn shorten(text: &str) -> String {
+    match text.char_indices().nth(SQL_CHARS_MAX) {
+        Some((end, _)) => format!("{}...", &text[..end]),
+        None => text.to_string(),
     }
 }

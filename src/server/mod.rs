@@ -19,6 +19,7 @@
 //!
 //! This module uses only the public API of the crate.
 
+mod activity;
 mod client;
 mod error;
 mod execution;
@@ -27,7 +28,9 @@ mod limits;
 mod listener;
 mod log;
 pub(crate) mod postgres;
+mod queue;
 mod tables;
+mod throttle;
 mod tls;
 mod users;
 
@@ -58,6 +61,7 @@ const CANCEL_WAIT: Duration = Duration::from_secs(6);
 pub struct ServerBuilder {
     engine: Engine,
     users: Users,
+    administrators: Vec<String>,
     address: SocketAddr,
     flight_address: Option<SocketAddr>,
     allows_writes: bool,
@@ -86,6 +90,13 @@ impl ServerBuilder {
     #[must_use]
     pub fn allow_writes(mut self, is_on: bool) -> Self {
         self.allows_writes = is_on;
+        self
+    }
+
+    /// Lets a user see and cancel the statements of all users. It gives no other rights.
+    #[must_use]
+    pub fn administrator(mut self, user: &str) -> Self {
+        self.administrators.push(user.to_string());
         self
     }
 
@@ -122,10 +133,15 @@ impl ServerBuilder {
     /// Starts to accept connections, on threads of its own.
     ///
     /// # Errors
-    /// When there is no user, or an address cannot be used or needs TLS.
+    /// When there is no user, an administrator is not a user, or an address cannot be used or needs
+    /// TLS.
     pub fn start(self) -> Result<Server> {
-        if self.users.is_empty() {
+        if self.users.count() == 0 {
             return Err(Error::usage("the server has no users"));
+        }
+        if let Some(name) = self.administrators.iter().find(|name| !self.users.contains(name)) {
+            return Err(Error::usage(format!("the administrator `{name}` is not a user"))
+                .hint("add the user to the file given with --users"));
         }
         let addresses = [Some(self.address), self.flight_address].into_iter().flatten();
         let mut exposed = addresses.filter(|address| !address.ip().to_canonical().is_loopback());
@@ -174,6 +190,7 @@ impl Server {
         ServerBuilder {
             engine,
             users,
+            administrators: Vec::new(),
             address: ([127, 0, 0, 1], DEFAULT_PORT).into(),
             flight_address: None,
             allows_writes: false,

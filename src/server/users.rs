@@ -92,8 +92,12 @@ impl Users {
         Ok(format!("{PREFIX}{iterations}:{salt}${stored}:{server}"))
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.by_name.is_empty()
+    pub(super) fn count(&self) -> usize {
+        self.by_name.len()
+    }
+
+    pub(super) fn contains(&self, name: &str) -> bool {
+        self.by_name.contains_key(name)
     }
 
     /// The verifier and the rights of a user. An unknown name gets a verifier that matches nothing.

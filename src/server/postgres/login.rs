@@ -16,6 +16,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
 
 use super::wire::{Wire, protocol_violation};
 use crate::server::client::{Client, Login, Shared};
@@ -54,7 +56,9 @@ pub(super) struct LoggedIn {
 impl Authenticator {
     pub(super) fn new(server: Arc<Shared>) -> Self {
         let mut scram = ScramServerAuth::new();
-        if let Some(tls) = &server.tls {
+        if let Some(tls) = &server.tls
+            && !is_signed_with_eddsa(&tls.certificates)
+        {
             // If this fails, channel binding is not offered.
             let _ = scram.configure_certificate(&tls.certificates);
         }
@@ -145,9 +149,12 @@ impl Authenticator {
             wire.send(&NegotiateProtocolVersion::new(Startup::PROTOCOL_VERSION_3_0, extensions))?;
         }
         let user = startup.parameters.get("user").map_or("", String::as_str);
+        let login = Login { protocol: "postgres", peer, user };
+        if let Some(delay) = self.server.throttle.delay(login) {
+            tokio::time::sleep(delay).await;
+        }
         let access = self.authenticate(wire, user).await?;
-        let client =
-            Client::log_in(&self.server, Login { protocol: "postgres", peer, user }, access)?;
+        let client = Client::log_in(&self.server, login, access)?;
         wire.send(&Authentication::Ok)?;
         Ok(Some((client, startup)))
     }
@@ -188,6 +195,15 @@ impl Authenticator {
             Err(error) => Err(invalid(error)),
         }
     }
+}
+
+/// Channel binding uses the hash function of the certificate's signature, and EdDSA names none.
+fn is_signed_with_eddsa(certificates: &[u8]) -> bool {
+    /// The identifiers of Ed25519 and Ed448 in DER, each followed by the header of a signature.
+    const SIGNATURES: [&[u8]; 2] =
+        [b"\x06\x03\x2b\x65\x70\x03\x41", b"\x06\x03\x2b\x65\x71\x03\x73"];
+    CertificateDer::from_pem_slice(certificates)
+        .is_ok_and(|der| SIGNATURES.iter().any(|start| memchr::memmem::find(&der, start).is_some()))
 }
 
 async fn challenge(wire: &mut Wire, message: Authentication) -> Result<PasswordMessageFamily> {

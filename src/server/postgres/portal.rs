@@ -140,11 +140,13 @@ impl Connection {
             }
             Command::Declare { name, query, is_binary, is_held } => {
                 self.check_room_for_portal(name)?;
+                let mut rows = self.start_read(query, &portal.params).await?;
+                rows.execution.release_slot();
                 let cursor = Portal {
                     prepared: Arc::clone(&prepared),
                     params: Bindings::default(),
                     formats: Formats::new(vec![i16::from(*is_binary)])?,
-                    rows: Some(self.start_read(query, &portal.params).await?),
+                    rows: Some(rows),
                     is_held: *is_held,
                     sends_description: false,
                     row_count: 0,
@@ -253,7 +255,11 @@ impl Connection {
                 return Err(error);
             }
         }
-        let remaining = count - portal.row_count;
+        let remaining = match count {
+            // This repeats the current row, if there is one.
+            0 => u64::from(rows.step_back()),
+            _ => count - portal.row_count,
+        };
         let (format, wanted) = match skips_rows {
             true => (RowFormat::Skip, remaining),
             false => (RowFormat::Data(&formats), remaining.min(limit)),

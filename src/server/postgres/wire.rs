@@ -56,8 +56,11 @@ impl Wire {
                 self.context.awaiting_frontend_startup = false;
                 return Ok(received);
             }
-            if self.input.is_empty() && self.input.capacity() > FLUSH_BYTES {
-                self.input = BytesMut::new();
+            // An empty buffer keeps its largest allocation, of which `capacity` shows only the rest.
+            for buffer in [&mut self.input, &mut self.output] {
+                if buffer.is_empty() {
+                    *buffer = BytesMut::new();
+                }
             }
             self.read_more().await?;
         }
