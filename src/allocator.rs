@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicIsize};
 
 use mimalloc::MiMalloc;
 
-use crate::engine::{RELEASE_FREE_MEMORY, count_allocation, granted};
+use crate::engine::{RELEASE_FREE_MEMORY, count_allocation, follow_tasks, granted};
 
 /// Freed memory is kept for the next statement, because the kernel would zero each page again.
 const KEPT_MS: std::ffi::c_long = 10_000;
@@ -29,6 +29,8 @@ static COUNTED_BYTES: AtomicIsize = AtomicIsize::new(0);
 /// Configures the allocator. Call it once, before the first statement.
 pub fn configure() {
     keep_free_memory(KEPT_MS);
+    RELEASE_FREE_MEMORY.get_or_init(|| release_free_memory);
+    follow_tasks();
 }
 
 /// Turns off huge pages until much memory is in use. This affects the whole process, so it is only
@@ -41,7 +43,6 @@ pub fn defer_huge_pages() {
 /// For use under a memory limit, against which freed memory and partly used huge pages count.
 pub fn minimize_retained_memory() {
     keep_free_memory(KEPT_UNDER_LIMIT_MS);
-    RELEASE_FREE_MEMORY.get_or_init(|| release_free_memory);
     AWAITS_HUGE_PAGES.store(false, Relaxed);
     allow_huge_pages(false);
 }
@@ -93,7 +94,7 @@ fn keep_free_memory(for_ms: std::ffi::c_long) {
     }
 }
 
-/// mimalloc; a statement that asks it for more at once than it can have fails, and the process goes on.
+/// mimalloc; a statement that asks it for more at once than the machine has fails alone.
 #[derive(Debug)]
 pub struct Allocator;
 

@@ -91,7 +91,9 @@ impl Runner {
         let work = async move {
             let error = tokio::select! {
                 biased;
-                started = done(Some(lease.spawn(catch_panic(work)))) => return started?,
+                started = done(Some(lease.spawn(catch_panic(work)))) => {
+                    return Ok(started??.map_err(|error| lease.explain(error)));
+                }
                 error = cancellation.after(timer.given_up()) => error,
                 error = cancellation.ignored() => error,
                 error = cancellation.after(memory_exceeded(&engine, &lease)) => {
@@ -99,8 +101,7 @@ impl Runner {
                     error
                 }
             };
-            lease.abandon();
-            Err(error)
+            Err(lease.fail(error))
         };
         let started = done(self.session.runtime.engine().workers.wait(work)).await?;
         started.and_then(|started| Ok(started?.with_origin(origin))).map_err(|error| {
