@@ -20,7 +20,7 @@ use crate::sql::binder::identifiers::{
 };
 use crate::sql::statement::copy::from_create_table;
 use crate::sql::statement::table_names::{
-    MAIN_SCHEMA, change_references, created_name, is_in_main,
+    MAIN_SCHEMA, change_references, created_name, is_database_name, is_in_main,
 };
 use crate::storage::catalog::Kind;
 
@@ -173,8 +173,8 @@ impl SessionCatalog {
         self.check_stored_key(name)
     }
 
-    /// A renamed table stays in its schema. For compatibility, one in memory moves to the default
-    /// schema if the session has no search path.
+    /// A renamed table or view stays in its schema. For compatibility, a table in memory moves to the
+    /// default schema if the session has no search path.
     fn resolve_rename(&self, alter: &mut AlterTable) -> Result<()> {
         let [AlterTableOperation::RenameTable { table_name: RenameTableNameKind::To(new) }] =
             &mut alter.operations[..]
@@ -182,7 +182,9 @@ impl SessionCatalog {
             return Ok(());
         };
         let old = table_reference(&alter.name)?;
-        let stays = self.is_stored(&old) || !self.search_path().is_empty();
+        let stays = self.is_stored(&old)
+            || self.is_view(&relation_key(&old))
+            || !self.search_path().is_empty();
         self.resolve_new_name(new, old.schema().filter(|_| stays).unwrap_or(DEFAULT_SCHEMA))
     }
 
@@ -221,8 +223,7 @@ impl SessionCatalog {
     }
 
     pub(super) fn is_own_database(&self, name: &Ident) -> bool {
-        [DATABASE, DATAFUSION_CATALOG, "memory"].iter().any(|own| is_same_name(own, &name.value))
-            && !self.is_other_database(name)
+        is_database_name(name) && !self.is_other_database(name)
     }
 
     /// Whether CREATE DATABASE has added this database. DataFusion resolves the names in it.

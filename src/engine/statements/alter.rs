@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::alteration::Alteration;
 use super::dml::{as_mem_table, check_not_view, not_a_table};
 use super::query::{NewTable, plan_command};
+use super::view::{rename_view, undefined_view};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::engine::constraints::{all_declarations, find_column, table_declarations};
@@ -28,6 +29,7 @@ use crate::engine::stored::rows::check_stored_rows;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::as_identifier;
 use crate::sql::binder::identifiers::{self, is_same_name, name_parts, table_reference, view_key};
+use crate::sql::statement::rename_view::is_alter_view;
 
 pub(super) async fn plan_alter_table(
     planner: &mut Planner<'_>,
@@ -38,18 +40,17 @@ pub(super) async fn plan_alter_table(
     let Some(SqlStatement::AlterTable(alter)) = identifiers::sql_of(&statement) else {
         return Err(Error::internal("expected ALTER TABLE"));
     };
-    let is_missing = planner.catalog.relation_kind(&view_key(&alter.name)).is_none()
+    let key = view_key(&alter.name);
+    let is_missing = planner.catalog.relation_kind(&key).is_none()
         && !is_location(&alter.name)
         && !planner.catalog.context().table_exist(table_reference(&alter.name)?).unwrap_or(false);
     match &alter.operations[..] {
         _ if alter.if_exists && is_missing => Ok(Planned::done()),
+        _ if is_alter_view(alter) && !planner.catalog.is_view(&key) => {
+            Err(undefined_view(&key).hint("to rename a table, use ALTER TABLE"))
+        }
         [AlterTableOperation::RenameTable { table_name: RenameTableNameKind::To(new) }] => {
-            rename(
-                planner.resolver(),
-                &planner.executor,
-                &alter.name.to_string(),
-                &new.to_string(),
-            )?;
+            rename(planner.resolver(), &planner.executor, &alter.name, new)?;
             Ok(Planned::done())
         }
         [operation] => {
@@ -171,7 +172,7 @@ async fn tables_with_index(catalog: &SessionCatalog, schema: &str, index: &str) 
     tables.into_iter().map(|(it, _)| qualified_name(schema, build::name(it.name))).collect()
 }
 
-fn is_location(name: &ObjectName) -> bool {
+pub(super) fn is_location(name: &ObjectName) -> bool {
     name_parts(name).iter().any(|part| part.quote_style == Some('\''))
 }
 
@@ -244,21 +245,31 @@ async fn finish(
     Box::pin(plan_command(planner, build::statement(create.build()), table, request)).await
 }
 
-fn rename(resolver: Resolver<'_>, executor: &Executor, old: &str, new: &str) -> Result<()> {
+fn rename(
+    resolver: Resolver<'_>,
+    executor: &Executor,
+    old: &ObjectName,
+    new: &ObjectName,
+) -> Result<()> {
     let context = resolver.catalog.context();
-    let name = TableReference::parse_str(new);
-    if resolver.view(&relation_key(&name)).is_some() || context.table_exist(name.clone())? {
+    let (key, name) = (view_key(old), TableReference::parse_str(&new.to_string()));
+    let is_view = resolver.catalog.is_view(&key);
+    if resolver.view(&relation_key(&name)).is_some()
+        || context.table_exist(name.clone())?
+        || is_view && resolver.catalog.relation_kind(&view_key(new)).is_some()
+    {
         return Err(Error::sql(format!("table or view {new} already exists"))
             .with_code(ErrorCode::DuplicateObject)
             .hint(format!("choose another name, or DROP TABLE {new} first")));
     }
+    if is_view {
+        return rename_view(resolver.catalog, executor, &key, new);
+    }
+    let old = &old.to_string();
     if let Some(table) = resolver.catalog.stored_table(&TableReference::parse_str(old))? {
         return redeclare_stored(resolver.catalog, executor, &table, &name, &table.declared);
     }
-    let table = match resolver.catalog.is_view(&relation_key(&TableReference::parse_str(old))) {
-        true => None,
-        false => context.deregister_table(TableReference::parse_str(old))?,
-    };
+    let table = context.deregister_table(TableReference::parse_str(old))?;
     context.register_table(name, table.ok_or_else(|| not_a_table(old))?)?;
     Ok(())
 }

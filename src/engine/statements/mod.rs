@@ -4,11 +4,13 @@
 
 mod alter;
 mod alteration;
+mod analyze;
 mod append_check;
 pub(super) mod change;
 pub(crate) mod copy;
 pub(super) mod describe;
 pub(super) mod dml;
+mod drop_relations;
 mod explain;
 mod insert;
 pub(super) mod macros;
@@ -26,9 +28,11 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use self::alter::{create_index, drop_index, plan_alter_table, set_comment};
+use self::analyze::plan_analyze;
 use self::change::{is_checked_insert, plan_change};
 use self::copy::plan_copy;
 use self::describe::plan_description;
+use self::drop_relations::{drop_relations, drops_relations};
 use self::explain::plan_explain;
 use self::insert::{plan_insert, targets_files};
 use self::macros::{create_macro, drop_macros, drops_macros};
@@ -37,7 +41,7 @@ use self::query::plan_with_datafusion;
 use self::set::change_setting;
 use self::show::{plan_show, show_tables};
 use self::summarize::plan_summarize;
-use self::view::{create_view, drop_views, drops_views};
+use self::view::create_view;
 use super::materialized_view::{plan_refresh, refresh_view};
 use super::params::Params;
 use super::planner::{Planned, Planner, Request};
@@ -148,11 +152,8 @@ pub(super) async fn dispatch(
             object_type: ObjectType::Sequence, names, if_exists, ..
         }) => drop_sequences(planner, names, *if_exists).await,
         Some(SqlStatement::CreateView(_)) => create_view(planner, parsed, request).await,
-        Some(SqlStatement::Drop { object_type, names, if_exists, .. })
-            if drops_views(planner.catalog, object_type, names) =>
-        {
-            drop_views(planner.catalog, &planner.executor, names, *if_exists)
-        }
+        Some(sql) if drops_relations(planner.catalog, sql) => drop_relations(planner, sql),
+        Some(SqlStatement::Analyze(analyze)) => Box::pin(plan_analyze(planner, analyze)).await,
         Some(SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) => {
             create_macro(planner, parsed, request).await
         }

@@ -1,4 +1,4 @@
-//! CREATE VIEW and DROP VIEW.
+//! CREATE VIEW, and the renaming of a view.
 //!
 //! A view holds syntax, not a plan, so that every statement lists its files again. An external
 //! table is a view.
@@ -9,7 +9,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{ObjectName, ObjectType, Statement as SqlStatement};
+use datafusion::sql::sqlparser::ast::{ObjectName, Query, Statement as SqlStatement};
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::provider::file_bytes;
@@ -21,13 +21,14 @@ use crate::engine::session_catalog::{SessionCatalog, View};
 use crate::engine::session_options::check_room_for_definition;
 use crate::engine::statement::Statement;
 use crate::engine::stored::IfExists;
-use crate::engine::stored::ddl::{drop_stored, store_view};
+use crate::engine::stored::ddl::{rename_stored_view, store_view};
 use crate::optimizer::logical::tie_break;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{self, view_key};
 use crate::sql::binder::tables::check_no_nested_statement;
 use crate::sql::desugar;
 use crate::sql::parser::markers::without_markers;
+use crate::sql::statement::rename_view::replace_view_name;
 use crate::storage::catalog::Kind;
 
 pub(super) async fn create_view(
@@ -69,8 +70,7 @@ pub(super) async fn create_view(
     if view.materialized && !keeps_existing {
         populate_view(planner, &name, query.clone()).await?;
     } else {
-        let check = Statement::new(build::statement(query.clone()), "".into());
-        Box::pin(check_view(planner, &check)).await?;
+        Box::pin(check_query(planner, query.clone())).await?;
     }
     if is_stored {
         let if_exists = IfExists::new(view.or_replace, view.if_not_exists);
@@ -95,8 +95,9 @@ pub(super) async fn create_view(
     Ok(Planned::done())
 }
 
-/// Plans the query of a view for its errors.
-async fn check_view(planner: &mut Planner<'_>, statement: &Statement) -> Result<()> {
+/// Plans a query for its errors.
+pub(super) async fn check_query(planner: &mut Planner<'_>, query: Query) -> Result<()> {
+    let statement = &Statement::new(build::statement(query), "".into());
     let mut parsed = statement.parsed.clone();
     planner.catalog.resolve_table_case(&mut parsed);
     let request = Request { statement, params: &Params::new() };
@@ -116,38 +117,30 @@ async fn check_view(planner: &mut Planner<'_>, statement: &Statement) -> Result<
         .await
 }
 
-pub(super) fn drops_views(
-    catalog: &SessionCatalog,
-    object_type: &ObjectType,
-    names: &[ObjectName],
-) -> bool {
-    let is_view = |name| catalog.is_view(&view_key(name));
-    matches!(object_type, ObjectType::View | ObjectType::MaterializedView)
-        || *object_type == ObjectType::Table && names.iter().all(is_view)
-}
-
-pub(super) fn drop_views(
+/// Gives the view with this key an unused name. A materialized one is computed again when it is read.
+pub(super) fn rename_view(
     catalog: &SessionCatalog,
     executor: &Executor,
-    names: &[ObjectName],
-    if_exists: bool,
-) -> Result<Planned> {
-    let names: Vec<String> = names.iter().map(view_key).collect();
-    if let Some(missing) = names.iter().find(|name| !if_exists && !catalog.is_view(name)) {
-        return Err(Error::sql(format!("view `{missing}` does not exist"))
-            .with_code(ErrorCode::UndefinedTable));
+    key: &str,
+    name: &ObjectName,
+) -> Result<()> {
+    let Some(view) = catalog.temporary_view(key) else {
+        rename_stored_view(catalog, executor, key, name)?;
+        discard_view_store(catalog, &executor.runtime, key);
+        return Ok(());
+    };
+    let source = view.source.as_deref().map(|text| replace_view_name(text, name)).transpose()?;
+    executor.commit()?;
+    if view.is_materialized {
+        discard_view_store(catalog, &executor.runtime, key);
     }
-    let is_stored = |name: &&String| catalog.stored_kind(name) == Some(Kind::View);
-    let stored: Vec<String> = names.iter().filter(is_stored).cloned().collect();
-    drop_stored(catalog, executor, &stored, false)?;
-    for name in &names {
-        let own = catalog.remove_view(name);
-        // A temporary view may hide a materialized one of the catalog.
-        if own.is_some_and(|view| view.is_materialized) || stored.contains(name) {
-            discard_view_store(catalog, &executor.runtime, name);
-        }
-    }
-    Ok(Planned::done())
+    catalog.remove_view(key);
+    catalog.add_view(view_key(name), View { source: source.map(Arc::from), ..view });
+    Ok(())
+}
+
+pub(super) fn undefined_view(key: &str) -> Error {
+    Error::sql(format!("view `{key}` does not exist")).with_code(ErrorCode::UndefinedTable)
 }
 
 /// The table of a query that only selects columns from files.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use datafusion::sql::sqlparser::ast::{ObjectName, Statement as SqlStatement};
 
 use super::definitions::{Definitions, Entry, Object, base_line};
 use super::schema::Snapshot;
@@ -24,6 +24,7 @@ use crate::sql::ast::build;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::locations::anchor_locations;
 use crate::sql::parser::markers::without_markers;
+use crate::sql::statement::rename_view::replace_view_name;
 use crate::sql::types::logical::LogicalTypes;
 use crate::storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
 
@@ -192,6 +193,28 @@ pub(in crate::engine) fn store_view(
     persistent
         .commit(None, executor, |now| now.create_relation(Kind::View, key, text, if_exists))?;
     resolver.catalog.drop_own_relation(key)
+}
+
+/// Renames the view with this key. The rest of its file stays, including its base directory.
+pub(in crate::engine) fn rename_stored_view(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    key: &str,
+    name: &ObjectName,
+) -> Result<()> {
+    let persistent = &catalog.open_snapshot()?.catalog;
+    persistent.commit(None, executor, |now| {
+        let old = now.relations.get(key).filter(|entry| entry.file.kind == Kind::View);
+        let old = old.ok_or_else(|| Error::undefined_table(key))?;
+        old.object.clone()?;
+        let text = now.files.get(&old.file).and_then(|text| text.as_deref().ok());
+        let text = replace_view_name(text.unwrap_or_default(), name)?;
+        reload(Kind::View, &text, &persistent.store).ok_or_else(|| not_storable(Kind::View))?;
+        let new_key = identifiers::view_key(name);
+        let mut changes = now.create_relation(Kind::View, &new_key, text, IfExists::Fail)?;
+        changes.push(delete(&old.file));
+        Ok(changes)
+    })
 }
 
 pub(in crate::engine) fn store_macro(

@@ -99,9 +99,12 @@ impl Connection {
         }
     }
 
-    /// Checks that the transaction permits a statement with this effect.
+    /// Checks that the transaction permits a statement with this effect, and passes its mode to the
+    /// engine, which alone sees a `nextval` in a view or macro.
     pub(super) fn check_transaction_mode(&self, effect: Effect) -> Result<()> {
-        if effect != Effect::Write || self.settings.lock().get(READ_ONLY) == "off" {
+        let is_read_only = self.settings.lock().get(READ_ONLY) != "off";
+        self.client.session.set_read_only(is_read_only);
+        if effect != Effect::Write || !is_read_only {
             return Ok(());
         }
         Err(ClientError::new(sqlstate::READ_ONLY, "cannot write in a read-only transaction"))

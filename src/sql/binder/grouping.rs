@@ -19,6 +19,7 @@ use super::select_list::find_item;
 use super::unnest::plan_unnests;
 use super::{Binder, Interrupt, Result};
 use crate::common::error::{Error, ErrorCode, Place};
+use crate::common::row_edits::ROW_ID;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::workarounds::functional_dependencies;
 use crate::sql::ast::inspect::{args_of_call, as_identifier, unparenthesized};
@@ -289,6 +290,13 @@ fn is_determined_by(column: &Column, keys: &[Expr], input: &LogicalPlan) -> Resu
 }
 
 fn ungrouped_column(column: &Column, input: &Input) -> Interrupt {
+    // The statement was lowered to this query, so the user cannot add a GROUP BY.
+    if input.columns().iter().any(|own| own.name == ROW_ID) {
+        let error = Error::sql("aggregate functions are not allowed in UPDATE or MERGE")
+            .with_code(ErrorCode::GroupingError)
+            .hint("use a subquery: SET n = (SELECT sum(n) FROM t)");
+        return Interrupt::Invalid(error);
+    }
     let name = input.as_written(column).flat_name();
     let error = Error::sql(format!(
         "column `{name}` must appear in GROUP BY or be used in an aggregate function"

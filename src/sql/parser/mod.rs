@@ -174,6 +174,12 @@ fn parse_all(
                     build::statement(definition)
                 } else if let Some(sequence) = parse_create_sequence(&mut parser.parser)? {
                     build::statement(sequence)
+                } else if let Some(alter) =
+                    super::statement::rename_view::parse(&mut parser.parser)?
+                {
+                    build::statement(alter)
+                } else if parser.parser.parse_keywords(&[Keyword::ANALYZE, Keyword::VERBOSE]) {
+                    build::statement(SqlStatement::Analyze(parser.parser.parse_analyze()?))
                 } else if let Some(variable) = parse_set_variable(&mut parser.parser)? {
                     Statement::Statement(Box::new(variable))
                 } else {
@@ -192,10 +198,27 @@ fn parse_all(
 }
 
 fn statement(parser: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
+    reject_secret(&parser.parser)?;
     match parser.parser.parse_keyword(Keyword::COPY) {
         true => super::statement::copy::parse(&mut parser.parser),
         false => parser.parse_statement(),
     }
+}
+
+/// Refuses CREATE SECRET and DROP SECRET by their first words, so that no message quotes a key.
+fn reject_secret(parser: &Parser<'_>) -> Result<()> {
+    use Keyword::{CREATE, DROP, OR, PERSISTENT, REPLACE, SECRET, TEMP, TEMPORARY};
+    let is_any = |at: usize, keywords: &[Keyword]| {
+        keywords.iter().any(|it| names::is_keyword(&parser.peek_nth_token_ref(at).token, *it))
+    };
+    let object = (1..5).find(|at| !is_any(*at, &[OR, REPLACE, PERSISTENT, TEMP, TEMPORARY]));
+    if is_any(0, &[CREATE, DROP]) && object.is_some_and(|at| is_any(at, &[SECRET])) {
+        return Err(Error::unsupported("creating or dropping a secret").hint(
+            "credentials come from the environment, such as AWS_ACCESS_KEY_ID or AWS_PROFILE; \
+             see docs/object-stores.md#credentials",
+        ));
+    }
+    Ok(())
 }
 
 /// Takes in a word that is no keyword of the parser's, if a statement begins with it.

@@ -12,6 +12,7 @@ pub(crate) mod merge;
 pub(crate) mod on_conflict;
 pub(crate) mod prepare;
 pub(crate) mod refresh;
+pub(crate) mod rename_view;
 pub(crate) mod returning;
 pub(crate) mod summarize;
 pub(crate) mod table_names;

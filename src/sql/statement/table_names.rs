@@ -14,6 +14,11 @@ use crate::sql::binder::identifiers::{ctes_of, sql_of_mut};
 /// DuckDB's name for the default schema.
 pub(crate) const MAIN_SCHEMA: &str = "main";
 
+/// Whether a name is that of the database, in swath, DataFusion or DuckDB.
+pub(crate) fn is_database_name(name: &Ident) -> bool {
+    ["swath", "datafusion", "memory"].iter().any(|own| name.value.eq_ignore_ascii_case(own))
+}
+
 /// The name of the table or view that a statement creates.
 pub(crate) fn created_name(statement: &mut DfStatement) -> Option<&mut ObjectName> {
     match statement {

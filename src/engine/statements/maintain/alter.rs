@@ -13,7 +13,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::planner::{Planner, Request};
 use crate::output::delta::storable_schema;
 use crate::sql::ast::build;
-use crate::sql::binder::identifiers::sql_of;
+use crate::sql::binder::identifiers::{sql_of, view_key};
 use crate::sql::types::type_names::parse_type;
 use crate::storage::delta::write::{Alteration, DeltaTable};
 
@@ -24,6 +24,12 @@ pub(in crate::engine::statements) async fn alter_delta_table(
 ) -> Result<bool> {
     let DfStatement::Statement(sql) = &request.statement.parsed else { return Ok(false) };
     let Statement::AlterTable(alter) = sql.as_ref() else { return Ok(false) };
+    // This renames the view, and not the table that it stands for.
+    if matches!(alter.operations[..], [AlterTableOperation::RenameTable { .. }])
+        && planner.catalog.is_view(&view_key(&alter.name))
+    {
+        return Ok(false);
+    }
     let Some(location) = location_of(planner, &alter.name) else { return Ok(false) };
     let path = resolve_location(&planner.executor, &location)?;
     let Some(table) = open_table(planner, &path).await? else { return Ok(false) };

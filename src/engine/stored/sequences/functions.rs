@@ -115,7 +115,7 @@ impl SequenceFunction {
             _ if count == 0 => Ok(Vec::new()),
             CURRVAL => Ok(vec![schema.current_value(key)?; count]),
             _ if self.is_read_only => {
-                Err(Error::sql("cannot call `nextval` in a read-only session")
+                Err(Error::sql("cannot call `nextval` in a read-only session or transaction")
                     .with_code(ErrorCode::ReadOnlySession))
             }
             _ => schema.next_values(key, count),

@@ -18,6 +18,7 @@ use crate::sql::binder::scope::{Scope, ScopeColumn, prefer};
 use crate::sql::binder::select_list::Item;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
 use crate::sql::macros::MacroPart;
+use crate::sql::statement::table_names::{MAIN_SCHEMA, is_database_name};
 use crate::sql::types::logical::{LogicalType, with_logical_type};
 
 /// The most aliases that one expression may stand for. Each may double the one before it.
@@ -160,10 +161,32 @@ impl Binder<'_> {
         Ok(found)
     }
 
+    /// Whether the database and the schema of `[[database.]schema.]table` exist. A scope cannot tell,
+    /// because it has only the parts that FROM names.
+    fn is_known_qualifier(&self, qualifier: &[Ident]) -> bool {
+        let databases = self.environment.state.catalog_list();
+        let is_database =
+            |name: &Ident| is_database_name(name) || databases.catalog(&normalize(name)).is_some();
+        let is_schema = |name: &Ident| {
+            let all = databases.catalog_names().into_iter().filter_map(|it| databases.catalog(&it));
+            all.flat_map(|database| database.schema_names())
+                .chain([MAIN_SCHEMA, "information_schema", "pg_catalog"].map(String::from))
+                .any(|known| is_same_name(&known, &name.value))
+        };
+        match qualifier {
+            [first, _] => is_schema(first) || is_database(first),
+            [database, schema, _] => is_database(database) && is_schema(schema),
+            _ => true,
+        }
+    }
+
     /// Looks among the columns and aliases of one query. `a.b` is a column of the table `a` if it can be.
     fn resolve_in(&mut self, parts: &[Ident], owner: &Scope<'_>) -> Result<Option<Resolved>> {
         for qualifier_len in [1, 0, 2, 3].into_iter().filter(|len| *len < parts.len()) {
             let (qualifier, name) = (&parts[..qualifier_len], &parts[qualifier_len]);
+            if !self.is_known_qualifier(qualifier) {
+                continue;
+            }
             let fits = |value: &Expr| qualifier_len + 1 == parts.len() || has_fields(value, owner);
             let columns =
                 owner.input.find(qualifier, name).into_iter().map(|at| &owner.input.columns()[at]);

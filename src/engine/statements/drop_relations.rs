@@ -1,0 +1,108 @@
+//! DROP TABLE and DROP VIEW, with CASCADE and RESTRICT.
+//!
+//! A view depends on whatever has the names in its query now, so it does not follow a table that is
+//! renamed. All stored objects of a statement are dropped in one commit.
+
+use datafusion::sql::sqlparser::ast::{ObjectName, ObjectType, Statement as SqlStatement};
+
+use super::alter::is_location;
+use super::view::undefined_view;
+use crate::common::error::{Error, Result};
+use crate::engine::materialized_view::discard_view_store;
+use crate::engine::planner::{Planned, Planner};
+use crate::engine::session_catalog::SessionCatalog;
+use crate::engine::stored::ddl::drop_stored;
+use crate::sql::binder::identifiers::{table_reference, view_key};
+use crate::sql::statement::table_names::change_references;
+
+/// Whether a statement is one for [`drop_relations`]. A plain DROP of one table is left to `query`.
+pub(super) fn drops_relations(catalog: &SessionCatalog, statement: &SqlStatement) -> bool {
+    let SqlStatement::Drop { object_type, names, cascade, restrict, .. } = statement else {
+        return false;
+    };
+    match (object_type, &names[..]) {
+        (ObjectType::Table, [name]) => *cascade || *restrict || catalog.is_view(&view_key(name)),
+        (ObjectType::Table | ObjectType::View | ObjectType::MaterializedView, _) => true,
+        _ => false,
+    }
+}
+
+pub(super) fn drop_relations(planner: &Planner<'_>, statement: &SqlStatement) -> Result<Planned> {
+    let SqlStatement::Drop { object_type, names, if_exists, cascade, restrict, .. } = statement
+    else {
+        return Err(Error::internal("expected DROP"));
+    };
+    let (catalog, drops_tables) = (planner.catalog, *object_type == ObjectType::Table);
+    let (mut keys, mut own_tables) = (Vec::<String>::new(), Vec::new());
+    for name in names {
+        let key = view_key(name);
+        if catalog.is_view(&key) || drops_tables && catalog.stored_kind(&key).is_some() {
+            keys.push(key);
+        } else if drops_tables
+            && catalog.context().table_exist(table_reference(name)?).unwrap_or(false)
+        {
+            own_tables.push(table_reference(name)?);
+            keys.push(key);
+        } else if !if_exists {
+            return Err(if drops_tables {
+                Error::undefined_table(&key)
+            } else {
+                undefined_view(&key)
+            });
+        }
+    }
+    if (*cascade || *restrict) && !keys.is_empty() {
+        add_dependents(planner, &mut keys, *restrict)?;
+    }
+    let views: Vec<String> = keys.iter().filter(|key| catalog.is_view(key)).cloned().collect();
+    keys.retain(|key| catalog.stored_kind(key).is_some());
+    drop_stored(catalog, &planner.executor, &keys, false)?;
+    for key in &views {
+        // A temporary view may hide a materialized one of the catalog.
+        if catalog.remove_view(key).is_some_and(|view| view.is_materialized) || keys.contains(key) {
+            discard_view_store(catalog, &planner.executor.runtime, key);
+        }
+    }
+    for table in own_tables {
+        catalog.context().deregister_table(table)?;
+    }
+    Ok(Planned::done())
+}
+
+/// Adds the views that read one of `dropped`, directly or through others. RESTRICT fails instead.
+fn add_dependents(planner: &Planner<'_>, dropped: &mut Vec<String>, restricts: bool) -> Result<()> {
+    let mut views = planner.catalog.known_table_names();
+    views.retain(|key| planner.catalog.is_view(key));
+    let inputs: Vec<Vec<String>> = views.iter().map(|key| view_inputs(planner, key)).collect();
+    let mut pending = dropped.clone();
+    while let Some(key) = pending.pop() {
+        for (view, inputs) in views.iter().zip(&inputs) {
+            if !inputs.contains(&key) || dropped.contains(view) {
+                continue;
+            }
+            if restricts {
+                return Err(Error::sql(format!(
+                    "cannot drop `{key}`: view `{view}` depends on it"
+                ))
+                .hint("to drop the dependent views too, use CASCADE instead of RESTRICT"));
+            }
+            dropped.push(view.clone());
+            pending.push(view.clone());
+        }
+    }
+    Ok(())
+}
+
+/// The keys of the tables and views that a view reads. Other sessions share a stored view, so it
+/// never depends on a temporary object.
+fn view_inputs(planner: &Planner<'_>, key: &str) -> Vec<String> {
+    let is_stored = |key: &str| planner.catalog.stored_kind(key).is_some();
+    let mut inputs: Vec<String> = Vec::new();
+    change_references(&mut planner.resolver().view(key), &mut |name: &mut ObjectName, _| {
+        if !is_location(name) {
+            inputs.push(view_key(name));
+        }
+    });
+    inputs.retain(|input| !is_stored(key) || is_stored(input));
+    inputs
+}
