@@ -13,12 +13,13 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::session_catalog::SessionCatalog;
 use super::stored::quote_name;
-use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::error::Result;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{
     self, is_same_name, name_parts, normalize, table_reference, view_key,
 };
 use crate::sql::statement::copy::from_create_table;
+pub(super) use crate::sql::statement::table_names::undefined_schema;
 use crate::sql::statement::table_names::{
     MAIN_SCHEMA, change_references, created_name, is_database_name, is_in_main,
 };
@@ -54,12 +55,6 @@ pub(super) fn relation_key(name: &TableReference) -> String {
     let schema = name.schema().filter(|schema| database.is_some() || *schema != DEFAULT_SCHEMA);
     let parts: Vec<&str> = database.into_iter().chain(schema).chain([name.table()]).collect();
     parts.join(".").to_lowercase()
-}
-
-pub(super) fn undefined_schema(name: &[Ident]) -> Error {
-    Error::sql(format!("schema `{}` does not exist", ObjectName::from(name.to_vec())))
-        .with_code(ErrorCode::UndefinedObject)
-        .hint("FROM duckdb_schemas() lists the schemas, and CREATE SCHEMA adds one")
 }
 
 pub(super) fn qualified_name(schema: &str, table: Ident) -> ObjectName {

@@ -8,6 +8,7 @@ use datafusion::sql::sqlparser::ast::{
     TableObject, VisitMut, VisitorMut,
 };
 
+use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::identifiers::{ctes_of, sql_of_mut};
 
@@ -17,6 +18,12 @@ pub(crate) const MAIN_SCHEMA: &str = "main";
 /// Whether a name is that of the database, in swath, DataFusion or DuckDB.
 pub(crate) fn is_database_name(name: &Ident) -> bool {
     ["swath", "datafusion", "memory"].iter().any(|own| name.value.eq_ignore_ascii_case(own))
+}
+
+pub(crate) fn undefined_schema(name: &[Ident]) -> Error {
+    Error::sql(format!("schema `{}` does not exist", ObjectName::from(name.to_vec())))
+        .with_code(ErrorCode::UndefinedObject)
+        .hint("FROM duckdb_schemas() lists the schemas, and CREATE SCHEMA adds one")
 }
 
 /// The name of the table or view that a statement creates.

@@ -18,7 +18,7 @@ use crate::sql::binder::scope::{Scope, ScopeColumn, prefer};
 use crate::sql::binder::select_list::Item;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
 use crate::sql::macros::MacroPart;
-use crate::sql::statement::table_names::{MAIN_SCHEMA, is_database_name};
+use crate::sql::statement::table_names::{MAIN_SCHEMA, is_database_name, undefined_schema};
 use crate::sql::types::logical::{LogicalType, with_logical_type};
 
 /// The most aliases that one expression may stand for. Each may double the one before it.
@@ -121,6 +121,8 @@ impl Binder<'_> {
                     || owner.items.iter().any(|item| item.is_alias() && item.name == name.value)
             });
         }
+        // `s.t.c` means an outer `s.t` rather than an inner `t`, which matches any schema.
+        prefer(&mut owners, |owner| names_other_schema(parts, owner));
         let means_numbered_column = |owner: &Scope<'_>| {
             (0..parts.len())
                 .any(|len| !find_for_column0(owner.input, &parts[..len], &parts[len]).is_empty())
@@ -184,9 +186,6 @@ impl Binder<'_> {
     fn resolve_in(&mut self, parts: &[Ident], owner: &Scope<'_>) -> Result<Option<Resolved>> {
         for qualifier_len in [1, 0, 2, 3].into_iter().filter(|len| *len < parts.len()) {
             let (qualifier, name) = (&parts[..qualifier_len], &parts[qualifier_len]);
-            if !self.is_known_qualifier(qualifier) {
-                continue;
-            }
             let fits = |value: &Expr| qualifier_len + 1 == parts.len() || has_fields(value, owner);
             let columns =
                 owner.input.find(qualifier, name).into_iter().map(|at| &owner.input.columns()[at]);
@@ -199,6 +198,9 @@ impl Binder<'_> {
             let mut columns: Vec<&ScopeColumn> = columns.collect();
             columns.extend(column0.as_ref());
             columns.retain(|column| fits(&column.expr));
+            if !columns.is_empty() && !self.is_known_qualifier(qualifier) {
+                return Err(error_at(undefined_schema(&parts[..qualifier_len - 1]), &parts[0]));
+            }
             let is_hidden = |column: &&ScopeColumn| {
                 owner
                     .aliases_hide_all_but
@@ -376,4 +378,12 @@ pub(in crate::sql::binder) fn volatile_alias_error(alias: &str) -> Error {
     ))
     .with_code(ErrorCode::FeatureNotSupported)
     .hint("compute it in a subquery: WITH a AS (SELECT ...) SELECT ...")
+}
+
+/// Whether a name includes the schema of one of this query's tables, and that is not the default one.
+fn names_other_schema(parts: &[Ident], owner: &Scope<'_>) -> bool {
+    (2..parts.len().min(4)).flat_map(|len| owner.input.find(&parts[..len], &parts[len])).any(|at| {
+        let table = owner.input.columns()[at].table.as_ref();
+        table.and_then(TableReference::schema).is_some_and(|schema| schema != "public")
+    })
 }

@@ -1,0 +1,1 @@
+select customer from {{ ref('customers') }} where total > 4
