@@ -4,7 +4,11 @@
 //! Invariant: in a sandbox, every path that is opened, created, renamed or deleted is inside a root
 //! at that moment, even if a directory is concurrently replaced by a symbolic link. Links may point
 //! from one place inside the roots to another.
+//!
+//! A sandbox may exclude the hidden entries below its local roots. Statements can then name none of
+//! them, and swath itself opens only the metadata of tables.
 
+use std::ffi::OsStr;
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,6 +25,36 @@ struct Allowed {
     folders: Vec<Root>,
     /// Folders in object stores.
     urls: Vec<String>,
+    excludes_hidden: bool,
+}
+
+/// Who chose a path, which decides whether it may lead to hidden metadata.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Statement,
+    Engine,
+}
+
+impl Allowed {
+    fn excludes(&self, name: &OsStr, origin: Origin) -> bool {
+        self.excludes_hidden
+            && name.as_encoded_bytes().starts_with(b".")
+            && !(origin == Origin::Engine && is_metadata(name))
+    }
+
+    /// The root that allows a path without links, and the rest of the path.
+    fn locate<'a>(&self, path: &'a Path, origin: Origin) -> Option<(&Root, &'a Path)> {
+        self.folders.iter().find_map(|root| {
+            let inner = path.strip_prefix(&root.path).ok()?;
+            (!inner.iter().any(|name| self.excludes(name, origin))).then_some((root, inner))
+        })
+    }
+}
+
+/// Whether a hidden name is that of a commit journal, a lock, a stage or the log of a Hudi table.
+fn is_metadata(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    matches!(&*name, ".swath" | ".swath.lock" | ".hoodie") || name.contains(".swath-")
 }
 
 #[derive(Debug)]
@@ -53,7 +87,15 @@ impl Sandbox {
     /// # Errors
     /// When a path is not a directory, or the platform does not support the sandbox.
     pub fn new(folders: &[PathBuf]) -> Result<Self> {
-        let mut allowed = Allowed::default();
+        Sandbox::from_folders(folders, Allowed::default())
+    }
+
+    /// [`Sandbox::new`] without the local files and directories whose names start with a period.
+    pub(crate) fn without_hidden(folders: &[PathBuf]) -> Result<Self> {
+        Sandbox::from_folders(folders, Allowed { excludes_hidden: true, ..Allowed::default() })
+    }
+
+    fn from_folders(folders: &[PathBuf], mut allowed: Allowed) -> Result<Self> {
         for folder in folders {
             match folder.to_str().filter(|folder| folder.contains("://")) {
                 Some(url) => allowed.urls.push(url.trim_end_matches('/').to_string()),
@@ -79,6 +121,16 @@ impl Sandbox {
     /// Whether access is restricted.
     pub fn is_confined(&self) -> bool {
         self.0.is_some()
+    }
+
+    /// Whether hidden files and directories are excluded.
+    pub(crate) fn excludes_hidden(&self) -> bool {
+        self.0.as_ref().is_some_and(|allowed| allowed.excludes_hidden)
+    }
+
+    /// Whether statements must not learn that a directory has an entry of this name.
+    pub(crate) fn conceals(&self, name: impl AsRef<OsStr>) -> bool {
+        self.0.as_ref().is_some_and(|allowed| allowed.excludes(name.as_ref(), Origin::Statement))
     }
 
     /// Rejects a path outside the roots. A path that does not exist is judged by its directory.
@@ -113,9 +165,18 @@ impl Sandbox {
 
     /// Whether a path is inside one of the roots.
     pub fn holds(&self, path: &Path) -> bool {
+        self.holds_for(path, Origin::Statement)
+    }
+
+    /// [`Sandbox::holds`] for the metadata of a table, which may be hidden.
+    pub(crate) fn holds_metadata(&self, path: &Path) -> bool {
+        self.holds_for(path, Origin::Engine)
+    }
+
+    fn holds_for(&self, path: &Path, origin: Origin) -> bool {
         let Some(allowed) = &self.0 else { return true };
         let roots = || allowed.folders.iter().map(|root| &root.path);
-        let is_inside = |path: &PathBuf| roots().any(|root| path.starts_with(root));
+        let is_inside = |path: &PathBuf| allowed.locate(path, origin).is_some();
         // A way through another folder and back would tell whether that is there.
         let is_known = |folder: PathBuf| {
             is_inside(&folder)
@@ -134,11 +195,7 @@ impl Sandbox {
     pub fn open(&self, path: &Path) -> io::Result<File> {
         let Some(allowed) = &self.0 else { return File::open(path) };
         let path = std::fs::canonicalize(path)?;
-        let found = allowed
-            .folders
-            .iter()
-            .find_map(|root| Some((root, path.strip_prefix(&root.path).ok()?)));
-        let (root, inner) = found.ok_or_else(denied)?;
+        let (root, inner) = allowed.locate(&path, Origin::Engine).ok_or_else(denied)?;
         root.open(inner)
     }
 
@@ -159,6 +216,9 @@ impl Sandbox {
         if self.is_confined() {
             use std::os::fd::AsRawFd;
             let (folder, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
+            if self.conceals(name) && !is_metadata(name) {
+                return Err(denied());
+            }
             let folder = self.open(&folder.join("."))?;
             let path = Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string()).join(name);
             return Ok(Pinned { path, _folder: Some(folder) });
@@ -174,9 +234,10 @@ impl Sandbox {
                 folders.chain(allowed.urls.iter().map(String::as_str))
             })
             .collect();
+        let except = if self.excludes_hidden() { " (except hidden files and directories)" } else { "" };
         Error::usage(format!("{location} is outside the allowed directories"))
             .with_code(ErrorCode::InsufficientPrivilege)
-            .hint(format!("allowed directories: {}", names.join(", ")))
+            .hint(format!("allowed directories: {}{except}", names.join(", ")))
     }
 }
 

@@ -181,6 +181,7 @@ fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
     let (mut pending, mut entry_count) = (vec![String::new()], 0);
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(at.join(&directory)).into_iter().flatten().flatten() {
+            if listing.roots.conceals(entry.file_name()) { continue; }
             entry_count += 1;
             if entry_count > HIDDEN_ENTRIES_MAX {
                 return listing.skip(name_of(at), SkipReason::Hidden);
@@ -253,12 +254,14 @@ fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<
         listing.folders.read_journal(path).map_err(fail)?;
         (entries, invalid) = read_entries(path).map_err(fail)?;
     }
+    tables::detect_in_directory(at, Some(&entries), listing);
+    entries.retain(|entry| !listing.roots.conceals(&entry.name));
+    invalid.retain(|entry| !listing.roots.conceals(entry.file_name()));
     for entry in invalid {
         skip_unreadable(&at.join(entry.file_name()), SkipReason::InvalidName, listing);
     }
     let links = entries.iter().filter(|entry| entry.is_symlink());
     listing.starts.extend(links.map(|entry| name_of(&at.join(&entry.name))));
-    tables::detect_in_directory(at, Some(&entries), listing);
     Ok(entries)
 }
 
