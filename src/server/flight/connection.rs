@@ -1,5 +1,4 @@
-//! A TCP connection of a Flight client. It owns the sessions that have used it, so they end when
-//! the client disconnects.
+//! A TCP connection of a Flight client. The sessions that have used it are detached when it closes.
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,7 +20,7 @@ use crate::server::client::Shared;
 use crate::server::listener::{Accepted, Socket};
 
 /// How often the limits of a connection are checked.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Frames have only 16 kB. Writing each on its own would cost a system call and wake the client.
 const WRITE_BYTES: usize = 256 << 10;
@@ -33,6 +32,19 @@ pub(super) struct Connection {
     pub permit: Mutex<Option<OwnedSemaphorePermit>>,
     /// When the client last took a part of a response.
     last_response: Mutex<Instant>,
+}
+
+impl Connection {
+    fn detach_sessions(&self) {
+        self.sessions.lock().drain(..).for_each(|session| session.detach());
+    }
+}
+
+impl Drop for Connection {
+    /// A login can complete after its socket has closed.
+    fn drop(&mut self) {
+        self.detach_sessions();
+    }
 }
 
 /// Hands a connection to the gRPC server, and closes it when a limit is reached.
@@ -84,7 +96,7 @@ pub(super) async fn supervise(
     };
     closed.run_until_cancelled(watch).await;
     closed.cancel();
-    connection.sessions.lock().clear();
+    connection.detach_sessions();
 }
 
 /// A socket that fails once its connection is to be closed.

@@ -100,6 +100,6 @@ fn name_field(name: &str) -> Field {
     Field::new(name, DataType::Utf8, !is_required)
 }
 
-fn invalid(error: FlightError) -> ClientError {
+pub(super) fn invalid(error: FlightError) -> ClientError {
     ClientError::new(sqlstate::INVALID_VALUE, error.to_string())
 }

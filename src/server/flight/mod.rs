@@ -4,6 +4,7 @@
 //! DoGet. Its ticket can be redeemed once, in the same session.
 
 mod connection;
+mod discovery;
 mod framing;
 mod listings;
 mod parameters;
@@ -12,6 +13,7 @@ mod results;
 mod service;
 mod session;
 mod status;
+mod type_info;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +23,7 @@ use tokio::sync::mpsc;
 use tonic::service::interceptor::InterceptedService;
 
 use self::framing::WithRawMessages;
-use self::service::Service;
+use self::discovery::WithDiscovery;
 use self::session::Sessions;
 use super::client::Shared;
 use super::limits::CURSORS_MAX;
@@ -33,10 +35,11 @@ const PING_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) async fn serve(listener: std::net::TcpListener, server: Arc<Shared>) {
     let sessions = Arc::new(Sessions::new(Arc::clone(&server)));
     let service =
-        FlightServiceServer::new(Service).max_decoding_message_size(server.limits.message_bytes);
+        FlightServiceServer::new(WithDiscovery).max_decoding_message_size(server.limits.message_bytes);
+    let authenticator = Arc::clone(&sessions);
     // An interceptor runs before the body of a request is read.
     let service = InterceptedService::new(WithRawMessages(service), move |request| {
-        sessions.authenticate(request)
+        authenticator.authenticate(request)
     });
     let (sender, mut receiver) = mpsc::channel(1);
     let incoming = futures::stream::poll_fn(move |context| {
@@ -55,5 +58,6 @@ pub(super) async fn serve(listener: std::net::TcpListener, server: Arc<Shared>) 
     tokio::select! {
         _ = respond => {}
         () = accept => {}
+        () = sessions.expire() => {}
     }
 }

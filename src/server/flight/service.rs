@@ -23,7 +23,7 @@ use super::framing::RawBody;
 use super::portable::portable_field;
 use super::results::{OpenResult, portable_schema};
 use super::session::{Call, Prepared, new_handle};
-use super::{listings, parameters};
+use super::{listings, parameters, type_info};
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::{Description, Effect, Params};
 
@@ -33,7 +33,7 @@ const MESSAGES_WAITING_MAX: usize = 2;
 /// The value of an enumeration in the answers to CancelQuery and CloseSession.
 const SUCCEEDED: i32 = 1;
 
-type Reply<T> = Result<Response<T>, Status>;
+pub(super) type Reply<T> = Result<Response<T>, Status>;
 type InfoRequest = Request<FlightDescriptor>;
 type Upload = Request<PeekableFlightDataStream>;
 
@@ -304,6 +304,14 @@ impl FlightSqlService for Service {
         list(listings::foreign_keys(), request)
     }
 
+    async fn get_flight_info_xdbc_type_info(
+        &self,
+        command: sql::CommandGetXdbcTypeInfo,
+        request: InfoRequest,
+    ) -> Reply<FlightInfo> {
+        list(type_info::types(command)?, request)
+    }
+
     async fn register_sql_info(&self, _: i32, _: &SqlInfo) {}
 }
 
@@ -323,18 +331,18 @@ fn list(batch: RecordBatch, request: InfoRequest) -> Reply<FlightInfo> {
 }
 
 /// The encoded schemas of the result and of the parameters. They are empty if they depend on values.
-async fn describe(call: &Call, prepared: &Prepared) -> Result<(Bytes, Bytes)> {
+pub(super) async fn describe(call: &Call, prepared: &Prepared) -> Result<(Bytes, Bytes)> {
     let is_query = call.client.session.effect(&prepared.statement) == Effect::Read
         || prepared.statement.has_returning();
     let describe = async {
         call.client.authorize(&prepared.statement)?;
         let (mut execution, _turn) = call.new_execution().await?;
-        execution.describe(&call.client.session, &prepared.statement, &Params::new()).await
+        execution.describe(&call.client.session, &prepared.statement, &prepared.params).await
     };
     let description = match describe.await {
         Ok(description) => description,
         // Such as a parameter that is a location.
-        Err(error) if !prepared.parameter_keys.is_empty() && error.sqlstate.starts_with("42") => {
+        Err(error) if prepared.params.len() < prepared.parameter_keys.len() && error.sqlstate.starts_with("42") => {
             return Ok(Default::default());
         }
         Err(error) => return call.client.log(&prepared.sql).finish(Err(error)),
@@ -356,7 +364,7 @@ fn parameter_schema(prepared: &Prepared, description: &Description) -> Schema {
     Schema::new(prepared.parameter_keys.iter().map(field).collect::<Vec<_>>())
 }
 
-fn encode_schema(schema: &Schema) -> Result<Bytes> {
+pub(super) fn encode_schema(schema: &Schema) -> Result<Bytes> {
     Ok(IpcMessage::try_from(SchemaAsIpc::new(schema, &IpcWriteOptions::default()))?.0)
 }
 
@@ -375,6 +383,6 @@ fn cancel(call: &Call, info: &FlightInfo) -> Result<()> {
     Ok(())
 }
 
-fn malformed(error: prost::DecodeError) -> ClientError {
+pub(super) fn malformed(error: prost::DecodeError) -> ClientError {
     ClientError::new(sqlstate::INVALID_VALUE, format!("invalid request: {error}"))
 }

@@ -1,21 +1,22 @@
 //! The sessions of Flight clients: authentication, prepared statements and running statements.
 //!
-//! A client sends its password with HTTP Basic authentication, and gets a bearer token.
+//! A client sends its password with HTTP Basic authentication, and gets a bearer token. gRPC
+//! closes idle sockets and reconnects unseen, so a session outlives its sockets. It is then
+//! detached: it holds no results and does not count as a connection.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::MutexGuard;
+use tokio::sync::{MutexGuard, OwnedSemaphorePermit};
 use tokio::time::Instant;
 use tonic::{Request, Status};
 
-use super::connection::Connection;
+use super::connection::{CHECK_INTERVAL, Connection};
 use super::results::OpenResult;
 use crate::server::client::{Client, Login, Shared};
 use crate::server::error::{ClientError, Result, sqlstate};
@@ -25,12 +26,23 @@ use crate::{AnswerKind, Params, Statement};
 
 pub(super) struct Sessions {
     server: Arc<Shared>,
-    by_token: Mutex<HashMap<String, Weak<FlightSession>>>,
+    by_token: Mutex<HashMap<String, Arc<FlightSession>>>,
 }
 
 impl Sessions {
     pub(super) fn new(server: Arc<Shared>) -> Self {
         Sessions { server, by_token: Mutex::default() }
+    }
+
+    /// Keeps ending the sessions that are idle for too long, and detached ones that are too many.
+    pub(super) async fn expire(&self) {
+        let limits = &self.server.limits;
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            let mut by_token = self.by_token.lock();
+            close_surplus(by_token.values(), limits.connections);
+            by_token.retain(|_, session| session.check_idle(limits.idle_timeout));
+        }
     }
 
     /// Attaches a [`Call`] to a request.
@@ -40,7 +52,7 @@ impl Sessions {
         let header = request.metadata().get("authorization").and_then(|value| value.to_str().ok());
         let session = match header.and_then(|header| header.split_once(' ')) {
             Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => {
-                let session = self.by_token.lock().get(token).and_then(Weak::upgrade);
+                let session = self.by_token.lock().get(token).cloned();
                 session.filter(|session| !session.state.lock().is_closed).ok_or_else(|| {
                     Status::unauthenticated(
                         "the session does not exist or has ended; connect again",
@@ -54,10 +66,7 @@ impl Sessions {
         };
         let mut known = connection.sessions.lock();
         if !known.iter().any(|known| Arc::ptr_eq(known, &session)) {
-            // A session counts as one connection, and so does each further socket that uses it.
-            let is_new = !session.has_socket.swap(true, Ordering::Relaxed);
-            *connection.permit.lock() =
-                if is_new { None } else { Some(self.server.admit_connection()?) };
+            *connection.permit.lock() = session.attach()?;
             known.push(Arc::clone(&session));
         }
         drop(known);
@@ -82,18 +91,33 @@ impl Sessions {
             return Ok(known);
         }
         let login = Login { protocol: "flight", peer: connection.peer, user };
+        let mut client = Client::log_in(&self.server, login, access)?;
+        let state = State { permit: client.connection.take(), ..State::default() };
         let session = Arc::new(FlightSession {
-            client: Client::log_in(&self.server, login, access)?,
+            client,
             token: format!("{:032x}", rand::random::<u128>()),
             turn: tokio::sync::Mutex::default(),
-            has_socket: AtomicBool::new(false),
-            state: Mutex::default(),
+state: Mutex::new(state),
         });
-        let mut by_token = self.by_token.lock();
-        by_token.retain(|_, session| session.strong_count() > 0);
-        by_token.insert(session.token.clone(), Arc::downgrade(&session));
+        self.by_token.lock().insert(session.token.clone(), Arc::clone(&session));
         Ok(session)
     }
+}
+
+/// Closes the detached sessions beyond a count. The user with the most loses the oldest, so that
+/// one user's abandoned sessions do not displace those of another.
+fn close_surplus<'a>(sessions: impl Iterator<Item = &'a Arc<FlightSession>>, count_max: usize) {
+    let mut detached: Vec<_> = sessions.filter(|one| one.state.lock().permit.is_none()).collect();
+    detached.sort_by_cached_key(|session| std::cmp::Reverse(session.state.lock().last_call));
+    let mut counts: HashMap<&str, usize> = HashMap::new();
+    let mut ranked = Vec::new();
+    for session in detached {
+        let count = counts.entry(session.client.user.as_str()).or_default();
+        *count += 1;
+        ranked.push((*count, session));
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.iter().skip(count_max).for_each(|(_, session)| session.close());
 }
 
 pub(super) struct FlightSession {
@@ -101,7 +125,6 @@ pub(super) struct FlightSession {
     pub token: String,
     /// Held while a statement starts, so that one client cannot fill the queue.
     turn: tokio::sync::Mutex<()>,
-    has_socket: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -112,6 +135,9 @@ struct State {
     unread: Vec<(Bytes, OpenResult)>,
     /// The results that are being read, by ticket.
     streaming: HashMap<Bytes, Canceller>,
+    /// Its place among the connections, unless it is detached.
+    permit: Option<OwnedSemaphorePermit>,
+    socket_count: usize,
     call_count: usize,
     last_call: Option<Instant>,
     is_closed: bool,
@@ -162,6 +188,29 @@ impl Drop for CallGuard {
 }
 
 impl FlightSession {
+    /// Adds a socket. A session counts as one connection, and so does each further socket that uses
+    /// it, whose permit is returned.
+    fn attach(&self) -> Result<Option<OwnedSemaphorePermit>> {
+        let admit = || self.client.server.admit_connection();
+        let mut state = self.state.lock();
+        if state.permit.is_none() {
+            state.permit = Some(admit()?);
+        }
+        let further = (state.socket_count > 0).then(admit).transpose()?;
+        state.socket_count += 1;
+        Ok(further)
+    }
+
+    /// Removes a socket that has closed.
+    pub(super) fn detach(&self) {
+        let mut state = self.state.lock();
+        state.socket_count -= 1;
+        if state.socket_count == 0 {
+            state.permit = None;
+            state.unread.clear();
+        }
+    }
+
     /// Closes the session if it has been idle for too long. Returns whether it is still open.
     pub(super) fn check_idle(&self, timeout: Duration) -> bool {
         let mut state = self.state.lock();
