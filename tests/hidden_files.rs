@@ -36,7 +36,9 @@ impl Served {
 #[test]
 fn hidden_paths_cannot_be_named() {
     let served = Served::new();
-    for path in [".env", ".new", ".git/secret.csv", "link.csv", "linked/x", ".git/../t/a.csv", "t/.swath/x"] {
+    for path in
+        [".env", ".new", ".git/secret.csv", "link.csv", "linked/x", ".git/../t/a.csv", "t/.swath/x"]
+    {
         for sql in ["FROM read_text('@')", "FROM '@'", "COPY (SELECT 1) TO '@' (FORMAT csv)"] {
             let error = served.run(&sql.replace('@', &format!("$/{path}"))).expect_err(path);
             assert!(error.contains("outside the allowed directories"), "{error}");

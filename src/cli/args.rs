@@ -37,7 +37,7 @@ pub(super) struct Args {
     #[arg(short = 'o', long, value_name = "FILE")]
     pub(super) output: Option<PathBuf>,
 
-    /// Output format: table, box, csv, tsv, json, jsonl, markdown, arrow, parquet, line, html, insert, xlsx
+    /// Output format: table, box, csv, tsv, json, jsonl, markdown, arrow, parquet, line, html, insert, xlsx, list
     #[arg(long, value_name = "NAME")]
     pub(super) format: Option<String>,
 

@@ -31,6 +31,7 @@ fn meaning(name: &str) -> Option<Meaning> {
         "json" => Meaning::Format("json"),
         "jsonlines" => Meaning::Format("jsonl"),
         "line" => Meaning::Format("line"),
+        "list" => Meaning::Format("list"),
         "markdown" => Meaning::Format("markdown"),
         "header" => Meaning::Header(true),
         "noheader" => Meaning::Header(false),
@@ -39,7 +40,7 @@ fn meaning(name: &str) -> Option<Meaning> {
         "s" => Meaning::Flag("--command"),
         "version" => Meaning::Flag("--version"),
         "bail" | "batch" => Meaning::Default,
-        "ascii" | "list" | "newline" | "quote" | "separator" => Meaning::Unsupported(
+        "ascii" | "newline" | "quote" | "separator" => Meaning::Unsupported(
             "use -csv or --format tsv; for another delimiter: COPY (...) TO 'out.csv' (DELIMITER '|')",
         ),
         "cmd" => Meaning::Unsupported("use -c, which can be repeated"),

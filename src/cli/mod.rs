@@ -276,6 +276,7 @@ fn report(args: &Args) -> Report {
         json: args.notes == NotesForm::Json,
         hides_notes: args.notes == NotesForm::Off,
         shown_notes: None,
+        script: None,
         summary: terminal && !args.quiet,
         quiet: args.quiet,
         timer: args.timer,

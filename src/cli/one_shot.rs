@@ -10,7 +10,7 @@ use super::subcommands::{self, Task};
 use crate::common::error::Detail;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::units::BOM;
-use crate::console::{Destination, Failure, Interrupt, Settings, StatementRunner};
+use crate::console::{Destination, Failure, Interrupt, Report, Script, Settings, StatementRunner};
 use crate::engine::{Engine, Session, Statement};
 use crate::formats::database_error;
 use crate::output::OutputFormat;
@@ -27,8 +27,10 @@ pub(super) fn run(
     settings: &Settings,
     interrupt: &Interrupt,
 ) -> Result<(), ErrorKind> {
-    let failed = |error: &Error, text: Option<&str>| {
-        settings.report.error(error, text);
+    let failed = |error: &Error, script: Option<&Script>| {
+        let file = script.and_then(|script| script.file.clone());
+        let report = Report { script: file, ..settings.report.clone() };
+        report.error(error, script.map(|script| script.text.as_str()));
         error.kind()
     };
     if let Some(error) = args.sql.first().and_then(|word| database_argument(word, engine)) {
@@ -41,19 +43,19 @@ pub(super) fn run(
     };
     let checked_count = own_texts.as_ref().filter(|_| is_check).map_or(0, Vec::len);
     let is_verb = own_texts.is_some();
-    let texts = texts(args, own_texts).map_err(|error| failed(&error, None))?;
-    if texts.iter().any(|text| shell::has_commands(text)) {
+    let scripts = scripts(args, own_texts).map_err(|error| failed(&error, None))?;
+    if scripts.iter().any(|script| shell::has_commands(&script.text)) {
         if args.output.is_some() {
             let error = Error::sql("-o cannot be combined with dot-commands");
             return Err(failed(&error.hint("use .output FILE in the script"), None));
         }
-        return shell::run_scripts(engine, settings.clone(), interrupt, &texts);
+        return shell::run_scripts(engine, settings.clone(), interrupt, &scripts);
     }
     let session = engine.default_session();
     let mut statements = Vec::new();
-    for text in &texts {
-        let parsed = parse(session, text).map_err(|error| failed(&error, Some(text)))?;
-        statements.extend(parsed.into_iter().map(|statement| (statement, text)));
+    for script in &scripts {
+        let parsed = parse(session, &script.text).map_err(|error| failed(&error, Some(script)))?;
+        statements.extend(parsed.into_iter().map(|statement| (statement, script)));
     }
     let last = last_with_rows(args, &statements).map_err(|error| failed(&error, None))?;
     let output = args.output.as_deref().filter(|_| last.is_some());
@@ -63,7 +65,7 @@ pub(super) fn run(
         || settings.format.is_some_and(OutputFormat::is_data)
             && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
     let mut found_any = false;
-    for (idx, (statement, text)) in statements.iter().enumerate() {
+    for (idx, (statement, script)) in statements.iter().enumerate() {
         let job = StatementRunner {
             session,
             params: &settings.params,
@@ -87,7 +89,7 @@ pub(super) fn run(
             Ok(ran) => found_any |= ran.row_count > 0 && idx < checked_count,
             // Whoever reads has seen enough.
             Err(Failure::ClosedPipe) => return Ok(()),
-            Err(Failure::Error(error)) => return Err(failed(&error, Some(text))),
+            Err(Failure::Error(error)) => return Err(failed(&error, Some(script))),
         }
     }
     // `swath check` is for scripts: whatever it finds makes it fail.
@@ -120,7 +122,7 @@ fn parse(session: &Session, text: &str) -> Result<Vec<Statement>> {
 ///
 /// # Errors
 /// When there is no statement, or `-o` has no rows to write.
-fn last_with_rows(args: &Args, statements: &[(Statement, &String)]) -> Result<Option<usize>> {
+fn last_with_rows(args: &Args, statements: &[(Statement, &Script)]) -> Result<Option<usize>> {
     if statements.is_empty() {
         return Err(Error::sql("no statement given").hint("example: swath \"SELECT 42\""));
     }
@@ -137,21 +139,24 @@ fn last_with_rows(args: &Args, statements: &[(Statement, &String)]) -> Result<Op
 
 /// The texts to run: those that a verb stands for, and then plain arguments, `-c` and `-f` as they were given; else
 /// stdin.
-fn texts(args: &Args, of_verb: Option<Vec<String>>) -> Result<Vec<String>> {
+fn scripts(args: &Args, of_verb: Option<Vec<String>>) -> Result<Vec<Script>> {
     let [sql, commands, files] = &args.places;
     let mut given: Vec<(usize, String)> = match of_verb {
         Some(texts) => texts.into_iter().map(|text| (0, text)).collect(),
         None => sql.iter().copied().zip(args.sql.iter().cloned()).collect(),
     };
     given.extend(commands.iter().copied().zip(args.commands.iter().cloned()));
-    for (place, path) in files.iter().zip(&args.files) {
-        given.push((*place, read_text(path)?));
-    }
-    if given.is_empty() {
+    if given.is_empty() && args.files.is_empty() {
         given.push((0, read_stdin()?));
     }
+    let mut given: Vec<_> =
+        given.into_iter().map(|(place, text)| (place, Script { text, file: None })).collect();
+    for (place, path) in files.iter().zip(&args.files) {
+        let file = (path.as_os_str() != "-").then(|| path.display().to_string());
+        given.push((*place, Script { text: read_text(path)?, file }));
+    }
     given.sort_by_key(|(place, _)| *place);
-    Ok(given.into_iter().map(|(_, text)| text).collect())
+    Ok(given.into_iter().map(|(_, script)| script).collect())
 }
 
 fn read_text(path: &Path) -> Result<String> {

@@ -124,7 +124,10 @@ pub(super) fn help_of(words: &[String]) -> Option<String> {
 /// The verb that may have been meant, or what to do with a path alone.
 pub(super) fn suggest(text: &str) -> Option<String> {
     if std::path::Path::new(text).exists() {
-        return Some(format!("to preview it: swath head {text}"));
+        return Some(match text.to_lowercase().ends_with(".sql") {
+            true => format!("to run it: swath -f {text}"),
+            false => format!("to preview it: swath head {text}"),
+        });
     }
     let word = text.split_whitespace().next()?;
     let verb = nearest(word, SUBCOMMANDS.iter().map(|(name, ..)| *name))?;

@@ -45,6 +45,14 @@ pub(crate) struct Settings {
     pub params: Params,
 }
 
+/// Statements and dot-commands to run.
+#[derive(Debug)]
+pub(crate) struct Script {
+    pub text: String,
+    /// The file that holds them, for the positions of errors.
+    pub file: Option<String>,
+}
+
 /// Parses the name of an output format, or the name that DuckDB's shell has for it.
 ///
 /// # Errors

@@ -42,6 +42,8 @@ pub(crate) struct Report {
     pub timer: bool,
     /// How progress is shown.
     pub progress: ProgressForm,
+    /// The file that the statements come from.
+    pub script: Option<String>,
 }
 
 impl Report {
@@ -59,7 +61,11 @@ impl Report {
             return;
         }
         let message = printable(error.message());
-        match SourceSnippet::from_place(error.place(), sql) {
+        match SourceSnippet::from_place(
+            error.place(),
+            sql,
+            self.script.as_deref().unwrap_or("statement"),
+        ) {
             Some(snippet) => {
                 let width = std::io::stderr().is_terminal().then(terminal_width).flatten();
                 say!("{}", snippet.draw(&message, self.color, width));

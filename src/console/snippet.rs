@@ -30,8 +30,12 @@ pub(super) struct SourceSnippet {
 }
 
 impl SourceSnippet {
-    /// The snippet of a place, if its line can be shown.
-    pub(super) fn from_place(place: Option<&Place>, sql: Option<&str>) -> Option<Self> {
+    /// The snippet of a place, if its line can be shown. `origin` says where the SQL is from.
+    pub(super) fn from_place(
+        place: Option<&Place>,
+        sql: Option<&str>,
+        origin: &str,
+    ) -> Option<Self> {
         match (place?, sql) {
             (Place::Sql { line, column }, Some(sql)) => {
                 let line_number = usize::try_from(*line).ok()?;
@@ -40,7 +44,7 @@ impl SourceSnippet {
                 let start =
                     text.char_indices().map(|(at, _)| at).chain([text.len()]).nth(column)?;
                 let mark = start..start + token_len(&text[start..]);
-                SourceSnippet::new("statement".to_string(), line_number, text, mark)
+                SourceSnippet::new(origin.to_string(), line_number, text, mark)
             }
             // A file of that name is another one.
             (Place::File { path, line: Some(_), .. }, _) if path == "stdin" || is_url(path) => None,
@@ -60,12 +64,7 @@ impl SourceSnippet {
                 let mut lines = (1..).zip(sql.lines());
                 let (number, line, start) =
                     lines.find_map(|(number, line)| Some((number, line, line.find(&literal)?)))?;
-                SourceSnippet::new(
-                    "statement".to_string(),
-                    number,
-                    line,
-                    start..start + literal.len(),
-                )
+                SourceSnippet::new(origin.to_string(), number, line, start..start + literal.len())
             }
             _ => None,
         }
@@ -141,14 +140,18 @@ mod tests {
     #[test]
     fn the_mark_is_under_what_is_wrong() {
         let place = Place::Sql { line: 2, column: 5 };
-        let snippet = SourceSnippet::from_place(Some(&place), Some("SELECT 1,\n\tä, nme FROM t"))
-            .expect("shown");
+        let snippet = SourceSnippet::from_place(
+            Some(&place),
+            Some("SELECT 1,\n\tä, nme FROM t"),
+            "statement",
+        )
+        .expect("shown");
         insta::assert_snapshot!(snippet.draw("column `nme` does not exist", false, None));
         let place =
             Place::File { path: "testdata/traps/zeros.csv".into(), line: Some(2), column: Some(1) };
-        let snippet = SourceSnippet::from_place(Some(&place), None).expect("shown");
+        let snippet = SourceSnippet::from_place(Some(&place), None, "").expect("shown");
         insta::assert_snapshot!(snippet.draw("not a number", false, None));
         let place = Place::File { path: "no/such".into(), line: Some(2), column: Some(1) };
-        assert_eq!(SourceSnippet::from_place(Some(&place), None), None);
+        assert_eq!(SourceSnippet::from_place(Some(&place), None, ""), None);
     }
 }

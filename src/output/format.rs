@@ -18,6 +18,7 @@ use super::encode::csv::CsvWriter;
 use super::encode::html::HtmlWriter;
 use super::encode::inserts::InsertWriter;
 use super::encode::json::{JsonWriter, with_unique_names};
+use super::encode::list::ListWriter;
 use super::encode::markdown::MarkdownWriter;
 use super::encode::parquet_lookahead;
 use super::encode::parquet_types::has_duration;
@@ -57,6 +58,8 @@ pub enum OutputFormat {
     Insert,
     /// An Excel workbook with one sheet. Writing it requires the `excel` feature.
     Xlsx,
+    /// Values separated by `|`, without quotes.
+    List,
 }
 
 impl std::str::FromStr for OutputFormat {
@@ -157,7 +160,7 @@ pub(crate) trait RowWriter: Send {
 
 impl OutputFormat {
     /// All formats with their names.
-    pub(crate) const ALL: [(&'static str, OutputFormat); 13] = [
+    pub(crate) const ALL: [(&'static str, OutputFormat); 14] = [
         ("table", OutputFormat::Table),
         ("box", OutputFormat::Box),
         ("csv", OutputFormat::Csv),
@@ -171,6 +174,7 @@ impl OutputFormat {
         ("html", OutputFormat::Html),
         ("insert", OutputFormat::Insert),
         ("xlsx", OutputFormat::Xlsx),
+        ("list", OutputFormat::List),
     ];
 
     /// The format of a name.
@@ -288,7 +292,9 @@ impl OutputFormat {
     /// The extension of a file of this format, with that of its packing.
     pub(crate) fn extension(self, options: &FileOptions) -> String {
         let plain = match self {
-            OutputFormat::Table | OutputFormat::Box | OutputFormat::Line => "txt",
+            OutputFormat::Table | OutputFormat::Box | OutputFormat::Line | OutputFormat::List => {
+                "txt"
+            }
             OutputFormat::Markdown => "md",
             OutputFormat::Insert => "sql",
             other => other.name(),
@@ -395,6 +401,7 @@ impl OutputFormat {
             OutputFormat::Markdown => Box::new(MarkdownWriter::new(out, schema, table.null())?),
             OutputFormat::Line => Box::new(LineWriter::new(out, schema, table.null())),
             OutputFormat::Html => Box::new(HtmlWriter::new(out, schema, table.null())?),
+            OutputFormat::List => Box::new(ListWriter::new(out, schema, table)?),
             OutputFormat::Insert => Box::new(InsertWriter::new(out, schema)),
             #[cfg(feature = "excel")]
             OutputFormat::Xlsx => {

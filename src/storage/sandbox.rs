@@ -234,7 +234,8 @@ impl Sandbox {
                 folders.chain(allowed.urls.iter().map(String::as_str))
             })
             .collect();
-        let except = if self.excludes_hidden() { " (except hidden files and directories)" } else { "" };
+        let except =
+            if self.excludes_hidden() { " (except hidden files and directories)" } else { "" };
         Error::usage(format!("{location} is outside the allowed directories"))
             .with_code(ErrorCode::InsufficientPrivilege)
             .hint(format!("allowed directories: {}{except}", names.join(", ")))

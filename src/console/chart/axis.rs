@@ -117,6 +117,16 @@ pub(super) fn bounds(values: impl Iterator<Item = f64> + Clone) -> (f64, f64) {
     }
 }
 
+/// Moves bounds outward to the second significant digit of their distance, for short labels.
+pub(super) fn round_bounds((low, high): (f64, f64)) -> (f64, f64) {
+    let step = 10f64.powf((high - low).log10().floor() - 1.0);
+    // Adding zero turns -0 into 0. A value that rounding errors left outside would not be drawn.
+    (
+        low.min((low / step + 1e-9).floor() * step),
+        high.max((high / step - 1e-9).ceil() * step) + 0.0,
+    )
+}
+
 /// The next larger of 1, 2, 5, 10, 20, 50, ...; 1 if there is no width.
 pub(super) fn round_step(width: f64) -> f64 {
     if !(width.is_finite() && width > RANGE_MIN) {

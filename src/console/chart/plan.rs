@@ -2,6 +2,7 @@
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
 
+use super::axis::bounds;
 use super::columns::{Groups, Role, numbers, role};
 use super::{Kind, Request, SERIES_MAX};
 use crate::common::error::{Error, ErrorCode, Result};
@@ -187,7 +188,8 @@ impl Plan {
             Role::Time => Kind::Line,
             Role::Number => {
                 let (xs, series) = (Groups::by(rows, &[x])?, Groups::by(rows, &self.by)?);
-                let is_table = is_grid(&xs) && xs.and(&series).is_unique();
+                let is_table =
+                    (is_grid(&xs) || is_dense(rows.column(x), &xs)?) && xs.and(&series).is_unique();
                 if is_table || is_rising(rows.column(x), &series)? {
                     Kind::Line
                 } else {
@@ -201,6 +203,12 @@ impl Plan {
 /// Whether values of x repeat as in a long-format table, and not only by chance.
 fn is_grid(xs: &Groups) -> bool {
     xs.count() * 3 <= xs.of_row.len() * 2
+}
+
+/// Whether the values are integers that fill most of their range, as months and years do.
+fn is_dense(column: &ArrayRef, xs: &Groups) -> Result<bool> {
+    let (low, high) = bounds(numbers(column)?.iter().flatten().copied());
+    Ok(column.data_type().is_integer() && high - low < 1.5 * xs.count() as f64)
 }
 
 /// Whether the values increase within each series.

@@ -8,7 +8,7 @@ use ratatui_core::widgets::Widget;
 use ratatui_widgets::chart::{Axis, Chart as Widgets, Dataset, GraphType};
 use unicode_width::UnicodeWidthStr;
 
-use super::axis::{bounds, show, x_ticks};
+use super::axis::{bounds, round_bounds, show, x_ticks};
 use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
 use crate::output::fit;
 
@@ -102,7 +102,7 @@ fn draw_legend(legend: &[String], width: usize, color: bool) -> String {
 
 fn draw_points(points: &Points, area: Rect, color: bool) -> String {
     let (x_low, x_high) = bounds(points.all().map(|point| point.0));
-    let (y_low, y_high) = bounds(points.all().map(|point| point.1));
+    let (y_low, y_high) = round_bounds(bounds(points.all().map(|point| point.1)));
     let datasets = points.series.iter().enumerate().map(|(idx, series)| {
         Dataset::default()
             .marker(if color || idx == 0 { Marker::Braille } else { Marker::Dot })

@@ -30,6 +30,11 @@ impl Listing {
         if self.keeps_all {
             return self.add(file);
         }
+        // Parquet is read from its end, so a stream of it is copied first.
+        let file = match file.is_stream() {
+            true => file.seekable_if(|head| head.starts_with(b"PAR1"))?.unwrap_or(file),
+            false => file,
+        };
         let name = file_name(&file.name);
         let verdict = match named {
             Named::Explicitly => Verdict::Read,

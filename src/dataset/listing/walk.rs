@@ -181,7 +181,9 @@ fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
     let (mut pending, mut entry_count) = (vec![String::new()], 0);
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(at.join(&directory)).into_iter().flatten().flatten() {
-            if listing.roots.conceals(entry.file_name()) { continue; }
+            if listing.roots.conceals(entry.file_name()) {
+                continue;
+            }
             entry_count += 1;
             if entry_count > HIDDEN_ENTRIES_MAX {
                 return listing.skip(name_of(at), SkipReason::Hidden);

@@ -12,6 +12,7 @@ mod column_notes;
 mod names;
 mod nested_json;
 mod null_words;
+mod unrelated;
 mod widen;
 
 use std::collections::{BTreeMap, HashMap};
@@ -23,7 +24,7 @@ use self::names::{MatchedColumn, match_columns};
 use self::null_words::NullWordNotes;
 pub(crate) use self::widen::widen;
 use super::options::ReadOptions;
-use crate::common::error::Result;
+use crate::common::error::{Error, Result};
 use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::text::parse::DateOrder;
@@ -51,12 +52,17 @@ pub(crate) fn merge_schemas(
     notes: &Notes,
 ) -> Result<Vec<ColumnSpec>> {
     let matched = match_columns(files, options.first_schema, spelling, notes)?;
+    let unrelated = unrelated::describe_unrelated(files);
+    if let Some(message) = &unrelated {
+        notes.add(NoteKind::MissingColumn, message.clone());
+    }
+    let explain = |error: Error| unrelated.iter().fold(error, Error::hint);
     let mut misfits = misfits.clone();
     let mut columns: Vec<Column> = Vec::with_capacity(matched.len());
     let mut has_json_shape = Vec::with_capacity(matched.len());
     for matched in &matched {
         let shape_type = nested_json::merged_type(matched, files, options, &mut misfits);
-        columns.push(merge_column(matched, files, shape_type.as_ref())?);
+        columns.push(merge_column(matched, files, shape_type.as_ref()).map_err(explain)?);
         has_json_shape.push(shape_type.is_some());
     }
     let misfits = &misfits;
@@ -67,7 +73,7 @@ pub(crate) fn merge_schemas(
     report_missing(&in_files, files.len(), notes);
     let mut specs: Vec<ColumnSpec> = columns
         .iter_mut()
-        .map(|column| column.decide(options, misfits, notes))
+        .map(|column| column.decide(options, misfits, notes).map_err(explain))
         .collect::<Result<_>>()?;
     let null_words =
         NullWordNotes { columns: columns.iter().zip(&specs).collect(), options, notes };

@@ -96,7 +96,7 @@ pub(super) fn match_columns(
     Ok(columns)
 }
 
-fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
+pub(super) fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
     one.columns.len() == other.columns.len()
         && one.columns.iter().zip(&other.columns).all(|(one, other)| one.name == other.name)
 }

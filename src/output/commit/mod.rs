@@ -45,11 +45,11 @@ use self::stage::Stage;
 pub(crate) use self::turn::Turn;
 use super::partition::names::{is_code, key_and_value, legacy_name};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
-use crate::storage::sandbox::Sandbox;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::catalog::check_no_catalog_below;
 use crate::storage::load_record::Load;
+use crate::storage::sandbox::Sandbox;
 
 /// In hexadecimal digits, the longest name of a batch fits into that of a file.
 const BATCH_LEN_MAX: usize = 120;
@@ -131,7 +131,7 @@ impl Commit {
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
         // There is no place beside a root.
         let is_root = target.parent().is_some_and(|parent| !options.roots.holds(parent))
- || target.file_name().is_some_and(|name| options.roots.conceals(name));
+            || target.file_name().is_some_and(|name| options.roots.conceals(name));
         let (outside, within) = (split(&target), target.join(JOURNAL));
         let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));
         let within = (within.as_path(), STAGE_PREFIX.to_string());
@@ -587,7 +587,9 @@ fn find_text_keys(folder: &Path, depth: usize, keys: &mut BTreeSet<String>) -> i
 fn check_safe_to_overwrite(folder: &Path, roots: &Sandbox) -> Result<()> {
     let lost = match std::env::current_dir().is_ok_and(|here| here.starts_with(folder)) {
         true => Some("the current directory".to_string()),
-        false if roots.excludes_hidden() => has_concealed_entry(folder, roots).then(|| "hidden files".to_string()),
+        false if roots.excludes_hidden() => {
+            has_concealed_entry(folder, roots).then(|| "hidden files".to_string())
+        }
         false => foreign_folder(folder),
     };
     lost.map_or(Ok(()), |lost| {
@@ -601,7 +603,8 @@ fn has_concealed_entry(folder: &Path, roots: &Sandbox) -> bool {
     fs::read_dir(folder).into_iter().flatten().flatten().any(|entry| {
         let name = entry.file_name();
         if !roots.conceals(&name) {
-            return entry.file_type().is_ok_and(|kind| kind.is_dir()) && has_concealed_entry(&entry.path(), roots);
+            return entry.file_type().is_ok_and(|kind| kind.is_dir())
+                && has_concealed_entry(&entry.path(), roots);
         }
         let name = name.to_string_lossy();
         !(name.contains(JOURNAL) || name.ends_with(".crc") || name == ".DS_Store")

@@ -7,6 +7,7 @@ mod digits;
 pub(super) mod html;
 pub(super) mod inserts;
 pub(super) mod json;
+pub(super) mod list;
 pub(super) mod markdown;
 mod parallel_encoder;
 pub(super) mod parquet;

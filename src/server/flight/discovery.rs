@@ -2,7 +2,10 @@
 
 use arrow_flight::flight_service_server::FlightService;
 use arrow_flight::sql::{Any, Command};
-use arrow_flight::{Action, ActionType, Criteria, Empty, FlightData, FlightDescriptor, FlightInfo, HandshakeRequest, PollInfo, SchemaResult, Ticket};
+use arrow_flight::{
+    Action, ActionType, Criteria, Empty, FlightData, FlightDescriptor, FlightInfo,
+    HandshakeRequest, PollInfo, SchemaResult, Ticket,
+};
 use bytes::Bytes;
 use futures::StreamExt;
 use prost::Message;
@@ -41,11 +44,15 @@ impl FlightService for WithDiscovery {
     }
 
     async fn list_actions(&self, _: Request<Empty>) -> Reply<Self::ListActionsStream> {
-        let actions = ACTIONS.map(|(name, text)| ActionType { r#type: name.into(), description: text.into() });
+        let actions = ACTIONS
+            .map(|(name, text)| ActionType { r#type: name.into(), description: text.into() });
         Ok(Response::new(futures::stream::iter(actions).map(Ok).boxed()))
     }
 
-    async fn handshake(&self, request: Request<Streaming<HandshakeRequest>>) -> Reply<Self::HandshakeStream> {
+    async fn handshake(
+        &self,
+        request: Request<Streaming<HandshakeRequest>>,
+    ) -> Reply<Self::HandshakeStream> {
         Service.handshake(request).await
     }
 
@@ -69,7 +76,10 @@ impl FlightService for WithDiscovery {
         Service.do_put(request).await
     }
 
-    async fn do_exchange(&self, request: Request<Streaming<FlightData>>) -> Reply<Self::DoExchangeStream> {
+    async fn do_exchange(
+        &self,
+        request: Request<Streaming<FlightData>>,
+    ) -> Reply<Self::DoExchangeStream> {
         Service.do_exchange(request).await
     }
 
@@ -100,7 +110,9 @@ async fn describe_command(call: &Call, command: Any) -> Result<Bytes> {
         Command::CommandGetExportedKeys(_)
         | Command::CommandGetImportedKeys(_)
         | Command::CommandGetCrossReference(_) => listings::foreign_keys().schema(),
-        other => return Err(ClientError::unsupported(&format!("GetSchema for {}", other.type_url()))),
+        other => {
+            return Err(ClientError::unsupported(&format!("GetSchema for {}", other.type_url())));
+        }
     };
     encode_schema(&schema)
 }
@@ -109,7 +121,8 @@ async fn describe_result(call: &Call, prepared: &Prepared) -> Result<Bytes> {
     let (schema, _) = describe(call, prepared).await?;
     if schema.is_empty() {
         let message = "cannot determine the schema without the values of the parameters";
-        return Err(ClientError::new(sqlstate::INVALID_VALUE, message).hint("prepare the statement and bind them first"));
+        return Err(ClientError::new(sqlstate::INVALID_VALUE, message)
+            .hint("prepare the statement and bind them first"));
     }
     Ok(schema)
 }

@@ -22,8 +22,8 @@ use arrow_flight::flight_service_server::FlightServiceServer;
 use tokio::sync::mpsc;
 use tonic::service::interceptor::InterceptedService;
 
-use self::framing::WithRawMessages;
 use self::discovery::WithDiscovery;
+use self::framing::WithRawMessages;
 use self::session::Sessions;
 use super::client::Shared;
 use super::limits::CURSORS_MAX;
@@ -34,8 +34,8 @@ const PING_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) async fn serve(listener: std::net::TcpListener, server: Arc<Shared>) {
     let sessions = Arc::new(Sessions::new(Arc::clone(&server)));
-    let service =
-        FlightServiceServer::new(WithDiscovery).max_decoding_message_size(server.limits.message_bytes);
+    let service = FlightServiceServer::new(WithDiscovery)
+        .max_decoding_message_size(server.limits.message_bytes);
     let authenticator = Arc::clone(&sessions);
     // An interceptor runs before the body of a request is read.
     let service = InterceptedService::new(WithRawMessages(service), move |request| {

@@ -342,7 +342,10 @@ pub(super) async fn describe(call: &Call, prepared: &Prepared) -> Result<(Bytes,
     let description = match describe.await {
         Ok(description) => description,
         // Such as a parameter that is a location.
-        Err(error) if prepared.params.len() < prepared.parameter_keys.len() && error.sqlstate.starts_with("42") => {
+        Err(error)
+            if prepared.params.len() < prepared.parameter_keys.len()
+                && error.sqlstate.starts_with("42") =>
+        {
             return Ok(Default::default());
         }
         Err(error) => return call.client.log(&prepared.sql).finish(Err(error)),

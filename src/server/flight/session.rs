@@ -97,7 +97,7 @@ impl Sessions {
             client,
             token: format!("{:032x}", rand::random::<u128>()),
             turn: tokio::sync::Mutex::default(),
-state: Mutex::new(state),
+            state: Mutex::new(state),
         });
         self.by_token.lock().insert(session.token.clone(), Arc::clone(&session));
         Ok(session)

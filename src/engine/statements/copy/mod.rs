@@ -119,6 +119,13 @@ impl DirectoryKind {
         }
     }
 
+    /// The partition keys of the existing files, if there are files.
+    fn existing_keys(&self, path: &Path) -> Option<Vec<String>> {
+        let first = self.first_file(path)?;
+        let keys = hive_partitions::keys_in(first.strip_prefix(path).ok()?.to_str()?);
+        Some(keys.into_iter().map(|(key, _)| key).collect())
+    }
+
     /// Refuses other partition keys than those of the existing files.
     fn check_keys(&self, path: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
         let DirectoryKind::Store(directory) = self else {
@@ -167,11 +174,9 @@ pub(super) fn rewrite_options(runtime: &SessionRuntime, location: &str) -> Strin
         places.roots.check_target(&path).ok()?;
         // A Delta table keeps its partition columns by itself.
         table_format::check_outside_table(&path, &places.objects, &places.roots).ok()?;
-        let first = DirectoryKind::plain(&path, places).ok()?.first_file(&path)?;
-        Some(hive_partitions::keys_in(first.strip_prefix(&path).ok()?.to_str()?))
+        DirectoryKind::plain(&path, places).ok()?.existing_keys(&path)
     };
-    let keys: Vec<String> = find_keys().into_iter().flatten().map(|(key, _)| key).collect();
-    format_rewrite_options(&keys)
+    format_rewrite_options(&find_keys().unwrap_or_default())
 }
 
 /// Plans a query whose rows are written to a target, into `columns` if any are named.
@@ -355,8 +360,12 @@ impl Target {
         let kind = is_directory.then(|| DirectoryKind::plain(&path, places)).transpose()?;
         let format = choose_format(format, &path, kind.as_ref())?;
         options::check_format(format, &file)?;
+        let mut keys = copy.partitioned_by.clone();
         if let Some(kind) = kind.as_ref().filter(|_| adds) {
-            kind.check_keys(&path, &copy.partitioned_by, format)?;
+            if keys.is_empty() {
+                keys = kind.existing_keys(&path).unwrap_or_default();
+            }
+            kind.check_keys(&path, &keys, format)?;
         }
         if !is_directory {
             check_extension(&path, format, &file)?;
@@ -364,7 +373,6 @@ impl Target {
         let overwrites_file = !is_directory
             && options.if_exists == IfExists::Overwrite
             && (is_object || path.is_file() && !is_stdout(&path));
-        let keys = copy.partitioned_by.clone();
         let folder = kind.map(|kind| Directory { kind, options, keys, columns: None });
         let mut target = Target {
             file,

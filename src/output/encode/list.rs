@@ -1,0 +1,47 @@
+//! The list mode of DuckDB's and SQLite's shells: values separated by `|`, without quotes.
+
+use std::io::{self, Write};
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+
+use crate::output::TableOptions;
+use crate::output::format::RowWriter;
+use crate::output::value::{Values, names};
+
+pub(in crate::output) struct ListWriter<W> {
+    out: W,
+    null: String,
+}
+
+impl<W: Write> ListWriter<W> {
+    pub(in crate::output) fn new(
+        mut out: W,
+        schema: &SchemaRef,
+        table: &TableOptions,
+    ) -> io::Result<Self> {
+        if table.header {
+            writeln!(out, "{}", names(schema).join("|"))?;
+        }
+        Ok(ListWriter { out, null: table.null().to_string() })
+    }
+}
+
+impl<W: Write + Send> RowWriter for ListWriter<W> {
+    fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
+        let columns = Values::of(batch)?;
+        for row in 0..batch.num_rows() {
+            for (idx, column) in columns.iter().enumerate() {
+                let separator = if idx == 0 { "" } else { "|" };
+                let value = column.get(row)?;
+                write!(self.out, "{separator}{}", value.as_deref().unwrap_or(&self.null))?;
+            }
+            writeln!(self.out)?;
+        }
+        Ok(())
+    }
+
+    fn finish(mut self: Box<Self>) -> io::Result<()> {
+        self.out.flush()
+    }
+}
