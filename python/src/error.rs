@@ -29,3 +29,9 @@ pub(crate) fn data_error(error: impl Into<DataFusionError>) -> PyErr {
         error => Error::data(error.message().into_owned()),
     })
 }
+
+/// Calls Python from any thread. An exception becomes its message.
+pub(crate) fn call_python<T>(call: impl FnOnce(Python<'_>) -> PyResult<T>) -> Result<T, String> {
+    Python::try_attach(|py| call(py).map_err(|error| error.value(py).to_string()))
+        .unwrap_or_else(|| Err("Python is shutting down".to_string()))
+}

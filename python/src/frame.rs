@@ -19,7 +19,10 @@ use swath::datafusion::physical_expr::expressions::Column;
 use swath::datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use swath::datafusion::physical_plan::ExecutionPlan;
 use swath::datafusion::physical_plan::projection::ProjectionExec;
+use swath::datafusion::physical_plan::streaming::StreamingTableExec;
 
+use crate::error::call_python;
+use crate::frame_stream::FrameStream;
 use crate::table::Table;
 
 /// Larger batches are sliced, so that the optimizer can distribute them over partitions.
@@ -30,7 +33,7 @@ const COPY_AT_ONCE_MAX_BYTES: usize = 8 << 20;
 #[derive(Debug)]
 pub(crate) struct Frame {
     schema: SchemaRef,
-    /// Takes a list of column indexes and returns a `Table`.
+    /// Takes a list of column indexes and returns a `Table`, or the function of a `FrameStream`.
     load: Py<PyAny>,
 }
 
@@ -38,17 +41,6 @@ impl Frame {
     pub(crate) fn new(source: &Schema, load: Py<PyAny>) -> Self {
         let fields: Vec<FieldRef> = source.fields().iter().map(engine_field).collect();
         Frame { schema: Arc::new(Schema::new(fields)), load }
-    }
-
-    fn load_columns(&self, indexes: Vec<usize>) -> Result<Table, Error> {
-        let load = |py: Python<'_>| -> PyResult<Table> {
-            let table = self.load.bind(py).call1((indexes,))?;
-            let table = table.cast::<Table>()?.get();
-            Ok(Table { schema: Arc::clone(&table.schema), batches: table.batches.clone() })
-        };
-        Python::try_attach(|py| load(py).map_err(|error| error.value(py).to_string()))
-            .unwrap_or_else(|| Err("Python is shutting down".to_string()))
-            .map_err(Error::data)
     }
 }
 
@@ -72,11 +64,22 @@ impl TableProvider for Frame {
         let all = || (0..self.schema.fields().len()).collect::<Vec<_>>();
         let indexes = projection.cloned().unwrap_or_else(all);
         let schema = Arc::new(self.schema.project(&indexes)?);
-        let table = self.load_columns(indexes)?;
-        let len_bytes: usize = table.batches.iter().map(RecordBatch::get_array_memory_size).sum();
+        let loaded = call_python(|py| {
+            let loaded = self.load.bind(py).call1((indexes,))?;
+            Ok(Table::from_object(&loaded).map_err(|_| Arc::new(loaded.unbind())))
+        });
+        let table = match loaded.map_err(Error::data)? {
+            Ok(table) => table,
+            Err(open) => {
+                let stream = Arc::new(FrameStream { schema: Arc::clone(&schema), open });
+                let scan =
+                    StreamingTableExec::try_new(schema, vec![stream], None, [], false, None)?;
+                return Ok(Arc::new(scan));
+            }
+        };
         let slices: Vec<RecordBatch> = table.batches.iter().flat_map(split).collect();
         // One partition keeps the order of the rows; the optimizer splits it where order is free.
-        if len_bytes <= COPY_AT_ONCE_MAX_BYTES {
+        if table.nbytes() <= COPY_AT_ONCE_MAX_BYTES {
             let batches = slices.iter().map(|batch| copy_batch(batch, &schema));
             let batches = batches.collect::<Result<Vec<_>>>()?;
             return MemTable::try_new(schema, vec![batches])?.scan(state, None, &[], None).await;
@@ -96,7 +99,7 @@ fn engine_field(field: &FieldRef) -> FieldRef {
 }
 
 /// The type that a file reader would give such values, which all functions support.
-fn engine_type(data_type: &DataType) -> DataType {
+pub(crate) fn engine_type(data_type: &DataType) -> DataType {
     match data_type {
         DataType::Utf8 | DataType::LargeUtf8 => DataType::Utf8View,
         DataType::LargeBinary | DataType::BinaryView => DataType::Binary,
@@ -120,12 +123,12 @@ fn engine_type(data_type: &DataType) -> DataType {
     }
 }
 
-fn split(batch: &RecordBatch) -> Vec<RecordBatch> {
+pub(crate) fn split(batch: &RecordBatch) -> Vec<RecordBatch> {
     let starts = (0..batch.num_rows()).step_by(SLICE_ROWS);
     starts.map(|start| batch.slice(start, SLICE_ROWS.min(batch.num_rows() - start))).collect()
 }
 
-fn copy_batch(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
+pub(crate) fn copy_batch(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
     let columns = batch.columns().iter().zip(schema.fields().iter());
     let columns = columns.map(|(array, field)| copy_array(array, field.data_type()));
     let columns = columns.collect::<Result<Vec<_>>>()?;
@@ -152,7 +155,7 @@ fn copy_expr(
     Arc::new(ScalarFunctionExpr::new(NAME, function, vec![column], Arc::clone(to), options))
 }
 
-fn copy_array(array: &ArrayRef, data_type: &DataType) -> Result<ArrayRef> {
+pub(crate) fn copy_array(array: &ArrayRef, data_type: &DataType) -> Result<ArrayRef> {
     let options = CastOptions { safe: false, ..CastOptions::default() };
     // `concat` copies only if it has several inputs.
     let copy = concat(&[array.as_ref(), array.slice(0, 0).as_ref()])?;

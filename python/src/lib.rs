@@ -5,6 +5,8 @@ mod command;
 mod convert;
 mod error;
 mod frame;
+mod frame_stream;
+mod function;
 mod params;
 mod process;
 mod session;

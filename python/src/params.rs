@@ -9,11 +9,19 @@ use swath::arrow::buffer::OffsetBuffer;
 use swath::arrow::datatypes::{DataType, Field};
 use swath::datafusion::common::ScalarValue;
 use swath::datafusion::logical_expr::type_coercion::binary::type_union_resolution;
-use swath::{Error, Param};
+use swath::{Error, Param, Params};
 
 use crate::error::{data_error, exception};
 
-pub(crate) fn to_param(value: &Bound<'_, PyAny>) -> PyResult<Param> {
+pub(crate) fn to_params(values: &Bound<'_, PyDict>) -> PyResult<Params> {
+    let mut params = Params::new();
+    for (name, value) in values.iter() {
+        params.insert(name.extract::<String>()?, to_param(&value)?);
+    }
+    Ok(params)
+}
+
+fn to_param(value: &Bound<'_, PyAny>) -> PyResult<Param> {
     // Plain values are bound as literals, which adapt to the type that the statement needs.
     Ok(match to_scalar(value)? {
         ScalarValue::Null => Param::Null,

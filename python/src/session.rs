@@ -7,14 +7,20 @@ use std::time::Duration;
 
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use swath::{AnswerKind, AnswerStream, Engine, EngineBuilder, Params};
+use swath::arrow::array::ArrayRef;
+use swath::datafusion::catalog::TableProvider;
+use swath::{AnswerKind, AnswerStream, Effect, Engine, EngineBuilder};
 
 use crate::error::exception;
 use crate::frame::Frame;
-use crate::params::to_param;
+use crate::function::call_function;
+use crate::params::to_params;
 use crate::process::ProcessLocal;
 use crate::table::Table;
 use crate::wait::wait;
+
+/// A Python function blocks the threads of its statement, so other statements need their own.
+const THREAD_POOLS_MAX: usize = 8;
 
 /// The settings of an engine, from a dictionary that has all of these keys.
 #[derive(FromPyObject)]
@@ -35,7 +41,7 @@ struct Settings {
 
 impl Settings {
     fn build(self) -> swath::Result<Engine> {
-        let mut builder = Engine::builder().credentials_from_env();
+        let mut builder = Engine::builder().credentials_from_env().thread_pools(THREAD_POOLS_MAX);
         builder = self.catalog.into_iter().fold(builder, EngineBuilder::catalog);
         builder = self.threads.into_iter().fold(builder, EngineBuilder::threads);
         builder = self.spill_dir.into_iter().fold(builder, EngineBuilder::spill_dir);
@@ -89,10 +95,7 @@ impl Session {
         handle: &Bound<'_, Handle>,
         on_tick: &Bound<'_, PyAny>,
     ) -> PyResult<Stream> {
-        let mut values = Params::new();
-        for (name, value) in params.iter() {
-            values.insert(name.extract::<String>()?, to_param(&value)?);
-        }
+        let values = to_params(params)?;
         let handle = &handle.get().0;
         let work = self.0.get()?.start(statement.get().0.clone(), values, handle.clone());
         wait(work, handle, on_tick).map(|stream| Stream(ProcessLocal::new(stream)))
@@ -103,10 +106,75 @@ impl Session {
         Ok(py.detach(|| session.table_names()))
     }
 
-    /// Registers a table with the columns of `header`. `load` returns the columns at given indexes.
-    fn register(&self, name: &str, header: &Bound<'_, Table>, load: Py<PyAny>) -> PyResult<()> {
-        let (session, frame) = (self.0.get()?, Frame::new(&header.get().schema, load));
-        header.py().detach(|| session.register_table(name, Arc::new(frame))).map_err(exception)
+    /// Whether a statement returns rows and changes nothing.
+    fn only_reads(&self, statement: &Bound<'_, Statement>) -> PyResult<bool> {
+        let (session, parsed) = (self.0.get()?, &statement.get().0);
+        Ok(parsed.gives_rows() && statement.py().detach(|| session.effect(parsed)) == Effect::Read)
+    }
+
+    /// The columns of a statement's result, as a table without rows.
+    fn describe(
+        &self,
+        statement: &Bound<'_, Statement>,
+        params: &Bound<'_, PyDict>,
+        handle: &Bound<'_, Handle>,
+        on_tick: &Bound<'_, PyAny>,
+    ) -> PyResult<Table> {
+        let (values, handle) = (to_params(params)?, &handle.get().0);
+        let work = self.0.get()?.describe_with(&statement.get().0, &values, handle.clone());
+        let description = wait(work, handle, on_tick)?;
+        Ok(Table { schema: Arc::clone(description.schema()), batches: Vec::new() })
+    }
+
+    /// The same session, in which a name refers to a frame.
+    fn with_frame(&self, name: &str, source: &Bound<'_, PyAny>) -> PyResult<Self> {
+        let session = self.0.get()?;
+        Ok(Session(ProcessLocal::new(session.with_table(name, to_frame(session, source)?))))
+    }
+
+    /// The same session, in which a name refers to a query of `origin`, if that can be a subquery.
+    fn with_query(
+        &self,
+        name: &str,
+        origin: &Bound<'_, Session>,
+        statement: &Bound<'_, Statement>,
+        params: &Bound<'_, PyDict>,
+    ) -> PyResult<Option<Self>> {
+        let (session, origin) = (self.0.get()?, origin.get().0.get()?);
+        let (statement, values) = (&statement.get().0, to_params(params)?);
+        let scoped = params.py().detach(|| session.with_query(name, origin, statement, &values));
+        Ok(scoped.map_err(exception)?.map(|scoped| Session(ProcessLocal::new(scoped))))
+    }
+
+    /// The first column of `types` stands for the result, and the others for the arguments.
+    fn create_function(
+        &self,
+        name: &str,
+        types: &Bound<'_, Table>,
+        is_volatile: bool,
+        call: Py<PyAny>,
+    ) -> PyResult<()> {
+        let (session, schema) = (self.0.get()?, Arc::clone(&types.get().schema));
+        let mut arguments: Vec<_> =
+            schema.fields().iter().map(|field| field.data_type().clone()).collect();
+        let result = arguments.remove(0);
+        let function = move |columns: &[ArrayRef], count: usize| {
+            call_function(&call, schema.field(0), columns, count).map_err(|error| error.to_string())
+        };
+        let register =
+            || session.register_array_function(name, arguments, result, is_volatile, function);
+        types.py().detach(register).map_err(exception)
+    }
+
+    fn remove_function(&self, py: Python<'_>, name: &str) -> PyResult<()> {
+        let session = self.0.get()?;
+        py.detach(|| session.deregister_function(name)).map_err(exception)
+    }
+
+    fn register(&self, name: &str, source: &Bound<'_, PyAny>) -> PyResult<()> {
+        let session = self.0.get()?;
+        let frame = to_frame(session, source)?;
+        source.py().detach(|| session.register_table(name, frame)).map_err(exception)
     }
 
     fn deregister(&self, py: Python<'_>, name: &str) -> PyResult<()> {
@@ -114,6 +182,18 @@ impl Session {
         py.detach(|| session.deregister(name));
         Ok(())
     }
+}
+
+/// The table for a `swath._frames.Source`.
+fn to_frame(
+    session: &swath::Session,
+    source: &Bound<'_, PyAny>,
+) -> PyResult<Arc<dyn TableProvider>> {
+    let header = Table::from_object(&source.getattr("header")?)?;
+    let frame: Arc<dyn TableProvider> =
+        Arc::new(Frame::new(&header.schema, source.getattr("load")?.unbind()));
+    session.declare_enums(&frame, source.getattr("labels")?.extract()?);
+    Ok(frame)
 }
 
 /// A parsed statement.
@@ -152,6 +232,10 @@ impl Handle {
 
     fn cancel(&self) {
         self.0.cancel();
+    }
+
+    fn is_canceled(&self) -> bool {
+        self.0.is_cancelled()
     }
 
     fn progress(&self, py: Python<'_>) -> Option<String> {

@@ -5,11 +5,15 @@ use std::sync::Arc;
 
 use pyo3::exceptions::PyIndexError;
 use pyo3::prelude::*;
-use pyo3::types::{PyCapsule, PyDict, PyList};
-use swath::arrow::array::{ArrayRef, RecordBatch, RecordBatchIterator, RecordBatchReader};
+use pyo3::types::{PyBytes, PyCapsule, PyDict, PyList};
+use swath::arrow::array::{
+    ArrayRef, AsArray, RecordBatch, RecordBatchIterator, RecordBatchOptions, RecordBatchReader,
+};
 use swath::arrow::datatypes::SchemaRef;
 use swath::arrow::error::ArrowError;
 use swath::arrow::ffi_stream::{ArrowArrayStreamReader, FFI_ArrowArrayStream};
+use swath::arrow::ipc::reader::StreamReader;
+use swath::arrow::ipc::writer::StreamWriter;
 use swath::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use crate::convert::{Conversions, convert};
@@ -31,17 +35,49 @@ impl Table {
     /// Reads all batches of an object that has `__arrow_c_stream__`.
     #[staticmethod]
     fn from_arrow(source: &Bound<'_, PyAny>) -> PyResult<Self> {
-        let capsule = source.call_method0("__arrow_c_stream__")?;
-        let pointer = capsule.cast::<PyCapsule>()?.pointer_checked(Some(STREAM_CAPSULE))?;
-        // SAFETY: by the PyCapsule interface, a capsule of this name holds an `ArrowArrayStream`.
-        // `from_raw` moves it out and leaves a released stream for the capsule's destructor.
-        let stream = unsafe { FFI_ArrowArrayStream::from_raw(pointer.as_ptr().cast()) };
+        let reader = import(source)?;
+        let schema = reader.schema();
+        let batches = source.py().detach(|| reader.collect::<Result<Vec<_>, _>>());
+        Ok(Table { schema, batches: batches.map_err(data_error)? })
+    }
+
+    /// Passes the columns of such an object to `consume` as an empty table, and then each batch.
+    #[staticmethod]
+    fn read_arrow(source: &Bound<'_, PyAny>, consume: &Bound<'_, PyAny>) -> PyResult<()> {
+        let mut reader = import(source)?;
+        consume.call1((Table { schema: reader.schema(), batches: Vec::new() },))?;
+        while let Some(batch) = source.py().detach(|| reader.next()) {
+            let batches = vec![batch.map_err(data_error)?];
+            consume.call1((Table { schema: reader.schema(), batches },))?;
+        }
+        Ok(())
+    }
+
+    /// Reads what `to_ipc` has written.
+    #[staticmethod]
+    fn from_ipc(py: Python<'_>, data: &[u8]) -> PyResult<Self> {
         let read = || -> Result<Table, ArrowError> {
-            let reader = ArrowArrayStreamReader::try_new(stream)?;
-            let schema = reader.schema();
-            Ok(Table { schema, batches: reader.collect::<Result<_, _>>()? })
+            let reader = StreamReader::try_new(data, None)?;
+            Ok(Table { schema: reader.schema(), batches: reader.collect::<Result<_, _>>()? })
         };
-        source.py().detach(read).map_err(data_error)
+        py.detach(read).map_err(data_error)
+    }
+
+    /// The table in the Arrow IPC stream format.
+    fn to_ipc<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
+        let write = || -> Result<Vec<u8>, ArrowError> {
+            let mut writer = StreamWriter::try_new(Vec::new(), &self.schema)?;
+            for batch in &self.batches {
+                writer.write(&compact_views(batch)?)?;
+            }
+            writer.into_inner()
+        };
+        Ok(PyBytes::new(py, &py.detach(write).map_err(data_error)?))
+    }
+
+    /// The size of the buffers that the table refers to.
+    pub(crate) fn nbytes(&self) -> usize {
+        self.batches.iter().map(RecordBatch::get_array_memory_size).sum()
     }
 
     /// Builds a table from lists of encoded values, by column name.
@@ -145,7 +181,10 @@ impl Table {
         let tables_read = std::iter::from_fn(move || next_batches(&iterator).transpose());
         let batches = tables_read.flat_map(|read| match read {
             Ok(batches) => batches.into_iter().map(Ok).collect(),
-            Err(error) => vec![Err(error)],
+            // The message becomes a C string.
+            Err(message) => {
+                vec![Err(ArrowError::ExternalError(message.replace('\0', "\\0").into()))]
+            }
         });
         export(tables.py(), &self.schema, batches)
     }
@@ -163,12 +202,36 @@ impl Table {
 }
 
 impl Table {
+    pub(crate) fn from_object(object: &Bound<'_, PyAny>) -> PyResult<Self> {
+        let table = object.cast::<Table>()?.get();
+        Ok(Table { schema: Arc::clone(&table.schema), batches: table.batches.clone() })
+    }
+
     fn column(&self, index: usize) -> PyResult<Vec<&ArrayRef>> {
         if index >= self.schema.fields().len() {
             return Err(PyIndexError::new_err("column index out of range"));
         }
         Ok(self.batches.iter().map(|batch| batch.column(index)).collect())
     }
+}
+
+/// String views would otherwise be written with all of the buffers that they share.
+fn compact_views(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
+    let columns = batch.columns().iter().map(|column| match column.as_string_view_opt() {
+        Some(views) => Arc::new(views.gc()) as ArrayRef,
+        None => Arc::clone(column),
+    });
+    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+    RecordBatch::try_new_with_options(batch.schema(), columns.collect(), &options)
+}
+
+fn import(source: &Bound<'_, PyAny>) -> PyResult<ArrowArrayStreamReader> {
+    let capsule = source.call_method0("__arrow_c_stream__")?;
+    let pointer = capsule.cast::<PyCapsule>()?.pointer_checked(Some(STREAM_CAPSULE))?;
+    // SAFETY: by the PyCapsule interface, a capsule of this name holds an `ArrowArrayStream`.
+    // `from_raw` moves it out and leaves a released stream for the capsule's destructor.
+    let stream = unsafe { FFI_ArrowArrayStream::from_raw(pointer.as_ptr().cast()) };
+    source.py().detach(|| ArrowArrayStreamReader::try_new(stream)).map_err(data_error)
 }
 
 fn export<'py>(
@@ -181,14 +244,11 @@ fn export<'py>(
 }
 
 /// The batches of the next table of a Python iterator. Consumers call this from any thread.
-fn next_batches(iterator: &Py<PyAny>) -> Result<Option<Vec<RecordBatch>>, ArrowError> {
+pub(crate) fn next_batches(iterator: &Py<PyAny>) -> Result<Option<Vec<RecordBatch>>, String> {
     let next = |py: Python<'_>| -> PyResult<Option<Vec<RecordBatch>>> {
         let Some(table) = iterator.bind(py).try_iter()?.next() else { return Ok(None) };
-        let table = table?;
-        Ok(Some(table.cast::<Table>()?.get().batches.clone()))
+        Ok(Some(Table::from_object(&table?)?.batches))
     };
     Python::try_attach(|py| next(py).map_err(|error| error.to_string()))
         .unwrap_or_else(|| Err("Python is shutting down".to_string()))
-        // The message becomes a C string.
-        .map_err(|message| ArrowError::ExternalError(message.replace('\0', "\\0").into()))
 }

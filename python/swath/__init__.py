@@ -6,8 +6,21 @@
 The module is also a DB-API 2.0 driver; see `connect`.
 """
 
-from ._connection import Connection, connect, default_connection, register, sql, unregister
+from ._connection import Connection, connect
 from ._cursor import Cursor
+from ._default import (
+    create_function,
+    default_connection,
+    query,
+    read_csv,
+    read_json,
+    read_parquet,
+    register,
+    remove_function,
+    sql,
+    table,
+    unregister,
+)
 from ._errors import (
     DatabaseError,
     DataError,
@@ -21,6 +34,7 @@ from ._errors import (
     ProgrammingError,
     Warning,
 )
+from ._relation import Relation
 from ._result import Result
 from ._swath import __version__ as __version__
 from ._types import (
@@ -66,6 +80,7 @@ __all__ = [
     "Note",
     "OperationalError",
     "ProgrammingError",
+    "Relation",
     "Result",
     "Time",
     "TimeFromTicks",
@@ -74,10 +89,17 @@ __all__ = [
     "Warning",
     "apilevel",
     "connect",
+    "create_function",
     "default_connection",
     "paramstyle",
+    "query",
+    "read_csv",
+    "read_json",
+    "read_parquet",
     "register",
+    "remove_function",
     "sql",
+    "table",
     "threadsafety",
     "unregister",
 ]

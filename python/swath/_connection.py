@@ -1,4 +1,4 @@
-"""Connections, and the default connection that the functions of the module use."""
+"""Connections: each has an engine, and runs the statements of its results, relations and cursors."""
 
 from __future__ import annotations
 
@@ -8,26 +8,22 @@ import re
 import sys
 import threading
 import weakref
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Literal
 
-from . import _frames, _params, _values
+from . import _frames, _functions, _params, _sql, _values
 from ._cursor import Cursor
-from ._errors import Error, InterfaceError, NotSupportedError, OperationalError, ProgrammingError, caller
-from ._execution import Execution
+from ._errors import InterfaceError, NotSupportedError, OperationalError, ProgrammingError, caller
+from ._execution import Execution, Executions, with_sql
 from ._params import Params
-from ._result import Result
-from ._swath import Session, Statement, Table
-
-Path = str | os.PathLike[str]
+from ._relation import Input, Relation, with_inputs
+from ._result import ROWS_READ_AT_ONCE, Result
+from ._spool import Path
+from ._swath import Handle, Session, Statement, Table
 
 _READ_KEYWORD = r"SELECT|WITH|FROM|VALUES|TABLE|(UN)?PIVOT|\(|DESC|EXPLAIN|SHOW|SUMMARIZE|(RE)?SET|PREPARE|DEALLOCATE"
-# A result with fewer rows is complete, with its notes and errors, when the statement returns.
-_ROWS_READ_AT_ONCE = 2048
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
-_default: Connection | None = None
-_default_lock = threading.Lock()
 
 
 class Connection:
@@ -35,15 +31,21 @@ class Connection:
 
     __module__ = "swath"
 
-    def __init__(self, session: Session, shows_progress: bool | None, reads_variables: bool) -> None:
+    def __init__(
+        self, session: Session, shows_progress: bool | None, reads_variables: bool, spill_dir: Path | None
+    ) -> None:
         self._session: Session | None = session
         self._shows_progress = shows_progress
         self._reads_variables = reads_variables
         self._process_id = os.getpid()
-        self._registered: dict[str, tuple[str, _frames.Source]] = {}
-        self._executions: list[weakref.ref[Execution]] = []
+        self._spill_dir = spill_dir
+        # A relation is registered as a view, whose frames exist for as long as the session beside it.
+        self._registered: dict[str, tuple[str, Input, Session]] = {}
+        # The SQL types, the volatility and the adapter of each function.
+        self._functions: dict[str, tuple[list[str], bool, _functions.Function]] = {}
+        self._executions = Executions()
         self._has_written = False
-        # Held while a statement starts, because its variables are tables of the session meanwhile.
+        # Held while frames and functions are registered or removed.
         self._lock = threading.RLock()
         _connections.add(self)
 
@@ -54,7 +56,35 @@ class Connection:
         when this returns; a large query continues as its rows are read.
         """
         execution, table, _ = self._run(query, params)
-        return Result(execution, table)
+        return Result(self, execution, table)
+
+    def query(self, query: str, params: Params | None = None) -> Relation:
+        """A lazy relation, which later SQL can name by its variable. Nothing runs until it is read."""
+        session = self._open_session()
+        with with_sql(query):
+            statements = session.parse(query)
+        if len(statements) != 1 or not session.only_reads(statements[0]):
+            raise ProgrammingError("a relation must be a single query", ["run other statements with sql()"])
+        statement, registered = statements[0], self._registered.copy()
+        values = _params.bind(params, statement.parameters())
+        inputs = {name: registered[name.lower()][1] for name in statement.table_names() if name.lower() in registered}
+        return Relation(self, query, statement, values, inputs | self._find_variables(session, statement))
+
+    def table(self, name: str) -> Relation:
+        """A lazy relation for a table, a view or a location, named as in SQL: `t`, `s."T"` or `'data/'`."""
+        return self.query(f"FROM {name}")
+
+    def read_csv(self, location: Path | Sequence[Path], **options: object) -> Relation:
+        """A lazy relation for CSV files, with the options of the SQL function `read_csv`."""
+        return self.query(_sql.read_query("read_csv", location, options))
+
+    def read_parquet(self, location: Path | Sequence[Path], **options: object) -> Relation:
+        """A lazy relation for Parquet files, with the options of the SQL function `read_parquet`."""
+        return self.query(_sql.read_query("read_parquet", location, options))
+
+    def read_json(self, location: Path | Sequence[Path], **options: object) -> Relation:
+        """A lazy relation for JSON files, with the options of the SQL function `read_json`."""
+        return self.query(_sql.read_query("read_json", location, options))
 
     def cursor(self) -> Cursor:
         """A new cursor. All cursors of a connection see the same tables."""
@@ -70,26 +100,71 @@ class Connection:
         return self.cursor().executemany(operation, seq_of_parameters)
 
     def register(self, name: str, frame: object) -> None:
-        """Makes a data frame a read-only table of this connection, replacing an earlier one."""
-        session, source = self._open_session(), _frames.to_source(name, frame)
+        """Makes a data frame or a relation a read-only table of this connection, replacing an earlier one."""
+        session, source = self._open_session(), self._to_input(name, frame)
         with self._lock:
             self.unregister(name)
             if name.lower() in map(str.lower, session.table_names()):
                 message = f"a table or view named `{name}` already exists"
                 raise ProgrammingError(message, ["drop it, or use another name"])
-            session.register(name, *source)
-            self._registered[name.lower()] = (name, source)
+            if isinstance(source, Relation):
+                session = with_inputs(self, {"__rows": source})
+                self._run_internal(session, f"CREATE TEMP VIEW public.{_sql.identifier(name)} AS FROM __rows")
+            else:
+                session.register(name, source)
+            self._registered[name.lower()] = (name, source, session)
 
     def unregister(self, name: str) -> None:
-        """Removes a registered frame, if there is one of that name."""
+        """Removes a registered frame or relation, if there is one of that name."""
         session = self._open_session()
         with self._lock:
             if registered := self._registered.pop(name.lower(), None):
-                session.deregister(registered[0])
+                if isinstance(registered[1], Relation):
+                    self._run_internal(session, f"DROP VIEW IF EXISTS public.{_sql.identifier(name)}")
+                else:
+                    session.deregister(registered[0])
+
+    def create_function(
+        self,
+        name: str,
+        function: Callable[..., Any],
+        argument_types: Sequence[Any] | None = None,
+        return_type: Any = None,
+        *,
+        type: Literal["native", "arrow"] = "native",
+        null_handling: Literal["default", "special"] = "default",
+        side_effects: bool = False,
+    ) -> None:
+        """Makes a Python function a scalar function of this connection, replacing an earlier one.
+
+        Args:
+            argument_types: SQL type names or Python types; by default, the function's annotations.
+            return_type: The same for the result. A value that it cannot hold is an error.
+            type: With "arrow", the function takes pyarrow arrays and returns one of the same length.
+            null_handling: With "special", the function also gets the rows with a NULL argument.
+            side_effects: Whether it must be called for every row, even with the same arguments.
+        """
+        if type not in ("native", "arrow") or null_handling not in ("default", "special"):
+            raise ProgrammingError('type must be "native" or "arrow", and null_handling "default" or "special"')
+        if not callable(function):
+            raise ProgrammingError(f"cannot create the function: {function!r} is not callable")
+        types = _functions.sql_types(function, argument_types, return_type)
+        if type == "arrow" and len(types) == 1:
+            raise ProgrammingError("a function on Arrow arrays needs an argument", ['use type="native"'])
+        call = _functions.Function(function, type == "arrow", null_handling == "special", self._executions.handles)
+        self._declare_function(name.lower(), types, side_effects, call)
+
+    def remove_function(self, name: str) -> None:
+        """Removes a function that `create_function` has added."""
+        session = self._open_session()
+        with self._lock:
+            if not self._functions.pop(name.lower(), None):
+                raise ProgrammingError(f"function `{name}` was not added by create_function")
+            session.remove_function(name)
 
     def interrupt(self) -> None:
         """Cancels the running statements. Call it from another thread."""
-        for execution in self._live_executions():
+        for execution in self._executions.live():
             execution.handle.cancel()
 
     def commit(self) -> None:
@@ -106,10 +181,11 @@ class Connection:
     def close(self) -> None:
         """Cancels the running statements and stops the engine."""
         if self._process_id == os.getpid():
-            for execution in self._live_executions():
+            for execution in self._executions.live():
                 execution.close()
         self._session = None
         self._registered.clear()
+        self._functions.clear()
 
     def __enter__(self) -> Connection:
         return self
@@ -124,60 +200,77 @@ class Connection:
             raise OperationalError("a connection cannot be used after a fork", ["call swath.connect() in the child"])
         return self._session
 
-    def _live_executions(self) -> list[Execution]:
-        return [execution for reference in self._executions if (execution := reference())]
+    def _declare_function(self, name: str, types: list[str], is_volatile: bool, call: _functions.Function) -> None:
+        session, labels = self._open_session(), [types[0], *map(str, range(len(types)))]
+        casts = (f"CAST(NULL AS {each}) AS {_sql.identifier(label)}" for each, label in zip(types, labels))
+        with self._lock:
+            session.create_function(name, self._run_internal(session, f"SELECT {', '.join(casts)}"), is_volatile, call)
+            self._functions[name] = (types, is_volatile, call)
 
-    def _run(self, query: str, params: Params | None) -> tuple[Execution, Table, int]:
+    def _run_internal(self, session: Session, sql: str) -> Table:
+        """Runs a statement that does not count as a write."""
+        with with_sql(sql):
+            execution = self._new_execution({})
+            execution.start(session, session.parse(sql)[0], {})
+            return execution.read(sys.maxsize)
+
+    def _run(
+        self, query: str, params: Params | None, inputs: dict[str, Input] | None = None
+    ) -> tuple[Execution, Table, int]:
         """Runs a script. Returns its last statement, the first rows and the count of written rows."""
         session = self._open_session()
-        try:
+        with with_sql(query):
             statements = session.parse(query)
             if not statements:
                 raise ProgrammingError("no statement given")
             values = _params.bind(params, (name for statement in statements for name in statement.parameters()))
             for statement in statements:
                 is_write = _may_write(statement)
-                execution = self._start(session, statement, values)
+                execution = self._start(statement, values, inputs or self._find_variables(session, statement))
                 self._has_written |= is_write
-                table = execution.read(sys.maxsize if is_write else _ROWS_READ_AT_ONCE)
+                table = execution.read(sys.maxsize if is_write else ROWS_READ_AT_ONCE)
                 while statement is not statements[-1] and not execution.is_finished:
-                    execution.read(_ROWS_READ_AT_ONCE)
+                    execution.read(ROWS_READ_AT_ONCE)
                 execution.warn()
-        except Error as error:
-            error.sql = query
-            raise
         has_count = statement.gives_count() and len(table) == 1
         return execution, table, _values.column(table, 0)[0] if has_count else -1
 
-    def _start(self, session: Session, statement: Statement, values: dict[str, Any]) -> Execution:
-        with self._lock:
-            variables = self._find_variables(session, statement)
-            execution = Execution(self._shows_progress, [variables, list(self._registered.values())])
-            self._executions = [weakref.ref(each) for each in (*self._live_executions(), execution)]
-            try:
-                for name, source in variables.items():
-                    session.register(name, *source)
-                execution.start(session, statement, values)
-            finally:
-                for name in variables:
-                    session.deregister(name)
+    def _start(self, statement: Statement, values: dict[str, Any], inputs: dict[str, Input]) -> Execution:
+        execution = self._new_execution(inputs)
+        execution.start(with_inputs(self, inputs), statement, values)
+        if self._functions and re.match(r"(RE)?SET [^']*TIME.?ZONE", statement.text().upper()):
+            # The Arrow type of a TIMESTAMPTZ includes the session time zone.
+            for name, declaration in list(self._functions.items()):
+                self._declare_function(name, *declaration)
         return execution
 
-    def _find_variables(self, session: Session, statement: Statement) -> dict[str, _frames.Source]:
+    def _new_execution(self, inputs: dict[str, Input]) -> Execution:
+        _functions.check_not_called_by(self._executions.handles)
+        execution = Execution(self._shows_progress, [inputs, list(self._registered.values())])
+        self._executions.add(execution)
+        return execution
+
+    def _to_input(self, name: str, frame: object) -> Input:
+        return frame if isinstance(frame, Relation) else _frames.to_source(name, frame, self._spill_dir)
+
+    def _find_variables(self, session: Session, statement: Statement) -> dict[str, Input]:
         """The caller's frames that the statement names and that no table or view hides."""
         names = statement.table_names() if self._reads_variables else []
         if not names:
             return {}
         frame = caller()[0]
         scopes = [frame.f_locals, frame.f_globals]
-        found = dict(filter(None, (_frames.find_variable(name, scopes) for name in names)))
+        found = {name: variable for name in names if (variable := _frames.find_variable(name, scopes))}
         taken = {name.lower() for name in session.table_names()} if found else set()
         found = {name: value for name, value in found.items() if name.lower() not in taken}
         if found and re.match(r"CREATE (OR REPLACE )?(TEMP\w* )?(MATERIALIZED )?VIEW ", statement.text()):
-            name = next(iter(found))
+            name, _ = next(iter(found.values()))
             hint = f"call register({name!r}, {name}) first, or copy the rows with CREATE TABLE"
             raise ProgrammingError(f"a view cannot refer to the variable `{name}`", [hint])
-        return {name: _frames.to_source(name, value) for name, value in found.items()}
+        # A stream that has two names is read once.
+        distinct = {id(variable[1]): variable for variable in found.values()}
+        inputs = {key: self._to_input(*variable) for key, variable in distinct.items()}
+        return {name: inputs[id(value)] for name, (_, value) in found.items()}
 
 
 def connect(
@@ -232,31 +325,7 @@ def connect(
         "allow_dirs": None if allow_dirs is None else list(allow_dirs),
         "storage_options": {name.lower(): value for name, value in (storage_options or {}).items()},
     }
-    return Connection(Session(settings), progress, variables)
-
-
-def default_connection() -> Connection:
-    """The connection that `sql` and `register` use. It is opened on first use."""
-    global _default
-    with _default_lock:
-        if _default is None or _default._session is None:
-            _default = connect()
-        return _default
-
-
-def sql(query: str, params: Params | None = None) -> Result:
-    """`Connection.sql` on the default connection."""
-    return default_connection().sql(query, params)
-
-
-def register(name: str, frame: object) -> None:
-    """`Connection.register` on the default connection."""
-    default_connection().register(name, frame)
-
-
-def unregister(name: str) -> None:
-    """`Connection.unregister` on the default connection."""
-    default_connection().unregister(name)
+    return Connection(Session(settings), progress, variables, spill_dir)
 
 
 def _may_write(statement: Statement) -> bool:
@@ -276,12 +345,3 @@ def _close_all() -> None:
     """Stops the engines while their threads can still call Python, and deletes their spill files."""
     for connection in list(_connections):
         connection.close()
-
-
-def _forget_default() -> None:
-    global _default, _default_lock
-    _default, _default_lock = None, threading.Lock()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_forget_default)

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import threading
+import weakref
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._errors import Error, InterfaceError, Note, OperationalError, warn
+from ._functions import explain_failure
 from ._progress import Progress
 from ._swath import Handle, Session, Statement, Stream, Table
 
@@ -19,6 +23,7 @@ class Execution:
     def __init__(self, shows_progress: bool | None, sources: object) -> None:
         self.handle = Handle()
         self.notes: list[Note] = []
+        self.has_ended = False
         self._shows_progress = shows_progress
         # While pandas sees a reference to a frame's data, it copies the data before changing it.
         self._sources = sources
@@ -34,9 +39,14 @@ class Execution:
 
     def start(self, session: Session, statement: Statement, params: dict[str, Any]) -> None:
         """Runs the statement until its first batch is ready."""
-        with Progress(self.handle, self._shows_progress) as progress:
-            self._stream = session.start(statement, params, self.handle, progress.tick)
-        self.header, self.kind = self._stream.header(), self._stream.kind()
+        with self._waiting() as on_tick:
+            self._stream = stream = session.start(statement, params, self.handle, on_tick)
+        self.header, self.kind = stream.header(), stream.kind()
+
+    def describe(self, session: Session, statement: Statement, params: dict[str, Any]) -> Table:
+        """Only plans the statement, and returns its columns."""
+        with self._waiting() as on_tick:
+            return session.describe(statement, params, self.handle, on_tick)
 
     def read(self, min_rows: int) -> Table:
         """Reads at least `min_rows` rows, or fewer at the end. After a failure, every call fails."""
@@ -45,12 +55,8 @@ class Execution:
                 raise self._failure
             if not self._stream:
                 return self.header
-            try:
-                with Progress(self.handle, self._shows_progress) as progress:
-                    table = self._stream.read(min_rows, progress.tick)
-            except BaseException as error:
-                self._end(error if isinstance(error, Error) else OperationalError("the statement was interrupted"))
-                raise
+            with self._waiting() as on_tick:
+                table = self._stream.read(min_rows, on_tick)
             if len(table) < min_rows:
                 self._end(None)
             return table
@@ -68,8 +74,52 @@ class Execution:
             if self._stream:
                 self._end(InterfaceError("the result was closed before all of its rows were read"))
 
+    @contextlib.contextmanager
+    def _waiting(self) -> Iterator[Callable[[], None]]:
+        """Shows progress, and ends the statement on any exception."""
+        try:
+            with Progress(self.handle, self._shows_progress) as progress:
+                yield progress.tick
+        except BaseException as error:
+            failure = error if isinstance(error, Error) else OperationalError("the statement was interrupted")
+            failure = explain_failure(failure)
+            self.handle.cancel()
+            self._end(failure)
+            if isinstance(error, Error) and failure is not error:
+                raise failure from None
+            raise
+
     def _end(self, failure: Error | None) -> None:
+        self.has_ended = True
         stream, self._stream, self._failure = self._stream, None, failure
         if stream and not isinstance(failure, OperationalError):
             self.notes = [Note(message, kind) for kind, message in stream.notes()]
         self._sources = None
+
+
+class Executions:
+    """The statements of a connection that have not ended. It does not keep them alive."""
+
+    def __init__(self) -> None:
+        self._references: list[weakref.ref[Execution]] = []
+        self._lock = threading.RLock()
+
+    def add(self, execution: Execution) -> None:
+        with self._lock:
+            self._references = [weakref.ref(each) for each in (*self.live(), execution)]
+
+    def live(self) -> list[Execution]:
+        return [each for reference in self._references if (each := reference()) and not each.has_ended]
+
+    def handles(self) -> list[Handle]:
+        return [execution.handle for execution in self.live()]
+
+
+@contextlib.contextmanager
+def with_sql(sql: str) -> Iterator[None]:
+    """Gives errors the text that their position refers to."""
+    try:
+        yield
+    except Error as error:
+        error.sql = error.sql or sql
+        raise

@@ -42,12 +42,17 @@ def to_polars(table: Table) -> Any:
     names = [name for name, _ in table.fields()]
     if len(set(names)) == len(names):
         return polars.DataFrame(table)
-    columns: dict[str, Any] = {}
-    for index, name in enumerate(names):
+    columns = (polars.DataFrame(table.select([index])).to_series() for index in range(len(names)))
+    return polars.DataFrame(dict(zip(unique_names(names), columns)))
+
+
+def unique_names(names: list[str]) -> list[str]:
+    """Numbers the names that are repeated."""
+    unique: list[str] = []
+    for name in names:
         numbered = (f"{name}_{number}" for number in itertools.count(1))
-        unique = next(new for new in numbered if new not in names and new not in columns) if name in columns else name
-        columns[unique] = polars.DataFrame(table.select([index])).to_series()
-    return polars.DataFrame(columns)
+        unique.append(next(new for new in numbered if new not in names + unique) if name in unique else name)
+    return unique
 
 
 def to_pandas(table: Table) -> Any:

@@ -8,14 +8,16 @@ from __future__ import annotations
 import itertools
 import sys
 import weakref
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ._errors import DataError, ProgrammingError
 from ._params import encode_list
+from ._spool import MEMORY_BYTES_MAX, Path, Spool
 from ._swath import Table
 
 _CHUNK_ROWS_MIN = 8192
+_SCAN_ROWS = 65_536
 
 # Streams that were read, and can be read only once. They would otherwise look like empty tables.
 _consumed: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
@@ -25,7 +27,10 @@ class Source(NamedTuple):
     """The columns of a frame, and a function that converts those at given indexes."""
 
     header: Table
-    load: Callable[[list[int]], Table]
+    # For rows that are not in memory, it returns a function that starts a scan.
+    load: Callable[[list[int]], Table | Callable[[], Iterator[Table]]]
+    # The labels of each column that is an ENUM.
+    labels: Sequence[list[str] | None] = ()
 
 
 def find_variable(name: str, scopes: Sequence[Mapping[str, Any]]) -> tuple[str, Any] | None:
@@ -50,7 +55,7 @@ def is_frame(value: object) -> bool:
     )
 
 
-def to_source(name: str, frame: Any) -> Source:
+def to_source(name: str, frame: Any, spill_dir: Path | None) -> Source:
     """Prepares a frame for registration. Later changes to the frame do not affect the source."""
     if not is_frame(frame):
         raise ProgrammingError(
@@ -59,16 +64,19 @@ def to_source(name: str, frame: Any) -> Source:
         )
     if _is_instance(frame, "pandas", "Series") or _is_instance(frame, "polars", "Series"):
         frame = frame.to_frame()
-    if _is_instance(frame, "polars", "LazyFrame"):
-        frame = frame.collect()
-    if _is_instance(frame, "pyarrow.dataset", "Dataset"):
-        frame = frame.to_table()
     if _is_instance(frame, "pandas", "DataFrame"):
         source = _from_pandas(name, frame)
     elif _is_instance(frame, "polars", "DataFrame"):
         source = _from_polars(name, frame.clone())
+    elif _is_instance(frame, "polars", "LazyFrame"):
+        source = _from_lazy_frame(name, frame)
+    elif _is_instance(frame, "pyarrow.dataset", "Dataset"):
+        source = _from_dataset(frame)
+    elif _is_instance(frame, "pyarrow", "Table") or _is_instance(frame, "pyarrow", "RecordBatch"):
+        source = _from_table(import_arrow(frame))
     else:
-        source = _from_table(_read_stream(name, frame))
+        spool = _read_stream(name, frame, spill_dir)
+        source = _from_scan(spool.header, spool.scan)
     _check_unique(name, [column for column, _ in source.header.fields()])
     return source
 
@@ -89,30 +97,84 @@ def _from_table(table: Table) -> Source:
     return Source(table.slice(0, 0), table.select)
 
 
-def _read_stream(name: str, frame: Any) -> Table:
+def _from_scan(header: Table, scan: Callable[[list[int]], Iterator[Table]]) -> Source:
+    """A source that is read anew by each scan."""
+
+    def load(indexes: list[int]) -> Table | Callable[[], Iterator[Table]]:
+        # A small source is loaded, so that it has statistics and can be sent to a cluster.
+        tables, first, byte_count = scan(indexes), [], 0
+        for table in tables:
+            first.append(table)
+            byte_count += max(table.nbytes(), len(table))
+            if byte_count > MEMORY_BYTES_MAX:
+                # A recursive query runs one scan several times.
+                started = iter([itertools.chain(first, tables)])
+                return lambda: next(started, None) or scan(indexes)
+        return first[0].concat(first[1:]) if first else header.select(indexes)
+
+    return Source(header, load)
+
+
+def _from_lazy_frame(name: str, frame: Any) -> Source:
+    polars = sys.modules["polars"]
+    empty = _from_polars(name, polars.DataFrame(schema=frame.collect_schema()))
+
+    def scan(indexes: list[int]) -> Iterator[Any]:
+        # A frame without columns has no rows to count.
+        selected = frame.select(polars.nth(indexes or [0])) if empty.labels else frame
+        can_stream = hasattr(selected, "collect_batches")
+        for batch in selected.collect_batches(chunk_size=_SCAN_ROWS) if can_stream else [selected.collect()]:
+            yield _from_polars(name, batch).load(list(range(len(indexes))))
+
+    return _from_scan(empty.header, scan)._replace(labels=empty.labels)
+
+
+def _from_dataset(dataset: Any) -> Source:
+    def scan(indexes: list[int]) -> Iterator[Table]:
+        columns = [dataset.schema.names[index] for index in indexes]
+        for batch in dataset.to_batches(columns=columns, batch_readahead=0, fragment_readahead=0):
+            yield import_arrow(batch) if indexes else _without_columns(batch.num_rows)
+
+    return _from_scan(_arrow_header(dataset.schema), scan)
+
+
+def _arrow_header(schema: Any) -> Table:
+    return Table.from_arrow(sys.modules["pyarrow"].RecordBatchReader.from_batches(schema, []))
+
+
+def _without_columns(row_count: int) -> Table:
+    pyarrow = sys.modules["pyarrow"]
+    return Table.from_arrow(pyarrow.table([pyarrow.nulls(row_count)], ["rows"])).select([])
+
+
+def _read_stream(name: str, frame: Any, spill_dir: Path | None) -> Spool:
+    """Reads a stream to its end now: its producer may be closed later, or be bound to this thread."""
     if _is_instance(frame, "swath", "Result"):
-        return frame._read_all()
+        return frame._spool_all()
     if _consumed.get(id(frame)) is frame:
         raise ProgrammingError(
             f"`{name}` is a stream that was already read", ["to query a stream several times, register() it once"]
         )
+    spool = Spool(spill_dir)
     if _is_instance(frame, "pyarrow", "RecordBatchReader"):
         _consumed[id(frame)] = frame
-    return _import(frame)
+        spool.append(_arrow_header(frame.schema))
+        for batch in frame:
+            spool.append(import_arrow(batch))
+    else:
+        Table.read_arrow(frame, spool.append)
+    return spool
 
 
-def _import(frame: Any) -> Table:
-    """Reads an Arrow stream."""
-    if _is_instance(frame, "pyarrow", "RecordBatchReader"):
-        frame = frame.read_all()
-    if _is_instance(frame, "pyarrow", "Table") or _is_instance(frame, "pyarrow", "RecordBatch"):
-        # arrow-rs applies the offset of a sliced struct twice to the structs within it.
-        pyarrow = sys.modules["pyarrow"]
-        frame = pyarrow.table(frame) if isinstance(frame, pyarrow.RecordBatch) else frame
-        for index, field in enumerate(frame.schema):
-            if str(field.type).count("struct<") > 1:
-                copies = [pyarrow.concat_arrays([chunk]) for chunk in frame.column(index).chunks]
-                frame = frame.set_column(index, field, pyarrow.chunked_array(copies, field.type))
+def import_arrow(frame: Any) -> Table:
+    """Reads a table or a batch of pyarrow."""
+    pyarrow = sys.modules["pyarrow"]
+    frame = pyarrow.table(frame) if isinstance(frame, pyarrow.RecordBatch) else frame
+    # arrow-rs applies the offset of a sliced struct twice to the structs within it.
+    for index, field in enumerate(frame.schema):
+        if str(field.type).count("struct<") > 1:
+            copies = [pyarrow.concat_arrays([chunk]) for chunk in frame.column(index).chunks]
+            frame = frame.set_column(index, field, pyarrow.chunked_array(copies, field.type))
     return Table.from_arrow(frame)
 
 
@@ -150,7 +212,8 @@ def _from_polars(name: str, frame: Any) -> Source:
         return first.concat(others)
 
     schema = {column: exportable(dtype) for column, dtype in frame.schema.items()}
-    return Source(Table.from_arrow(polars.DataFrame(schema=schema)), load)
+    labels = [list(dtype.categories) or None if isinstance(dtype, polars.Enum) else None for dtype in frame.dtypes]
+    return Source(Table.from_arrow(polars.DataFrame(schema=schema)), load, labels)
 
 
 def _from_pandas(name: str, frame: Any) -> Source:
@@ -160,10 +223,11 @@ def _from_pandas(name: str, frame: Any) -> Source:
     names = [str(label) for label in frame.columns]
     _check_unique(name, names)
     columns = [column for _, column in frame.items()]
+    labels = [_enum_labels(column) for column in columns]
     try:
         import pyarrow
     except ImportError:
-        return _from_table(_convert_by_value(name, names, columns))
+        return _from_table(_convert_by_value(name, names, columns))._replace(labels=labels)
 
     arrays: dict[int, Any] = {}
 
@@ -195,11 +259,17 @@ def _from_pandas(name: str, frame: Any) -> Source:
 
     def load(indexes: list[int]) -> Table:
         if not indexes:
-            return Table.from_arrow(pyarrow.table([pyarrow.nulls(len(frame))], ["rows"])).select([])
-        return _import(pyarrow.table([convert(index) for index in indexes], [names[i] for i in indexes]))
+            return _without_columns(len(frame))
+        return import_arrow(pyarrow.table([convert(index) for index in indexes], [names[i] for i in indexes]))
 
     schema = pyarrow.schema([(column, arrow_type(index)) for index, column in enumerate(names)])
-    return Source(Table.from_arrow(pyarrow.RecordBatchReader.from_batches(schema, [])), load)
+    return Source(_arrow_header(schema), load, labels)
+
+
+def _enum_labels(column: Any) -> list[str] | None:
+    """The categories of a pandas column, if they are strings with an order."""
+    labels = list(column.dtype.categories) if getattr(column.dtype, "ordered", False) else []
+    return labels if labels and all(isinstance(label, str) for label in labels) else None
 
 
 def _is_label(column: Any) -> bool:

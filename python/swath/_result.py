@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from . import _display, _export, _values
 from ._errors import InterfaceError, Note, ProgrammingError
 from ._execution import Execution
+from ._rows import Rows
+from ._spool import Spool
 from ._swath import Table
-from ._types import sql_type
 from ._values import Row
 
 if TYPE_CHECKING:
@@ -19,39 +20,36 @@ if TYPE_CHECKING:
     import polars
     import pyarrow
 
+    from ._connection import Connection
+
+# A result with fewer rows is complete, with its notes and errors, when the statement returns.
+ROWS_READ_AT_ONCE = 2048
 BATCH_ROWS = 65_536
 # Streaming keeps this many rows, so that a small result can be read again.
 KEPT_ROWS_MAX = 100_000
 
 
-class Result:
+class Result(Rows):
     """The result of a statement, which ran once and is never run again.
 
     `df`, `pl`, `arrow` and `fetchall` keep all rows in memory and can be called repeatedly.
     Iteration, `batches` and `__arrow_c_stream__` run in bounded memory, so they use up a result of
-    more than 100,000 rows.
+    more than 100,000 rows. `len` and SQL that names the result keep all rows, in a temporary file
+    if there are many; nothing uses the result up after that.
     """
 
     __module__ = "swath"
 
-    def __init__(self, execution: Execution | None, table: Table) -> None:
+    def __init__(self, connection: Connection, execution: Execution | None, table: Table) -> None:
+        self._connection = connection
         self._execution = execution
         self._kind = execution.kind if execution else "rows"
-        # The first rows, or all of them once the statement has ended.
+        # The first rows. The others come from the spool if there is one, or else from the statement.
         self._table = table
+        self._spool: Spool | None = None
         self._is_streamed = False
         self._position = 0
         self._lock = threading.RLock()
-
-    @property
-    def columns(self) -> list[str]:
-        """The column names."""
-        return [name for name, _ in self._table.fields()]
-
-    @property
-    def types(self) -> list[str]:
-        """The SQL types of the columns."""
-        return [sql_type(arrow_type) for _, arrow_type in self._table.fields()]
 
     @property
     def notes(self) -> list[Note]:
@@ -85,12 +83,15 @@ class Result:
         """Yields results of `rows` rows each, except for the last, in bounded memory."""
         if rows < 1:
             raise ProgrammingError(f"a batch must have at least one row, not {rows}")
-        return (Result(None, table) for table in self._stream(rows))
+        return (Result(self._connection, None, table) for table in self._stream(rows))
 
     def close(self) -> None:
         """Cancels the statement if it is still running."""
         if self._execution:
             self._execution.close()
+
+    def __len__(self) -> int:
+        return self._spool_all().row_count
 
     def __iter__(self) -> Iterator[Row]:
         return (row for table in self._stream(8192) for row in _values.rows(table))
@@ -118,7 +119,7 @@ class Result:
 
     def _preview(self) -> tuple[Table, str]:
         table = self._read_first(10_001)
-        count = len(table)
+        count = self._spool.row_count if self._spool else len(table)
         footer = "1 row" if count == 1 else f"{count:,} rows"
         if self._execution and not self._execution.is_finished:
             footer = "more than 10,000 rows"
@@ -133,6 +134,21 @@ class Result:
                 ["run the statement again, or call .arrow() first to keep the rows in memory"],
             )
 
+    def _header(self) -> Table:
+        return self._table
+
+    def _spool_all(self) -> Spool:
+        """Runs the statement to its end, in bounded memory, and returns all of its rows."""
+        with self._lock:
+            self._check_readable()
+            if not self._spool:
+                self._spool = Spool(self._connection._spill_dir)
+                self._spool.append(self._table)
+            while self._execution and not self._execution.is_finished:
+                self._spool.append(self._execution.read(8192))
+                self._execution.warn()
+            return self._spool
+
     def _read_all(self) -> Table:
         return self._read_first(sys.maxsize)
 
@@ -140,7 +156,10 @@ class Result:
         """The rows that are kept, which are at least `count` unless the result has fewer."""
         with self._lock:
             self._check_readable()
-            if self._execution and len(self._table) < count:
+            if self._spool and len(self._table) < count:
+                rest = self._spool_all().slice(len(self._table), max(count - len(self._table), BATCH_ROWS))
+                self._table = self._table.concat([rest])
+            elif self._execution and len(self._table) < count:
                 self._table = self._table.concat([self._execution.read(count - len(self._table))])
                 self._execution.warn()
             return self._table
@@ -151,13 +170,17 @@ class Result:
         # Rows are kept until there are too many; only then does this reader take over the stream.
         while True:
             with self._lock:
-                pending = self._read_first(offset + rows)
-                if execution and not execution.is_finished and len(pending) > KEPT_ROWS_MAX:
-                    self._is_streamed, self._table = True, execution.header
-                    break
-            if offset >= len(pending):
+                if self._spool:
+                    table = self._spool_all().slice(offset, rows)
+                else:
+                    pending = self._read_first(offset + rows)
+                    if execution and not execution.is_finished and len(pending) > KEPT_ROWS_MAX:
+                        self._is_streamed, self._table = True, execution.header
+                        break
+                    table = pending.slice(offset, rows)
+            if not len(table):
                 return
-            yield pending.slice(offset, rows)
+            yield table
             offset += rows
         pending = pending.slice(offset, sys.maxsize)
         while len(pending):

@@ -154,3 +154,19 @@ def test_registered_frames_are_temporary_and_read_only(tmp_path):
         assert con.sql("FROM stored").fetchall() == [(1,)]
         with pytest.raises(swath.ProgrammingError):
             con.sql("FROM f")
+
+
+@pytest.mark.parametrize(
+    ("frame", "largest"),
+    [
+        (pd.DataFrame({"c": pd.Categorical(["lo", "hi", None], ["lo", "hi"], ordered=True)}), "hi"),
+        (pd.DataFrame({"c": pd.Categorical(["lo", "hi", None], ["lo", "hi"])}), "lo"),
+        (pl.DataFrame({"c": ["lo", "hi", None]}, {"c": pl.Enum(["lo", "hi"])}), "hi"),
+        (pl.LazyFrame({"c": ["lo", "hi", None]}, {"c": pl.Enum(["lo", "hi"])}), "hi"),
+    ],
+)
+def test_ordered_categories_are_enums(con, frame, largest):
+    con.register("registered", frame)
+    relation = con.query("FROM frame")
+    for name in ("frame", "registered", "relation"):
+        assert con.sql(f"SELECT max(c), count(c) FROM {name}").fetchall() == [(largest, 2)]

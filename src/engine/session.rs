@@ -18,6 +18,7 @@ use super::params::Params;
 use super::planner::resolve::Resolver;
 use super::remote::Remote;
 use super::runner::Runner;
+use super::scope::Scope;
 use super::session_catalog::SessionCatalog;
 use super::session_options::SessionOptions;
 use super::session_runtime::SessionRuntime;
@@ -38,6 +39,7 @@ pub struct Session {
     pub(super) catalog: Arc<SessionCatalog>,
     pub(super) opener: Arc<DatasetOpener>,
     pub(super) runtime: Arc<SessionRuntime>,
+    pub(super) scope: Scope,
 }
 
 impl std::fmt::Debug for Session {
@@ -50,7 +52,7 @@ impl Session {
     pub(super) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
         let runtime = Arc::new(SessionRuntime::new(engine, options));
         let catalog = Arc::new(SessionCatalog::new(runtime.context().clone(), runtime.engine()));
-        Session { catalog, opener: Arc::default(), runtime }
+        Session { catalog, opener: Arc::default(), runtime, scope: Scope::new() }
     }
 
     /// Parses one or more statements.
@@ -324,10 +326,11 @@ impl Session {
     /// When it cannot be planned, or fails before its first row.
     pub async fn start(
         &self,
-        statement: Statement,
+        mut statement: Statement,
         params: Params,
         cancel: Handle,
     ) -> Result<AnswerStream> {
+        self.apply_scope(&mut statement.parsed);
         Runner::new(self.clone()).start(statement, params, cancel).await
     }
 }

@@ -1,0 +1,69 @@
+//! Python functions as scalar functions. A result is converted to the declared type only if it is
+//! of the same kind and no value changes, except for rounding to a floating-point type.
+
+use std::sync::Arc;
+
+use pyo3::prelude::*;
+use swath::arrow::array::{
+    Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, new_empty_array,
+};
+use swath::arrow::compute::{cast, concat_batches};
+use swath::arrow::datatypes::{DataType, Field, Schema};
+
+use crate::error::call_python;
+use crate::frame::{copy_array, engine_type};
+use crate::table::Table;
+
+/// Calls a `swath._functions.Function`. The name of `result` is the SQL name of its type.
+pub(crate) fn call_function(
+    function: &Py<PyAny>,
+    result: &Field,
+    columns: &[ArrayRef],
+    row_count: usize,
+) -> Result<ArrayRef, Box<dyn std::error::Error>> {
+    if row_count == 0 {
+        return Ok(new_empty_array(result.data_type()));
+    }
+    let fields = columns.iter().enumerate().map(|(index, column)| {
+        Field::new(format!("argument {}", index + 1), column.data_type().clone(), true)
+    });
+    let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
+    let options = RecordBatchOptions::new().with_row_count(Some(row_count));
+    let batch = RecordBatch::try_new_with_options(Arc::clone(&schema), columns.to_vec(), &options)?;
+    let arguments = Table { schema, batches: vec![batch] };
+    let table = call_python(|py| Table::from_object(&function.bind(py).call1((arguments,))?))?;
+    let batch = concat_batches(&table.schema, &table.batches)?;
+    let found = batch.column(0).data_type();
+    let values = copy_array(batch.column(0), &engine_type(found))?;
+    if !fits(&values, result.data_type()) {
+        let declared = result.name();
+        return Err(
+            format!("it returned a value of type {found} that {declared} cannot hold").into()
+        );
+    }
+    Ok(cast(&values, result.data_type())?)
+}
+
+fn fits(values: &ArrayRef, to: &DataType) -> bool {
+    let from = values.data_type();
+    let is_same_kind = match (from, to) {
+        _ if from == to || from.is_null() || from.is_numeric() && to.is_floating() => return true,
+        (DataType::List(_), DataType::List(item)) => {
+            return fits(values.as_list::<i32>().values(), item.data_type());
+        }
+        (DataType::Struct(found), DataType::Struct(declared)) => {
+            let mut fields = found.iter().zip(declared.iter()).zip(values.as_struct().columns());
+            return found.len() == declared.len()
+                && fields
+                    .all(|((a, b), column)| a.name() == b.name() && fits(column, b.data_type()));
+        }
+        (DataType::Timestamp(_, a), DataType::Timestamp(_, b)) => a.is_some() == b.is_some(),
+        (DataType::Time32(_) | DataType::Time64(_), DataType::Time64(_))
+        | (DataType::Map(..), DataType::Map(..)) => true,
+        (DataType::Utf8View, _) => to.is_string(),
+        (DataType::Binary, _) => to.is_binary(),
+        _ => from.is_numeric() && to.is_numeric(),
+    };
+    let round_trip = || cast(values, to).and_then(|converted| cast(&converted, from));
+    is_same_kind && round_trip().is_ok_and(|back| back.to_data() == values.to_data())
+}

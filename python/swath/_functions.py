@@ -1,0 +1,131 @@
+"""Python functions in SQL. The engine calls them on its own threads, with a batch of rows at a time."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import threading
+import types
+import typing
+from collections import deque
+from collections.abc import Callable, Sequence
+from datetime import date, datetime, time, timedelta
+from typing import Any
+
+from . import _export, _frames, _params, _values
+from ._errors import Error, ProgrammingError, from_engine
+from ._swath import Handle, Table
+
+_SQL_TYPES = {
+    bool: "BOOLEAN",
+    int: "BIGINT",
+    float: "DOUBLE",
+    str: "VARCHAR",
+    bytes: "BLOB",
+    date: "DATE",
+    time: "TIME",
+    datetime: "TIMESTAMP",
+    timedelta: "INTERVAL",
+}
+
+# The engine carries only the message of an exception, which finds the exception here.
+_failures: deque[tuple[str, BaseException]] = deque(maxlen=16)
+_thread = threading.local()
+
+
+class _Canceled(Exception):
+    """A function has noticed a cancellation before the engine did."""
+
+
+class Function:
+    """Adapts a function to tables of arguments. `running` gives the statements that may be calling it."""
+
+    def __init__(
+        self, function: Callable[..., Any], takes_arrays: bool, takes_nulls: bool, running: Callable[[], list[Handle]]
+    ) -> None:
+        self._function, self._takes_nulls, self._running = function, takes_nulls, running
+        self._pyarrow = _export.require("pyarrow", 'type="arrow"') if takes_arrays else None
+
+    def __call__(self, arguments: Table) -> Table:
+        _thread.running = self._running
+        try:
+            return self._call_with_arrays(self._pyarrow, arguments) if self._pyarrow else self._call_by_row(arguments)
+        except BaseException as error:
+            message = f"{type(error).__name__}: {error}"
+            _failures.append((message, error))
+            raise RuntimeError(message) from None
+        finally:
+            _thread.running = None
+
+    def _call_by_row(self, arguments: Table) -> Table:
+        handles, results = self._running(), []
+        for row in _values.rows(arguments):
+            # The engine looks for a cancellation only between batches, which may take minutes here.
+            while handles and handles[-1].is_canceled():
+                handles.pop()
+            if not handles:
+                raise _Canceled("stopped")
+            results.append(self._function(*row) if self._takes_nulls or None not in row else None)
+        return Table.from_lists({"result": _params.encode_list(results)})
+
+    def _call_with_arrays(self, pyarrow: Any, arguments: Table) -> Table:
+        from pyarrow import compute
+
+        arrays = [column.combine_chunks() for column in _export.to_arrow(arguments).columns]
+        is_valid = None
+        if not self._takes_nulls and any(array.null_count for array in arrays):
+            is_valid = functools.reduce(compute.and_, (array.is_valid() for array in arrays))
+            arrays = [array.filter(is_valid) for array in arrays]
+        count = len(arrays[0])
+        result = self._function(*arrays) if count else []
+        if isinstance(result, (str, bytes, pyarrow.Scalar)):
+            raise TypeError("it returned a single value instead of an array")
+        if not isinstance(result, (pyarrow.Array, pyarrow.ChunkedArray)):
+            result = pyarrow.array(result)
+        if len(result) != count:
+            raise ValueError(f"it returned {len(result)} values for {count} rows")
+        if is_valid is not None:
+            positions = compute.cumulative_sum(is_valid.cast("int64"), start=-1)
+            result = result.take(compute.if_else(is_valid, positions, None))
+        return _frames.import_arrow(pyarrow.table({"result": result}))
+
+
+def check_not_called_by(running: Callable[[], list[Handle]]) -> None:
+    """A function must not wait for its own engine, whose threads may all be in that function."""
+    if getattr(_thread, "running", None) == running:
+        raise ProgrammingError("a function cannot use the connection that calls it", ["open another connection"])
+
+
+def explain_failure(error: Error) -> Error:
+    """Makes the exception of a function, with its traceback, the cause of the statement's error."""
+    if error.code == "function_failed":
+        error.__cause__ = next((cause for text, cause in reversed(list(_failures)) if text in error.message), None)
+    if isinstance(error.__cause__, _Canceled):
+        return from_engine("the statement was canceled", "query_canceled", "57014", [], None, None, None)
+    return error
+
+
+def sql_types(function: Callable[..., Any], arguments: Sequence[Any] | None, result: Any) -> list[str]:
+    """The type of the result and then those of the arguments, from the annotations unless they are given."""
+    if isinstance(arguments, str):
+        raise ProgrammingError("argument_types must be a list", [f"pass [{arguments!r}]"])
+    if arguments is None or result is None:
+        try:
+            signature = inspect.signature(function, eval_str=True)
+        except (NameError, TypeError, ValueError):
+            signature = inspect.signature(lambda unknown: None)
+        result = result or signature.return_annotation
+        if arguments is None:
+            arguments = [parameter.annotation for parameter in signature.parameters.values()]
+    return [_sql_type(each) for each in (result, *arguments)]
+
+
+def _sql_type(given: Any) -> str:
+    origin, inner = typing.get_origin(given), [each for each in typing.get_args(given) if each is not type(None)]
+    if origin in (list, typing.Union, types.UnionType) and len(inner) == 1:
+        return _sql_type(inner[0]) + ("[]" if origin is list else "")
+    if name := given if isinstance(given, str) else _SQL_TYPES.get(given):
+        return name
+    problem = "a type is missing" if given is inspect.Signature.empty else f"{given!r} is not a SQL type"
+    hint = 'name the types: create_function(name, function, ["BIGINT"], "VARCHAR")'
+    raise ProgrammingError(f"cannot create the function: {problem}", [hint])

@@ -1,0 +1,117 @@
+"""Python functions in SQL."""
+
+import os
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from datetime import date, datetime, timezone
+from decimal import Decimal
+
+import pyarrow as pa
+import pyarrow.compute as pc
+import pytest
+
+import swath
+
+
+@pytest.mark.parametrize(
+    ("kind", "function"), [("native", lambda n: n or 0), ("arrow", lambda array: pc.fill_null(array, 0))]
+)
+@pytest.mark.parametrize(("nulls", "value"), [("default", None), ("special", 0)])
+def test_nulls(con, kind, function, nulls, value):
+    con.create_function("f", function, ["INTEGER"], int, type=kind, null_handling=nulls)
+    rows = con.sql("SELECT f(a), f(NULL) FROM (VALUES (1), (NULL), (3)) t(a)").fetchall()
+    assert rows == [(1, value), (value, value), (3, value)]
+
+
+def test_annotations_and_removal(con):
+    def words(text: str, count: int | None) -> list[str]:
+        return text.split()[:count]
+
+    con.create_function("Words", words)
+    assert con.sql("SELECT words('a b c', 2)").fetchall() == [(["a", "b"],)]
+    con.remove_function("words")
+    for fail in (
+        lambda: con.sql("SELECT words('a', 1)"),
+        lambda: con.remove_function("words"),
+        lambda: con.create_function("upper", words),
+        lambda: con.create_function("f", lambda x: x),
+    ):
+        with pytest.raises(swath.ProgrammingError):
+            fail()
+
+
+@pytest.mark.parametrize(
+    ("name", "good", "bad"),
+    [
+        ("BIGINT", 1, 1.5),
+        ("BIGINT", 1, "1"),
+        ("TINYINT", 1, 300),
+        ("VARCHAR", "a", 1),
+        ("DECIMAL(5, 2)", Decimal("1.5"), Decimal("1.234")),
+        ("DATE", date(2024, 1, 1), datetime(2024, 1, 1, 12)),
+        ("TIMESTAMPTZ", datetime(2024, 1, 1, tzinfo=timezone.utc), datetime(2024, 1, 1)),
+        ("INTEGER[]", [1, None], [0.5]),
+        ("STRUCT(a INTEGER)", {"a": 1}, {"b": 1}),
+    ],
+)
+def test_return_types_are_checked(con, name, good, bad):
+    con.create_function("f", lambda value: value, [name], name)
+    assert con.sql("SELECT f(?)", [good]).fetchall() == [(good,)]
+    con.create_function("f", lambda: bad, [], name)
+    with pytest.raises(swath.DatabaseError, match="cannot hold"):
+        con.sql("SELECT f()")
+
+
+def test_a_result_is_in_the_session_time_zone(con):
+    con.create_function("f", lambda: datetime(2024, 1, 1, tzinfo=timezone.utc), [], "TIMESTAMPTZ")
+    assert con.sql("SET TimeZone = 'America/New_York'; SELECT hour(f())").fetchall() == [(19,)]
+
+
+@pytest.mark.parametrize(
+    ("kind", "function", "cause"),
+    [
+        ("native", lambda n: 1 // n, ZeroDivisionError),
+        ("native", lambda n: swath.sql("SELECT 1"), swath.ProgrammingError),
+        ("arrow", lambda array: array[1:], ValueError),
+    ],
+)
+def test_an_exception_is_the_cause_of_the_error(kind, function, cause):
+    swath.create_function("f", function, [int], int, type=kind)
+    with pytest.raises(swath.DatabaseError, match="function `f` failed") as raised:
+        swath.sql("SELECT f(i) FROM range(3) t(i)")
+    assert isinstance(raised.value.__cause__, cause)
+
+
+def test_side_effects(con):
+    calls = []
+    con.create_function("f", calls.append, [int], int, side_effects=True)
+    con.sql("SELECT f(1) FROM range(3)")
+    assert calls == [1, 1, 1]
+
+
+def test_ctrl_c(con):
+    con.create_function("f", lambda n: n or os.kill(os.getpid(), signal.SIGINT), [int], int)
+    with pytest.raises(KeyboardInterrupt):
+        con.sql("SELECT max(f(i)) FROM range(1000000000000) t(i)")
+    assert con.sql("SELECT f(1)").fetchall() == [(1,)]
+
+
+def test_an_interrupt_stops_within_a_batch(con):
+    calls = []
+    con.create_function("f", lambda n: calls.append(n) or con.interrupt(), [int], int)
+    with pytest.raises(swath.OperationalError) as raised:
+        con.sql("SELECT f(i) FROM range(100) t(i)")
+    assert (raised.value.code, calls) == ("query_canceled", [0])
+
+
+def test_cursors_run_side_by_side_with_their_own_frames():
+    barrier = threading.Barrier(2, timeout=60)
+
+    def query(number):
+        frame = pa.table({"a": [number]})  # noqa: F841
+        return con.execute("SELECT meet(a) FROM frame").fetchone()[0]
+
+    with swath.connect(threads=1) as con, ThreadPoolExecutor(2) as pool:
+        con.create_function("meet", lambda n: (barrier.wait(), n)[1], [int], int)
+        assert list(pool.map(query, [1, 2])) == [1, 2]
