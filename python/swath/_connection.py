@@ -19,7 +19,7 @@ from ._params import Params
 from ._relation import Input, Relation, with_inputs
 from ._result import ROWS_READ_AT_ONCE, Result
 from ._spool import Path
-from ._swath import Handle, Session, Statement, Table
+from ._swath import Session, Statement, Table
 
 _READ_KEYWORD = r"SELECT|WITH|FROM|VALUES|TABLE|(UN)?PIVOT|\(|DESC|EXPLAIN|SHOW|SUMMARIZE|(RE)?SET|PREPARE|DEALLOCATE"
 

@@ -130,12 +130,26 @@ def _from_lazy_frame(name: str, frame: Any) -> Source:
 
 
 def _from_dataset(dataset: Any) -> Source:
+    # By default, pyarrow buffers whole Parquet files and reads far ahead of a slow consumer.
+    options: dict[str, Any] = {"batch_readahead": 0, "fragment_readahead": 0, "use_threads": False}
+    own = getattr(getattr(dataset, "format", None), "default_fragment_scan_options", None)
+    if getattr(own, "pre_buffer", False) and own == type(own)() and not _has_keys(own):
+        options["fragment_scan_options"] = sys.modules["pyarrow.dataset"].ParquetFragmentScanOptions(pre_buffer=False)
+
     def scan(indexes: list[int]) -> Iterator[Table]:
         columns = [dataset.schema.names[index] for index in indexes]
-        for batch in dataset.to_batches(columns=columns, batch_readahead=0, fragment_readahead=0):
+        for batch in dataset.to_batches(columns=columns, **options):
             yield import_arrow(batch) if indexes else _without_columns(batch.num_rows)
 
     return _from_scan(_arrow_header(dataset.schema), scan)
+
+
+def _has_keys(options: Any) -> bool:
+    """Whether Parquet scan options decrypt, which their comparison ignores."""
+    try:
+        return any(getattr(options, name, None) for name in ("parquet_decryption_config", "decryption_properties"))
+    except NotImplementedError:
+        return False
 
 
 def _arrow_header(schema: Any) -> Table:

@@ -65,7 +65,7 @@ class Spool:
     def _write(self, data: bytes) -> tuple[int, int]:
         if self._file is None:
             self._file = tempfile.TemporaryFile(dir=self._directory)
-            weakref.finalize(self, self._file.close).atexit = False
+            weakref.finalize(self, self._file.close)
         offset = self._file.tell()
         self._file.write(data)
         self._file.flush()

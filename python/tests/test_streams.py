@@ -76,3 +76,9 @@ def test_a_failed_write_loses_no_row(con, monkeypatch, tmp_path):
         len(result)
     (tmp_path / "later").mkdir()
     assert [row[0] for row in result] == list(range(COUNT))
+
+
+def test_a_parquet_dataset_keeps_its_filter(con, tmp_path):
+    con.query(QUERY).to_parquet(tmp_path / "a.parquet")
+    dataset = pyarrow.dataset.dataset(tmp_path / "a.parquet").filter(pyarrow.dataset.field("i") < 10)
+    assert con.sql("SELECT count(*) FROM dataset UNION ALL SELECT count(s) FROM dataset").fetchall() == [(10,)] * 2
