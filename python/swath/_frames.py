@@ -132,9 +132,10 @@ def _from_lazy_frame(name: str, frame: Any) -> Source:
 def _from_dataset(dataset: Any) -> Source:
     # By default, pyarrow buffers whole Parquet files and reads far ahead of a slow consumer.
     options: dict[str, Any] = {"batch_readahead": 0, "fragment_readahead": 0, "use_threads": False}
-    own = getattr(getattr(dataset, "format", None), "default_fragment_scan_options", None)
-    if getattr(own, "pre_buffer", False) and own == type(own)() and not _has_keys(own):
-        options["fragment_scan_options"] = sys.modules["pyarrow.dataset"].ParquetFragmentScanOptions(pre_buffer=False)
+    if getattr(getattr(dataset, "format", None), "default_extname", None) == "parquet":
+        own = dataset.format.default_fragment_scan_options
+        if own == type(own)() and not _has_keys(own):
+            options["fragment_scan_options"] = type(own)(pre_buffer=False)
 
     def scan(indexes: list[int]) -> Iterator[Table]:
         columns = [dataset.schema.names[index] for index in indexes]
