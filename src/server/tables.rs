@@ -16,32 +16,48 @@ pub(super) struct Table {
     pub columns: Vec<Field>,
 }
 
-/// The tables by name. Listing their columns inspects files, so it is optional.
+/// The tables of `public` by name. Listing their columns inspects files, so it is optional.
 pub(super) async fn list(
     execution: &mut Execution,
     session: &Session,
     with_columns: bool,
 ) -> Result<BTreeMap<String, Table>> {
+    let mut tables = list_all(execution, session, with_columns).await?;
+    tables.retain(|(schema, _), _| schema == "public");
+    Ok(tables.into_iter().map(|((_, name), table)| (name, table)).collect())
+}
+
+/// The tables by schema and name. A view of another schema is `s.v` in `public`.
+pub(super) async fn list_all(
+    execution: &mut Execution,
+    session: &Session,
+    with_columns: bool,
+) -> Result<BTreeMap<(String, String), Table>> {
     let mut query = async |columns: &str, table: &str, order: &str| {
-        let filter = "table_schema = 'public'";
-        let sql =
-            format!("SELECT {columns} FROM information_schema.{table} WHERE {filter} {order}");
+        let sql = format!(
+            "SELECT table_schema, {columns} FROM information_schema.{table} \
+             WHERE table_schema = 'public' \
+             OR table_catalog = 'datafusion' AND table_schema <> 'information_schema' {order}"
+        );
         execution.query(session, &sql).await
     };
     let mut tables = BTreeMap::new();
-    for [name] in string_rows(&query("table_name", "tables", "").await?)? {
-        tables.insert(name, Table::default());
+    for [schema, name] in string_rows(&query("table_name", "tables", "").await?)? {
+        tables.insert((schema, name), Table::default());
     }
-    for [name, definition] in string_rows(&query("table_name, definition", "views", "").await?)? {
-        tables.entry(name).or_default().view_definition = Some(definition);
+    for [schema, name, sql] in string_rows(&query("table_name, definition", "views", "").await?)? {
+        // DataFusion also lists the tables in memory here, without a definition.
+        if schema == "public" || !sql.is_empty() {
+            tables.entry((schema, name)).or_default().view_definition = Some(sql);
+        }
     }
     if with_columns {
         let columns = "table_name, column_name, data_type, is_nullable";
         let batches = query(columns, "columns", "ORDER BY ordinal_position").await?;
-        for [table, name, data_type, is_nullable] in string_rows(&batches)? {
+        for [schema, table, name, data_type, is_nullable] in string_rows(&batches)? {
             let data_type = data_type.parse().unwrap_or(DataType::Utf8);
             let column = Field::new(name, data_type, is_nullable != "NO");
-            tables.entry(table).or_default().columns.push(column);
+            tables.entry((schema, table)).or_default().columns.push(column);
         }
     }
     Ok(tables)

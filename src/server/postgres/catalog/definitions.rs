@@ -15,8 +15,9 @@ use datafusion_pg_catalog::pg_catalog::{
     ArrowTable, PG_CATALOG_TABLES, PgCatalogSchemaProvider, PgCatalogStaticTables,
 };
 
+use super::activity::BACKENDS;
 use super::functions::PROVIDED;
-use super::user_tables::{COLUMNS, RELATIONS, SETTINGS};
+use super::user_tables::{COLUMNS, QUERIED, RELATIONS, SCHEMAS, SETTINGS};
 
 pub(super) enum Definition {
     /// The statements that create a view or a macro.
@@ -35,10 +36,12 @@ static LIBRARY: LazyLock<Arc<PgCatalogStaticTables>> = LazyLock::new(|| {
 
 pub(super) static DEFINITIONS: LazyLock<BTreeMap<&'static str, Definition>> = LazyLock::new(|| {
     let mut definitions = library_tables().expect("the embedded tables are valid");
-    let provided =
-        [RELATIONS, COLUMNS, SETTINGS].map(|name| (name, "")).into_iter().chain(PROVIDED);
+    let tables =
+        [(SCHEMAS, ""), (RELATIONS, SCHEMAS), (COLUMNS, RELATIONS), (SETTINGS, ""), (BACKENDS, "")];
+    let provided = tables.into_iter().chain(QUERIED.map(|(name, _)| (name, ""))).chain(PROVIDED);
     definitions.extend(provided.map(|(name, needs)| (name, Definition::Provided(needs))));
-    for statement in include_str!("definitions.sql").split_inclusive(";\n") {
+    let script = concat!(include_str!("definitions.sql"), include_str!("information_schema.sql"));
+    for statement in script.split_inclusive(";\n") {
         let Some(start) = statement.find("CREATE OR REPLACE TEMP ") else { continue };
         let Some(name) = words(&statement[start..]).nth(5) else { continue };
         match definitions.get_mut(name) {

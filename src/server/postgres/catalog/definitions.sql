@@ -1,8 +1,7 @@
 -- The system views and functions, with the columns of PostgreSQL 15. Each is created when a query
 -- first names it. The tables named server_ are registered by the server.
 --
--- UINTEGER is sent as oid and BLOB as "char". OID 10 is the current user, 11 is the schema
--- pg_catalog, and 2200 is the schema public.
+-- UINTEGER is sent as oid and BLOB as "char". OID 10 is the current user.
 
 CREATE OR REPLACE TEMP VIEW pg_type AS
 SELECT * REPLACE (typdelim::BLOB AS typdelim) FROM server_types
@@ -12,12 +11,12 @@ CREATE OR REPLACE TEMP VIEW pg_collation AS
 SELECT *, colllocale AS colliculocale FROM server_collations WHERE collname IN ('default', 'C');
 
 CREATE OR REPLACE TEMP VIEW pg_namespace AS
-SELECT oid::UINTEGER AS oid, nspname, 10::UINTEGER AS nspowner, NULL::VARCHAR[] AS nspacl
-FROM (VALUES (11, 'pg_catalog'), (2200, 'public'), (13000, 'information_schema')) t(oid, nspname);
+SELECT oid, name AS nspname, 10::UINTEGER AS nspowner, NULL::VARCHAR[] AS nspacl
+FROM server_schemas;
 
 CREATE OR REPLACE TEMP VIEW pg_class AS
-SELECT oid, name AS relname, 2200::UINTEGER AS relnamespace, 0::UINTEGER AS reltype,
-    0::UINTEGER AS reloftype, 10::UINTEGER AS relowner, 0::UINTEGER AS relam,
+SELECT oid, name AS relname, server_namespace_oid(schema_name) AS relnamespace,
+    0::UINTEGER AS reltype, 0::UINTEGER AS reloftype, 10::UINTEGER AS relowner, 0::UINTEGER AS relam,
     0::UINTEGER AS relfilenode, 0::UINTEGER AS reltablespace, 0::INTEGER AS relpages,
     (-1)::REAL AS reltuples, 0::INTEGER AS relallvisible, 0::UINTEGER AS reltoastrelid,
     false AS relhasindex, false AS relisshared, 'p' AS relpersistence, kind AS relkind,
@@ -59,17 +58,17 @@ SELECT name, setting, NULL::VARCHAR AS unit, 'string' AS vartype, 'user' AS cont
 FROM server_settings;
 
 CREATE OR REPLACE TEMP VIEW pg_tables AS
-SELECT 'public' AS schemaname, name AS tablename, pg_get_userbyid(10) AS tableowner,
+SELECT schema_name AS schemaname, name AS tablename, pg_get_userbyid(10) AS tableowner,
     NULL::VARCHAR AS tablespace, false AS hasindexes, false AS hasrules, false AS hastriggers,
     false AS rowsecurity
 FROM server_relations WHERE kind = 'r';
 
 CREATE OR REPLACE TEMP VIEW pg_views AS
-SELECT 'public' AS schemaname, name AS viewname, pg_get_userbyid(10) AS viewowner, definition
+SELECT schema_name AS schemaname, name AS viewname, pg_get_userbyid(10) AS viewowner, definition
 FROM server_relations WHERE kind = 'v';
 
 CREATE OR REPLACE TEMP VIEW pg_matviews AS
-SELECT 'public' AS schemaname, name AS matviewname, pg_get_userbyid(10) AS matviewowner,
+SELECT schema_name AS schemaname, name AS matviewname, pg_get_userbyid(10) AS matviewowner,
     NULL::VARCHAR AS tablespace, false AS hasindexes, true AS ispopulated, definition
 FROM server_relations WHERE kind = 'm';
 
@@ -78,50 +77,34 @@ SELECT '' AS schemaname, '' AS tablename, '' AS indexname, '' AS tablespace, '' 
 WHERE false;
 
 CREATE OR REPLACE TEMP VIEW pg_stat_user_tables AS
-SELECT oid AS relid, 'public' AS schemaname, name AS relname, NULL::BIGINT AS n_live_tup
+SELECT oid AS relid, schema_name AS schemaname, name AS relname, NULL::BIGINT AS n_live_tup
 FROM server_relations WHERE kind <> 'v';
 
-CREATE OR REPLACE TEMP VIEW information_schema_schemata AS
-SELECT current_database() AS catalog_name, nspname AS schema_name,
-    pg_get_userbyid(10) AS schema_owner
-FROM pg_namespace;
+CREATE OR REPLACE TEMP VIEW pg_stat_activity AS
+SELECT 5::UINTEGER AS datid, current_database() AS datname, pid, NULL::INTEGER AS leader_pid,
+    CASE usename WHEN pg_get_userbyid(10) THEN 10 END::UINTEGER AS usesysid, usename,
+    application_name, client_addr, NULL::VARCHAR AS client_hostname, client_port, backend_start,
+    NULL::TIMESTAMPTZ AS xact_start, query_start,
+    CASE WHEN is_active THEN query_start END AS state_change,
+    CASE WHEN is_queued THEN 'Queue' END AS wait_event_type,
+    CASE WHEN is_queued THEN 'Slot' END AS wait_event,
+    CASE WHEN is_active THEN 'active' ELSE 'idle' END AS state,
+    NULL::BIGINT AS backend_xid, NULL::BIGINT AS backend_xmin, NULL::BIGINT AS query_id, query,
+    'client backend' AS backend_type, protocol
+FROM server_backends;
 
-CREATE OR REPLACE TEMP VIEW information_schema_tables AS
-SELECT current_database() AS table_catalog, 'public' AS table_schema, name AS table_name,
-    CASE kind WHEN 'r' THEN 'BASE TABLE' ELSE 'VIEW' END AS table_type
-FROM server_relations;
-
-CREATE OR REPLACE TEMP VIEW information_schema_views AS
-SELECT current_database() AS table_catalog, 'public' AS table_schema, name AS table_name,
-    definition AS view_definition
-FROM server_relations WHERE kind <> 'r';
-
-CREATE OR REPLACE TEMP VIEW information_schema_columns AS
-SELECT current_database() AS table_catalog, 'public' AS table_schema, r.name AS table_name,
-    c.name AS column_name, c.number::INTEGER AS ordinal_position, NULL::VARCHAR AS column_default,
-    CASE WHEN c.is_not_null THEN 'NO' ELSE 'YES' END AS is_nullable,
-    CASE t.typcategory WHEN 'A' THEN 'ARRAY' ELSE format_type(c.type, NULL) END AS data_type,
-    NULL::INTEGER AS character_maximum_length,
-    CASE WHEN c.modifier > 0 THEN (c.modifier - 4) >> 16 END::INTEGER AS numeric_precision,
-    CASE WHEN c.modifier > 0 THEN (c.modifier - 4) & 65535 END::INTEGER AS numeric_scale,
-    'pg_catalog' AS udt_schema, t.typname AS udt_name, 'NO' AS is_identity,
-    'NEVER' AS is_generated
-FROM server_relations r JOIN server_columns c ON c.relation = r.oid JOIN pg_type t ON t.oid = c.type;
-
-CREATE OR REPLACE TEMP VIEW information_schema_table_constraints AS
-SELECT '' AS constraint_catalog, '' AS constraint_schema, '' AS constraint_name,
-    '' AS table_catalog, '' AS table_schema, '' AS table_name, '' AS constraint_type
-WHERE false;
-
-CREATE OR REPLACE TEMP VIEW information_schema_key_column_usage AS
-SELECT * EXCLUDE (constraint_type), '' AS column_name, 0::INTEGER AS ordinal_position
-FROM information_schema_table_constraints;
-
+CREATE OR REPLACE TEMP MACRO server_cancel_backend(id) AS server_cancel(id::INTEGER);
+CREATE OR REPLACE TEMP MACRO pg_cancel_backend(id) AS
+    error('pg_cancel_backend must be a column of the outermost SELECT, without LIMIT or DISTINCT: '
+        || 'use SELECT pg_cancel_backend(pid) FROM (subquery)')::BOOLEAN;
+CREATE OR REPLACE TEMP MACRO pg_terminate_backend(id) AS
+    error('pg_terminate_backend is not supported: use pg_cancel_backend')::BOOLEAN;
 CREATE OR REPLACE TEMP MACRO version() AS 'PostgreSQL ' || current_setting('server_version');
 CREATE OR REPLACE TEMP MACRO current_database() AS server_database(true);
 CREATE OR REPLACE TEMP MACRO current_schema() AS 'public';
 CREATE OR REPLACE TEMP MACRO current_schemas(with_implicit) AS
-    CASE WHEN with_implicit THEN ['pg_catalog', 'public'] ELSE ['public'] END;
+    string_to_array(CASE WHEN with_implicit THEN 'pg_catalog' || chr(0) ELSE '' END
+        || server_search_path(chr(0)), chr(0));
 CREATE OR REPLACE TEMP MACRO current_setting(name) AS server_setting(name, false);
 CREATE OR REPLACE TEMP MACRO current_setting(name, may_be_missing) AS
     server_setting(name, may_be_missing);
@@ -131,7 +114,6 @@ CREATE OR REPLACE TEMP MACRO pg_advisory_unlock_all() AS NULL::VARCHAR;
 CREATE OR REPLACE TEMP MACRO pg_encoding_to_char(code) AS CASE WHEN code = 6 THEN 'UTF8' END;
 CREATE OR REPLACE TEMP MACRO pg_my_temp_schema() AS 0::UINTEGER;
 CREATE OR REPLACE TEMP MACRO pg_is_other_temp_schema(id) AS false;
-CREATE OR REPLACE TEMP MACRO pg_table_is_visible(id) AS true;
 CREATE OR REPLACE TEMP MACRO pg_type_is_visible(id) AS true;
 CREATE OR REPLACE TEMP MACRO pg_collation_is_visible(id) AS true;
 CREATE OR REPLACE TEMP MACRO pg_relation_is_publishable(id) AS false;
@@ -181,9 +163,3 @@ CREATE OR REPLACE TEMP MACRO parse_ident(name) AS
 CREATE OR REPLACE TEMP MACRO quote_ident(name) AS
     CASE WHEN regexp_like(name, '^[a-z_][a-z0-9_]*$') THEN name
     ELSE '"' || replace(name, '"', '""') || '"' END;
-CREATE OR REPLACE TEMP MACRO server_namespace_oid(name) AS
-    CASE name WHEN 'pg_catalog' THEN 11 WHEN 'public' THEN 2200
-    WHEN 'information_schema' THEN 13000 END::UINTEGER;
-CREATE OR REPLACE TEMP MACRO server_namespace_name(id) AS
-    CASE id WHEN 11 THEN 'pg_catalog' WHEN 2200 THEN 'public'
-    WHEN 13000 THEN 'information_schema' END;

@@ -6,31 +6,38 @@ use std::sync::Arc;
 use pgwire::api::Type;
 
 use super::Catalog;
-use super::definitions::system_table_oid;
-use super::user_tables::{RELATIONS, RelationsByOid};
+use super::user_tables::{RELATIONS, SCHEMAS};
+use crate::server::client::Client;
 use crate::server::postgres::settings::{canonical_name, unknown};
 use crate::server::postgres::values::types;
 use crate::{Result, Session};
 
 /// The functions, with the tables that must be current when they run.
-pub(super) const PROVIDED: [(&str, &str); 10] = [
+pub(super) const PROVIDED: [(&str, &str); 15] = [
     ("format_type", ""),
     ("pg_backend_pid", ""),
+    ("pg_table_is_visible", RELATIONS),
     ("set_config", ""),
+    ("server_cancel", ""),
     ("server_database", ""),
+    ("server_namespace_name", SCHEMAS),
+    ("server_namespace_oid", SCHEMAS),
     ("server_relation_name", RELATIONS),
     ("server_relation_oid", RELATIONS),
+    ("server_search_path", ""),
     ("server_setting", ""),
     ("server_view_definition", RELATIONS),
     ("to_regclass", RELATIONS),
     ("to_regtype", ""),
 ];
 
-pub(super) fn register(session: &Session, catalog: &Catalog, process_id: i32) -> Result<()> {
+pub(super) fn register(session: &Session, catalog: &Catalog, client: &Client) -> Result<()> {
     let database = catalog.database.clone();
     // A function without arguments would be volatile.
     session.register_function("server_database", move |_: bool| database.clone())?;
+    let (process_id, activity) = (client.id, client.activity());
     session.register_function("pg_backend_pid", move || process_id)?;
+    session.register_volatile_function("server_cancel", move |pid: i32| activity.cancel(pid))?;
     session.register_function("format_type", |oid: i64, modifier: Option<i64>| {
         let known = Type::from_oid(oid.try_into().ok()?)?;
         Some(types::sql_name(
@@ -56,35 +63,42 @@ pub(super) fn register(session: &Session, catalog: &Catalog, process_id: i32) ->
         set.map(|name| settings.get(name).to_string()).map_err(|error| error.message.clone())
     };
     session.register_volatile_function("set_config", set_config)?;
-
-    let relations = Arc::clone(&catalog.relations);
-    session
-        .register_function("to_regclass", move |name: String| find_oid(&relations.lock(), &name))?;
-    let relations = Arc::clone(&catalog.relations);
-    session.register_function("server_relation_oid", move |name: String| {
-        find_oid(&relations.lock(), &name).ok_or_else(|| format!("table `{name}` does not exist"))
-    })?;
-    let relations = Arc::clone(&catalog.relations);
-    session.register_function("server_relation_name", move |oid: i64| {
-        let name = |oid: u32| Some(relations.lock().get(&oid)?.name.clone());
-        oid.try_into().ok().and_then(name).unwrap_or_else(|| oid.to_string())
-    })?;
-    let relations = Arc::clone(&catalog.relations);
-    session.register_function("server_view_definition", move |name: String| {
-        let relations = relations.lock();
-        Some(relations.get(&find_oid(&relations, &name)?)?.query()?.to_string())
-    })
+    register_lookups(session, catalog)
 }
 
-/// The OID for a number, or for a name that may be quoted and qualified.
-fn find_oid(relations: &RelationsByOid, text: &str) -> Option<u32> {
-    if let Ok(oid) = text.parse() {
-        return Some(oid);
-    }
-    let schemas = ["public.", "\"public\".", "pg_catalog."];
-    let name = schemas.iter().find_map(|schema| text.strip_prefix(schema)).unwrap_or(text);
-    let quoted = name.strip_prefix('"').and_then(|name| name.strip_suffix('"'));
-    let name = quoted.map_or(name.to_string(), |name| name.replace("\"\"", "\"")).to_lowercase();
-    let own = relations.iter().find(|(_, relation)| relation.name.to_lowercase() == name);
-    own.map(|(oid, _)| *oid).or_else(|| system_table_oid(&name))
+fn register_lookups(session: &Session, catalog: &Catalog) -> Result<()> {
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function("server_search_path", move |separator: String| {
+        objects.lock().search_path.join(separator.as_str())
+    })?;
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function("server_namespace_oid", move |name: String| {
+        let objects = objects.lock();
+        objects.schema_oid(&name).or_else(|| objects.schema_oid(name.trim_matches('"')))
+    })?;
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function("server_namespace_name", move |oid: i64| {
+        objects.lock().schemas.get(&u32::try_from(oid).ok()?).cloned()
+    })?;
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function("pg_table_is_visible", move |oid: i64| {
+        u32::try_from(oid).is_ok_and(|oid| objects.lock().is_visible(oid))
+    })?;
+    let objects = Arc::clone(&catalog.objects);
+    session
+        .register_function("to_regclass", move |name: String| objects.lock().relation_oid(&name))?;
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function("server_relation_oid", move |name: String| {
+        objects.lock().relation_oid(&name).ok_or_else(|| format!("table `{name}` does not exist"))
+    })?;
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function("server_relation_name", move |oid: i64| {
+        let name = |oid: u32| objects.lock().relation_name(oid);
+        oid.try_into().ok().and_then(name).unwrap_or_else(|| oid.to_string())
+    })?;
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function("server_view_definition", move |name: String| {
+        let objects = objects.lock();
+        Some(objects.relations.get(&objects.relation_oid(&name)?)?.query()?.to_string())
+    })
 }

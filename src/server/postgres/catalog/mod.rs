@@ -1,13 +1,15 @@
-//! An emulation of `pg_catalog`, for psql's `\d` and the table browsers of drivers.
+//! An emulation of `pg_catalog` and `information_schema`, for psql's `\d` and for table browsers.
 //!
 //! A query that reads only system tables is translated to swath's dialect and runs in a second,
 //! read-only session. That session gets the tables, views and functions that the query names.
 //! Users' queries are never translated.
 
+mod activity;
 mod definitions;
 mod dialect;
 mod empty_tables;
 mod functions;
+mod objects;
 mod recognize;
 mod syntax;
 mod translate;
@@ -19,20 +21,22 @@ use std::sync::Arc;
 use arrow::array::{RecordBatch, RecordBatchIterator};
 use parking_lot::Mutex;
 
+use self::activity::BACKENDS;
 use self::definitions::{DEFINITIONS, Definition};
+use self::objects::Objects;
 pub(super) use self::recognize::CatalogQuery;
-use self::user_tables::{COLUMNS, RELATIONS, RelationsByOid, SETTINGS};
+use self::user_tables::{COLUMNS, QUERIED, RELATIONS, SCHEMAS, SETTINGS};
 use super::settings::Settings;
-use crate::Session;
 use crate::server::client::Client;
 use crate::server::error::Result;
 use crate::server::execution::Execution;
 use crate::server::tables;
+use crate::{Params, Session};
 
 pub(super) struct Catalog {
     database: String,
     settings: Arc<Mutex<Settings>>,
-    relations: Arc<Mutex<RelationsByOid>>,
+    objects: Arc<Mutex<Objects>>,
     /// Created when it is first needed.
     session: Option<Session>,
     /// The time zone that the session has.
@@ -45,7 +49,7 @@ impl Catalog {
         Catalog {
             database: database.to_string(),
             settings,
-            relations: Arc::default(),
+            objects: Arc::default(),
             session: None,
             time_zone: "UTC".to_string(),
             defined: BTreeSet::new(),
@@ -57,17 +61,31 @@ impl Catalog {
         &mut self,
         query: &CatalogQuery,
         client: &Client,
+        search_path: &[String],
         execution: &mut Execution,
     ) -> Result<Session> {
         let session = self.session(client)?;
         let needed = definitions::needed_by(&query.sql);
-        if needed.contains(&RELATIONS) || needed.contains(&COLUMNS) {
+        self.objects.lock().set_search_path(search_path);
+        if needed.contains(&SCHEMAS) {
+            let names = tables::list_schemas(execution, &client.session).await?;
+            self.objects.lock().set_schemas(names);
+            register(&session, SCHEMAS, user_tables::schemas(&self.objects.lock())?)?;
+        }
+        if needed.contains(&RELATIONS) {
             let tables =
-                tables::list(execution, &client.session, needed.contains(&COLUMNS)).await?;
-            let relations = user_tables::assign_oids(tables);
-            register(&session, RELATIONS, user_tables::relations(&relations)?)?;
-            register(&session, COLUMNS, user_tables::columns(&relations)?)?;
-            *self.relations.lock() = relations;
+                tables::list_all(execution, &client.session, needed.contains(&COLUMNS)).await?;
+            self.objects.lock().set_relations(tables);
+            register(&session, RELATIONS, user_tables::relations(&self.objects.lock())?)?;
+            register(&session, COLUMNS, user_tables::columns(&self.objects.lock())?)?;
+        }
+        for (name, sql) in QUERIED {
+            if needed.contains(&name) {
+                register(&session, name, read_all(execution, &client.session, sql).await?)?;
+            }
+        }
+        if needed.contains(&BACKENDS) {
+            register(&session, BACKENDS, activity::backends(&client.activity().backends())?)?;
         }
         if needed.contains(&SETTINGS) {
             register(&session, SETTINGS, user_tables::settings(&self.settings.lock())?)?;
@@ -90,9 +108,20 @@ impl Catalog {
         let session = client.server.new_session(true);
         #[cfg(feature = "cluster")]
         session.connect(None)?;
-        functions::register(&session, self, client.id)?;
+        functions::register(&session, self, client)?;
         Ok(self.session.insert(session).clone())
     }
+}
+
+/// The result of one query as a batch, which has its columns even if there are no rows.
+async fn read_all(execution: &mut Execution, session: &Session, sql: &str) -> Result<RecordBatch> {
+    let statement = session.parse(sql)?.remove(0);
+    let schema = Arc::clone(execution.start(session, &statement, Params::new()).await?.schema());
+    let mut batches = Vec::new();
+    while let Some(batch) = execution.next_batch().await? {
+        batches.push(batch);
+    }
+    Ok(arrow::compute::concat_batches(&schema, &batches)?)
 }
 
 fn register(session: &Session, name: &str, batch: RecordBatch) -> Result<()> {

@@ -2,14 +2,17 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{Expr, Query, Statement, TableFactor, Visit, Visitor};
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, Expr, Query, Statement, TableFactor, Visit, Visitor,
+};
 use datafusion::sql::sqlparser::parser::Parser;
 use pgwire::api::Type;
 
 use super::definitions::{DEFINITIONS, words};
 use super::dialect::BoundedDialect;
 use super::syntax::{
-    keyword_function, last_part, parameter_key, schema_of, system_name, type_name,
+    column_name, keyword_function, last_part, parameter_key, schema_of, string, system_name,
+    type_name,
 };
 use super::translate::translate;
 use crate::server::postgres::values::types;
@@ -18,7 +21,11 @@ use crate::server::postgres::values::types;
 const SQL_BYTES_MAX: usize = 32 << 10;
 
 /// The tables of `information_schema` that the engine has itself.
-const ENGINE_TABLES: [&str; 4] = ["columns", "schemata", "tables", "views"];
+const ENGINE_TABLES: [&str; 6] =
+    ["columns", "parameters", "routines", "schemata", "tables", "views"];
+
+/// The name of the database in those tables.
+const ENGINE_DATABASE: &str = "datafusion";
 
 #[derive(Debug)]
 pub(crate) struct CatalogQuery {
@@ -39,7 +46,7 @@ impl CatalogQuery {
         let mut statements = Parser::parse_sql(&BoundedDialect::default(), sql).ok()?;
         let [Statement::Query(query)] = &mut statements[..] else { return None };
         let mut usage = Usage::default();
-        if query.visit(&mut usage).is_break() || !usage.needs_catalog {
+        if query.visit(&mut usage).is_break() || !usage.runs_in_catalog() {
             return None;
         }
         translate(query);
@@ -67,9 +74,18 @@ fn may_be_system_name(word: &str) -> bool {
 #[derive(Default)]
 struct Usage {
     needs_catalog: bool,
+    reads_information_schema: bool,
+    /// Whether it uses the engine's name of the database, or a variable of the client's session.
+    needs_engine: bool,
     cte_names: Vec<String>,
     parameter_count: usize,
     parameter_types: Vec<(String, Type)>,
+}
+
+impl Usage {
+    fn runs_in_catalog(&self) -> bool {
+        self.needs_catalog || self.reads_information_schema && !self.needs_engine
+    }
 }
 
 impl Visitor for Usage {
@@ -93,6 +109,8 @@ impl Visitor for Usage {
             Some("pg_catalog") => self.needs_catalog = true,
             Some("information_schema") if DEFINITIONS.contains_key(system_name(name).as_str()) => {
                 self.needs_catalog |= !ENGINE_TABLES.contains(&table.as_str());
+                self.reads_information_schema = true;
+                self.needs_engine |= name.to_string().to_lowercase().contains(ENGINE_DATABASE);
             }
             None if self.cte_names.contains(&table) || args.is_some() && is_generator => {}
             None if table.starts_with("pg_") && DEFINITIONS.contains_key(table.as_str()) => {
@@ -108,6 +126,12 @@ impl Visitor for Usage {
             Expr::Function(call) => {
                 self.needs_catalog |= schema_of(&call.name).as_deref() == Some("pg_catalog")
                     || DEFINITIONS.contains_key(last_part(&call.name).as_str());
+                self.needs_engine |= last_part(&call.name) == "getvariable";
+            }
+            Expr::BinaryOp { left, op: BinaryOperator::Eq, right }
+                if column_name(left).contains("catalog") =>
+            {
+                self.needs_engine |= **right == string(ENGINE_DATABASE);
             }
             Expr::Cast { expr, data_type, .. } => {
                 let name = type_name(data_type);
@@ -118,6 +142,7 @@ impl Visitor for Usage {
             _ => {
                 let number = parameter_key(expr).and_then(|key| key.parse().ok());
                 self.parameter_count = self.parameter_count.max(number.unwrap_or(0));
+                self.needs_engine |= parameter_key(expr).is_some() && number.is_none();
             }
         }
         // `user` may be a column.

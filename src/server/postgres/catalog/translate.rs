@@ -7,11 +7,11 @@ use datafusion::sql::sqlparser::ast::{
     TableAlias, TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut,
 };
 
-use super::empty_tables;
 use super::syntax::{
     call, cast, column_name, keyword_function, last_part, schema_of, string, system_name,
     type_name, unnested,
 };
+use super::{activity, empty_tables};
 use crate::server::postgres::values::decode::split_array;
 
 /// The columns of `pg_type` that name a function, where `-` equals the OID 0.
@@ -19,6 +19,7 @@ const FUNCTION_COLUMNS: [&str; 4] = ["typinput", "typoutput", "typreceive", "typ
 
 pub(super) fn translate(query: &mut Query) {
     name_columns(&mut query.body);
+    activity::enable_cancel_calls(query);
     let _ = query.visit(&mut Translator);
 }
 
@@ -26,6 +27,13 @@ struct Translator;
 
 impl VisitorMut for Translator {
     type Break = ();
+
+    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
+        for cte in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
+            name_columns(&mut cte.query.body);
+        }
+        ControlFlow::Continue(())
+    }
 
     fn post_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
         empty_tables::simplify_query(query);
@@ -38,6 +46,9 @@ impl VisitorMut for Translator {
     }
 
     fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
+        if let TableFactor::Derived { subquery, .. } = factor {
+            name_columns(&mut subquery.body);
+        }
         if let TableFactor::Table { name, alias, args, .. } = factor {
             let table = Ident::new(last_part(name));
             if schema_of(name).as_deref() == Some("information_schema") {

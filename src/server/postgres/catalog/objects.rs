@@ -1,0 +1,142 @@
+//! The client's schemas and relations by OID, and the lookup of their names in the search path.
+
+use std::collections::BTreeMap;
+
+use datafusion::sql::sqlparser::ast::ObjectName;
+use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
+use datafusion::sql::sqlparser::parser::Parser;
+
+use super::definitions::system_table_oid;
+use super::syntax::{last_part, schema_of};
+use crate::server::tables::Table;
+
+/// Lower OIDs belong to PostgreSQL's own objects.
+const FIRST_USER_OID: u32 = 16_384;
+const PUBLIC: &str = "public";
+const SYSTEM_SCHEMAS: [(u32, &str); 3] =
+    [(11, "pg_catalog"), (2200, PUBLIC), (13_000, "information_schema")];
+
+#[derive(Default)]
+pub(super) struct Objects {
+    pub schemas: BTreeMap<u32, String>,
+    pub relations: BTreeMap<u32, Relation>,
+    pub search_path: Vec<String>,
+}
+
+pub(super) struct Relation {
+    pub schema: String,
+    pub name: String,
+    pub table: Table,
+}
+
+impl Objects {
+    /// The engine searches `public` last, unless the path names it.
+    pub(super) fn set_search_path(&mut self, path: &[String]) {
+        self.search_path = path.to_vec();
+        if !path.iter().any(|schema| schema == PUBLIC) {
+            self.search_path.push(PUBLIC.to_string());
+        }
+    }
+
+    pub(super) fn set_schemas(&mut self, names: Vec<String>) {
+        self.schemas = BTreeMap::from(SYSTEM_SCHEMAS.map(|(oid, name)| (oid, name.to_string())));
+        for name in names {
+            if self.schema_oid(&name).is_none() {
+                let oid = free_oid(&self.schemas, &name);
+                self.schemas.insert(oid, name);
+            }
+        }
+    }
+
+    /// The schemas must be current, because a view of another schema is listed as `s.v`.
+    pub(super) fn set_relations(&mut self, tables: BTreeMap<(String, String), Table>) {
+        self.relations.clear();
+        for ((schema, name), table) in tables {
+            let key = if schema == PUBLIC { name.clone() } else { format!("{schema}.{name}") };
+            let of_view = self.schemas.range(FIRST_USER_OID..).find_map(|(_, schema)| {
+                let name = name.strip_prefix(&schema.to_lowercase())?.strip_prefix('.')?;
+                table.view_definition.is_some().then(|| (schema.clone(), name.to_string()))
+            });
+            let (schema, name) = of_view.unwrap_or((schema, name));
+            let oid = free_oid(&self.relations, &key);
+            self.relations.insert(oid, Relation { schema, name, table });
+        }
+    }
+
+    pub(super) fn schema_oid(&self, name: &str) -> Option<u32> {
+        self.schemas.iter().find(|(_, known)| *known == name).map(|(oid, _)| *oid)
+    }
+
+    /// The OID for a number, or for a name that may be quoted and qualified.
+    pub(super) fn relation_oid(&self, text: &str) -> Option<u32> {
+        let by_parts = || {
+            let mut parser = Parser::new(&PostgreSqlDialect {}).try_with_sql(text).ok()?;
+            let parts = ObjectName::from(parser.parse_multipart_identifier().ok()?);
+            let name = last_part(&parts);
+            match schema_of(&parts).as_deref() {
+                None => self.find_in_path(&name).or_else(|| system_table_oid(&name)),
+                Some("pg_catalog") => system_table_oid(&name),
+                Some(schema) => self.find(schema, &name),
+            }
+        };
+        let unquoted = || self.find_in_path(text.strip_prefix("public.").unwrap_or(text));
+        text.parse().ok().or_else(by_parts).or_else(unquoted)
+    }
+
+    /// The name of a relation, with its schema unless it is visible.
+    pub(super) fn relation_name(&self, oid: u32) -> Option<String> {
+        let Relation { schema, name, .. } = self.relations.get(&oid)?;
+        Some(if self.is_visible(oid) { name.clone() } else { format!("{schema}.{name}") })
+    }
+
+    /// Whether its unqualified name refers to this relation, as that of a system table does.
+    pub(super) fn is_visible(&self, oid: u32) -> bool {
+        self.relations.get(&oid).is_none_or(|Relation { schema, name, .. }| {
+            let mut earlier = self.search_path.iter().take_while(|other| *other != schema);
+            self.search_path.contains(schema) && earlier.all(|it| self.find(it, name).is_none())
+        })
+    }
+
+    fn find_in_path(&self, name: &str) -> Option<u32> {
+        self.search_path.iter().find_map(|schema| self.find(schema, name))
+    }
+
+    fn find(&self, schema: &str, name: &str) -> Option<u32> {
+        let (schema, name) = (schema.to_lowercase(), name.to_lowercase());
+        self.relations.iter().find_map(|(oid, it)| {
+            (it.name.to_lowercase() == name && it.schema.to_lowercase() == schema).then_some(*oid)
+        })
+    }
+}
+
+impl Relation {
+    /// The query of a view, without the CREATE VIEW before it.
+    pub(super) fn query(&self) -> Option<&str> {
+        let definition = self.table.view_definition.as_deref()?;
+        let upper = definition.to_ascii_uppercase();
+        let is_keyword = |(at, _): &(usize, &str)| {
+            upper[..*at].ends_with(char::is_whitespace)
+                && upper[at + 2..].starts_with(|next: char| next.is_whitespace() || next == '(')
+                && upper[..*at].matches('"').count().is_multiple_of(2)
+        };
+        let start = upper.match_indices("AS").find(is_keyword).map_or(0, |(at, _)| at + 2);
+        Some(definition[start..].trim())
+    }
+
+    pub(super) fn kind(&self) -> &'static str {
+        let Some(definition) = &self.table.view_definition else { return "r" };
+        let mut words =
+            definition.split_whitespace().take_while(|word| !word.eq_ignore_ascii_case("view"));
+        if words.any(|word| word.eq_ignore_ascii_case("materialized")) { "m" } else { "v" }
+    }
+}
+
+/// An OID is a hash of the name, so that it is the same in every query and connection.
+fn free_oid<T>(taken: &BTreeMap<u32, T>, name: &str) -> u32 {
+    // Some drivers hold an OID in a signed integer.
+    let mut oid = FIRST_USER_OID + (crc32fast::hash(name.as_bytes()) >> 2);
+    while taken.contains_key(&oid) {
+        oid += 1;
+    }
+    oid
+}
