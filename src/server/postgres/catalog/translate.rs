@@ -116,6 +116,11 @@ impl VisitorMut for Translator {
             {
                 **right = string("-");
             }
+            // The engine's LIKE has no default escape character.
+            Expr::Like { escape_char, any: false, .. }
+            | Expr::ILike { escape_char, any: false, .. } => {
+                escape_char.get_or_insert_with(|| Value::SingleQuotedString("\\".into()).into());
+            }
             Expr::AnyOp { right, .. } | Expr::AllOp { right, .. } => {
                 if let Some(list) = array_literal(right) {
                     **right = list;
