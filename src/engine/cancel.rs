@@ -2,6 +2,7 @@
 //!
 //! Invariant: a statement that is reported as canceled has changed nothing, and never will.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -10,6 +11,7 @@ use super::answer::Handle;
 use super::planning_timeout::GRACE;
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::functions::bounds::Bounds;
 
 /// How long a stop waits for a disk or a store to say whether it has taken a commit.
 const COMMIT_WAIT: Duration = Duration::from_secs(5);
@@ -20,13 +22,20 @@ pub(super) struct Cancellation {
     pub(super) handle: Handle,
     pub(super) gate: CommitGate,
     deadline: Option<Instant>,
+    /// Dropped when the statement ends, although some of its tasks may still be in a kernel.
+    alive: Arc<()>,
 }
 
 impl Cancellation {
     /// For a statement that starts now.
     pub(super) fn new(handle: Handle, timeout: Option<Duration>) -> Self {
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
-        Cancellation { handle, gate: CommitGate::default(), deadline }
+        Cancellation { handle, gate: CommitGate::default(), deadline, alive: Arc::default() }
+    }
+
+    /// Makes kernels stop with the statement. Every reason to give it up closes the gate.
+    pub(super) fn attach(&self, bounds: Bounds) -> Bounds {
+        bounds.until(self.gate.clone(), &self.alive)
     }
 
     /// Runs work until it ends, or is stopped.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::execution::SessionState;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
 use futures::StreamExt;
 
@@ -20,12 +21,14 @@ use crate::common::notes::Notes;
 use crate::dataset::file_selection::FileSelection;
 use crate::exec::progress::RemoteProgress;
 use crate::formats::parquet::InFlight;
+use crate::functions::bounds::Bounds;
 
 /// The runtime state of one attempt. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Executor {
     pub(super) runtime: Arc<SessionRuntime>,
     pub(super) cancellation: Cancellation,
+    pub(super) bounds: Bounds,
     pub(super) timer: PlanningTimer,
     pub(super) started: std::time::Instant,
     /// Where plans run.
@@ -44,6 +47,7 @@ impl Executor {
         Executor {
             runtime: Arc::clone(runtime),
             cancellation: Cancellation::default(),
+            bounds: runtime.bounds(),
             timer: PlanningTimer::new(None, Handle::default()),
             started: std::time::Instant::now(),
             remote: Remote::default(),
@@ -52,6 +56,14 @@ impl Executor {
             in_flight: InFlight::default(),
             catalog_lease: None,
         }
+    }
+
+    /// A state whose expressions are evaluated within the bounds of the statement.
+    pub(super) fn with_bounds(&self, mut state: SessionState) -> SessionState {
+        state.config_mut().options_mut().extensions.insert(self.bounds.clone());
+        let options = Arc::clone(state.config_options());
+        state.execution_props_mut().config_options = Some(options);
+        state
     }
 
     /// The point of no return for a change of the session. Fails if the statement was canceled.

@@ -21,6 +21,8 @@ use datafusion::physical_plan::unnest::UnnestExec;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::{StreamExt, TryStreamExt, stream};
 
+use crate::functions::bounds::Bounds;
+
 /// Operators account for the whole array behind a slice, so the items of longer arrays are copied.
 const SLICED_BATCHES_MAX: usize = 4;
 
@@ -61,7 +63,7 @@ struct Items {
 }
 
 impl Items {
-    fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
+    fn next_batch(&mut self, bounds: &Bounds) -> Result<Option<RecordBatch>> {
         let lists = self.batch.column(self.column).as_list::<i32>();
         let (offsets, values) = (lists.value_offsets(), lists.values());
         // A NULL list may have items in the child array, which must be skipped.
@@ -98,7 +100,10 @@ impl Items {
         for (index, column) in self.batch.columns().iter().enumerate() {
             columns.push(match index == self.column {
                 true => Arc::clone(&values),
-                false => take(column, &rows, None)?,
+                false => {
+                    bounds.check_take("unnest", column.as_ref(), &rows)?;
+                    take(column, &rows, None)?
+                }
             });
         }
         Ok(Some(RecordBatch::try_new(Arc::clone(&self.schema), columns)?))
@@ -155,13 +160,15 @@ impl ExecutionPlan for ListUnnestExec {
         let batch_size = context.session_config().batch_size().max(1);
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let compute_time = metrics.elapsed_compute().clone();
+        let bounds = Bounds::from_options(context.session_config().options()).clone();
         let unnest = move |batch: RecordBatch| {
             let item = batch.column(column).as_list::<i32>().value_offsets()[0] as usize;
             let (schema, compute_time) = (Arc::clone(&schema), compute_time.clone());
             let mut items = Items { batch, column, schema, batch_size, row: 0, item };
+            let bounds = bounds.clone();
             stream::iter(std::iter::from_fn(move || {
                 let _timer = compute_time.timer();
-                items.next_batch().transpose()
+                items.next_batch(&bounds).transpose()
             }))
         };
         let input = self.original.input().execute(partition, context)?;
@@ -198,11 +205,12 @@ mod tests {
         let batch = RecordBatch::try_from_iter([("id", ids), ("list", Arc::new(lists) as _)]);
         let batch = batch.expect("a batch").slice(1, 6);
         let fields = ["id", "item"].map(|name| Field::new(name, DataType::Int32, true));
+        let bounds = Bounds::new(usize::MAX, usize::MAX);
         for batch_size in 1..9 {
             let (batch, schema) = (batch.clone(), Arc::new(Schema::new(fields.to_vec())));
             let mut items = Items { batch, column: 1, schema, batch_size, row: 0, item: 1 };
             let mut found = Vec::new();
-            while let Some(batch) = items.next_batch().expect("a batch") {
+            while let Some(batch) = items.next_batch(&bounds).expect("a batch") {
                 assert!(batch.num_rows() <= batch_size);
                 let values = |at: usize| batch.column(at).as_primitive::<Int32Type>().values();
                 found.extend(values(0).iter().copied().zip(values(1).iter().copied()));

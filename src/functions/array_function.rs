@@ -14,7 +14,9 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
-type Kernel = dyn Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync;
+use crate::functions::bounds::Bounds;
+
+type Kernel = dyn Fn(&[ArrayRef], &Bounds) -> Result<ArrayRef> + Send + Sync;
 
 /// Creates an immutable scalar UDF. Each name must be used for one kernel only.
 pub(super) fn array_udf(
@@ -43,6 +45,16 @@ pub(super) fn udf_with_signature(
     signature: Signature,
     returned: DataType,
     kernel: impl Fn(&[ArrayRef]) -> Result<ArrayRef> + Send + Sync + 'static,
+) -> ScalarUDF {
+    udf_with_bounds(name, signature, returned, move |arrays, _| kernel(arrays))
+}
+
+/// Like [`udf_with_signature`], for a kernel that checks the bounds of its statement.
+pub(super) fn udf_with_bounds(
+    name: &str,
+    signature: Signature,
+    returned: DataType,
+    kernel: impl Fn(&[ArrayRef], &Bounds) -> Result<ArrayRef> + Send + Sync + 'static,
 ) -> ScalarUDF {
     ScalarUDF::new_from_impl(ArrayFunction {
         name: name.to_string(),
@@ -93,6 +105,7 @@ impl ScalarUDFImpl for ArrayFunction {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        (self.kernel)(&ColumnarValue::values_to_arrays(&args.args)?).map(ColumnarValue::Array)
+        let arrays = ColumnarValue::values_to_arrays(&args.args)?;
+        (self.kernel)(&arrays, Bounds::from_options(&args.config_options)).map(ColumnarValue::Array)
     }
 }

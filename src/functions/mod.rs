@@ -25,7 +25,8 @@
 //!    with `swath_`. An immutable scalar function may depend only on its arguments and the session
 //!    time zone, because the aggregate cache keeps results that were computed with it.
 //! 2. Add an entry to the `catalog.rs` of the category, with every [`registry::Property`] that
-//!    applies.
+//!    applies. If the result can be far larger than the arguments, add an estimate to
+//!    [`bounds::estimates`]; a kernel that can run for long checks its [`bounds::Bounds`].
 //! 3. Test it in `testdata/slt/`, and run `SWATH_UPDATE_DOCS=1 cargo test --lib` to regenerate
 //!    `docs/functions.md`.
 
@@ -39,6 +40,7 @@ macro_rules! as_inner {
 pub(crate) mod aggregate;
 pub(crate) mod annotation;
 mod array_function;
+pub(crate) mod bounds;
 pub(crate) mod cast;
 pub(crate) mod closure;
 pub(crate) mod conditional;

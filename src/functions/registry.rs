@@ -187,6 +187,12 @@ fn find_entry(name: &str) -> Option<&'static Entry> {
     BY_NAME.get(name).copied()
 }
 
+/// Whether one of these categories has the function.
+pub(super) fn is_in_catalog(name: &str, catalogs: &[&[Entry]]) -> bool {
+    let entry = find_entry(name).map(std::ptr::from_ref);
+    entry.is_some_and(|entry| catalogs.iter().any(|all| all.as_ptr_range().contains(&entry)))
+}
+
 /// Whether a built-in function or macro has this lower-case name or alias.
 pub(crate) fn is_built_in(name: &str) -> bool {
     name.starts_with(INTERNAL_PREFIX) || find_entry(name).is_some()

@@ -55,6 +55,7 @@ pub(crate) mod passes;
 pub(crate) mod physical;
 mod rule;
 mod shortcuts;
+mod size_checks;
 pub(crate) mod trace;
 mod tree;
 pub(crate) mod workarounds;
@@ -92,6 +93,7 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     rules.push(Arc::new(normalize_nan::NormalizeNan));
     rules.push(Arc::new(workarounds::null_struct_fields::RULE));
     rules.push(Arc::new(unwrap_lossy_cast::RULE));
+    rules.push(Arc::new(analyzer::bounded_calls::BoundedCalls));
     rules
 }
 

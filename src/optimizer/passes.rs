@@ -25,7 +25,7 @@ use super::logical::{
 use super::physical::{hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
 use super::workarounds::{aggregate_dynamic_filter, unmet_distribution, window_string_view};
-use super::{PlanTarget, any_node, cardinality, trace};
+use super::{PlanTarget, any_node, cardinality, size_checks, trace};
 use crate::common::notes::Notes;
 use crate::exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
 use crate::exec::ordered_coalesce::preserve_order_where_observable;
@@ -178,6 +178,9 @@ impl Passes {
                 logical = trace::logical(name, logical, |plan| pass(plan, goal))?;
             }
             logical = choose_build_sides(&mut state, logical)?;
+        }
+        if self.target != PlanTarget::Cluster {
+            logical = size_checks::add_size_checks(logical)?;
         }
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(unmet_distribution::is_unmet) {

@@ -14,6 +14,7 @@ use datafusion::logical_expr::ColumnarValue;
 use datafusion::physical_expr::PhysicalExpr;
 
 use crate::exec::Expr;
+use crate::functions::bounds::is_out_of_bounds;
 
 #[derive(Debug)]
 pub(super) struct SortKey {
@@ -26,6 +27,7 @@ impl SortKey {
         let len = batch.num_rows();
         match self.bound.evaluate(batch) {
             Ok(values) => values.into_array(len),
+            Err(error) if is_out_of_bounds(&error) => Err(error),
             Err(_) if len <= 1 => {
                 Ok(new_null_array(&self.bound.data_type(batch.schema_ref())?, len))
             }

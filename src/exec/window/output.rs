@@ -9,6 +9,7 @@ use datafusion::common::Result;
 
 use super::input::{Input, concat, gather};
 use crate::common::string_view;
+use crate::functions::bounds::Bounds;
 
 /// The results of a function. A position is an index into the sorted rows.
 pub(super) enum ResultColumn {
@@ -79,7 +80,12 @@ impl Output {
         }
     }
 
-    pub(super) fn batch(&self, index: usize, batch_size: usize) -> Result<RecordBatch> {
+    pub(super) fn batch(
+        &self,
+        index: usize,
+        batch_size: usize,
+        bounds: &Bounds,
+    ) -> Result<RecordBatch> {
         // Without `positions`, the results are consecutive from `start`.
         let (mut columns, rows, start, positions) = match &self.permutation {
             Permutation::Identity | Permutation::Positions(_) => {
@@ -111,7 +117,9 @@ impl Output {
                 ResultColumn::ByPosition(values) => select(values)?,
                 ResultColumn::ByPartition(values) => {
                     let ids = rows.iter().map(|row| self.partition_ids[*row as usize]);
-                    take_compact(values, &UInt32Array::from_iter_values(ids))?
+                    let ids = UInt32Array::from_iter_values(ids);
+                    bounds.check_take("a window function", values.as_ref(), &ids)?;
+                    take_compact(values, &ids)?
                 }
                 ResultColumn::Picked { rows, source } => {
                     let rows = select(rows)?;

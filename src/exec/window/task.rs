@@ -17,6 +17,7 @@ use super::{
 };
 use crate::exec::YieldTimer;
 use crate::exec::spill::{Frugal, MemoryBudget};
+use crate::functions::bounds::Bounds;
 
 /// An estimate of the working memory for each row: its partition id, row number and position, ...
 const BYTES_PER_ROW: usize = 24;
@@ -118,9 +119,10 @@ impl Task {
         };
         let batch_size = self.context.session_config().batch_size().max(1);
         let compute_time = self.compute_time.clone();
+        let bounds = Bounds::from_options(self.context.session_config().options()).clone();
         let batches = (0..output.batch_count(batch_size)).map(move |index| {
             let _timer = compute_time.timer();
-            output.batch(index, batch_size)
+            output.batch(index, batch_size, &bounds)
         });
         Ok(Outcome::Evaluated(stream::iter(batches).boxed()))
     }

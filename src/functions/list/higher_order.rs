@@ -20,6 +20,8 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind};
+use crate::functions::bounds::Bounds;
+use crate::functions::bounds::size::{Views, array_bytes};
 
 /// `swath_caught(given -> x)`: x, and NULL for rows of which it cannot be computed. What is given is true.
 pub(crate) const CAUGHT: &str = "swath_caught";
@@ -27,6 +29,7 @@ pub(crate) const CAUGHT: &str = "swath_caught";
 pub(crate) const GIVEN: &str = "swath_given";
 /// `swath_named(1, 2, (a, b) -> a + b)`: a lambda of values.
 pub(crate) const NAMED: &str = "swath_named";
+pub(crate) const REDUCE: &str = "list_reduce";
 const BOUND: &str = "swath_bound";
 /// The function that makes the items of a list structs of a `value` and its `number`, from 1.
 pub(crate) const NUMBERED: &str = "swath_numbered";
@@ -36,7 +39,7 @@ pub(crate) fn functions() -> [HigherOrderUDF; 4] {
     [
         function(Work::Catch, CAUGHT, &[]),
         function(Work::Name, NAMED, &[]),
-        function(Work::Reduce, "list_reduce", &["array_reduce", "reduce"]),
+        function(Work::Reduce, REDUCE, &["array_reduce", "reduce"]),
         bound(),
     ]
 }
@@ -188,10 +191,10 @@ impl HigherOrderUDFImpl for LambdaFunction {
     }
 
     fn invoke_with_args(&self, args: HigherOrderFunctionArgs) -> Result<ColumnarValue> {
-        let row_count = args.number_rows;
+        let (row_count, bounds) = (args.number_rows, Bounds::from_options(&args.config_options));
         match (self.work, &args.args[..]) {
             (Work::Catch, [ValueOrLambda::Lambda(lambda)]) => {
-                caught(lambda, 0, row_count, args.return_type()).map(ColumnarValue::Array)
+                caught(lambda, 0, row_count, args.return_type(), bounds).map(ColumnarValue::Array)
             }
             (Work::Name, [values @ .., ValueOrLambda::Lambda(lambda)]) => {
                 let values = values.iter().map(|value| match value {
@@ -210,7 +213,7 @@ impl HigherOrderUDFImpl for LambdaFunction {
                     _ => None,
                 };
                 let lists = lists.to_array(row_count)?;
-                reduced(lists.as_list(), lambda, first, args.return_type())
+                reduced(lists.as_list(), lambda, first, args.return_type(), bounds)
                     .map(ColumnarValue::Array)
             }
             _ => exec_err!("`{}` requires a lambda", self.name),
@@ -238,6 +241,7 @@ fn caught(
     start: usize,
     row_count: usize,
     data_type: &DataType,
+    bounds: &Bounds,
 ) -> Result<ArrayRef> {
     let given: ArrayRef = Arc::new(BooleanArray::from(vec![true; row_count]));
     let values = evaluated(lambda, &[given], |columns| {
@@ -250,9 +254,10 @@ fn caught(
     if row_count < 2 {
         return Ok(new_null_array(data_type, row_count));
     }
+    bounds.check_running()?;
     let half = row_count / 2;
-    let first = caught(lambda, start, half, data_type)?;
-    let second = caught(lambda, start + half, row_count - half, data_type)?;
+    let first = caught(lambda, start, half, data_type, bounds)?;
+    let second = caught(lambda, start + half, row_count - half, data_type, bounds)?;
     Ok(concat(&[&first, &second])?)
 }
 
@@ -319,6 +324,7 @@ fn reduced(
     lambda: &LambdaArgument,
     first: Option<ArrayRef>,
     data_type: &DataType,
+    bounds: &Bounds,
 ) -> Result<ArrayRef> {
     let strict = CastOptions { safe: false, ..CastOptions::default() };
     let as_total = |values: &ArrayRef| cast_with_options(values, data_type, &strict);
@@ -367,6 +373,10 @@ fn reduced(
         let own = UInt32Array::from(rows.clone());
         let results = evaluated(lambda, &values, |columns| Ok(take_arrays(columns, &own, None)?))?;
         totals = as_total(&results)?;
+        bounds.check_running()?;
+        // A total can double with each element.
+        let views = if data_type.is_nested() { Views::Shared } else { Views::Copied };
+        bounds.check_size(REDUCE, array_bytes(totals.as_ref(), views))?;
         number += 1;
     }
     let parts: Vec<&dyn Array> = parts.iter().map(AsRef::as_ref).collect();

@@ -2,8 +2,9 @@
 //! is not a value of its list, and a NULL list gives NULL.
 //!
 //! DataFusion matches NULL elements with each other, and overlooks a NULL list if no list in the
-//! batch has an element.
+//! batch has an element. It also compares all pairs of elements, so long lists are hashed here.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
@@ -12,12 +13,16 @@ use datafusion::arrow::array::{
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{filter, is_null, nullif};
 use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions_nested::array_has::{array_has_all_udf, array_has_any_udf};
 use datafusion::functions_nested::set_ops::array_intersect_udf;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
+
+use crate::functions::bounds::Bounds;
+use crate::functions::bounds::size::{element_count, elements};
 
 /// The three functions, under the names of those they replace.
 pub(crate) fn functions() -> [ScalarUDF; 3] {
@@ -63,7 +68,10 @@ impl ScalarUDFImpl for SkipNullElements {
             }
         };
         let (inputs, row_count) = (args.args.clone(), args.number_rows);
-        let mut result = self.inner.invoke_with_args(args)?;
+        let mut result = match self.search_long_lists(&args)? {
+            Some(found) => ColumnarValue::Array(Arc::new(found)),
+            None => self.inner.invoke_with_args(args)?,
+        };
         for input in inputs {
             if let ColumnarValue::Array(lists) = input
                 && lists.null_count() > 0
@@ -73,6 +81,42 @@ impl ScalarUDFImpl for SkipNullElements {
             }
         }
         Ok(result)
+    }
+}
+
+impl SkipNullElements {
+    /// The result of `array_has_all` or `array_has_any`, if hashing is the faster way to it.
+    fn search_long_lists(&self, args: &ScalarFunctionArgs) -> Result<Option<BooleanArray>> {
+        const SHORT_LEN_MAX: usize = 512;
+        let has_long = |lists: &ArrayRef| {
+            let is_long = |rows| element_count(lists.as_ref(), rows) > SHORT_LEN_MAX;
+            is_long(0..lists.len()) && (0..lists.len()).any(|row| is_long(row..row + 1))
+        };
+        let (all, wanted) = (args.args[0].to_array(1)?, args.args[1].to_array(1)?);
+        let needs_all = self.inner == array_has_all_udf();
+        // DataFusion hashes a constant for `array_has_any`.
+        let has_constant = args.args.iter().any(|arg| matches!(arg, ColumnarValue::Scalar(_)));
+        let is_quadratic = needs_all || (self.inner == array_has_any_udf() && !has_constant);
+        if !(is_quadratic && has_long(&wanted) && has_long(&all)) {
+            return Ok(None);
+        }
+        let mut found = Vec::new();
+        for row in 0..args.number_rows {
+            Bounds::from_options(&args.config_options).check_running()?;
+            let list = |lists: &ArrayRef| {
+                let at = row.min(lists.len() - 1);
+                elements(lists.as_ref(), at..at + 1)
+                    .map(|(values, range)| values.slice(range.start, range.len()))
+            };
+            let Some((all, wanted)) = list(&all).zip(list(&wanted)) else { return Ok(None) };
+            let converter = RowConverter::new(vec![SortField::new(all.data_type().clone())])?;
+            let (all, wanted) =
+                (converter.convert_columns(&[all])?, converter.convert_columns(&[wanted])?);
+            let all: HashSet<&[u8]> = all.iter().map(|element| element.data()).collect();
+            let count = wanted.iter().filter(|element| all.contains(element.data())).count();
+            found.push(if needs_all { count == wanted.num_rows() } else { count > 0 });
+        }
+        Ok(Some(found.into()))
     }
 }
 

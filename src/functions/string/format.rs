@@ -15,6 +15,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::Error;
+use crate::functions::bounds::Bounds;
 use crate::functions::cast::nested_to_string;
 use crate::functions::errors::quote_value;
 
@@ -61,6 +62,7 @@ impl ScalarUDFImpl for Format {
         let columns = arrays[1..].iter().map(Column::of).collect::<Result<Vec<_>>>()?;
         let nulls: Vec<_> = arrays.iter().filter_map(|array| array.logical_nulls()).collect();
         let mut built = StringViewBuilder::with_capacity(pattern.len());
+        let (bounds, mut len_bytes) = (Bounds::from_options(&args.config_options), 0);
         for row in 0..pattern.len() {
             // As with other functions, NULL in gives NULL out.
             if nulls.iter().any(|nulls| nulls.is_null(row)) {
@@ -70,9 +72,11 @@ impl ScalarUDFImpl for Format {
             let values: Vec<Value<'_>> = columns.iter().map(|column| column.value(row)).collect();
             let pattern = pattern.value(row);
             let filled = match self.style {
-                Style::Braces => braces(pattern, &values),
+                Style::Braces => braces(pattern, &values, bounds.result_max_bytes() - len_bytes),
                 Style::Percent => percent(pattern, &values),
             };
+            len_bytes += filled.as_ref().map_or(0, String::len);
+            bounds.check_size(self.name(), len_bytes)?;
             built.append_value(filled.map_err(|what| {
                 let hint = match self.style {
                     Style::Braces => {
@@ -363,10 +367,13 @@ fn grouped(digits: &str, separator: char) -> String {
     text + rest
 }
 
-/// Fills `{}`, `{0}` and `{:>5}`; `{{` and `}}` are braces.
-fn braces(pattern: &str, values: &[Value<'_>]) -> Result<String, String> {
+/// Fills `{}`, `{0}` and `{:>5}`; `{{` and `}}` are braces. A value can be used any number of
+/// times, so it stops filling once the text exceeds `max_bytes`.
+fn braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
     let (mut text, mut next, mut rest) = (String::new(), 0, pattern);
-    while let Some(at) = rest.find(['{', '}']) {
+    while let Some(at) = rest.find(['{', '}'])
+        && text.len() <= max_bytes
+    {
         text.push_str(&rest[..at]);
         let brace = &rest[at..=at];
         rest = &rest[at + 1..];

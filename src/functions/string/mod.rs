@@ -5,6 +5,7 @@ mod byte_size;
 pub(crate) mod catalog;
 mod digest;
 mod digits;
+mod edit_distance;
 mod encoding;
 pub(crate) mod format;
 pub(crate) mod glob;
@@ -12,7 +13,7 @@ mod like_escape;
 mod path;
 pub(crate) mod re2;
 pub(crate) mod regexp;
-mod regexp_cache;
+pub(super) mod regexp_cache;
 pub(crate) mod regexp_catalog;
 mod regexp_extract;
 pub(crate) mod regexp_fast_path;
@@ -44,6 +45,7 @@ const TEXT: DataType = DataType::Utf8View;
 pub(crate) fn functions() -> Vec<ScalarUDF> {
     let mut all = vec![
         bar::bar(),
+        edit_distance::levenshtein(),
         reverse::reverse(),
         shift_left(),
         split::split_text(),

@@ -19,7 +19,12 @@ use regex_syntax::ast::parse::Parser;
 use super::regexp_cache::Patterns;
 use super::regexp_fast_path::Steps;
 use crate::common::error::Error;
+use crate::functions::bounds::Bounds;
+use crate::functions::bounds::size::VIEW_BYTES;
 use crate::functions::errors::quote_value;
+
+/// The search for one match can read the whole rest of a string.
+const MATCHES_PER_CHECK: usize = 128;
 
 /// `regexp_extract_all(text, pattern [, group])`: each match, or a group of each.
 pub(crate) fn extract_all() -> ScalarUDF {
@@ -95,16 +100,15 @@ fn by_steps(args: &[ColumnarValue]) -> Option<ArrayRef> {
 
 /// What lies between the matches. As in PostgreSQL, an empty one parts letters, but nothing at the ends or right behind
 /// another match.
-fn between<'t>(regex: &Regex, text: &'t str) -> Vec<&'t str> {
-    let (mut pieces, mut start) = (Vec::new(), 0);
+fn between(regex: &Regex, text: &str, mut push: impl FnMut(&str) -> Result<()>) -> Result<()> {
+    let mut start = 0;
     for found in regex.find_iter(text) {
         if !found.is_empty() || start < found.start() && found.end() < text.len() {
-            pieces.push(&text[start..found.start()]);
+            push(&text[start..found.start()])?;
             start = found.end();
         }
     }
-    pieces.push(&text[start..]);
-    pieces
+    push(&text[start..])
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -133,6 +137,7 @@ impl ScalarUDFImpl for RegexpList {
         let groups = arrays.get(2).map(|groups| as_int64_array(groups)).transpose()?;
         let mut compiled = Patterns::new(self.name());
         let mut lists = ListBuilder::new(StringViewBuilder::new());
+        let (bounds, mut count) = (Bounds::from_options(&args.config_options), 0_usize);
         for row in 0..texts.len() {
             let group =
                 groups.map_or(Some(0), |groups| groups.is_valid(row).then(|| groups.value(row)));
@@ -153,14 +158,22 @@ impl ScalarUDFImpl for RegexpList {
                 .hint("group 0 is the whole match, and group 1 is the first pair of parentheses")
             })?;
             let text = texts.value(row);
+            let mut push = |piece: Option<&str>| -> Result<()> {
+                lists.values().append_option(piece);
+                count += 1;
+                if count.is_multiple_of(MATCHES_PER_CHECK) {
+                    bounds.check_running()?;
+                    bounds.check_size(self.name(), count * VIEW_BYTES)?;
+                }
+                Ok(())
+            };
             if self.are_between {
-                let pieces = between(regex, text).into_iter();
-                pieces.for_each(|piece| lists.values().append_value(piece));
+                between(regex, text, |piece| push(Some(piece)))?;
             } else if group == 0 {
-                regex.find_iter(text).for_each(|found| lists.values().append_value(found.as_str()));
+                regex.find_iter(text).try_for_each(|found| push(Some(found.as_str())))?;
             } else {
                 for found in regex.captures_iter(text) {
-                    lists.values().append_option(found.get(group).map(|piece| piece.as_str()));
+                    push(found.get(group).map(|piece| piece.as_str()))?;
                 }
             }
             lists.append(true);

@@ -39,7 +39,7 @@ impl<'a> Patterns<'a> {
     }
 }
 
-fn compile(function: &str, pattern: &str) -> Result<Rc<Regex>> {
+pub(crate) fn compile(function: &str, pattern: &str) -> Result<Rc<Regex>> {
     RECENT.with_borrow_mut(|recent| {
         if let Some(known) = recent.iter().find(|regex| regex.as_str() == pattern) {
             return Ok(Rc::clone(known));

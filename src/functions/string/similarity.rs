@@ -2,49 +2,99 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Float64Array, Int64Array};
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::array::{ArrayRef, ArrowPrimitiveType, PrimitiveArray, PrimitiveBuilder};
+use datafusion::arrow::datatypes::{Float64Type, Int64Type};
 use datafusion::common::Result;
 use datafusion::common::cast::as_string_view_array;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{ScalarUDF, Signature, Volatility};
 
 use super::TEXT;
+use super::edit_distance::damerau_levenshtein;
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::array_udf;
+use crate::functions::array_function::udf_with_bounds;
+use crate::functions::bounds::{Bounds, STEPS_PER_CHECK};
 use crate::functions::errors::quote_value;
 
 /// The similarity functions.
 pub(super) fn functions() -> Vec<ScalarUDF> {
     vec![
-        similarity_function("jaro_similarity", |one, other| Ok(strsim::jaro(one, other))),
-        similarity_function("jaro_winkler_similarity", |one, other| {
-            Ok(strsim::jaro_winkler(one, other))
-        }),
-        similarity_function("jaccard", jaccard),
-        distance_function("damerau_levenshtein", |one, other| {
-            Ok(strsim::damerau_levenshtein(one, other))
-        }),
-        distance_function("hamming", hamming),
-        distance_function("mismatches", hamming),
+        function::<Float64Type>("jaro_similarity", |a, b, bounds| jaro(a, b, false, bounds)),
+        function::<Float64Type>("jaro_winkler_similarity", |a, b, bounds| jaro(a, b, true, bounds)),
+        function::<Float64Type>("jaccard", |a, b, _| Ok(jaccard(a, b)?)),
+        function::<Int64Type>("damerau_levenshtein", damerau_levenshtein),
+        function::<Int64Type>("hamming", |a, b, _| Ok(hamming(a, b)? as i64)),
+        function::<Int64Type>("mismatches", |a, b, _| Ok(hamming(a, b)? as i64)),
     ]
 }
 
-fn similarity_function(name: &str, work: fn(&str, &str) -> Result<f64, Error>) -> ScalarUDF {
-    array_udf(name, vec![TEXT, TEXT], DataType::Float64, move |arrays| {
-        let pairs = as_string_view_array(&arrays[0])?.iter().zip(as_string_view_array(&arrays[1])?);
-        let values = pairs.map(|(one, other)| one.zip(other).map(|(a, b)| work(a, b)).transpose());
-        Ok(Arc::new(values.collect::<Result<Float64Array, Error>>()?))
+fn function<T: ArrowPrimitiveType>(
+    name: &str,
+    compare: fn(&str, &str, &Bounds) -> Result<T::Native>,
+) -> ScalarUDF {
+    let signature = Signature::exact(vec![TEXT, TEXT], Volatility::Immutable);
+    udf_with_bounds(name, signature, T::DATA_TYPE, move |arrays, bounds| {
+        Ok(Arc::new(compare_pairs::<T>(arrays, bounds, |a, b| compare(a, b, bounds))?))
     })
 }
 
-fn distance_function(name: &str, work: fn(&str, &str) -> Result<usize, Error>) -> ScalarUDF {
-    array_udf(name, vec![TEXT, TEXT], DataType::Int64, move |arrays| {
-        let pairs = as_string_view_array(&arrays[0])?.iter().zip(as_string_view_array(&arrays[1])?);
-        let values = pairs.map(|(one, other)| {
-            one.zip(other).map(|(a, b)| work(a, b).map(|count| count as i64)).transpose()
+/// Compares two arrays of string views row by row, for as long as the statement runs.
+pub(super) fn compare_pairs<T: ArrowPrimitiveType>(
+    arrays: &[ArrayRef],
+    bounds: &Bounds,
+    mut compare: impl FnMut(&str, &str) -> Result<T::Native>,
+) -> Result<PrimitiveArray<T>> {
+    let pairs = as_string_view_array(&arrays[0])?.iter().zip(as_string_view_array(&arrays[1])?);
+    let (mut results, mut steps) = (PrimitiveBuilder::<T>::with_capacity(pairs.len()), 0);
+    for pair in pairs {
+        let (Some(one), Some(other)) = pair else {
+            results.append_null();
+            continue;
+        };
+        results.append_value(compare(one, other)?);
+        steps += one.len() * other.len();
+        if steps > STEPS_PER_CHECK {
+            bounds.check_running()?;
+            steps = 0;
+        }
+    }
+    Ok(results.finish())
+}
+
+/// Whether a quadratic comparison of one pair must itself check for cancellation.
+pub(super) fn is_slow(one: &str, other: &str) -> bool {
+    one.len() * other.len() > 16 * STEPS_PER_CHECK
+}
+
+fn jaro(one: &str, other: &str, favors_prefix: bool, bounds: &Bounds) -> Result<f64> {
+    if !is_slow(one, other) {
+        return Ok(if favors_prefix {
+            strsim::jaro_winkler(one, other)
+        } else {
+            strsim::jaro(one, other)
         });
-        Ok(Arc::new(values.collect::<Result<Int64Array, Error>>()?))
-    })
+    }
+    // The outer loop ends early when the statement stops, and the result is then discarded.
+    let one = Restartable(one.chars().take_while(|_| bounds.check_running().is_ok()));
+    let other = Restartable(other.chars());
+    let similarity = match favors_prefix {
+        true => {
+            strsim::generic_jaro_winkler::<Restartable<_>, Restartable<_>, char, char>(&one, &other)
+        }
+        false => strsim::generic_jaro::<Restartable<_>, Restartable<_>, char, char>(&one, &other),
+    };
+    bounds.check_running().map(|()| similarity)
+}
+
+/// An iterator in the form of a collection.
+struct Restartable<I>(I);
+
+impl<I: Iterator + Clone> IntoIterator for &Restartable<I> {
+    type Item = I::Item;
+    type IntoIter = I;
+
+    fn into_iter(self) -> I {
+        self.0.clone()
+    }
 }
 
 /// Compares the sets of bytes, as DuckDB does.

@@ -2,6 +2,7 @@
 //!
 //! | Rule | Effect |
 //! |---|---|
+//! | `bounded_calls` | String and list functions obey the memory limit and cancellation |
 //! | `checked_arithmetic` | Integer overflow is an error |
 //! | `checked_casts` | Overflow of decimal sums and of casts to REAL is an error |
 //! | `clamp_timestamps` | Values outside the nanosecond range can be compared |
@@ -18,6 +19,7 @@
 //! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
 //! | `volatile_calls` | Each written `random()` is evaluated once per row |
 
+pub(crate) mod bounded_calls;
 pub(crate) mod checked_arithmetic;
 pub(crate) mod checked_casts;
 pub(crate) mod clamp_timestamps;

@@ -1,0 +1,144 @@
+//! The bounds of a statement as its kernels see them: the size of the largest result that they may
+//! build, and whether the statement has stopped.
+//!
+//! A kernel never yields, and a failed allocation ends the process, so kernels must ask. The bounds
+//! are an extension of the configuration, which DataFusion passes to every call, also in lambdas
+//! and in constant folding. They are not serialized: the executors of a cluster have none.
+
+pub(crate) mod calls;
+pub(crate) mod estimates;
+mod lambdas;
+pub(crate) mod size;
+pub(crate) mod size_check;
+
+use std::any::Any;
+use std::sync::{Arc, Weak};
+
+use datafusion::arrow::array::{Array, UInt32Array};
+use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
+use datafusion::common::{DataFusionError, Result, plan_err};
+
+use crate::common::commit_gate::{CommitGate, interrupted};
+use crate::common::error::{Error, ErrorCode, ErrorKind};
+use crate::common::units::format_bytes;
+use size::Views;
+
+/// This many simple steps take a few milliseconds.
+pub(crate) const STEPS_PER_CHECK: usize = 1 << 20;
+
+/// Cheap to clone.
+#[derive(Debug, Clone)]
+pub(crate) struct Bounds {
+    /// The memory limit that errors name.
+    limit_bytes: usize,
+    result_max_bytes: usize,
+    statement: Option<(CommitGate, Weak<()>)>,
+}
+
+impl Bounds {
+    pub(crate) const fn new(limit_bytes: usize, result_max_bytes: usize) -> Self {
+        Bounds { limit_bytes, result_max_bytes, statement: None }
+    }
+
+    /// Kernels stop once the gate is closed, or all clones of `alive` are dropped.
+    pub(crate) fn until(self, gate: CommitGate, alive: &Arc<()>) -> Self {
+        Bounds { statement: Some((gate, Arc::downgrade(alive))), ..self }
+    }
+
+    pub(crate) fn from_options(options: &ConfigOptions) -> &Bounds {
+        static UNBOUNDED: Bounds = Bounds::new(usize::MAX, usize::MAX);
+        options.extensions.get::<Bounds>().unwrap_or(&UNBOUNDED)
+    }
+
+    pub(crate) fn result_max_bytes(&self) -> usize {
+        self.result_max_bytes
+    }
+
+    /// Fails if the statement has stopped.
+    pub(crate) fn check_running(&self) -> Result<()> {
+        match &self.statement {
+            Some((gate, alive)) if alive.strong_count() == 0 || gate.check().is_err() => {
+                Err(interrupted().into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if `purpose`, such as a function, may not have this many bytes.
+    pub(crate) fn check_size(&self, purpose: &str, len_bytes: usize) -> Result<()> {
+        if len_bytes <= self.result_max_bytes {
+            return Ok(());
+        }
+        let (len, limit) = (format_bytes(len_bytes as u64), format_bytes(self.limit_bytes as u64));
+        let message = format!(
+            "out of memory: a single allocation of {len} for {purpose} exceeds the statement's \
+             memory limit of {limit}"
+        );
+        Err(Error::new(ErrorKind::Limit, message)
+            .with_code(ErrorCode::OutOfMemory)
+            .hint("a long list or string is copied for every row that uses it; use shorter values")
+            .hint("raise the limit with --memory 8GB")
+            .into())
+    }
+
+    /// Fails if the result of Arrow's `take` would be too large.
+    pub(crate) fn check_take(
+        &self,
+        purpose: &str,
+        values: &dyn Array,
+        rows: &UInt32Array,
+    ) -> Result<()> {
+        let copies = rows.values().iter().map(|row| (*row as usize, 1));
+        self.check_copies(purpose, values, rows.len(), copies)
+    }
+
+    /// `copies` has rows of `values` and how often each is copied, which is `count` times in all.
+    fn check_copies(
+        &self,
+        purpose: &str,
+        values: &dyn Array,
+        count: usize,
+        copies: impl Iterator<Item = (usize, usize)>,
+    ) -> Result<()> {
+        if size::row_max_bytes(values).saturating_mul(count) <= self.result_max_bytes {
+            return Ok(());
+        }
+        let sizes = copies.map(|(row, count)| {
+            size::range_bytes(values, row..row + 1, Views::Shared).saturating_mul(count)
+        });
+        self.check_size(purpose, sizes.fold(0, usize::saturating_add))
+    }
+}
+
+/// Whether an error is that of a limit or a cancellation, which must never become a NULL.
+pub(crate) fn is_out_of_bounds(error: &DataFusionError) -> bool {
+    let DataFusionError::External(own) = error.find_root() else { return false };
+    let kind = own.downcast_ref::<Error>().map(|own| own.kind());
+    matches!(kind, Some(ErrorKind::Limit | ErrorKind::Interrupted))
+}
+
+impl ConfigExtension for Bounds {
+    const PREFIX: &'static str = "swath_bounds";
+}
+
+impl ExtensionOptions for Bounds {
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
+
+    fn as_any_mut(&mut self) -> &mut dyn Any {
+        self
+    }
+
+    fn cloned(&self) -> Box<dyn ExtensionOptions> {
+        Box::new(self.clone())
+    }
+
+    fn set(&mut self, key: &str, _: &str) -> Result<()> {
+        plan_err!("unknown setting `{key}`")
+    }
+
+    fn entries(&self) -> Vec<ConfigEntry> {
+        Vec::new()
+    }
+}
