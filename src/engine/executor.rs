@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::execution::SessionState;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
 use futures::StreamExt;
 
@@ -56,14 +55,6 @@ impl Executor {
             in_flight: InFlight::default(),
             catalog_lease: None,
         }
-    }
-
-    /// A state whose expressions are evaluated within the bounds of the statement.
-    pub(super) fn with_bounds(&self, mut state: SessionState) -> SessionState {
-        state.config_mut().options_mut().extensions.insert(self.bounds.clone());
-        let options = Arc::clone(state.config_options());
-        state.execution_props_mut().config_options = Some(options);
-        state
     }
 
     /// The point of no return for a change of the session. Fails if the statement was canceled.

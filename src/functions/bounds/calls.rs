@@ -122,7 +122,9 @@ impl ScalarUDFImpl for Bounded {
                 }
             }
             let input = measure_input(&slice);
-            let part = self.invoke_checked(slice, input)?.into_array(len)?;
+            let mut part = self.invoke_checked(slice, input)?.into_array(len)?;
+            // Some functions reserve as much room as their arguments take.
+            part.shrink_to_fit();
             result_bytes +=
                 counter.count_batch(&RecordBatch::try_from_iter([("", Arc::clone(&part))])?);
             bounds.check_size(self.name(), result_bytes)?;

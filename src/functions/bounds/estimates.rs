@@ -38,7 +38,6 @@ fn find(name: &str) -> Option<(Growth, RowSize)> {
             entry(ByArgument(1), |row| Some(row.text(0)?.len().saturating_mul(row.count(1)?)))
         }
         "lpad" | "rpad" => entry(ByArgument(1), pad),
-        "to_base" => entry(ByArgument(2), |row| row.count(2)),
         "replace" => entry(ByArgument(2), replace),
         "regexp_replace" => entry(ByArgument(2), regexp_replace),
         "concat" => entry(Small, |row| Some(row.sizes(Views::Copied).sum())),

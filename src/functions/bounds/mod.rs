@@ -17,6 +17,7 @@ use std::sync::{Arc, Weak};
 use datafusion::arrow::array::{Array, UInt32Array};
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
 use datafusion::common::{DataFusionError, Result, plan_err};
+use datafusion::execution::SessionState;
 
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorCode, ErrorKind};
@@ -43,6 +44,14 @@ impl Bounds {
     /// Kernels stop once the gate is closed, or all clones of `alive` are dropped.
     pub(crate) fn until(self, gate: CommitGate, alive: &Arc<()>) -> Self {
         Bounds { statement: Some((gate, Arc::downgrade(alive))), ..self }
+    }
+
+    /// The same state, whose expressions are folded and evaluated within these bounds.
+    pub(crate) fn apply(&self, mut state: SessionState) -> SessionState {
+        state.config_mut().options_mut().extensions.insert(self.clone());
+        let options = Arc::clone(state.config_options());
+        state.execution_props_mut().config_options = Some(options);
+        state
     }
 
     pub(crate) fn from_options(options: &ConfigOptions) -> &Bounds {

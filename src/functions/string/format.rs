@@ -459,7 +459,7 @@ mod tests {
     #[test]
     fn braces_are_filled_in_order_or_by_number() {
         let check = |pattern: &str, expected: &str| {
-            let found = braces(pattern, &VALUES).unwrap_or_else(|_| "error".into());
+            let found = braces(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("{} and {}", "ä and -1234567");
