@@ -53,6 +53,7 @@ fn copies_of_a_large_value_are_counted() {
         "SELECT list_filter(range(5000), x -> x = i) FROM range(8000) t(i)",
         "SELECT list_transform([range(i)], l -> list_transform(l, x -> l)) FROM range(6000, 6001) t(i)",
         "SELECT list(i) OVER () FROM range(8000) t(i)",
+        "SELECT string_agg(repeat('x', 500), '') OVER (ORDER BY i) FROM range(1000) t(i)",
         "SELECT l, unnest(l) FROM (SELECT list(i) AS l FROM range(8000) t(i))",
     ] {
         check_refused(&engine, sql);
@@ -90,6 +91,8 @@ fn a_long_computation_stops_with_its_statement() {
         "levenshtein(repeat('a', n), repeat('b', n))",
         "levenshtein(repeat('a', 1000000), repeat('b', 1000000))",
         "TRY(damerau_levenshtein(repeat('a', n), repeat('b', n)))",
+        "(SELECT sum(x + y) FROM range(1000000) a(x), range(1000000) b(y))",
+        "(SELECT count(*) FROM range(1000000) a(x) JOIN range(1000000) b(y) ON x * y % 7 = 9)",
         "jaro_winkler_similarity(repeat('a', n), repeat('b', n))",
         "list_reduce(range(n), (a, x) -> list_reduce(range(n), (b, y) -> greatest(a, b, y)))",
     ] {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
 use futures::StreamExt;
 
@@ -57,6 +58,11 @@ impl Executor {
         }
     }
 
+    /// What the plans of the statement are executed with.
+    pub(super) fn task_context(&self) -> Arc<TaskContext> {
+        self.runtime.task_context_within(self.bounds.clone())
+    }
+
     /// The point of no return for a change of the session. Fails if the statement was canceled.
     pub(super) fn commit(&self) -> Result<()> {
         self.timer.check()?;
@@ -69,7 +75,7 @@ impl Executor {
         schema: SchemaRef,
     ) -> Result<Batches> {
         let plan = self.prepare_to_run(plan).await?;
-        let batches = execute_stream(plan, self.runtime.task_context())?;
+        let batches = execute_stream(plan, self.task_context())?;
         Ok(batches.map(move |batch| relabel(&batch?, &schema)).boxed())
     }
 
@@ -127,7 +133,7 @@ impl Executor {
         // This is execution, so it does not count as planning time.
         let _paused = self.timer.pause();
         let plan = self.prepare_to_run(physical).await?;
-        let batches = collect_partitioned(plan, self.runtime.task_context());
+        let batches = collect_partitioned(plan, self.task_context());
         self.cancellation.bounded(async { Ok(batches.await?) }).await
     }
 
@@ -135,7 +141,7 @@ impl Executor {
     pub(super) async fn stream_rows(&self, plan: Arc<dyn ExecutionPlan>) -> Result<Batches> {
         let _paused = self.timer.pause();
         let plan = self.prepare_to_run(plan).await?;
-        let rows = execute_stream(plan, self.runtime.task_context())?;
+        let rows = execute_stream(plan, self.task_context())?;
         Ok(rows.map(|batch| batch.map_err(Error::from)).boxed())
     }
 }

@@ -9,12 +9,15 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use datafusion::arrow::array::RecordBatch;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::common::{DataFusionError, JoinType, NullEquality, Result};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::lit;
+use datafusion::physical_plan::coop::cooperative;
+use datafusion::physical_plan::joins::utils::JoinFilter;
 use datafusion::physical_plan::joins::{
     CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode,
 };
@@ -25,11 +28,14 @@ use datafusion::physical_plan::{
     InputDistributionRequirements, PlanProperties, Statistics, StatisticsArgs, execute_stream,
     replace_children_if_necessary,
 };
-use futures::future::{BoxFuture, Shared};
+use futures::future::{BoxFuture, Shared, ready};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 
+use super::expr::cancelable::cancelable;
 use super::hash_join::{SharedHashJoinExec, find_alternatives};
 use super::spill::{Frugal, MemoryBudget, stream_source};
+use crate::functions::bounds::Bounds;
+use crate::functions::bounds::size::{Views, array_bytes};
 
 type Plan = Arc<dyn ExecutionPlan>;
 type SharedJoin = Shared<BoxFuture<'static, Result<Arc<ChosenJoin>, Arc<DataFusionError>>>>;
@@ -78,12 +84,17 @@ impl LoopJoinExec {
 }
 
 async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin> {
-    let (left, right) =
-        (Arc::clone(original.children()[0]), bind(original.children()[1], &context)?);
+    let (left, right) = (Arc::clone(original.children()[0]), Arc::clone(original.children()[1]));
+
     let (schema, memory) = (left.schema(), MemoryBudget::shared("LoopJoinInput", &context));
     let mut input = execute_stream(left, Arc::clone(&context))?;
     let (mut batches, mut counter) = (Vec::new(), RecordBatchMemoryCounter::new());
+    let (mut left_bytes, mut left_count) = (0_usize, 0_usize);
     while let Some(batch) = input.try_next().await? {
+        let sizes =
+            batch.columns().iter().map(|column| array_bytes(column.as_ref(), Views::Shared));
+        left_bytes += sizes.sum::<usize>();
+        left_count += batch.num_rows();
         // The operator concatenates the batches.
         let len_bytes = memory.size() + 2 * counter.count_batch(&batch);
         batches.push(Ok(batch));
@@ -92,7 +103,7 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
             let left =
                 stream_source(&schema, vec![stream::iter(batches).chain(input).boxed()], None)?;
             return Ok(ChosenJoin {
-                join: on_constant_key(&original, left, right)?,
+                join: on_constant_key(&original, left, bind(&right, &context, 0)?)?,
                 context,
                 _memory: memory,
             });
@@ -100,15 +111,51 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
     }
     let left = stream_source(&schema, vec![stream::iter(batches).boxed()], None)?;
     let unlimited = TaskContext::default().with_session_config(context.session_config().clone());
-    let join = replace_children_if_necessary(original, vec![left, right])?;
+    let join = match original.downcast_ref::<NestedLoopJoinExec>() {
+        Some(nested) => cancelable_join(nested, left, bind(&right, &context, 0)?, &context)?,
+        None => {
+            let right = bind(&right, &context, left_bytes / left_count.max(1))?;
+            replace_children_if_necessary(Arc::clone(&original), vec![left, right])?
+        }
+    };
     Ok(ChosenJoin { join, context: Arc::new(unlimited), _memory: memory })
 }
 
-/// A plan that runs `input` in this context, whichever it is executed in.
-fn bind(input: &Plan, context: &Arc<TaskContext>) -> Result<Plan> {
+/// The same join of other inputs. It does not yield while its filter rejects all pairs.
+fn cancelable_join(
+    join: &NestedLoopJoinExec,
+    left: Plan,
+    right: Plan,
+    context: &TaskContext,
+) -> Result<Plan> {
+    let bounds = Bounds::from_options(context.session_config().options());
+    let filter = join.filter().map(|filter| {
+        let columns = filter.column_indices().to_vec();
+        JoinFilter::new(
+            cancelable(filter.expression(), bounds),
+            columns,
+            Arc::clone(filter.schema()),
+        )
+    });
+    let projection = join.projection().as_deref().map(<[usize]>::to_vec);
+    Ok(Arc::new(NestedLoopJoinExec::try_new(left, right, filter, join.join_type(), projection)?))
+}
+
+/// A plan that runs `input` in this context, whichever it is executed in. The join adds
+/// `copied_bytes` to each of its rows.
+fn bind(input: &Plan, context: &Arc<TaskContext>, copied_bytes: usize) -> Result<Plan> {
     let streams = (0..input.output_partitioning().partition_count()).map(|partition| {
         let (input, context) = (Arc::clone(input), Arc::clone(context));
-        async move { input.execute(partition, context) }.try_flatten_stream().boxed()
+        let bounds = Bounds::from_options(context.session_config().options()).clone();
+        let check = move |batch: RecordBatch| {
+            ready(
+                bounds.check_size("a cross join", copied_bytes * batch.num_rows()).map(|()| batch),
+            )
+        };
+        async move { input.execute(partition, context) }
+            .try_flatten_stream()
+            .and_then(check)
+            .boxed()
     });
     stream_source(&input.schema(), streams.collect(), None)
 }
@@ -202,7 +249,8 @@ impl ExecutionPlan for LoopJoinExec {
                 let _reserved = &chosen;
             }))
         };
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches.try_flatten_stream())))
+        let batches = batches.try_flatten_stream().boxed();
+        Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(self.schema(), batches))))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {

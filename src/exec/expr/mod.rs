@@ -1,6 +1,7 @@
 //! Physical expressions that wrap other expressions to evaluate them faster.
 
 pub(crate) mod adaptive_filter;
+pub(crate) mod cancelable;
 mod compare;
 pub(crate) mod conjunction;
 mod decimal;

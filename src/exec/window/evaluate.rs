@@ -23,6 +23,8 @@ use super::{OutputOrder, Window, kernels};
 use crate::common::string_view;
 use crate::exec::YieldTimer;
 use crate::exec::hash_aggregate::group_ids::GroupIds;
+use crate::functions::bounds::Bounds;
+use crate::functions::bounds::frames::evaluate_within;
 
 /// A chunk has at least this many rows, unless it is the last one.
 const CHUNK_ROWS: usize = 1 << 15;
@@ -37,6 +39,7 @@ pub(super) async fn evaluate(
     order: &OutputOrder,
     input: &Arc<Input>,
     sorted_peers: Option<Vec<u32>>,
+    bounds: &Bounds,
 ) -> Result<Option<Output>> {
     let partitions = Partitions::new(window, input).await?;
     let is_sorted = matches!(order, OutputOrder::Sorted(_));
@@ -66,9 +69,10 @@ pub(super) async fn evaluate(
     let mut tasks = Vec::new();
     for chunk in chunks {
         let (window, input) = (Arc::clone(window), Arc::clone(input));
-        let arguments = Arc::clone(&arguments);
+        let (arguments, bounds) = (Arc::clone(&arguments), bounds.clone());
         tasks.push(SpawnedTask::spawn(async move {
-            evaluate_chunk(&window, &input, &arguments, &chunk).map(|arrays| (chunk.rows, arrays))
+            evaluate_within(&bounds, || evaluate_chunk(&window, &input, &arguments, &chunk))
+                .map(|arrays| (chunk.rows, arrays))
         }));
     }
     drop(arguments);

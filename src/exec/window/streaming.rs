@@ -25,6 +25,8 @@ use super::task::Task;
 use crate::common::string_view::{compact, compact_batch};
 use crate::exec::YieldTimer;
 use crate::exec::spill::MemoryBudget;
+use crate::functions::bounds::frames::evaluate_within;
+use crate::functions::bounds::size::{Views, scalar_bytes};
 
 /// The window must be streamable.
 pub(super) fn evaluate(task: &Task, sorted: Batches) -> Batches {
@@ -195,6 +197,10 @@ impl Evaluator {
         }
         let mut arrays = batch.columns().to_vec();
         for column in &mut self.columns {
+            if let Column::Constant(value) = column {
+                let len_bytes = scalar_bytes(value, Views::Shared) * batch.num_rows();
+                self.task.bounds().check_size("a window function", len_bytes)?;
+            }
             arrays.push(column.take_results(batch)?);
         }
         self.waiting.pop_front();
@@ -228,7 +234,9 @@ impl Evaluator {
     fn run_evaluators(&mut self) -> Result<()> {
         for column in &mut self.columns {
             let Column::Streamed { expr, states, results } = column else { continue };
-            expr.evaluate_stateful(&self.partitions, states, &WindowEvalContext::default())?;
+            evaluate_within(self.task.bounds(), || {
+                expr.evaluate_stateful(&self.partitions, states, &WindowEvalContext::default())
+            })?;
             let empty = new_empty_array(expr.field()?.data_type());
             for window in states.values_mut() {
                 results.push(std::mem::replace(&mut window.state.out_col, Arc::clone(&empty)));

@@ -110,7 +110,15 @@ impl Task {
         let is_refusal = |error: &DataFusionError| {
             is_limited && matches!(error.find_root(), DataFusionError::ResourcesExhausted(_))
         };
-        let output = match evaluate::evaluate(&self.plan.window, order, &input, peers).await {
+        let output = match evaluate::evaluate(
+            &self.plan.window,
+            order,
+            &input,
+            peers,
+            self.bounds(),
+        )
+        .await
+        {
             Err(error) if is_refusal(&error) => None,
             other => other?,
         };
@@ -119,12 +127,16 @@ impl Task {
         };
         let batch_size = self.context.session_config().batch_size().max(1);
         let compute_time = self.compute_time.clone();
-        let bounds = Bounds::from_options(self.context.session_config().options()).clone();
+        let bounds = self.bounds().clone();
         let batches = (0..output.batch_count(batch_size)).map(move |index| {
             let _timer = compute_time.timer();
             output.batch(index, batch_size, &bounds)
         });
         Ok(Outcome::Evaluated(stream::iter(batches).boxed()))
+    }
+
+    pub(super) fn bounds(&self) -> &Bounds {
+        Bounds::from_options(self.context.session_config().options())
     }
 
     pub(super) fn new_budget(&self) -> MemoryBudget {

@@ -7,6 +7,7 @@
 
 pub(crate) mod calls;
 pub(crate) mod estimates;
+pub(crate) mod frames;
 mod lambdas;
 pub(crate) mod size;
 pub(crate) mod size_check;

@@ -25,6 +25,7 @@ use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
 use datafusion::prelude::SessionContext;
 
 use crate::common::window::two_stacks::SlidingQueue;
+use crate::functions::bounds::frames::with_frame_checks;
 
 /// Aggregates whose states are a few numbers.
 const OF_STATES: [&str; 20] = [
@@ -106,15 +107,20 @@ struct SlidingAggregate {
 impl AggregateUDFImpl for SlidingAggregate {
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         let made = || AccumulatorFactory::new(self.inner.clone(), &args);
-        Ok(match self.how {
-            How::OneWay => return self.inner.create_sliding_accumulator(args),
+        let accumulator: Box<dyn Accumulator> = match self.how {
+            How::OneWay => self.inner.create_sliding_accumulator(args)?,
             How::ByStates if !args.is_distinct => {
                 Box::new(StateMergingAccumulator { of: made(), queue: SlidingQueue::default() })
             }
             How::ByStates | How::ByRows => {
                 Box::new(RecomputingAccumulator { of: made(), rows: VecDeque::new() })
             }
-        })
+        };
+        Ok(with_frame_checks(accumulator))
+    }
+
+    fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
+        self.inner.accumulator(args).map(with_frame_checks)
     }
 
     as_inner! {
@@ -130,7 +136,6 @@ impl AggregateUDFImpl for SlidingAggregate {
         fn return_type(&self, arg_types: &[DataType]) -> Result<DataType>;
         fn return_field(&self, arg_fields: &[FieldRef]) -> Result<FieldRef>;
         fn is_nullable(&self) -> bool;
-        fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>>;
         fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>>;
         fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool;
         fn create_groups_accumulator(&self, args: AccumulatorArgs)

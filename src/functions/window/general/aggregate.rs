@@ -22,6 +22,8 @@ use super::keys;
 use super::selection::{Selection, take_rows};
 use crate::common::error::Error;
 use crate::functions::aggregate::moving::MovingAggregate;
+use crate::functions::bounds::frames::check_frame;
+use crate::functions::bounds::size::{Views, scalar_bytes};
 use crate::functions::registry::{Property, has_property};
 
 /// The number of children of a node in the segment tree.
@@ -142,10 +144,14 @@ impl Aggregator {
         frames: &Frames,
         mut value_of: impl FnMut(&Frame) -> Result<ScalarValue>,
     ) -> Result<ArrayRef> {
-        let (mut values, mut indices, mut last) = (Vec::new(), Vec::new(), None);
+        let (mut values, mut indices, mut last) = (Vec::<ScalarValue>::new(), Vec::new(), None);
         for row in 0..selection.row_count() {
             let frame = selection.narrow(frames.get(row));
-            if last.as_ref() != Some(&frame) {
+            if last.as_ref() == Some(&frame) {
+                // The last value is copied. A new one is counted by its accumulator.
+                check_frame(values.last().map_or(0, |value| scalar_bytes(value, Views::Shared)))?;
+            } else {
+                check_frame(0)?;
                 values.push(value_of(&frame)?);
                 last = Some(frame);
             }
