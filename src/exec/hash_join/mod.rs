@@ -29,6 +29,7 @@ use datafusion::common::utils::normalize_float_zero;
 use datafusion::common::{DataFusionError, JoinSide, JoinType, Result, internal_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
+use datafusion::physical_plan::coop::cooperative;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, build_join_schema};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::limit::LocalLimitExec;
@@ -321,7 +322,8 @@ impl ExecutionPlan for SharedHashJoinExec {
         *shared = ((count > 0).then(|| build.clone()), count);
         let batches = join.run(build, partition).try_flatten_stream();
         let batches = batches.inspect_ok(move |batch| metrics.record_output(batch.num_rows()));
-        Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), batches)))
+        // One probe batch can give any number of output batches.
+        Ok(Box::pin(cooperative(RecordBatchStreamAdapter::new(self.schema(), batches.boxed()))))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {
