@@ -2,7 +2,7 @@
 
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::copy::{self, CopyFormat};
+use super::copy::{self, CopyFormat, CopyIn};
 use super::query::{Query, Script};
 use super::settings;
 use super::tokens::Tokens;
@@ -13,6 +13,7 @@ use crate::server::error::{ClientError, Result};
 pub(super) enum Command {
     Empty,
     Query(Query),
+    CopyIn(Box<CopyIn>),
     CopyOut(Query, CopyFormat),
     Transaction(TransactionCommand),
     /// SET, or RESET if there is no value.
@@ -133,12 +134,27 @@ fn parse_set(tokens: &mut Tokens<'_>) -> Result<Option<Command>> {
         return Ok(Some(Command::Transaction(TransactionCommand::SetModes { modes, is_default })));
     }
     let is_local = tokens.one_of(&["session", "local"]) == Some("local");
+    let has_engine_name = tokens.peek().to_string().eq_ignore_ascii_case("datafusion");
     let Some(name) = parse_setting_name(tokens) else { return Ok(None) };
     let _ = tokens.consume(&Token::Eq) || tokens.keywords("to");
     if tokens.one_of(&["default", "local"]).is_some() {
         return Ok(Some(Command::Set { name, value: None, is_local }));
     }
-    let mut values = vec![tokens.value()?];
+    let is_interval = name == settings::TIME_ZONE && tokens.keywords("interval");
+    let mut value = tokens.value()?;
+    if is_interval {
+        // Without the unit, a number would be seconds or minutes. With HOUR, minutes would be dropped.
+        if value.contains(':') {
+            tokens.keywords("hour to minute");
+        } else if !tokens.keywords("hour") {
+            return Err(tokens.expected("an interval such as '+05:30' or '2' HOUR"));
+        }
+    }
+    // The engine's offsets count east, as intervals do.
+    if is_interval || has_engine_name && value.contains(':') {
+        value = format!("INTERVAL '{value}'");
+    }
+    let mut values = vec![value];
     while tokens.consume(&Token::Comma) {
         values.push(tokens.value()?);
     }

@@ -13,7 +13,7 @@ use super::extended::Prepared;
 use super::login::{CancelTarget, LoggedIn};
 use super::portal::Portal;
 use super::query::Script;
-use super::settings::{REPORTED, Settings};
+use super::settings::{IDLE_IN_TRANSACTION, REPORTED, Settings};
 use super::transaction::Transaction;
 use super::values::types::Column;
 use super::wire::{FLUSH_BYTES, Received, Wire, protocol_violation};
@@ -83,7 +83,14 @@ impl Connection {
         self.send_ready().await?;
         let mut skips_until_sync = false;
         loop {
-            let Received { message, is_valid_text } = self.receive().await?;
+            let Received { message, is_valid_text } = self.receive_request().await?;
+            // A client may send them before it sees that its COPY has failed.
+            if matches!(
+                message,
+                Frontend::CopyData(_) | Frontend::CopyDone(_) | Frontend::CopyFail(_)
+            ) {
+                continue;
+            }
             self.is_ready = false;
             let ends_request = matches!(message, Frontend::Sync(_))
                 || matches!(message, Frontend::Query(_)) && !skips_until_sync;
@@ -102,8 +109,6 @@ impl Connection {
                 Frontend::Describe(describe) => self.describe(describe).await,
                 Frontend::Execute(execute) => self.execute(execute).await,
                 Frontend::Close(close) => self.close(close),
-                // A client may send them before it sees that its COPY was refused.
-                Frontend::CopyData(_) | Frontend::CopyDone(_) | Frontend::CopyFail(_) => Ok(()),
                 _ => Err(protocol_violation("unexpected message type")),
             };
             match result {
@@ -124,7 +129,18 @@ impl Connection {
         }
     }
 
-    async fn receive(&mut self) -> Result<Received> {
+    async fn receive_request(&mut self) -> Result<Received> {
+        let is_idle = self.is_ready && self.transaction.is_some();
+        let limit = self.settings.lock().timeout(IDLE_IN_TRANSACTION).filter(|_| is_idle);
+        let Some(limit) = limit else { return self.receive().await };
+        tokio::time::timeout(limit, self.receive()).await.map_err(|_| {
+            let message = format!("the transaction was idle for {limit:?}");
+            ClientError::new(sqlstate::IDLE_IN_TRANSACTION, message)
+                .hint(format!("the limit is the setting {IDLE_IN_TRANSACTION}"))
+        })?
+    }
+
+    pub(super) async fn receive(&mut self) -> Result<Received> {
         if let Some(received) = futures::FutureExt::now_or_never(self.wire.receive()) {
             return self.refuse_new_request(received?);
         }

@@ -266,7 +266,11 @@ impl Connection {
         self.describe_with(query, &nulls.filter(|(_, null)| *null != Param::Null).collect()).await
     }
 
-    async fn describe_with(&mut self, query: &Query, params: &Params) -> Result<Description> {
+    pub(super) async fn describe_with(
+        &mut self,
+        query: &Query,
+        params: &Params,
+    ) -> Result<Description> {
         let mut execution = self.new_execution();
         let session = self.session_for(query, &mut execution).await?;
         let described = execution.describe(&session, &query.statement, params);
@@ -285,7 +289,14 @@ impl Connection {
     pub(super) fn close(&mut self, close: Close) -> Result<()> {
         let name = close.name.unwrap_or_default();
         match close.target_type {
-            TARGET_TYPE_BYTE_STATEMENT => drop(self.statements.remove(&name)),
+            TARGET_TYPE_BYTE_STATEMENT => {
+                // A cursor outlives the statement that has declared it.
+                if let Some(closed) = self.statements.remove(&name)
+                    && !matches!(closed.command, Command::Declare { .. })
+                {
+                    self.portals.retain(|_, portal| !Arc::ptr_eq(&portal.prepared, &closed));
+                }
+            }
             TARGET_TYPE_BYTE_PORTAL => drop(self.portals.remove(&name)),
             _ => return Err(protocol_violation("unknown target of Close")),
         }

@@ -22,6 +22,7 @@ mod query;
 mod rows;
 mod settings;
 mod start;
+mod time_zone;
 mod tokens;
 mod transaction;
 mod values;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use arrow::array::timezone::Tz;
 
+use super::time_zone;
 use crate::server::client::Client;
 use crate::server::error::{ClientError, Result, sqlstate};
 
@@ -17,16 +18,26 @@ pub(super) const SEARCH_PATH: &str = "search_path";
 pub(super) const TIME_ZONE: &str = "TimeZone";
 pub(super) const READ_ONLY: &str = "transaction_read_only";
 pub(super) const DEFAULT_READ_ONLY: &str = "default_transaction_read_only";
+pub(super) const IDLE_IN_TRANSACTION: &str = "idle_in_transaction_session_timeout";
 const STATEMENT_TIMEOUT: &str = "statement_timeout";
+
+/// In a search path, the schema with the name of the user.
+const USER_SCHEMA: &str = "\"$user\"";
+
+const MESSAGE_LEVELS: &[&str] = &[
+    "debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "notice", "warning",
+    "error",
+];
 
 const VALUE_BYTES_MAX: usize = 1024;
 
 /// The parameters whose values are sent to the client whenever they change.
-pub(super) const REPORTED: [&str; 12] = [
+pub(super) const REPORTED: [&str; 13] = [
     "application_name",
     "client_encoding",
     "DateStyle",
     DEFAULT_READ_ONLY,
+    "in_hot_standby",
     "integer_datetimes",
     "IntervalStyle",
     "is_superuser",
@@ -46,36 +57,41 @@ enum Accepts {
     Anything,
     Boolean,
     OneOf(&'static [&'static str]),
-    /// A list that contains this word.
-    Containing(&'static str),
-    /// A list of schemas that includes the default one, which the engine always searches.
+    /// ISO with any order of fields. No order changes a result, because an ambiguous date is an error.
+    DateStyle,
+    /// A list of schemas that includes the default one, which the engine always searches, or has
+    /// only those of the system.
     SearchPath,
     TimeZone,
     Timeout,
 }
 
-const PARAMETERS: [(&str, &str, Accepts); 29] = [
+const PARAMETERS: [(&str, &str, Accepts); 35] = [
     ("application_name", "", Accepts::Anything),
     ("bytea_output", "hex", Accepts::Nothing),
+    ("check_function_bodies", "on", Accepts::Boolean),
     // SQL_ASCII means that the client wants no conversion.
     ("client_encoding", "UTF8", Accepts::OneOf(&["UTF8", "UNICODE", "SQL_ASCII"])),
-    ("client_min_messages", "notice", Accepts::Anything),
-    ("DateStyle", "ISO, MDY", Accepts::Containing("iso")),
+    ("client_min_messages", "notice", Accepts::OneOf(MESSAGE_LEVELS)),
+    ("DateStyle", "ISO, MDY", Accepts::DateStyle),
+    ("default_table_access_method", "heap", Accepts::Nothing),
+    ("default_tablespace", "", Accepts::Nothing),
     ("default_transaction_isolation", "read committed", Accepts::Nothing),
     (DEFAULT_READ_ONLY, "off", Accepts::Boolean),
     // Floating-point numbers are always sent with all their digits.
-    ("extra_float_digits", "1", Accepts::Anything),
-    ("idle_in_transaction_session_timeout", "0", Accepts::Anything),
+    ("extra_float_digits", "1", Accepts::OneOf(&["1", "2", "3"])),
+    (IDLE_IN_TRANSACTION, "0", Accepts::Timeout),
     ("in_hot_standby", "off", Accepts::Nothing),
     ("integer_datetimes", "on", Accepts::Nothing),
     ("IntervalStyle", "postgres", Accepts::Nothing),
     ("is_superuser", "off", Accepts::Nothing),
     ("jit", "off", Accepts::Boolean),
     ("lc_collate", "C", Accepts::Nothing),
-    ("lock_timeout", "0", Accepts::Anything),
+    ("lock_timeout", "0", Accepts::Nothing),
     ("max_connections", "", Accepts::Nothing),
     ("max_identifier_length", "63", Accepts::Nothing),
     ("max_index_keys", "32", Accepts::Nothing),
+    ("row_security", "on", Accepts::Boolean),
     (SEARCH_PATH, "public", Accepts::SearchPath),
     ("server_encoding", "UTF8", Accepts::Nothing),
     ("server_version", SERVER_VERSION, Accepts::Nothing),
@@ -83,9 +99,11 @@ const PARAMETERS: [(&str, &str, Accepts); 29] = [
     ("session_authorization", "", Accepts::Nothing),
     ("standard_conforming_strings", "on", Accepts::Nothing),
     (STATEMENT_TIMEOUT, "0", Accepts::Timeout),
+    ("synchronize_seqscans", "on", Accepts::Boolean),
     (TIME_ZONE, "UTC", Accepts::TimeZone),
     ("transaction_isolation", "read committed", Accepts::Nothing),
     (READ_ONLY, "off", Accepts::Boolean),
+    ("xmloption", "content", Accepts::Nothing),
 ];
 
 /// The spelling of a parameter of the server, or `None` if there is none of this name.
@@ -134,7 +152,15 @@ impl Settings {
             !["user", "database", "options"].contains(name) && !name.starts_with("_pq_.")
         });
         for (name, value) in options.chain(given) {
-            settings.set(canonical_name(name).ok_or_else(|| unknown(name))?, Some(value), false)?;
+            let name = canonical_name(name).ok_or_else(|| unknown(name))?;
+            // A client that cannot connect cannot find out the limit.
+            let is_capped =
+                name == STATEMENT_TIMEOUT && parse_timeout(value) > Some(settings.timeout_max);
+            let capped = is_capped.then(|| format!("{}ms", settings.timeout_max.as_millis()));
+            let value = capped.map_or_else(|| settings.check(name, value), Ok)?;
+            let values =
+                if name == READ_ONLY { &mut settings.local } else { &mut settings.session };
+            values.insert(name, value);
         }
         settings.defaults.append(&mut settings.session);
         Ok(settings)
@@ -183,11 +209,30 @@ impl Settings {
     }
 
     pub(super) fn time_zone(&self) -> Result<Tz> {
-        Ok(self.get(TIME_ZONE).parse()?)
+        Ok(self.time_zone_name().parse()?)
+    }
+
+    /// The time zone as the engine names it.
+    pub(super) fn time_zone_name(&self) -> String {
+        time_zone::engine_name(self.get(TIME_ZONE))
+    }
+
+    /// The schemas to search, in lower case and without those of the system.
+    pub(super) fn search_path(&self) -> Vec<String> {
+        let user = self.get("session_authorization");
+        let names = user_schemas(self.get(SEARCH_PATH));
+        names
+            .map(|name| if name == USER_SCHEMA { user } else { name })
+            .map(str::to_lowercase)
+            .collect()
     }
 
     pub(super) fn statement_timeout(&self) -> Option<Duration> {
-        parse_timeout(self.get(STATEMENT_TIMEOUT)).filter(|timeout| !timeout.is_zero())
+        self.timeout(STATEMENT_TIMEOUT)
+    }
+
+    pub(super) fn timeout(&self, name: &str) -> Option<Duration> {
+        parse_timeout(self.get(name)).filter(|timeout| !timeout.is_zero())
     }
 
     /// Whether the client wants messages of this severity.
@@ -201,7 +246,7 @@ impl Settings {
 
     /// The normal form of a valid value.
     fn check(&self, name: &str, value: &str) -> Result<String> {
-        let (_, default, accepts) =
+        let (_, _, accepts) =
             PARAMETERS.iter().find(|(known, ..)| *known == name).ok_or_else(|| unknown(name))?;
         let invalid = |hint: &str| {
             ClientError::new(sqlstate::INVALID_VALUE, format!("cannot set {name} to '{value}'"))
@@ -229,30 +274,46 @@ impl Settings {
             Accepts::OneOf(choices) => {
                 // PostgreSQL ignores punctuation in the name of an encoding, as in 'utf-8'.
                 let letters = |text: &str| text.replace(|c: char| !c.is_ascii_alphanumeric(), "");
-                let is_value =
-                    |choice: &&&str| letters(choice).eq_ignore_ascii_case(&letters(value));
-                choices.iter().find(is_value).map(ToString::to_string).ok_or_else(only)
+                let is_value = |choice: &&&str| {
+                    !value.starts_with('-') && letters(choice).eq_ignore_ascii_case(&letters(value))
+                };
+                let choice = choices.iter().find(is_value).map(ToString::to_string);
+                choice.ok_or_else(|| invalid(&format!("use one of {}", choices.join(", "))))
             }
-            Accepts::Containing(word) => {
-                let mut words = lower.split(|c: char| !c.is_alphanumeric() && c != '_');
-                words.any(|given| given == word).then(|| default.to_string()).ok_or_else(only)
+            Accepts::DateStyle => {
+                let style =
+                    lower.split(',').try_fold(self.get(name), |style, word| match word.trim() {
+                        "iso" => Some(style),
+                        "mdy" | "us" | "noneuro" | "noneuropean" => Some("ISO, MDY"),
+                        "dmy" | "euro" | "european" => Some("ISO, DMY"),
+                        "ymd" => Some("ISO, YMD"),
+                        _ => None,
+                    });
+                style.map(String::from).ok_or_else(|| invalid("the only supported style is ISO"))
             }
             Accepts::SearchPath => {
                 let names = lower.split(',').map(|name| name.trim().trim_matches(['"', '\'']));
-                let names: Vec<&str> = names
-                    .filter(|name| !["$user", "pg_catalog", "pg_temp"].contains(name))
-                    .collect();
-                let path = names.contains(&"public").then(|| names.join(", "));
-                path.ok_or_else(|| invalid("include public: SET search_path = s, public"))
+                let names = names.map(|name| if name == "$user" { USER_SCHEMA } else { name });
+                let path = names.collect::<Vec<_>>().join(", ");
+                let is_valid = user_schemas(&path).next().is_none()
+                    || user_schemas(&path).any(|name| name == "public");
+                is_valid
+                    .then_some(path)
+                    .ok_or_else(|| invalid("include public: SET search_path = s, public"))
             }
-            Accepts::TimeZone => parse_time_zone(value)
+            Accepts::TimeZone => time_zone::normalize(value)
                 .ok_or_else(|| invalid("use a name such as 'Europe/Berlin', or 'UTC'")),
             Accepts::Timeout => match parse_timeout(&lower) {
-                Some(timeout) if timeout > self.timeout_max => Err(ClientError::new(
-                    sqlstate::PERMISSION_DENIED,
-                    format!("{name} cannot exceed the server's limit of {:?}", self.timeout_max),
-                )
-                .hint("the limit is set with --timeout when the server starts")),
+                Some(timeout) if name == STATEMENT_TIMEOUT && timeout > self.timeout_max => {
+                    Err(ClientError::new(
+                        sqlstate::PERMISSION_DENIED,
+                        format!(
+                            "{name} cannot exceed the server's limit of {:?}",
+                            self.timeout_max
+                        ),
+                    )
+                    .hint("the limit is set with --timeout when the server starts"))
+                }
                 Some(_) => Ok(lower),
                 None => Err(invalid("use a time such as '30s' or '5min'")),
             },
@@ -266,43 +327,13 @@ pub(super) fn unknown(name: &str) -> ClientError {
 
 fn parse_timeout(text: &str) -> Option<Duration> {
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let units = [("", 0.001), ("ms", 0.001), ("s", 1.0), ("min", 60.0), ("h", 3600.0)];
+    let units =
+        [("", 0.001), ("ms", 0.001), ("s", 1.0), ("min", 60.0), ("h", 3600.0), ("d", 86400.0)];
     let (_, seconds) = units.into_iter().find(|(name, _)| *name == unit.trim())?;
     Duration::try_from_secs_f64(number.trim().parse::<f64>().ok()? * seconds).ok()
 }
 
-fn parse_time_zone(text: &str) -> Option<String> {
-    let upper = text.to_ascii_uppercase();
-    let zone = match upper.strip_prefix("GMT").or(upper.strip_prefix("UTC")) {
-        Some("") => "UTC".to_string(),
-        // In this POSIX form, which JDBC sends, a positive offset is west of Greenwich.
-        Some(offset) => {
-            let sign = if offset.starts_with('-') { '+' } else { '-' };
-            let offset = offset.trim_start_matches(['+', '-']);
-            let (hours, minutes) = offset.split_once(':').unwrap_or((offset, "00"));
-            format!("{sign}{hours:0>2}:{minutes}")
-        }
-        None => text.parse::<i8>().map_or(text.to_string(), |hours| format!("{hours:+03}:00")),
-    };
-    zone.parse::<Tz>().is_ok().then_some(zone)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn time_zones_are_normalized() {
-        let cases = [
-            ("utc", Some("UTC")),
-            ("Asia/Tokyo", Some("Asia/Tokyo")),
-            ("GMT-05:30", Some("+05:30")),
-            ("UTC+3", Some("-03:00")),
-            ("-7", Some("-07:00")),
-            ("Mars/Olympus", None),
-        ];
-        for (given, expected) in cases {
-            assert_eq!(parse_time_zone(given).as_deref(), expected, "{given}");
-        }
-    }
+/// The schemas of a normalized search path that can hold the user's tables.
+fn user_schemas(path: &str) -> impl Iterator<Item = &str> {
+    path.split(", ").filter(|name| !["", "pg_catalog", "pg_temp"].contains(name))
 }

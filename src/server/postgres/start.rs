@@ -6,7 +6,6 @@ use super::connection::Connection;
 use super::extended::Bindings;
 use super::query::Query;
 use super::rows::Rows;
-use super::settings::{SEARCH_PATH, TIME_ZONE};
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::server::execution::Execution;
 use crate::server::tables::list_schemas;
@@ -89,6 +88,8 @@ impl Connection {
         query: &Query,
         execution: &mut Execution,
     ) -> Result<Session> {
+        self.client.session.read_strings_as_bytea();
+        self.check_qualified(query)?;
         self.apply_search_path(execution).await?;
         let (session, applied_zone) = match &query.catalog {
             Some(needs) => {
@@ -97,7 +98,7 @@ impl Connection {
             }
             None => (self.client.session.clone(), &mut self.session_time_zone),
         };
-        let zone = self.settings.lock().get(TIME_ZONE).to_string();
+        let zone = self.settings.lock().time_zone_name();
         if zone != *applied_zone {
             // A valid time zone contains no quotes.
             let set = format!("SET TimeZone = '{zone}'");
@@ -114,13 +115,24 @@ impl Connection {
         Ok(session)
     }
 
+    /// The engine searches `public` even if the search path is empty.
+    fn check_qualified(&self, query: &Query) -> Result<()> {
+        if query.catalog.is_some() || !self.settings.lock().search_path().is_empty() {
+            return Ok(());
+        }
+        let Some(name) = query.statement.table_names().pop() else { return Ok(()) };
+        let message = format!("table `{name}` is not in the search path");
+        Err(ClientError::new(ErrorCode::UndefinedTable.sqlstate(), message)
+            .hint(format!("name its schema, as in public.{name}, or RESET search_path")))
+    }
+
     /// Passes the search path to the engine. As in PostgreSQL, missing schemas are skipped.
     async fn apply_search_path(&mut self, execution: &mut Execution) -> Result<()> {
-        let wanted = self.settings.lock().get(SEARCH_PATH).to_string();
+        let wanted = self.settings.lock().search_path();
         let (session, mut path) = (self.client.session.clone(), Vec::<String>::new());
-        if wanted != "public" {
+        if wanted.iter().any(|name| name != "public") {
             let known = self.wire.while_connected(list_schemas(execution, &session)).await?;
-            for name in wanted.split(", ") {
+            for name in wanted {
                 path.extend(known.iter().find(|known| known.to_lowercase() == name).cloned());
             }
         }

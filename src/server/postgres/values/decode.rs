@@ -17,6 +17,7 @@ use super::numeric;
 use super::temporal::{EPOCH_DAYS, EPOCH_MICROS};
 use super::types::{element_of, sql_name};
 use crate::Param;
+use crate::parts::postgres::{self, DIMENSIONS_MAX, array_dimensions, parse_bytea};
 use crate::server::error::{ClientError, Result, sqlstate};
 
 const STRING_TYPES: [Type; 6] =
@@ -94,10 +95,15 @@ fn engine_type(known: &Type) -> Option<DataType> {
 
 pub(crate) fn from_text(text: &str, known: &Type, zone: Tz) -> Option<Param> {
     if let Some(element) = element_of(known) {
+        let inner = if array_dimensions(text) > 1 { known } else { &element };
         let item = |item: Option<String>| {
-            item.map_or(Some(Param::Null), |item| from_text(&item, &element, zone))
+            item.map_or(Some(Param::Null), |item| from_text(&item, inner, zone))
         };
-        return split_array(text)?.into_iter().map(item).collect::<Option<_>>().map(Param::List);
+        return postgres::split_array(text)?
+            .into_iter()
+            .map(item)
+            .collect::<Option<_>>()
+            .map(Param::List);
     }
     let trimmed = text.trim();
     // PostgreSQL ignores an offset that the type cannot hold.
@@ -117,13 +123,7 @@ pub(crate) fn from_text(text: &str, known: &Type, zone: Tz) -> Option<Param> {
         Type::NUMERIC => number(trimmed.to_string())?,
         Type::FLOAT4 => trimmed.parse::<f32>().ok()?.into(),
         Type::FLOAT8 => Param::Double(trimmed.parse().ok()?),
-        Type::BYTEA => match text.strip_prefix("\\x") {
-            Some(digits) => {
-                let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
-                (0..digits.len()).step_by(2).map(byte).collect::<Option<Vec<u8>>>()?.into()
-            }
-            None => Some(text.as_bytes()).filter(|bytes| !bytes.contains(&b'\\'))?.into(),
-        },
+        Type::BYTEA => parse_bytea(text)?.into(),
         Type::DATE => match local().parse::<NaiveDate>() {
             Ok(date) => date.into(),
             // A comparison with a date must not drop the time of day.
@@ -162,36 +162,7 @@ fn number(text: String) -> Option<Param> {
 
 /// The items of an array with one dimension, such as `{1,NULL,"a b"}`.
 pub(crate) fn split_array(text: &str) -> Option<Vec<Option<String>>> {
-    // Other whitespace, such as a no-break space, is part of an item.
-    const SPACES: [char; 6] = [' ', '\t', '\n', '\r', '\x0b', '\x0c'];
-    let body = text.trim().strip_prefix('{')?.strip_suffix('}')?.trim_start_matches(SPACES);
-    let (mut items, mut characters) = (Vec::new(), body.chars());
-    // `quoted_len` is the length of the item up to its last quote or escaped character.
-    let (mut item, mut is_open, mut quoted_len) = (String::new(), false, None);
-    loop {
-        match characters.next() {
-            Some('\\') => {
-                item.push(characters.next()?);
-                quoted_len = Some(item.len());
-            }
-            Some('"') => (is_open, quoted_len) = (!is_open, Some(item.len())),
-            Some(character) if is_open => item.push(character),
-            Some('{' | '}') => return None,
-            Some(character) if item.is_empty() && SPACES.contains(&character) => {}
-            None if is_open => return None,
-            None if body.is_empty() => return Some(items),
-            end @ (Some(',') | None) => {
-                let len = item.trim_end_matches(SPACES).len().max(quoted_len.unwrap_or(0));
-                let is_null = quoted_len.is_none() && item[..len].eq_ignore_ascii_case("null");
-                items.push((!is_null).then(|| item[..len].to_string()));
-                if end.is_none() {
-                    return Some(items);
-                }
-                (item, quoted_len) = (String::new(), None);
-            }
-            Some(character) => item.push(character),
-        }
-    }
+    postgres::split_array(text).filter(|_| array_dimensions(text) == 1)
 }
 
 fn from_binary(bytes: &[u8], known: &Type) -> Option<Param> {
@@ -232,36 +203,26 @@ fn from_binary(bytes: &[u8], known: &Type) -> Option<Param> {
 fn array_from_binary(mut bytes: &[u8], element: &Type) -> Option<Param> {
     let mut next = || bytes.try_get_u32().ok();
     let (dimensions, _has_nulls, oid) = (next()?, next()?, next()?);
-    let len = match dimensions {
-        0 => 0,
-        1 => next().zip(next())?.0,
-        _ => return None,
-    };
-    let mut items = Vec::new();
-    for _ in 0..len {
-        items.push(match usize::try_from(bytes.try_get_i32().ok()?) {
-            Ok(len) => from_binary(bytes.split_off(..len)?, element)?,
-            Err(_) => Param::Null,
-        });
+    if dimensions as usize > DIMENSIONS_MAX || oid != element.oid() {
+        return None;
     }
-    (bytes.is_empty() && oid == element.oid()).then_some(Param::List(items))
+    let lens = (0..dimensions).map(|_| Some(next().zip(next())?.0)).collect::<Option<Vec<_>>>()?;
+    // Empty rows take no bytes, so nothing would bound their number.
+    let array = match lens.is_empty() || lens.contains(&0) {
+        true => Param::List(Vec::new()),
+        false => read_elements(&mut bytes, &lens, element)?,
+    };
+    bytes.is_empty().then_some(array)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn arrays_are_split_into_items() {
-        let items = split_array(r#"{ a b , NULL,"NULL","x\"},",""}"#).expect("an array");
-        let items: Vec<_> = items.iter().map(Option::as_deref).collect();
-        assert_eq!(items, [Some("a b"), None, Some("NULL"), Some("x\"},"), Some("")]);
-        let items = split_array("{\ta\u{a0},\\NULL,\"b \" ,c\\ }").expect("an array");
-        let items: Vec<_> = items.iter().map(Option::as_deref).collect();
-        assert_eq!(items, [Some("a\u{a0}"), Some("NULL"), Some("b "), Some("c ")]);
-        assert_eq!(split_array("{}"), Some(Vec::new()));
-        for invalid in ["{{1}}", "{\"a}", "1,2"] {
-            assert_eq!(split_array(invalid), None, "{invalid}");
-        }
+/// Reads an array whose dimensions have these lengths, or one element if there are none.
+fn read_elements(bytes: &mut &[u8], lens: &[u32], element: &Type) -> Option<Param> {
+    if let Some((len, inner)) = lens.split_first() {
+        let items = (0..*len).map(|_| read_elements(bytes, inner, element));
+        return items.collect::<Option<_>>().map(Param::List);
+    }
+    match usize::try_from(bytes.try_get_i32().ok()?) {
+        Ok(len) => from_binary(bytes.split_off(..len)?, element),
+        Err(_) => Some(Param::Null),
     }
 }

@@ -1,0 +1,24 @@
+//! What a server needs to take values and rows from a PostgreSQL client.
+
+use std::fs::File;
+use std::sync::Arc;
+
+use super::session::Session;
+use crate::sql::types::postgres_literals::ByteaStrings;
+
+impl Session {
+    /// Reads a string that is assigned to a BLOB, or a literal that is compared with one, as
+    /// PostgreSQL reads a `bytea`: `'\x4142'` is two bytes. Explicit casts do not change.
+    pub fn read_strings_as_bytea(&self) {
+        let state = self.runtime.context().state_ref();
+        state.write().config_mut().set_extension(Arc::new(ByteaStrings));
+    }
+
+    /// Creates a file without a name in the spill directory.
+    ///
+    /// # Errors
+    /// When the directory cannot be written.
+    pub fn temporary_file(&self) -> std::io::Result<File> {
+        tempfile::tempfile_in(self.runtime.engine().spill_directory.path())
+    }
+}

@@ -1,0 +1,72 @@
+//! Strings that stand for `bytea` values and arrays.
+//!
+//! `'\x4142'` is two bytes as a `bytea` and three as a BLOB. A cast says which is meant by the name
+//! of its type; without a cast, the session decides.
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{DFSchema, Result};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::{Expr, ExprSchemable};
+use datafusion::sql::sqlparser::ast;
+
+use super::implicit_casts::string_literal;
+use crate::formats::text::postgres::{DIMENSIONS_MAX, array_dimensions, split_array};
+use crate::functions::cast::from_string;
+
+/// Marks the configuration of a session in which strings become BLOB values as `bytea` does.
+#[derive(Debug)]
+pub(crate) struct ByteaStrings;
+
+/// The innermost type of a list, and the number of lists around it.
+fn element(mut data_type: &DataType) -> (&DataType, usize) {
+    use DataType::{FixedSizeList, LargeList, List};
+    let mut depth = 0;
+    while let List(item) | LargeList(item) | FixedSizeList(item, _) = data_type {
+        (data_type, depth) = (item.data_type(), depth + 1);
+    }
+    (data_type, depth)
+}
+
+/// Whether a type is written as `bytea` or an array of it.
+pub(crate) fn names_bytea(sql_type: &ast::DataType) -> bool {
+    match sql_type {
+        ast::DataType::Array(ast::ArrayElemTypeDef::SquareBracket(item, _)) => names_bytea(item),
+        other => *other == ast::DataType::Bytea,
+    }
+}
+
+pub(crate) fn holds_strings(value: &Expr, schema: &DFSchema) -> bool {
+    value.get_type(schema).is_ok_and(|own| element(&own).0.is_string())
+}
+
+/// Reads strings as `bytea` before their implicit cast to `target`, if the session does so.
+pub(crate) fn read_bytea(
+    value: Expr,
+    target: &DataType,
+    schema: &DFSchema,
+    state: &SessionState,
+) -> Result<Expr> {
+    let applies = element(target).0.is_binary()
+        && state.config().get_extension::<ByteaStrings>().is_some()
+        && holds_strings(&value, schema);
+    if applies { from_string::bytea_call(value, target, false) } else { Ok(value) }
+}
+
+/// The type of a literal such as `'{{1}}'::int[]`: an array type stands for any dimensions.
+pub(crate) fn with_dimensions(value: &Expr, target: DataType) -> DataType {
+    let dimensions = string_literal(value).map_or(0, array_dimensions).min(DIMENSIONS_MAX);
+    match element(&target).1 {
+        0 => target,
+        depth => (depth..dimensions).fold(target, |inner, _| DataType::new_list(inner, true)),
+    }
+}
+
+/// The elements in all dimensions of an array, or `None` if it is invalid.
+pub(crate) fn array_elements(text: &str) -> Option<Vec<Option<String>>> {
+    let items = split_array(text)?;
+    if array_dimensions(text) == 1 {
+        return Some(items);
+    }
+    let rows = items.iter().map(|row| array_elements(row.as_deref()?));
+    Some(rows.collect::<Option<Vec<_>>>()?.concat())
+}
