@@ -193,7 +193,8 @@ fn to_scalar(parameter: Param) -> Option<ScalarValue> {
                 items.into_iter().map(to_scalar).collect::<Option<_>>()?;
             let mut types = items.iter().map(ScalarValue::data_type).filter(|it| !it.is_null());
             let item_type = types.next().unwrap_or(DataType::Utf8);
-            if types.any(|other| other != item_type) {
+            // A nested list is sent as JSON.
+            if item_type.is_nested() || types.any(|other| other != item_type) {
                 return None;
             }
             let null = ScalarValue::try_from(&item_type).ok()?;

@@ -5,8 +5,8 @@
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, Result};
-use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable};
+use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast;
 
 use super::implicit_casts::string_literal;
@@ -44,21 +44,25 @@ pub(crate) fn read_bytea(
     value: Expr,
     target: &DataType,
     schema: &DFSchema,
-    state: &SessionState,
+    config: &SessionConfig,
 ) -> Result<Expr> {
     let applies = element(target).0.is_binary()
-        && state.config().get_extension::<ByteaStrings>().is_some()
+        && config.get_extension::<ByteaStrings>().is_some()
         && holds_strings(&value, schema);
     if applies { from_string::bytea_call(value, target, false) } else { Ok(value) }
 }
 
-/// The type of a literal such as `'{{1}}'::int[]`: an array type stands for any dimensions.
-pub(crate) fn with_dimensions(value: &Expr, target: DataType) -> DataType {
-    let dimensions = string_literal(value).map_or(0, array_dimensions).min(DIMENSIONS_MAX);
-    match element(&target).1 {
-        0 => target,
-        depth => (depth..dimensions).fold(target, |inner, _| DataType::new_list(inner, true)),
-    }
+/// The type of a cast such as `'{{1}}'::int[]`: an array type stands for any dimensions.
+pub(crate) fn with_dimensions(value: &Expr, target: DataType, schema: &DFSchema) -> DataType {
+    let (item, depth) = element(&target);
+    let dimensions = match string_literal(value) {
+        _ if depth == 0 => 0,
+        Some(text) => array_dimensions(text).min(DIMENSIONS_MAX),
+        // Inner lists can be cast to strings.
+        None if item.is_string() => 0,
+        None => value.get_type(schema).map_or(0, |own| element(&own).1),
+    };
+    (depth..dimensions).fold(target, |inner, _| DataType::new_list(inner, true))
 }
 
 /// The elements in all dimensions of an array, or `None` if it is invalid.

@@ -7,20 +7,37 @@ use datafusion::sql::sqlparser::ast::BinaryOperator;
 use crate::common::error::Error;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts::string_literal;
+use crate::sql::types::implicit_casts::{is_null_literal, string_literal, type_operand};
 use crate::sql::types::postgres_literals::{array_elements, read_bytea};
 
 impl Binder<'_> {
     /// Casts an array literal to the list beside it, and a literal with escapes to the BLOB.
-    pub(super) fn cast_beside(&self, value: Expr, other: &Expr, scope: &Scope<'_>) -> Result<Expr> {
+    pub(super) fn cast_beside(
+        &self,
+        value: Expr,
+        other: &Expr,
+        reads_arrays: bool,
+        scope: &Scope<'_>,
+    ) -> Result<Expr> {
         let text = string_literal(&value).unwrap_or_default();
-        let (is_array, has_escapes) = (text.starts_with('{'), text.contains('\\'));
+        let (is_array, has_escapes) = (reads_arrays && text.starts_with('{'), text.contains('\\'));
         Ok(match (is_array || has_escapes).then(|| scope.type_of(other)) {
             Some(Ok(own)) if is_array && own.is_list() || has_escapes && own.is_binary() => {
-                cast(read_bytea(value, &own, scope.schema(), self.state)?, own)
+                cast(read_bytea(value, &own, scope.schema(), self.state.config())?, own)
             }
             _ => value,
         })
+    }
+
+    /// [`Self::cast_beside`] for the literals among values that need one type.
+    pub(super) fn cast_among(&self, values: &mut [Expr], scope: &Scope<'_>) -> Result<()> {
+        let has_type = |value: &Expr| string_literal(value).is_none() && !is_null_literal(value);
+        let Some(typed) = values.iter().position(has_type) else { return Ok(()) };
+        for idx in (0..values.len()).filter(|idx| *idx != typed) {
+            let value = std::mem::take(&mut values[idx]);
+            values[idx] = self.cast_beside(value, &values[typed], true, scope)?;
+        }
+        Ok(())
     }
 
     /// `value op ANY ('{..}')`, or ALL. Each element is compared as a literal of its own, because a
@@ -41,7 +58,14 @@ impl Binder<'_> {
             let test = value.is_null();
             return Ok(if is_all { test.or(lit(true)) } else { test.and(lit(false)) });
         }
-        let elements = elements.into_iter().map(|text| text.map_or(lit(ScalarValue::Null), lit));
+        let is_decimal = scope.type_of(&value).is_ok_and(|own| own.is_decimal());
+        let elements = elements.into_iter().map(|text| {
+            let mut element = text.map_or(lit(ScalarValue::Null), lit);
+            if is_decimal {
+                type_operand(&mut element, &value, scope.schema());
+            }
+            element
+        });
         if matches!((op, is_all), (BinaryOperator::Eq, false) | (BinaryOperator::NotEq, true)) {
             let list = elements.map(|element| self.cast_compared(element, &value, scope));
             let list = list.collect::<Result<_>>()?;

@@ -1,0 +1,106 @@
+"""COPY FROM STDIN, and the options of COPY TO STDOUT."""
+
+import pytest
+from psycopg import errors, pq
+
+
+@pytest.fixture
+def connection(writable):
+    with writable.connect() as opened:
+        opened.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, s TEXT DEFAULT 'none')")
+        yield opened
+
+
+def load(connection, sql, data):
+    with connection.cursor() as cursor:
+        with cursor.copy(sql) as copy:
+            copy.write(data)
+        return cursor.rowcount
+
+
+def dump(connection, sql):
+    with connection.cursor().copy(sql) as copy:
+        return b"".join(copy)
+
+
+def rows(connection, table="t"):
+    return connection.execute(f"SELECT * FROM {table} ORDER BY 1").fetchall()
+
+
+@pytest.mark.parametrize("options", ["", "CSV HEADER", "(FORMAT binary)"])
+def test_what_was_written_is_read_back(connection, options):
+    connection.execute(
+        r"""CREATE TABLE a AS SELECT i, E'é\t"\n\\,' || i AS s, '\x00ff'::bytea AS b, 1.50 AS p,
+            ARRAY['a "b', NULL] AS l, i > 1 AS f, NULL::int AS n, DATE '2024-01-31' AS d,
+            TIMESTAMPTZ '2024-01-31 10:00:00+02' AS z FROM generate_series(1, 10000) g(i);
+        CREATE TABLE b AS SELECT * FROM a LIMIT 0"""
+    )
+    data = dump(connection, f"COPY a TO STDOUT {options}")
+    assert load(connection, f"COPY b FROM STDIN {options}", data) == 10000
+    assert rows(connection, "b") == rows(connection, "a")
+
+
+@pytest.mark.parametrize(
+    ("columns", "options", "data", "values"),
+    [
+        ("(id)", "", b"1\n\\.\n", ["none"]),
+        ("", "", b"", []),
+        ("(s, id)", "", b"\\101\\x42\\t\t1\r\n\\N\t2", ["AB\t", None]),
+        ("", "(FORMAT csv, HEADER MATCH)", b'id,s\n1,\n2,""\n', [None, ""]),
+        ("", "(FORMAT csv, FORCE_NULL (s), FORCE_NOT_NULL (s))", b'1,\n2,""\n', ["", None]),
+        ("", "CSV QUOTE '|' ESCAPE '!' ENCODING 'LATIN1'", b"1,|\xe9!|,|\n", ["é|,"]),
+    ],
+)
+def test_input_options(connection, columns, options, data, values):
+    load(connection, f"COPY t {columns} FROM STDIN {options}", data)
+    assert rows(connection) == list(enumerate(values, 1))
+
+
+def test_output_options(connection):
+    sql = "COPY (SELECT 1 AS a, '{}' AS b) TO STDOUT CSV HEADER FORCE QUOTE a ENCODING 'LATIN1'"
+    assert dump(connection, sql.format("é")) == b'a,b\n"1",\xe9\n'
+    with pytest.raises(errors.UntranslatableCharacter):
+        dump(connection, sql.format("€"))
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        (b"1.5,b", "line 2, column .?id"),
+        (b"99999999999,b", "line 2, column .?id"),
+        (b"2,\xff", "line 2"),
+        (b"2", "line 2"),
+        (b'2,"b', "line 2"),
+        (b"1,b", "(?i)duplicate"),
+    ],
+)
+def test_an_error_adds_no_row(connection, line, message):
+    with pytest.raises(errors.Error, match=message):
+        load(connection, "COPY t FROM STDIN CSV", b"1,a\n" + line)
+    assert rows(connection) == []
+
+
+@pytest.mark.parametrize(("failure", "expected"), [(None, [(1, "a")]), (b"stopped", [])])
+def test_the_extended_protocol(connection, failure, expected):
+    raw = connection.pgconn
+    assert raw.exec_params(b"COPY t FROM STDIN", []).status == pq.ExecStatus.COPY_IN
+    raw.put_copy_data(b"1\ta\n")
+    raw.put_copy_end(failure)
+    assert raw.get_result().error_field(pq.DiagnosticField.SQLSTATE) == (failure and b"57014")
+    assert raw.get_result() is None
+    assert rows(connection) == expected
+
+
+def test_a_reader_is_refused(server):
+    with server.connect() as reader, pytest.raises(errors.ReadOnlySqlTransaction):
+        load(reader, "COPY pairs FROM STDIN", b"")
+
+
+def test_a_slow_sender_holds_no_slot(serve):
+    server = serve("--allow-writes", "--max-running", "1", "--max-queued", "0")
+    with server.connect() as sender, server.connect() as other:
+        sender.execute("CREATE TEMP TABLE t (id INTEGER)")
+        with sender.cursor().copy("COPY t FROM STDIN") as copy:
+            assert other.execute("SELECT 1").fetchone() == (1,)
+            copy.write_row([1])
+        assert rows(sender) == [(1,)]
