@@ -5,7 +5,7 @@ use std::io::{BufWriter, Read, Seek, SeekFrom};
 use std::sync::Arc;
 
 use arrow::array::timezone::Tz;
-use arrow::array::{ArrayRef, LargeStringBuilder, RecordBatch};
+use arrow::array::{ArrayRef, RecordBatch, StringViewBuilder};
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
@@ -38,7 +38,7 @@ pub(super) struct Spool<'a> {
     force_null: Vec<bool>,
     force_not_null: Vec<bool>,
     /// The values of the next batch, and the line of each of its rows.
-    values: Vec<LargeStringBuilder>,
+    values: Vec<StringViewBuilder>,
     lines: Vec<usize>,
     /// Where the next record starts. In the binary format, rows are counted.
     line: usize,
@@ -63,7 +63,7 @@ impl<'a> Spool<'a> {
             zone,
             force_null: format.force_null.resolve(&columns)?,
             force_not_null: format.force_not_null.resolve(&columns)?,
-            values: columns.iter().map(|_| LargeStringBuilder::with_capacity(0, 0)).collect(),
+            values: columns.iter().map(|_| StringViewBuilder::new()).collect(),
             lines: Vec::new(),
             line: 1,
             awaits_header: format.has_header || format.kind == Kind::Binary,
