@@ -32,7 +32,7 @@ class Cursor:
     __module__ = "swath"
 
     def __init__(self, connection: Connection) -> None:
-        self.connection = connection
+        self.connection = self._native = connection
         self.arraysize = 1
         #: The name and SQL type of each column, or None if the statement has no rows.
         self.description: list[tuple[str, str, None, None, None, None, None]] | None = None
@@ -49,7 +49,7 @@ class Cursor:
     def execute(self, operation: str, parameters: Params | None = None) -> Cursor:
         """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
         self._reset()
-        execution, table, self.rowcount = self.connection._run(operation, parameters)
+        execution, table, self.rowcount = self._native._run(operation, parameters)
         if execution.kind != "done":
             self._execution, self._pending = execution, table
             self.description = [(name, sql_type(kind), None, None, None, None, None) for name, kind in table.fields()]
@@ -57,9 +57,7 @@ class Cursor:
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
         """Runs a statement once for each set of parameters. Each run takes effect on its own."""
-        self._reset()
-        counts = [self.execute(operation, parameters).rowcount for parameters in seq_of_parameters]
-        self.rowcount = -1 if -1 in counts else sum(counts)
+        self._execute_all((operation, parameters) for parameters in seq_of_parameters)
         return self
 
     def fetchone(self) -> Row | None:
@@ -116,10 +114,15 @@ class Cursor:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _execute_all(self, statements: Iterable[tuple[str, Params]]) -> None:
+        self._reset()
+        counts = [self.execute(*statement).rowcount for statement in statements]
+        self.rowcount = -1 if -1 in counts else sum(counts)
+
     def _check_open(self) -> None:
         if self._is_closed:
             raise InterfaceError("the cursor is closed")
-        self.connection._open_session()
+        self._native._open_session()
 
     def _reset(self) -> None:
         self._check_open()

@@ -131,6 +131,11 @@ _EXCEPTIONS: dict[str, type[DatabaseError]] = {
 # By code, where the hints of the engine are about the command line.
 _HINTS = {"undefined_parameter": ["pass a list with one value for each ?, or a dictionary for $name"]}
 
+# The modules that run statements for the user. `sql` is JupySQL.
+_CLIENTS = ("sqlalchemy.", "sql.connection.connection.")
+# The packages between the user's code and such a module.
+_CLIENT_CALLERS = ("IPython.", "contextlib.", "decorator.", "marimo.", "pandas.", "ploomber_core.", "polars.", "sql.")
+
 
 def from_engine(
     message: str, code: str, sqlstate: str, hints: list[str], path: str | None, line: int | None, column: int | None
@@ -143,9 +148,15 @@ def from_engine(
 
 
 def caller() -> tuple[FrameType, int]:
-    """The nearest frame outside this package, and how many frames it is above the calling one."""
+    """The nearest frame of the user's code, and how many frames it is above the calling one."""
     frame, depth = sys._getframe(1), 0
-    while frame.f_back and frame.f_globals.get("__package__") == __package__:
+    skipped: tuple[str, ...] = (f"{__package__}.",)
+    while frame.f_back:
+        module = f"{frame.f_globals.get('__name__')}."
+        if module.startswith(_CLIENTS):
+            skipped = (f"{__package__}.", *_CLIENT_CALLERS)
+        elif not module.startswith(skipped):
+            break
         frame, depth = frame.f_back, depth + 1
     return frame, depth
 

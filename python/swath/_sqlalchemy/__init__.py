@@ -1,0 +1,1 @@
+"""The SQLAlchemy dialect. Only SQLAlchemy imports it, through the entry point of the wheel."""

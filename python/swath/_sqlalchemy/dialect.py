@@ -1,0 +1,150 @@
+"""The dialect: its features, URLs and connections.
+
+All connections of an SQLAlchemy engine share one `swath.Connection`, so that they have the same
+tables in memory and one memory limit.
+"""
+
+from __future__ import annotations
+
+import re
+import threading
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+from sqlalchemy import URL, Engine, event, exc, util
+from sqlalchemy.engine.default import DefaultExecutionContext
+from sqlalchemy.sql.compiler import InsertmanyvaluesSentinelOpts
+
+from .. import Connection, Note, NotSupportedError, __version__, connect, dbapi
+from .._errors import caller
+from .compiler import DDLCompiler, IdentifierPreparer, StatementCompiler
+from .reflection import ReflectingDialect
+from .types import COLSPECS, TypeCompiler
+
+_URL_OPTIONS: dict[str, Callable[[str], object]] = {
+    **dict.fromkeys(["memory", "cluster", "cluster_key", "spill_dir", "allow_dirs"], str),
+    **dict.fromkeys(["cache", "progress", "variables"], util.asbool),
+    "threads": int,
+    "timeout": float,
+}
+
+
+class ExecutionContext(DefaultExecutionContext):
+    def fire_sequence(self, seq: Any, type_: Any) -> Any:
+        return self._execute_scalar(f"SELECT {self.identifier_preparer.format_nextval(seq)}", type_)
+
+    def get_insert_default(self, column: Any) -> Any:
+        """Draws a key before the INSERT, for a table on which RETURNING is disabled."""
+        if column.primary_key and getattr(column.server_default, "has_argument", False) and column.default is None:
+            default = DDLCompiler(self.dialect, None).get_column_default_string(column)
+            return self._execute_scalar(f"SELECT {default}", column.type)
+        if sequence := self.identifier_preparer.key_sequence(column):
+            return self.fire_sequence(sequence, column.type)
+        return super().get_insert_default(column)
+
+
+class SwathDialect(ReflectingDialect):
+    name = "swath"
+    driver = "swath"
+
+    statement_compiler = StatementCompiler
+    ddl_compiler = DDLCompiler
+    type_compiler_cls = TypeCompiler
+    preparer = IdentifierPreparer
+    execution_ctx_cls = ExecutionContext
+    colspecs = COLSPECS
+
+    supports_statement_cache = True
+    supports_native_boolean = True
+    supports_native_decimal = True
+    supports_comments = True
+    # Otherwise cyclic foreign keys are dropped by name, which fails because swath does not keep them.
+    supports_alter = False
+
+    supports_sequences = True
+    sequences_optional = True
+    preexecute_autoincrement_sequences = True
+    postfetch_lastrowid = False
+
+    supports_default_values = True
+    supports_default_metavalue = True
+    supports_empty_insert = False
+    supports_multivalues_insert = True
+    insert_returning = update_returning = delete_returning = True
+    use_insertmanyvalues = True
+    insertmanyvalues_implicit_sentinel = InsertmanyvaluesSentinelOpts.ANY_AUTOINCREMENT
+
+    def __init__(self, json_serializer: Any = None, json_deserializer: Any = None, **kw: Any) -> None:
+        super().__init__(**kw)
+        self._json_serializer, self._json_deserializer = json_serializer, json_deserializer
+        self._native: Connection | None = None
+        self._lock = threading.Lock()
+
+    @classmethod
+    def import_dbapi(cls) -> Any:
+        return dbapi
+
+    @classmethod
+    def engine_created(cls, engine: Engine) -> None:
+        # Table browsers skip a database that has no name.
+        engine.url = engine.url.set(database=engine.url.database or ":memory:")
+        # Not closed here, because connections that are checked out stay usable.
+        event.listen(engine, "engine_disposed", lambda disposed: setattr(disposed.dialect, "_native", None))
+
+    def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
+        if url.host or url.port or url.username or url.password:
+            raise exc.ArgumentError(
+                "a swath URL has no host or user: use swath://, swath:///relative/dir or swath:////absolute/dir"
+            )
+        options: dict[str, Any] = {"catalog": url.database}
+        for name, values in url.normalized_query.items():
+            if name not in _URL_OPTIONS:
+                raise exc.ArgumentError(f"unknown URL option `{name}`: use one of {', '.join(sorted(_URL_OPTIONS))}")
+            try:
+                options[name] = values if name == "allow_dirs" else _URL_OPTIONS[name](values[-1])
+            except ValueError as error:
+                raise exc.ArgumentError(f"invalid value for the URL option `{name}`: {values[-1]!r}") from error
+        return [], options
+
+    def connect(self, *args: Any, **options: Any) -> dbapi.Connection:
+        with self._lock:
+            self._native = self._native or connect(*args, **options)
+            return dbapi.Connection(self._native)
+
+    def get_driver_connection(self, connection: Any) -> Connection:
+        return connection.native
+
+    def do_rollback(self, dbapi_connection: Any) -> None:
+        """Warns if writes stay in effect.
+
+        SQLAlchemy also rolls back when it closes a connection or handles an exception. An error
+        here would replace that exception, and fail a block whose statements all succeeded.
+        """
+        try:
+            dbapi_connection.rollback()
+        except NotSupportedError:
+            dbapi_connection.commit()
+            message = (
+                "the writes since the last commit() were not rolled back: each statement is committed when it ends. "
+                'If that is intended, call commit() or use isolation_level="AUTOCOMMIT"'
+            )
+            frame = caller()[0]
+            # Unlike `warn`, this reports every occurrence at one line, not only the first.
+            warnings.warn_explicit(Note(message, "not_rolled_back"), Note, frame.f_code.co_filename, frame.f_lineno)
+
+    def get_isolation_level_values(self, dbapi_conn: Any) -> list[str]:
+        return ["AUTOCOMMIT", "READ UNCOMMITTED"]
+
+    def get_isolation_level(self, dbapi_connection: Any) -> str:
+        # Other connections see a write before `commit` is called.
+        return "READ UNCOMMITTED"
+
+    def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
+        dbapi_connection.autocommit = level == "AUTOCOMMIT"
+
+    def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
+        return dbapi_conn.autocommit
+
+    def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
+        return tuple(map(int, re.findall(r"\d+", __version__)[:3]))

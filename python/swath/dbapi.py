@@ -1,0 +1,146 @@
+"""A strict DB-API 2.0 driver, for tools that rely on the letter of PEP 249.
+
+Unlike with `swath.connect`, the count of a write is not a result set, closing twice is an error,
+and `executemany` inserts rows in batches.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from . import (  # noqa: F401 (PEP 249 requires these of the module)
+    BINARY,
+    DATETIME,
+    NUMBER,
+    ROWID,
+    STRING,
+    Binary,
+    DatabaseError,
+    DataError,
+    Date,
+    DateFromTicks,
+    Error,
+    IntegrityError,
+    InterfaceError,
+    InternalError,
+    NotSupportedError,
+    OperationalError,
+    ProgrammingError,
+    Time,
+    TimeFromTicks,
+    Timestamp,
+    TimestampFromTicks,
+    Warning,
+    apilevel,
+    paramstyle,
+    threadsafety,
+)
+from . import _batching, _connection, _cursor, _errors
+from ._params import Params
+
+
+class Connection:
+    """A handle on a `swath.Connection`, which is `native`. Several handles can share one."""
+
+    Warning = _errors.Warning
+    Error = _errors.Error
+    InterfaceError = _errors.InterfaceError
+    DatabaseError = _errors.DatabaseError
+    DataError = _errors.DataError
+    OperationalError = _errors.OperationalError
+    IntegrityError = _errors.IntegrityError
+    InternalError = _errors.InternalError
+    ProgrammingError = _errors.ProgrammingError
+    NotSupportedError = _errors.NotSupportedError
+
+    def __init__(self, native: _connection.Connection, *, closes_native: bool = False) -> None:
+        self.native = native
+        #: Whether the caller expects each statement to commit, so that `rollback` has nothing to undo.
+        self.autocommit = False
+        self._closes_native = closes_native
+        self._has_written = False
+        self._is_closed = False
+
+    def cursor(self) -> Cursor:
+        """A new cursor."""
+        self._check_open()
+        return Cursor(self)
+
+    def commit(self) -> None:
+        """Does nothing to the data: each statement is committed when it ends."""
+        self._check_open()
+        self._has_written = False
+
+    def rollback(self) -> None:
+        """Raises NotSupportedError if a cursor of this handle has written since the last `commit`."""
+        self._check_open()
+        if self._has_written:
+            raise self.NotSupportedError("cannot roll back: each statement is committed when it ends")
+
+    def close(self) -> None:
+        """Closes the handle, and stops the engine if `connect` started it."""
+        self._check_open()
+        self._is_closed = True
+        if self._closes_native:
+            self.native.close()
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if not self._is_closed:
+            self.close()
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise self.InterfaceError("the connection is closed")
+
+
+class Cursor(_cursor.Cursor):
+    """A cursor that has a result set only after a query or `RETURNING`."""
+
+    def __init__(self, connection: Connection) -> None:
+        super().__init__(connection.native)
+        self.connection: Any = connection
+
+    def execute(self, operation: str, parameters: Params | None = None) -> Cursor:
+        """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
+        self._reset()
+        try:
+            writes = [_connection._may_write(each) for each in self._native._open_session().parse(operation)]
+        except _errors.Error as error:
+            error.sql = operation
+            raise
+        # The first statements of a script stay in effect if a later one fails.
+        self._record_write(any(writes[:-1]))
+        try:
+            super().execute(operation, parameters)
+        except (_errors.Warning, KeyboardInterrupt):
+            # These can arrive after the commit.
+            self._record_write(any(writes))
+            raise
+        self._record_write(writes[-1])
+        if self.rowcount >= 0:
+            self._discard_result()
+            self.description = None
+        elif writes[-1] and self._pending is not None:
+            self.rowcount = len(self._pending)
+        return self
+
+    def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
+        """Runs a statement for each set of parameters. Each batch of a plain INSERT takes effect on its own."""
+        self._execute_all(_batching.batch_statements(operation, seq_of_parameters))
+        return self
+
+    def _record_write(self, is_write: bool) -> None:
+        self.connection._has_written |= is_write and not self.connection.autocommit
+
+    def _check_open(self) -> None:
+        self.connection._check_open()
+        super()._check_open()
+
+
+def connect(catalog: _connection.Path | None = None, **options: Any) -> Connection:
+    """Starts an engine. The arguments are those of `swath.connect`."""
+    return Connection(_connection.connect(catalog, **options), closes_native=True)

@@ -1,0 +1,119 @@
+"""The SQLAlchemy dialect, in what SQLAlchemy's own suite does not cover."""
+
+import pathlib
+import re
+
+import pandas as pd
+import pytest
+import sqlalchemy as sa
+from sqlalchemy import orm
+
+import swath
+
+pytestmark = pytest.mark.filterwarnings("error")
+
+# The tests run without an installed wheel.
+PROJECT = (pathlib.Path(__file__).parents[1] / "pyproject.toml").read_text(encoding="utf-8")
+sa.dialects.registry.register(*re.search(r'"sqlalchemy.dialects"\]\n(\w+) = "(.*):(.*)"', PROJECT).groups())
+
+
+@pytest.fixture(params=["memory", "catalog"])
+def engine(request, tmp_path):
+    engine = sa.create_engine("swath://" if request.param == "memory" else f"swath:///{tmp_path}/db?threads=2")
+    yield engine
+    engine.dispose()
+
+
+def run(engine, sql):
+    with engine.begin() as connection:
+        result = connection.exec_driver_sql(sql)
+        return result.all() if result.returns_rows else None
+
+
+def test_examples():
+    page = pathlib.Path("docs/sqlalchemy.md").read_text(encoding="utf-8")
+    exec("".join(re.findall(r"^```python\n(.*?)^```", page, re.DOTALL | re.MULTILINE)), {"__name__": __name__})
+
+
+def test_sqlalchemy_is_optional(run_python):
+    assert run_python("import swath.dbapi; print(swath.dbapi.apilevel)", without=("sqlalchemy",)) == "2.0"
+
+
+@pytest.mark.parametrize("url", ["swath://dir", "swath://?thread=1", "swath://?threads=many"])
+def test_invalid_url(url):
+    with pytest.raises(sa.exc.ArgumentError):
+        sa.create_engine(url)
+
+
+def test_pandas_round_trip(engine):
+    times = pd.to_datetime(["2024-05-01 12:00:00.123456", None])
+    frame = pd.DataFrame({"Id": [1, 2**62], "a.b ?": [0.1, None], "select": ["it's", None], "at": times})
+    frame["zoned"] = times.tz_localize("UTC")
+    # The table has the name of the variable.
+    for mode in ("fail", "append", "replace"):
+        assert frame.to_sql("frame", engine, index=False, if_exists=mode) == 2
+    pd.testing.assert_frame_equal(pd.read_sql_table("frame", engine), frame)
+
+
+def test_reflection(engine):
+    run(
+        engine,
+        """CREATE SCHEMA s; CREATE SEQUENCE s.q; CREATE VIEW s.v AS SELECT 1 AS one;
+        CREATE TABLE s."T (x" (id INTEGER PRIMARY KEY DEFAULT nextval('s.q'), "CHECK" VARCHAR DEFAULT 'a'', (b',
+            l INTEGER[] DEFAULT [1, 2], p STRUCT(a INTEGER, b DATE), n TIMESTAMP_NS,
+            CONSTRAINT "U" UNIQUE ("CHECK", id), CHECK (id IN (1, 2)));
+        COMMENT ON COLUMN s."T (x".l IS 'DEFAULT, x'; COMMENT ON TABLE s."T (x" IS 'note'""",
+    )
+    inspector = sa.inspect(engine)
+    assert (inspector.get_table_names("s"), inspector.get_view_names("s")) == (["T (x"], ["v"])
+    assert [(c["name"], c["type"].compile(engine.dialect), c["default"]) for c in inspector.get_columns("t (X", "s")] == [
+        ("id", "INTEGER", "nextval('s.q')"),
+        ("CHECK", "VARCHAR", "'a'', (b'"),
+        ("l", "INTEGER[]", "[1, 2]"),
+        ("p", "STRUCT(a INTEGER, b DATE)", None),
+        ("n", "TIMESTAMP", None),
+    ]
+    assert inspector.get_pk_constraint("T (x", "s")["constrained_columns"] == ["id"]
+    assert inspector.get_unique_constraints("T (x", "s") == [{"name": "U", "column_names": ["CHECK", "id"]}]
+    assert inspector.get_check_constraints("T (x", "s") == [{"name": None, "sqltext": "id IN (1, 2)"}]
+    sa.Table("T (x", sa.MetaData(), schema="s", autoload_with=engine).drop(engine)
+    assert inspector.get_sequence_names("s") == ["q"]
+
+
+def test_objects_get_their_own_keys(engine):
+    class Pet(orm.declarative_base()):
+        __tablename__ = "Pets"
+        id = sa.Column(sa.Integer, primary_key=True)
+        name = sa.Column(sa.String, unique=True)
+
+    Pet.metadata.create_all(engine)
+    pets = [Pet(name=str(number)) for number in range(1100)]
+    with orm.Session(engine, expire_on_commit=False) as session:
+        session.add_all(pets)
+        session.commit()
+        assert run(engine, "FROM pets ORDER BY id") == [(pet.id, pet.name) for pet in pets]
+        pets[0].name = "Rex"
+        session.delete(pets[1])
+        session.commit()
+        session.add(Pet(name="Rex"))
+        with pytest.raises(sa.exc.IntegrityError):
+            session.commit()
+    sa.Table("Pets", sa.MetaData(), autoload_with=engine).drop(engine)
+    assert sa.inspect(engine).get_sequence_names() == []
+
+
+def test_rollback_reports_the_writes_that_stay(engine):
+    run(engine, "CREATE TABLE t (a INTEGER)")
+    insert = sa.text("INSERT INTO t VALUES (1)")
+    with pytest.warns(swath.Note, match="not rolled back") as notes:
+        with engine.connect() as connection:
+            connection.execute(insert)
+        with pytest.raises(KeyError), engine.begin() as connection:
+            connection.execute(insert)
+            raise KeyError
+    assert [note.filename for note in notes] == [__file__] * 2
+    with engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
+        connection.execute(insert)
+    assert run(engine, "SELECT count(*) FROM t") == [(3,)]
+    with engine.connect() as connection, pytest.raises(sa.exc.NotSupportedError):
+        connection.begin_nested()
