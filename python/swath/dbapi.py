@@ -7,6 +7,7 @@ and `executemany` inserts rows in batches.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import closing
 from typing import Any
 
 from . import (  # noqa: F401 (PEP 249 requires these of the module)
@@ -36,23 +37,23 @@ from . import (  # noqa: F401 (PEP 249 requires these of the module)
     paramstyle,
     threadsafety,
 )
-from . import _batching, _connection, _cursor, _errors
+from . import _batching, _connection, _cursor
 from ._params import Params
 
 
 class Connection:
     """A handle on a `swath.Connection`, which is `native`. Several handles can share one."""
 
-    Warning = _errors.Warning
-    Error = _errors.Error
-    InterfaceError = _errors.InterfaceError
-    DatabaseError = _errors.DatabaseError
-    DataError = _errors.DataError
-    OperationalError = _errors.OperationalError
-    IntegrityError = _errors.IntegrityError
-    InternalError = _errors.InternalError
-    ProgrammingError = _errors.ProgrammingError
-    NotSupportedError = _errors.NotSupportedError
+    Warning = Warning
+    Error = Error
+    InterfaceError = InterfaceError
+    DatabaseError = DatabaseError
+    DataError = DataError
+    OperationalError = OperationalError
+    IntegrityError = IntegrityError
+    InternalError = InternalError
+    ProgrammingError = ProgrammingError
+    NotSupportedError = NotSupportedError
 
     def __init__(self, native: _connection.Connection, *, closes_native: bool = False) -> None:
         self.native = native
@@ -76,7 +77,7 @@ class Connection:
         """Raises NotSupportedError if a cursor of this handle has written since the last `commit`."""
         self._check_open()
         if self._has_written:
-            raise self.NotSupportedError("cannot roll back: each statement is committed when it ends")
+            raise NotSupportedError("cannot roll back: each statement is committed when it ends")
 
     def close(self) -> None:
         """Closes the handle, and stops the engine if `connect` started it."""
@@ -94,7 +95,7 @@ class Connection:
 
     def _check_open(self) -> None:
         if self._is_closed:
-            raise self.InterfaceError("the connection is closed")
+            raise InterfaceError("the connection is closed")
 
 
 class Cursor(_cursor.Cursor):
@@ -109,14 +110,14 @@ class Cursor(_cursor.Cursor):
         self._reset()
         try:
             writes = [_connection._may_write(each) for each in self._native._open_session().parse(operation)]
-        except _errors.Error as error:
+        except Error as error:
             error.sql = operation
             raise
         # The first statements of a script stay in effect if a later one fails.
         self._record_write(any(writes[:-1]))
         try:
             super().execute(operation, parameters)
-        except (_errors.Warning, KeyboardInterrupt):
+        except (Warning, KeyboardInterrupt):
             # These can arrive after the commit.
             self._record_write(any(writes))
             raise
@@ -130,7 +131,8 @@ class Cursor(_cursor.Cursor):
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
         """Runs a statement for each set of parameters. Each batch of a plain INSERT takes effect on its own."""
-        self._execute_all(_batching.batch_statements(operation, seq_of_parameters))
+        with closing(_batching.batch_statements(self._native, operation, seq_of_parameters)) as statements:
+            self._execute_all(statements)
         return self
 
     def _record_write(self, is_write: bool) -> None:

@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
-from sqlalchemy import URL, Engine, event, exc, util
+from sqlalchemy import URL, Engine, exc, util
 from sqlalchemy.engine.default import DefaultExecutionContext
 from sqlalchemy.sql.compiler import InsertmanyvaluesSentinelOpts
 
@@ -89,8 +89,6 @@ class SwathDialect(ReflectingDialect):
     def engine_created(cls, engine: Engine) -> None:
         # Table browsers skip a database that has no name.
         engine.url = engine.url.set(database=engine.url.database or ":memory:")
-        # Not closed here, because connections that are checked out stay usable.
-        event.listen(engine, "engine_disposed", lambda disposed: setattr(disposed.dialect, "_native", None))
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
         if url.host or url.port or url.username or url.password:

@@ -110,7 +110,7 @@ class TypeCompiler(GenericTypeCompiler):
         return "REAL" if type_.precision and type_.precision <= 24 else "DOUBLE"
 
     def visit_TIMESTAMP(self, type_: Any, **kw: Any) -> str:
-        return "TIMESTAMPTZ" if type_.timezone else "TIMESTAMP"
+        return "TIMESTAMPTZ(6)" if type_.timezone else "TIMESTAMP"
 
     def visit_INTERVAL(self, type_: Any, **kw: Any) -> str:
         return "INTERVAL"
@@ -141,7 +141,7 @@ _REFLECTED: dict[str, Callable[[], types.TypeEngine]] = {
     "DOUBLE": types.DOUBLE,
     "INTERVAL": types.Interval,
     "TIME": types.TIME,
-    "TIMESTAMPTZ": lambda: types.TIMESTAMP(timezone=True),
+    **dict.fromkeys(["TIMESTAMPTZ", "TIMESTAMPTZ(6)"], lambda: types.TIMESTAMP(timezone=True)),
     "VARCHAR": types.VARCHAR,
 }
 

@@ -8,7 +8,7 @@ SUPPORTED = """
     array_type boolean_col_expressions check_constraint_reflection comment_reflection comment_reflection_full_unicode
     create_or_replace_view create_table_as ctes ctes_with_update_delete ctes_with_values date_historic datetime_historic
     datetime_interval datetime_literals datetime_timezone datetime_timezone_historic delete_from except_
-    expression_server_defaults fetch_expression fetch_first fetch_no_order_by float_or_double_precision_behaves_generically
+    expression_server_defaults fetch_first fetch_no_order_by float_or_double_precision_behaves_generically
     infinity_floats inline_check_constraint_reflection intersect isolation_level json_type mod_operator_as_percent_sign
     nullsordering nvarchar_types order_by_label_with_expression percent_schema_names precision_numerics_enotation_small
     precision_numerics_many_significant_digits precision_numerics_retains_significant_digits reflects_pk_names
@@ -33,12 +33,19 @@ EXCLUDED = {
     "implicitly_named_constraints": "a constraint has only the name that it is given",
     "constraint_comment_reflection": "only tables and columns have comments",
     "column_collation_reflection": "columns have no collation",
+    "fetch_expression": "FETCH FIRST takes no expression, unlike LIMIT",
     "time_timezone": "there is no TIME WITH TIME ZONE",
     "uuid_data_type": "a UUID is stored as a VARCHAR",
 }
 
 # Patterns of tests that need a feature without requiring it.
 EXCLUDED_TESTS = {
+    "test_string_length_reflection": "the length of a string type is accepted with a note, and not kept",
+    r"test_long_convention_name\[ix": NO_INDEXES,
+    "test_get_multi_unique_constraints": "it expects a unique index that only index_reflection creates",
+    "test_dialect_user_setting_is_restored": "there is only one isolation level besides AUTOCOMMIT",
+    "DistinctOnTest|PostCompileParamsTest|SequenceCompilerTest": "it compares SQL text, and the dialect quotes all names",
+    r"test_truediv_divisor\[numeric_(38_digit|many)": "dividing decimals gives a DOUBLE: 3.0000000000000004, not 3",
 }
 
 

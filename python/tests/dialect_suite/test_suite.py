@@ -4,6 +4,7 @@ import re
 
 import pytest
 from requirements import EXCLUDED_TESTS
+from sqlalchemy import Pool, event
 from sqlalchemy.testing import config, provision
 from sqlalchemy.testing.suite import *  # noqa: F403
 
@@ -15,10 +16,13 @@ def temporary_table_arguments(cfg, engine):
     return {"prefixes": ["TEMPORARY"]}
 
 
-@pytest.fixture(scope="session", autouse=True)
-def create_schema():
-    with config.db.begin() as connection:
-        connection.exec_driver_sql("CREATE SCHEMA test_schema")
+# The suite creates several engines, and each has its own schemas in memory.
+@event.listens_for(Pool, "connect")
+def create_schema(connection, _):
+    connection.native.sql("CREATE SCHEMA IF NOT EXISTS test_schema")
+
+
+config.db.dispose()
 
 
 @pytest.fixture(autouse=True)
