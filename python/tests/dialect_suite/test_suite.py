@@ -4,7 +4,7 @@ import re
 
 import pytest
 from requirements import EXCLUDED_TESTS
-from sqlalchemy import Pool, event
+from sqlalchemy import event
 from sqlalchemy.testing import config, provision
 from sqlalchemy.testing.suite import *  # noqa: F403
 
@@ -16,13 +16,15 @@ def temporary_table_arguments(cfg, engine):
     return {"prefixes": ["TEMPORARY"]}
 
 
-# The suite creates several engines, and each has its own schemas in memory.
-@event.listens_for(Pool, "connect")
-def create_schema(connection, _):
-    connection.native.sql("CREATE SCHEMA IF NOT EXISTS test_schema")
+with config.db.begin() as first:
+    first.exec_driver_sql("CREATE SCHEMA test_schema")
+    NATIVE = first.connection.driver_connection
 
 
-config.db.dispose()
+# The suite creates several engines and expects them to have the same tables.
+@event.listens_for(type(config.db.dialect), "do_connect")
+def share_tables(dialect, *_):
+    return dialect.loaded_dbapi.Connection(NATIVE)
 
 
 @pytest.fixture(autouse=True)
