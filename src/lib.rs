@@ -88,6 +88,14 @@ pub mod parts {
     pub use crate::storage::object_store::Objects;
     pub use crate::storage::sandbox::Sandbox as Roots;
 
+    /// The notations of PostgreSQL that casts and the server share.
+    pub mod postgres {
+        pub use crate::formats::text::postgres::{
+            DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array,
+        };
+        pub use crate::functions::cast::from_string::cast_input;
+    }
+
     /// The fuzz targets of decoders. Each panics if its input shows a bug.
     #[cfg(any(test, fuzzing))]
     pub mod fuzzing {

@@ -508,3 +508,15 @@ fn concurrent_writers_share_a_sequence() {
     let reader = engine.session_with(swath::SessionOptions::default().read_only(true));
     check_error(&reader, "SELECT nextval('s')", ErrorCode::ReadOnlySession);
 }
+
+#[test]
+fn views_are_renamed_and_dropped_with_their_table() {
+    let dir = scratch();
+    let (first, second) = (open(dir.path()), open(dir.path()));
+    rows(&first, "CREATE TABLE t AS SELECT 1 AS n; create view v as /* all */ from t");
+    rows(&first, "ALTER VIEW v RENAME TO w; CREATE VIEW f AS FROM 'testdata/sales' LIMIT 1");
+    check(&second, "SHOW CREATE VIEW w", "create view w as /* all */ from t");
+    check(&second, "ALTER TABLE f RENAME TO g; SELECT count(*) FROM g", "1");
+    check(&second, "CREATE TEMP TABLE t AS SELECT 2; DROP TABLE t CASCADE; FROM w", "1");
+    check(&first, "CREATE TEMP VIEW own AS FROM w; DROP TABLE t CASCADE; SHOW TABLES", "g");
+}

@@ -346,7 +346,7 @@ fn a_statement_that_outgrows_the_limit_ends_and_not_the_process() {
         "SELECT max(length(repeat(value::VARCHAR, 200000))) FROM generate_series(1, 10000000)";
     let run = swath(&["--memory", "100MB", sql]);
     assert_eq!(run.code, 4, "{}", run.stderr);
-    assert!(run.stderr.contains("out of memory: the statement used"), "{}", run.stderr);
+    assert!(run.stderr.contains("memory limit of 100 MB"), "{}", run.stderr);
 }
 
 #[test]

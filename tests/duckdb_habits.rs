@@ -24,7 +24,7 @@ fn flags_and_modes_select_formats() {
         let run = |flags: &[&str]| stdout(&[flags, &[ROW]].concat());
         assert_eq!(run(theirs), run(ours), "{theirs:?}");
     }
-    let run = swath(&["-list", ROW]);
+    let run = swath(&["-ascii", ROW]);
     assert!(run.code == 2 && run.stderr.contains("use -csv"), "{}", run.stderr);
 }
 

@@ -44,8 +44,13 @@ mod docs;
 mod duckdb_habits;
 /// The programs in `examples/`.
 mod examples;
+mod expression_bounds;
 /// The same rows give the same table however they are split into files, and wherever those are.
 mod file_splits;
+#[cfg(unix)]
+mod first_steps;
+#[cfg(target_os = "linux")]
+mod hidden_files;
 mod join_spill;
 mod json;
 /// Which modules may use which, and where unsafe code may be.

@@ -442,7 +442,7 @@ fn what_would_be_lost_or_changed_is_refused() {
     let view = "CREATE VIEW t AS SELECT * FROM read_csv('$', decimal => ',', thousands => '.')";
     for (script, said) in [
         (copy("PARTITION_BY (m, y), REPLACE_PARTITIONS"), "is partitioned by y, m"),
-        (copy("APPEND"), "is partitioned by y, m"),
+        (copy("APPEND, PARTITION_BY (y)"), "is partitioned by y, m"),
         (copy("APPEND, OVERWRITE"), "mutually exclusive"),
         (copy("OVERWRITE"), "would delete .git"),
         (insert("(v, v) VALUES (5, 6)"), "specified more than once"),

@@ -12,6 +12,7 @@ from . import _export, _values
 from ._errors import InterfaceError, ProgrammingError
 from ._execution import Execution
 from ._params import Params
+from ._rows import Exports
 from ._swath import Table
 from ._types import sql_type
 from ._values import Row
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 _ROWS_CONVERTED_AT_ONCE = 2048
 
 
-class Cursor:
+class Cursor(Exports):
     """Runs statements and fetches their rows in bounded memory. Each row is fetched once."""
 
     __module__ = "swath"

@@ -18,6 +18,7 @@ use crate::common::units::{parse_bytes, parse_duration};
 use crate::console::Stops;
 use crate::engine::Engine;
 use crate::server::{Access, DEFAULT_PORT, Limits, Server, Users};
+use crate::storage::sandbox::Sandbox;
 
 /// The name, the arguments and the description in the list of subcommands.
 pub(super) const SUBCOMMAND: (&str, &str, &str) =
@@ -331,8 +332,10 @@ fn engine(args: &Args, limits: &Limits) -> Result<Engine> {
         Error::usage(format!("cannot serve the directory {}: {error}", directory.display()))
             .hint("to serve an object store, add --allow-dir s3://bucket/prefix")
     })?;
-    let engine = builder.roots(&roots)?.build()?;
-    match secrets.iter().find(|path| engine.default_session().check_target(path).is_ok()) {
+    let engine = builder.roots_without_hidden(&roots)?.build()?;
+    // Hidden credentials count too: a directory that has them, such as a home, is not one to serve.
+    let served = Sandbox::new(&roots)?;
+    match secrets.iter().find(|path| served.holds(path)) {
         Some(path) => Err(Error::usage(format!(
             "clients could read the credentials in {}",
             path.display()

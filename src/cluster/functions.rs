@@ -34,6 +34,7 @@ pub(super) fn registry() -> Arc<BallistaFunctionRegistry> {
 
 /// Whether a function is one of them, and not another one of that name.
 pub(super) fn has(function: &ScalarUDF) -> bool {
+    let function = functions::bounds::calls::without_bounds(function);
     functions::internal_function(function.name()).is_some()
         || KNOWN.scalar_functions.get(function.name()).is_some_and(|known| **known == *function)
 }

@@ -13,7 +13,6 @@ use super::runtime::Workers;
 use super::session::Session;
 use super::session_options::SessionOptions;
 use super::stored::Catalog;
-use super::watchdog::held_max_bytes;
 use super::{Engine, Inner};
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::StorageContext;
@@ -75,7 +74,7 @@ impl EngineBuilder {
 
     /// Runs concurrent statements on up to this many thread pools, each with the number of threads
     /// given by [`EngineBuilder::threads`]. A statement that keeps its threads busy then cannot stall
-    /// another. Pools are started when they are needed. The default is one.
+    /// another. Pools are started when they are needed, and end when idle. The default is one.
     #[must_use]
     pub fn thread_pools(mut self, count: usize) -> Self {
         self.thread_pools = Some(count.max(1));
@@ -227,6 +226,16 @@ impl EngineBuilder {
         Ok(self)
     }
 
+    /// Like [`EngineBuilder::roots`], but statements can neither read, list nor write the files and
+    /// directories below a local root whose names start with a period, such as `.env` and `.git`.
+    ///
+    /// # Errors
+    /// As [`EngineBuilder::roots`].
+    pub fn roots_without_hidden(mut self, folders: &[PathBuf]) -> Result<Self> {
+        self.places.roots = Sandbox::without_hidden(folders)?;
+        Ok(self)
+    }
+
     /// Sets a default for an option of `read_csv`, such as `("delim", ";")`. Lists are written
     /// `a,b`, and types `id=BIGINT,day=DATE`.
     ///
@@ -296,7 +305,7 @@ impl EngineBuilder {
         let workers = Workers::new(
             self.thread_count(),
             self.thread_pools.unwrap_or(1),
-            self.process_bytes().map_or(usize::MAX, held_max_bytes),
+            self.is_whole_process,
         )?;
         let inner = Arc::new(Inner {
             workers,

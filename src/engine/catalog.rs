@@ -18,6 +18,12 @@ use crate::sql::binder::tables;
 use crate::sql::macros;
 
 impl Session {
+    /// The data files and the directories with data in the current directory, as SQL literals.
+    #[cfg(feature = "shell")]
+    pub(crate) fn data_paths(&self) -> Vec<String> {
+        self.catalog.data_paths(|_| true)
+    }
+
     /// The names of all tables and views, sorted.
     pub fn table_names(&self) -> Vec<String> {
         // The next statement reports a catalog that cannot be read.
@@ -167,6 +173,11 @@ pub(super) fn with_name_hints(catalog: &SessionCatalog, error: Error) -> Error {
     if error.code() != ErrorCode::UndefinedTable {
         return error;
     }
+    let lower = name.to_lowercase();
+    let paths = catalog
+        .data_paths(|entry| entry == lower || entry.split('.').next() == Some(lower.as_str()));
+    let error =
+        paths.iter().fold(error, |error, path| error.hint(format!("did you mean FROM {path}?")));
     match nearest(name, catalog.listed_table_names().iter().map(String::as_str)) {
         Some(nearest) => error.hint(format!("did you mean {nearest}?")),
         None => error,

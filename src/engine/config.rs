@@ -39,11 +39,7 @@ pub(super) fn session_state(engine: &Inner, session: &SessionOptions) -> Session
     if let Some(rows) = engine.options.batch_rows {
         config = config.with_batch_size(rows);
     }
-    config = config.with_option_extension(Settings {
-        reuse: engine.options.reuse,
-        max_scan_bytes: engine.options.max_scan_bytes,
-        ..Settings::default()
-    });
+    config = config.with_option_extension(Settings::new(engine));
     let options = config.options_mut();
     // Decimal literals are exact.
     options.sql_parser.parse_float_as_decimal = true;

@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement as SqlStateme
 
 use super::session_catalog::{SessionCatalog, View};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::units::quote_literal;
 use crate::dataset::listing::is_hidden;
 use crate::formats::InputFormat;
 use crate::formats::compression::Compression;
@@ -22,11 +23,20 @@ impl SessionCatalog {
     /// The lower-case names of the tables in the directory, including those that others hide.
     pub(super) fn directory_table_names(&self) -> Vec<String> {
         let entries = self.directory_entries().into_iter();
-        let is_table = |path: &Path| path.is_file() || contains_data(path);
+        entries.filter(|(_, path)| self.is_readable_data(path)).map(|(name, _)| name).collect()
+    }
+
+    /// The entries with data in the current directory whose table names pass a test, as SQL literals.
+    pub(super) fn data_paths(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let entries = self.entries_in(Path::new(".")).into_iter();
         entries
-            .filter(|(_, path)| self.sandbox().holds(path) && is_table(path))
-            .map(|(name, _)| name)
+            .filter(|(name, path)| is_wanted(name) && self.is_readable_data(path))
+            .filter_map(|(_, path)| Some(quote_literal(path.file_name()?.to_str()?)))
             .collect()
+    }
+
+    fn is_readable_data(&self, path: &Path) -> bool {
+        self.sandbox().holds(path) && (path.is_file() || contains_data(path))
     }
 
     /// The view that reads the entry with this lower-case name, unless another table hides it.
@@ -52,11 +62,12 @@ impl SessionCatalog {
         self.relation_kind(name).is_none().then(|| self.directory_entries().remove(name))?
     }
 
-    /// The data files and the subdirectories, by table name.
     fn directory_entries(&self) -> BTreeMap<String, PathBuf> {
-        let Some(directory) = self.table_directory() else {
-            return BTreeMap::new();
-        };
+        self.table_directory().map(|directory| self.entries_in(directory)).unwrap_or_default()
+    }
+
+    /// The data files and the subdirectories, by table name.
+    fn entries_in(&self, directory: &Path) -> BTreeMap<String, PathBuf> {
         let catalog = self.catalog_directory();
         let is_catalog = |path: &Path| {
             catalog.as_deref().is_some_and(|catalog| {

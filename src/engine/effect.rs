@@ -35,6 +35,12 @@ pub enum Effect {
 }
 
 impl Session {
+    /// Refuses writes and `nextval` in the statements that start while this is on. Switching it off
+    /// does not lift [`crate::SessionOptions::read_only`].
+    pub fn set_read_only(&self, is_on: bool) {
+        self.runtime.set_read_only(is_on);
+    }
+
     /// What a statement would change if it ran now.
     pub fn effect(&self, statement: &Statement) -> Effect {
         self.catalog.effect(statement)
@@ -77,6 +83,7 @@ impl SessionCatalog {
                 Effect::Read
             }
             _ if only_inspects(statement) => Effect::Read,
+            SqlStatement::Analyze(_) => Effect::Read,
             SqlStatement::Set(_) | SqlStatement::Use(_) => Effect::Setting,
             SqlStatement::CreateMacro { name, .. } if is_variable(&name.to_string()) => {
                 Effect::Setting

@@ -42,7 +42,9 @@ pub(super) async fn forward_batches(
     };
     let message = match catch_panic(executor.cancellation.bounded(rest)).await {
         Ok(Ok(())) => Message::End,
-        Ok(Err(error)) | Err(error) => Message::Failed(inputs.locate_error(error, &executor).await),
+        Ok(Err(error)) | Err(error) => {
+            Message::Failed(inputs.locate_error(lease.explain(error), &executor).await)
+        }
     };
     executor.runtime.engine().flush_caches();
     // A reader that has paused may not take the last message for a long time.

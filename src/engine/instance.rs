@@ -15,6 +15,7 @@ use super::session_options::SessionOptions;
 use super::stored::Catalog;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::dataset::metadata_cache::MetadataCache;
+use crate::engine::allocations::spawn_blocking;
 use crate::exec::aggregate_cache::AggregateCache;
 use crate::exec::resources::SpillDirectory;
 use crate::formats::column_cache::ColumnCache;
@@ -97,7 +98,7 @@ pub(super) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    done(Some(tokio::task::spawn_blocking(work))).await?
+    done(Some(spawn_blocking(work))).await?
 }
 
 impl Engine {

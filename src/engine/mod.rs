@@ -5,10 +5,12 @@
 //! plans it with `planner` and runs it with `executor`. Its result is an [`AnswerStream`], or
 //! collected, an [`Answer`].
 
+mod allocations;
 mod answer;
 mod builder;
 mod cancel;
 mod catalog;
+mod client_input;
 mod compact;
 mod config;
 mod constraints;
@@ -33,6 +35,7 @@ mod rows;
 mod runner;
 mod runtime;
 mod sampling;
+mod scope;
 mod session;
 mod session_catalog;
 mod session_options;
@@ -60,6 +63,6 @@ pub use self::session::Session;
 pub use self::session_options::SessionOptions;
 pub use self::statement::Statement;
 pub use self::watch::Watch;
-pub use runtime::granted;
+pub use allocations::granted;
 #[cfg(feature = "shell")]
-pub(crate) use runtime::{RELEASE_FREE_MEMORY, count_allocation};
+pub(crate) use allocations::{RELEASE_FREE_MEMORY, count_allocation, follow_tasks};

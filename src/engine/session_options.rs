@@ -66,7 +66,7 @@ pub(super) fn check_read_only(
     runtime: &SessionRuntime,
     statement: &Statement,
 ) -> Result<()> {
-    if !runtime.options().is_read_only || catalog.effect(statement) != Effect::Write {
+    if !runtime.is_read_only() || catalog.effect(statement) != Effect::Write {
         return Ok(());
     }
     Err(Error::sql("cannot run this statement in a read-only session")

@@ -14,11 +14,13 @@ use super::config::{limit_sort_reservation, session_state};
 use super::remote::Remote;
 use super::session_options::SessionOptions;
 use super::settings::Settings;
+use super::watchdog::held_max_bytes;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::{format_bytes, format_counted};
 use crate::dataset::listing::StorageContext;
 use crate::exec::spill::Frugal;
 use crate::explain::stages;
+use crate::functions::bounds::Bounds;
 
 pub(super) struct SessionRuntime {
     /// Dropped before the engine, whose files it may still hold.
@@ -29,6 +31,8 @@ pub(super) struct SessionRuntime {
     lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
     /// Switching it off permits any row order, so no plan needs to change.
     preserves_insertion_order: AtomicBool,
+    /// See `Session::set_read_only`.
+    refuses_writes: AtomicBool,
     remote: Mutex<Remote>,
 }
 
@@ -41,6 +45,7 @@ impl SessionRuntime {
             engine,
             options,
             lowered_memory: Mutex::default(),
+            refuses_writes: AtomicBool::new(false),
             preserves_insertion_order: AtomicBool::new(true),
             remote,
         }
@@ -56,6 +61,14 @@ impl SessionRuntime {
 
     pub(super) fn options(&self) -> &SessionOptions {
         &self.options
+    }
+
+    pub(super) fn is_read_only(&self) -> bool {
+        self.options.is_read_only || self.refuses_writes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_read_only(&self, is_on: bool) {
+        self.refuses_writes.store(is_on, Ordering::Relaxed);
     }
 
     /// Where statements run.
@@ -104,10 +117,21 @@ impl SessionRuntime {
         Ok(())
     }
 
+    /// The size limit of kernels. It has the same margin as the limit of the process.
+    pub(super) fn bounds(&self) -> Bounds {
+        let limit = self.memory_limit_bytes();
+        Bounds::new(limit, held_max_bytes(limit))
+    }
+
     /// What plans are executed with.
     pub(super) fn task_context(&self) -> Arc<TaskContext> {
+        self.task_context_within(self.bounds())
+    }
+
+    pub(super) fn task_context_within(&self, bounds: Bounds) -> Arc<TaskContext> {
         let context = &self.context;
         let (mut task, mut config) = (TaskContext::from(context), context.copied_config());
+        config.options_mut().extensions.insert(bounds);
         if self.settings().frugal {
             config.set_extension(Arc::new(Frugal));
         }
@@ -157,10 +181,7 @@ impl SessionRuntime {
 
     /// Rejects a plan that would scan more bytes than allowed.
     pub(super) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
-        let of_engine = self.engine.options.max_scan_bytes;
-        let of_session = self.settings().max_scan_bytes;
-        // A session can lower the limit but not raise it.
-        let Some(max) = of_session.into_iter().chain(of_engine).min() else { return Ok(()) };
+        let Some(max) = self.settings().max_scan_bytes else { return Ok(()) };
         let graph = stages::split(plan, false);
         let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
         let len_bytes: u64 = scans().map(|scan| scan.len_bytes).sum();

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
 use datafusion::error::{DataFusionError, Result};
+use datafusion::logical_expr::SetVariable;
 
+use super::Inner;
 use crate::common::error::{Error, ErrorCode, nearest};
 use crate::sql::macros::{DefaultOrder, NullOrder};
 
@@ -24,6 +26,8 @@ pub(super) struct Settings {
     pub(super) planning_limit: Option<Duration>,
     /// What a statement may read from files.
     pub(super) max_scan_bytes: Option<u64>,
+    /// The limit of the engine, which a session can lower but not raise.
+    engine_scan_bytes: Option<u64>,
     /// The order of sort keys that specify none.
     pub(super) default_order: DefaultOrder,
     /// Whether notes name the rules and the operators of each plan.
@@ -39,6 +43,7 @@ impl Default for Settings {
             repeatable: false,
             planning_limit: None,
             max_scan_bytes: None,
+            engine_scan_bytes: None,
             default_order: DefaultOrder::default(),
             trace: false,
         }
@@ -56,6 +61,20 @@ const NAMES: [&str; 9] = [
     "swath.default_null_order",
     "swath.trace",
 ];
+
+impl Settings {
+    /// The settings of a new session.
+    pub(super) fn new(engine: &Inner) -> Self {
+        let (reuse, limit) = (engine.options.reuse, engine.options.max_scan_bytes);
+        Settings { reuse, max_scan_bytes: limit, engine_scan_bytes: limit, ..Settings::default() }
+    }
+}
+
+/// The SET that resets a setting with this lower-case name. DataFusion resets only its own.
+pub(super) fn reset(name: &str, engine: &Inner) -> Option<SetVariable> {
+    let entry = Settings::new(engine).entries().into_iter().find(|entry| entry.key == name)?;
+    Some(SetVariable { variable: entry.key, value: entry.value? })
+}
 
 impl ConfigExtension for Settings {
     const PREFIX: &'static str = "swath";
@@ -98,9 +117,12 @@ impl ExtensionOptions for Settings {
                 Ok(limit) => self.planning_limit = Some(limit),
                 Err(error) => return fail(error),
             },
-            ("max_scan_bytes", "off" | "none") => self.max_scan_bytes = None,
+            ("max_scan_bytes", "off" | "none") => self.max_scan_bytes = self.engine_scan_bytes,
             ("max_scan_bytes", text) => match crate::common::units::parse_bytes(text) {
-                Ok(len) => self.max_scan_bytes = Some(len as u64),
+                Ok(len) => {
+                    self.max_scan_bytes =
+                        Some(self.engine_scan_bytes.unwrap_or(u64::MAX).min(len as u64))
+                }
                 Err(error) => return fail(error),
             },
             ("default_order", "asc" | "ascending") => self.default_order.is_descending = false,

@@ -121,6 +121,7 @@ impl Statement {
         !matches!(
             statement.as_ref(),
             SqlStatement::AlterTable(_)
+                | SqlStatement::Analyze(_)
                 | SqlStatement::Call(_)
                 | SqlStatement::CreateFunction(_)
                 | SqlStatement::CreateMacro { .. }

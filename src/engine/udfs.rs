@@ -5,8 +5,8 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::catalog::TableFunctionImpl;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
@@ -53,6 +53,27 @@ impl Session {
         Ok(())
     }
 
+    /// [`Session::register_function`] for types that are known only at run time. The closure gets
+    /// an array for each argument, with its NULLs, and the number of rows.
+    ///
+    /// # Errors
+    /// When a built-in function has that name.
+    pub fn register_array_function(
+        &self,
+        name: &str,
+        arguments: Vec<DataType>,
+        result: DataType,
+        is_volatile: bool,
+        function: impl Fn(&[ArrayRef], usize) -> std::result::Result<ArrayRef, String>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Result<()> {
+        let (name, call) = (claim_name(&self.catalog, name)?, Box::new(function));
+        self.register_udf(scalar::array_udf(&name, (arguments, result), call, is_volatile));
+        Ok(())
+    }
+
     /// Registers an aggregate function of one argument. Each task starts a state for each group with
     /// `init` and adds values with `update`. `merge` combines the states of tasks, in any order,
     /// and `finish` gives the result. NULLs are skipped unless `update` takes an `Option`.
@@ -88,6 +109,14 @@ impl Session {
             function(arguments).map_err(|error| error.to_string())
         });
         self.register_udtf(name, Arc::new(table))
+    }
+
+    /// Removes the function that was registered under a name, if there is one.
+    ///
+    /// # Errors
+    /// When a built-in function has that name.
+    pub fn deregister_function(&self, name: &str) -> Result<()> {
+        claim_name(&self.catalog, name).map(drop)
     }
 
     /// Registers a DataFusion scalar function.

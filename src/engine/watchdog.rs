@@ -6,16 +6,24 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 
+use super::Inner;
+use super::allocations::{Account, RELEASE_FREE_MEMORY};
 use super::answer::Message;
 use super::cancel::Cancellation;
 use super::runtime::Lease;
-use super::{EngineBuilder, Inner};
 use crate::common::error::{Error, ErrorCode, ErrorKind};
 use crate::common::units::format_bytes;
 use crate::exec::resources::resident_bytes;
 
 /// How often the memory of the process is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How many checks memory that was just freed has to leave the process, before another statement fails.
+const RELEASE_POLLS: usize = 10;
+/// After this many checks, growth that no account explains is blamed on a statement that computes.
+const UNCOUNTED_POLLS: usize = 100;
+/// Failing a statement that holds less would not relieve the process.
+const SMALL_BYTES: usize = 32 << 20;
 
 /// Sends an error to the reader of a result if its statement does not stop when it should.
 pub(super) async fn run_watchdog(
@@ -25,66 +33,91 @@ pub(super) async fn run_watchdog(
     engine: Arc<Inner>,
     lease: Arc<Lease>,
 ) {
-    tokio::select! {
+    let error = tokio::select! {
         biased;
-        _ = ended => {}
-        error = cancellation.ignored() => {
-            lease.abandon();
-            let _ = sender.send(Message::Failed(error)).await;
-        }
+        _ = ended => return,
+        error = cancellation.ignored() => lease.fail(error),
         error = cancellation.after(memory_exceeded(&engine, &lease)) => {
             cancellation.ask().await;
-            lease.abandon();
-            let _ = sender.send(Message::Failed(error)).await;
+            error
         }
+    };
+    // A reader that has paused may not take the error for a long time.
+    drop(lease);
+    let _ = sender.send(Message::Failed(error)).await;
+}
+
+/// Waits until a statement has to fail for memory that no operator counts.
+pub(super) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
+    let message = tokio::select! {
+        message = resident_memory_exceeded(engine, &lease.account) => message,
+        () = lease.account.refusal.notified() => {
+            let bytes = lease.account.refused_bytes.get().map_or(0, |bytes| *bytes as u64);
+            format!("a single allocation of {} exceeds the limit", format_bytes(bytes))
+        }
+    };
+    let error = Error::new(ErrorKind::Limit, format!("out of memory: {message}"))
+        .with_code(ErrorCode::OutOfMemory)
+        .hint("long strings and lists use more memory than operators account for; use shorter or fewer values")
+        .hint("raise the limit with --memory 8GB");
+    lease.fail(error)
+}
+
+/// Waits until the process holds far more than its limit, and this statement is the cause.
+async fn resident_memory_exceeded(engine: &Inner, own: &Arc<Account>) -> String {
+    // Most statements end before that, and need not know.
+    tokio::time::sleep(POLL_INTERVAL).await;
+    let Some(limit) = engine.options.process_bytes() else { return std::future::pending().await };
+    let is_alone = engine.workers.pool_count_max == 1;
+    // How many checks in a row have blamed it, and what the process held at the first.
+    let mut blamed = None;
+    loop {
+        if let Some(held) = blamed_bytes(engine, own, limit) {
+            let (polls, first) = blamed.unwrap_or((0, held));
+            blamed = Some((polls + 1, first));
+            // Small blocks are not counted, and another allocator counts nothing.
+            let has_grown = held > first + SMALL_BYTES;
+            let is_cause = match own.held_bytes() {
+                ..SMALL_BYTES => has_grown && (is_alone || polls >= UNCOUNTED_POLLS),
+                bytes => is_alone || bytes > limit || polls >= RELEASE_POLLS,
+            };
+            if is_cause {
+                let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
+                return format!("the statement used {held} (limit: {limit})");
+            }
+        } else {
+            blamed = None;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Waits until the process holds far more memory than the limit for all of it:
-/// no operator counts what expressions build.
-pub(super) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
-    let is_victim = || engine.workers.choose_victim(lease);
-    tokio::select! {
-        error = resident_memory_exceeded(&engine.options, is_victim) => error,
-        error = allocation_refused(engine, lease), if engine.options.is_whole_process => error,
+/// What the process holds, if that is too much and no other statement holds more than this one.
+fn blamed_bytes(engine: &Inner, own: &Arc<Account>, limit: usize) -> Option<usize> {
+    let is_candidate = |account: &Account| {
+        account.is_computing() || !account.has_ended() && account.held_bytes() >= SMALL_BYTES
+    };
+    if !is_candidate(own) || resident_bytes()? <= limit {
+        return None;
     }
+    if let Some(release) = RELEASE_FREE_MEMORY.get() {
+        release();
+    }
+    let mut held = resident_bytes()?;
+    // One that exceeds the limit by itself need not wait for its turn.
+    let is_rival = |other: &&Arc<Account>| !Arc::ptr_eq(other, own) && own.held_bytes() <= limit;
+    for other in engine.workers.accounts().iter().filter(is_rival) {
+        if other.has_ended() {
+            // Nobody else fails for what a failed statement has yet to free.
+            held = held.saturating_sub(other.held_bytes());
+        } else if is_candidate(other) && other.held_bytes() > own.held_bytes() {
+            return None;
+        }
+    }
+    (held > held_max_bytes(limit)).then_some(held)
 }
 
 /// A memory limit with what the program itself takes, and what operators count too late.
 pub(super) fn held_max_bytes(limit: usize) -> usize {
     limit.saturating_add(limit / 3 + (150 << 20))
-}
-
-/// Waits until a thread has asked for more than it can have.
-async fn allocation_refused(engine: &Inner, lease: &Lease) -> Error {
-    loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
-        if let Some(asked_bytes) = engine.workers.refused_bytes(lease) {
-            let asked = format_bytes(asked_bytes as u64);
-            let message =
-                format!("out of memory: a single allocation of {asked} exceeds the limit");
-            return Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory).hint("a long list or string is copied for every row that uses it; use shorter values").hint("raise the limit with --memory 8GB");
-        }
-    }
-}
-
-async fn resident_memory_exceeded(engine: &EngineBuilder, is_at_fault: impl Fn() -> bool) -> Error {
-    // Most statements end before that, and need not know.
-    tokio::time::sleep(POLL_INTERVAL).await;
-    let limit = engine.process_bytes();
-    while let Some((limit, mut held)) = limit.zip(resident_bytes()) {
-        if let Some(release) = super::runtime::RELEASE_FREE_MEMORY.get().filter(|_| held > limit) {
-            release();
-            held = resident_bytes().unwrap_or(held);
-        }
-        if held > held_max_bytes(limit) && is_at_fault() {
-            let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
-            let message = format!("out of memory: the statement used {held} (limit: {limit})");
-            return Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory)
-                .hint("long strings and lists use more memory than operators account for; use shorter or fewer values")
-                .hint("raise the limit with --memory 8GB");
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    std::future::pending().await
 }

@@ -103,7 +103,8 @@ pub(super) struct Client {
     pub entry: Arc<Entry>,
     /// The fields that begin its log lines.
     label: Arc<str>,
-    _connection: OwnedSemaphorePermit,
+    /// Its place among the connections. A Flight session takes it over.
+    pub connection: Option<OwnedSemaphorePermit>,
 }
 
 impl Client {
@@ -135,7 +136,7 @@ impl Client {
             may_write,
             entry: server.activity.add_client(id, login),
             label: label.into(),
-            _connection: connection,
+            connection: Some(connection),
         })
     }
 

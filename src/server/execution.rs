@@ -49,6 +49,15 @@ impl Canceller {
         self.handle.cancel();
     }
 
+    /// Runs a part of the statement that needs no slot.
+    pub(super) async fn until_canceled<T>(
+        &self,
+        work: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        let result = self.token.run_until_cancelled(work).await;
+        result.unwrap_or_else(|| Err(self.cause.get_or_init(ClientError::shutdown).clone()))
+    }
+
     /// Replaces the engine's report of a cancellation by its cause.
     fn explain(&self, error: Error) -> ClientError {
         match self.cause.get() {

@@ -30,8 +30,8 @@ use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::Note;
 use crate::common::terminal::is_control;
 use crate::console::{
-    Destination, Failure, Interrupt, LastResult, Pipe, Screen, Settings, StatementRunner, is_dumb,
-    terminal_width,
+    Destination, Failure, Interrupt, LastResult, Pipe, Screen, Script, Settings, StatementRunner,
+    is_dumb, terminal_width,
 };
 use crate::engine::{Engine, Session};
 use crate::output::{OutputFormat, TableOptions};
@@ -163,11 +163,13 @@ pub(crate) fn run_scripts(
     engine: &Engine,
     settings: Settings,
     interrupt: &Interrupt,
-    texts: &[String],
+    scripts: &[Script],
 ) -> Result<(), ErrorKind> {
     let mut shell = Shell::new(engine.session(), settings, interrupt);
     shell.has_pager = false;
-    for (line, item) in texts.iter().flat_map(|text| script::items(text)) {
+    let items = scripts.iter().flat_map(|one| std::iter::repeat(one).zip(script::items(&one.text)));
+    for (source, (line, item)) in items {
+        shell.settings.report.script.clone_from(&source.file);
         shell.lines_before = line - 1;
         match shell.run_item(item) {
             Some(Outcome::Leave) => break,

@@ -78,7 +78,7 @@ impl TableFormat {
     /// Whether a local directory is the root of a table of this format.
     pub(crate) fn is_root(self, directory: &Path, roots: &Sandbox) -> bool {
         let log = directory.join(self.log_directory());
-        if !roots.holds(&log) || !log.is_dir() {
+        if !roots.holds_metadata(&log) || !log.is_dir() {
             return false;
         }
         let mut entries = fs::read_dir(log).into_iter().flatten().flatten();

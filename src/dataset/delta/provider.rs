@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::stats::Precision;
 use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::datasource::TableType;
@@ -112,7 +113,7 @@ impl DeltaTable {
         limit: Option<usize>,
     ) -> crate::Result<Dataset> {
         let table = self.clone();
-        let opened = tokio::task::spawn_blocking(move || {
+        let opened = SpawnedTask::spawn_blocking(move || {
             let mut opened = None;
             (table.0.run_untimed)(&mut || opened = Some(table.open_for_scan(&positions, limit)));
             opened.map(|opened| opened.map_err(|error| table.retry_if_latest(error)))

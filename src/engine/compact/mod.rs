@@ -21,6 +21,7 @@ use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{Note, Notes};
 use crate::dataset::listing::{self, StorageContext};
+use crate::engine::allocations::spawn_blocking;
 use crate::storage::object_store;
 
 const TARGET_LEN_DEFAULT_BYTES: u64 = 128_000_000;
@@ -184,8 +185,7 @@ impl Session {
         };
         let location = location.to_string();
         let work = async move {
-            let mut task =
-                Box::pin(done(Some(tokio::task::spawn_blocking(move || job.run(&location)))));
+            let mut task = Box::pin(done(Some(spawn_blocking(move || job.run(&location)))));
             let mut has_ended = false;
             let result = cancellation
                 .bounded(async {

@@ -91,7 +91,7 @@ impl RowChecks {
         let labels =
             checks.iter().map(|it| format!("{} of table {table}", as_written(&it.to_sql())));
         let mut compiled = RowChecks { labels: labels.collect(), ..Self::default() };
-        let state = planner.catalog.context().state();
+        let state = planner.executor.bounds.apply(planner.catalog.context().state());
         compiled.add_plan(&state.optimize(&plan)?, &state)?;
         Ok(compiled)
     }

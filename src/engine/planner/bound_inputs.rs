@@ -7,6 +7,7 @@ use datafusion::catalog::TableProvider;
 
 use super::column_use::Inputs;
 use crate::common::error::{Error, ErrorCode, Place};
+use crate::engine::allocations::spawn_blocking;
 use crate::engine::executor::Executor;
 use crate::sql::binder::VirtualColumns;
 use crate::sql::binder::tables::Source;
@@ -35,14 +36,14 @@ impl BoundInputs {
         let error = self.casts.locate(error);
         if let Some(inputs) = self.inferred.clone().filter(|inputs| inputs.may_explain(&error)) {
             let own = error.clone();
-            let explained = tokio::task::spawn_blocking(move || inputs.explain_cast_error(own));
+            let explained = spawn_blocking(move || inputs.explain_cast_error(own));
             return explained.await.unwrap_or(error);
         }
         if !error.is_nameless() {
             return error;
         }
         let in_flight = executor.in_flight.clone();
-        let diagnosis = tokio::task::spawn_blocking(move || in_flight.diagnose()).await;
+        let diagnosis = spawn_blocking(move || in_flight.diagnose()).await;
         diagnosis.ok().flatten().unwrap_or(error)
     }
 }

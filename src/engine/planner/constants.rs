@@ -38,6 +38,7 @@ impl Resolver<'_> {
         let mut query = ast::Statement::Query(Box::new(build::select_query(select)));
         self.bind_session_functions(&mut query)?;
         complexity_limits::check_copies(&query, self.runtime.settings().planning_limit)?;
+        let state = &self.bounds.unwrap_or(&self.runtime.bounds()).apply(state.clone());
         let mut statement = build::statement(query);
         desugar_statement(&mut statement, false, state)?;
         let (tables, virtual_columns) = (HashMap::new(), HashMap::new());

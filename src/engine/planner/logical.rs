@@ -57,8 +57,10 @@ impl Planner<'_> {
         &self,
         statement: &DfStatement,
     ) -> Planning<BoundPlan> {
-        let (state, virtual_columns) =
-            (&self.catalog.context().state(), &self.inputs.virtual_columns);
+        let (state, virtual_columns) = (
+            &self.executor.bounds.apply(self.catalog.context().state()),
+            &self.inputs.virtual_columns,
+        );
         if !binder::has_query_or_expressions(statement) {
             let plan = state.statement_to_plan(statement.clone()).await?;
             return Ok(BoundPlan { plan, logical_types: Vec::new(), string_requests: Vec::new() });

@@ -173,7 +173,10 @@ impl<'a> Planner<'a> {
         Planner::new(
             self.catalog,
             self.opener,
-            Executor::new(&self.executor.runtime),
+            Executor {
+                bounds: self.executor.bounds.clone(),
+                ..Executor::new(&self.executor.runtime)
+            },
             self.runner.clone(),
         )
     }
@@ -184,7 +187,12 @@ impl<'a> Planner<'a> {
     }
 
     pub(super) fn resolver(&self) -> Resolver<'_> {
-        Resolver { catalog: self.catalog, runtime: &self.executor.runtime, opener: self.opener }
+        Resolver {
+            catalog: self.catalog,
+            runtime: &self.executor.runtime,
+            opener: self.opener,
+            bounds: Some(&self.executor.bounds),
+        }
     }
 
     /// Resolves a statement, opens its datasets and desugars it.

@@ -17,6 +17,7 @@ use crate::common::error::{Error, Result};
 use crate::dataset::file_selection::ScanHints;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
+use crate::engine::allocations::spawn_blocking;
 use crate::engine::materialized_view::{MaterializedViews, Rows};
 use crate::engine::opener::SourceUse;
 use crate::engine::params::Params;
@@ -195,8 +196,7 @@ impl<'a> Planner<'a> {
         };
         let (opener, executor) = (Arc::clone(self.opener), self.executor.clone());
         let paused = self.executor.timer.pause();
-        let opened =
-            tokio::task::spawn_blocking(move || opener.open_table(&source, &usage, &executor));
+        let opened = spawn_blocking(move || opener.open_table(&source, &usage, &executor));
         let (provider, stored) = opened
             .await
             .map_err(|error| Error::internal(format!("a reader task failed: {error}")))??;

@@ -96,7 +96,8 @@ impl Planner<'_> {
         let paused = self.executor.timer.pause();
         let state = self.executor.remote.planning(state).await?;
         drop(paused);
-        let mut state = self.executor.timer.watch(trace::observe(state));
+        let mut state =
+            self.executor.timer.watch(trace::observe(self.executor.bounds.apply(state)));
         // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));

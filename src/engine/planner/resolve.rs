@@ -19,6 +19,7 @@ use crate::engine::session_runtime::SessionRuntime;
 use crate::engine::statement::{Mode, Statement};
 use crate::engine::stored::information_schema::bind_information_schema;
 use crate::engine::stored::stored_view;
+use crate::functions::bounds::Bounds;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::tables::{self, Source};
 use crate::sql::error_span::StatementCasts;
@@ -32,11 +33,18 @@ pub(in crate::engine) struct Resolver<'a> {
     pub(in crate::engine) catalog: &'a SessionCatalog,
     pub(super) runtime: &'a SessionRuntime,
     pub(super) opener: &'a DatasetOpener,
+    /// Those of the running statement, if there is one.
+    pub(super) bounds: Option<&'a Bounds>,
 }
 
 impl<'a> Resolver<'a> {
     pub(in crate::engine) fn new(session: &'a Session) -> Self {
-        Resolver { catalog: &session.catalog, runtime: &session.runtime, opener: &session.opener }
+        Resolver {
+            catalog: &session.catalog,
+            runtime: &session.runtime,
+            opener: &session.opener,
+            bounds: None,
+        }
     }
 
     /// The query of the view with this lower-case name.

@@ -43,7 +43,7 @@ impl Resolver<'_> {
             let name = name.value.clone().into_string().unwrap_or_default();
             self.catalog.variable(&name).unwrap_or_else(build::null)
         } else {
-            return self.catalog.bind_sequence_call(expr, self.runtime.options().is_read_only);
+            return self.catalog.bind_sequence_call(expr, self.runtime.is_read_only());
         };
         *expr = value;
         Ok(())

@@ -63,7 +63,11 @@ impl Runner {
     }
 
     pub(super) fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
-        self.session.parse(sql)
+        let mut statements = self.session.parse(sql)?;
+        for statement in &mut statements {
+            self.session.apply_scope(&mut statement.parsed);
+        }
+        Ok(statements)
     }
 
     /// See [`Session::start`].

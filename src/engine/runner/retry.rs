@@ -59,6 +59,7 @@ impl Runner {
             let executor = Executor {
                 notes,
                 cancellation: cancellation.clone(),
+                bounds: cancellation.attach(self.session.runtime.bounds()),
                 timer: timer.clone(),
                 started,
                 remote: self.session.runtime.remote(),

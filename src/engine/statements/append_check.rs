@@ -10,6 +10,7 @@ use datafusion::common::{Column, DFSchema, ScalarValue};
 use datafusion::logical_expr::{
     Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, cast, lit, when,
 };
+use datafusion::prelude::SessionConfig;
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::map_scalar_types;
@@ -29,6 +30,7 @@ use crate::formats::text::parse::{DateOrder, Notation};
 use crate::functions::cast::lossless;
 use crate::output::{OutputFormat, StoreDirectory, has_nanoseconds};
 use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::types::postgres_literals::read_bytea;
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
 
@@ -345,6 +347,7 @@ pub(crate) fn cast_to(
     logical: LogicalPlan,
     columns: &[DirectoryColumn],
     into: &[String],
+    config: &SessionConfig,
 ) -> Result<LogicalPlan> {
     let schema = Arc::clone(logical.schema());
     let names: Vec<String> = columns.iter().map(|column| column.name().clone()).collect();
@@ -375,6 +378,7 @@ pub(crate) fn cast_to(
             Some(at) => Expr::Column(Column::from(schema.qualified_field(at))),
             None => lit(ScalarValue::Null),
         };
+        let value = read_bytea(value, column.field.data_type(), &schema, config)?;
         filled.push(column.fitted(value, &schema)?.alias(column.name()));
     }
     Ok(LogicalPlanBuilder::from(logical).project(filled)?.build()?)

@@ -220,6 +220,11 @@ async fn plan_action(
             }
             if let Some(name) = check_setting(&command)? {
                 planner.executor.runtime.check_setting_access(&name)?;
+                if matches!(command, LogicalPlan::Statement(LogicalStatement::ResetVariable(_)))
+                    && let Some(set) = settings::reset(&name, planner.executor.runtime.engine())
+                {
+                    command = LogicalPlan::Statement(LogicalStatement::SetVariable(set));
+                }
             }
             let input = plan_input(planner, &command, bound, new_table.is_altered).await?;
             return Ok(Action::Execute(Box::new(command), input));

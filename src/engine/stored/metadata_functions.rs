@@ -7,6 +7,7 @@ use std::time::SystemTime;
 
 use chrono::{DateTime, Offset, TimeDelta, TimeZone, Utc};
 use chrono_tz::{OffsetComponents, TZ_VARIANTS};
+use datafusion::arrow::array::builder::{ListBuilder, StringBuilder};
 use datafusion::arrow::array::{
     ArrayRef, BooleanArray, Int32Array, Int64Array, IntervalMonthDayNanoArray, RecordBatch,
     StringArray,
@@ -35,6 +36,7 @@ use crate::sql::macros::signatures;
 use crate::sql::statement::table_names::CteScopes;
 
 const COLUMNS: &str = "duckdb_columns";
+const CONSTRAINTS: &str = "duckdb_constraints";
 const DATABASES: &str = "duckdb_databases";
 const FUNCTIONS: &str = "duckdb_functions";
 const INDEXES: &str = "duckdb_indexes";
@@ -45,7 +47,17 @@ const TABLES: &str = "duckdb_tables";
 const TIME_ZONES: &str = "pg_timezone_names";
 const VIEWS: &str = "duckdb_views";
 const ALL: &[&str] = &[
-    COLUMNS, DATABASES, FUNCTIONS, INDEXES, SCHEMAS, SEQUENCES, SETTINGS, TABLES, TIME_ZONES, VIEWS,
+    COLUMNS,
+    CONSTRAINTS,
+    DATABASES,
+    FUNCTIONS,
+    INDEXES,
+    SCHEMAS,
+    SEQUENCES,
+    SETTINGS,
+    TABLES,
+    TIME_ZONES,
+    VIEWS,
 ];
 
 type Columns = Vec<(&'static str, ArrayRef)>;
@@ -72,6 +84,7 @@ pub(super) async fn bind_metadata_functions(
     used.retain(|function| planner.catalog.context().table_function(function).is_err());
     for function in used {
         let columns = match function {
+            CONSTRAINTS => Box::pin(list_constraints(planner)).await?,
             DATABASES => list_databases(planner.catalog, &planner.executor.runtime),
             FUNCTIONS => list_functions(planner.catalog),
             INDEXES => list_indexes(&all_declarations(planner.catalog).await),
@@ -188,6 +201,39 @@ async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relati
     relations
 }
 
+async fn list_constraints(planner: &Planner<'_>) -> Result<Columns> {
+    let (mut rows, mut column_names) = (Vec::new(), ListBuilder::new(StringBuilder::new()));
+    for (table, declared) in all_declarations(planner.catalog).await {
+        for check in declared.checks {
+            column_names.append_null();
+            rows.push((table.clone(), "CHECK", check.name));
+        }
+        // The columns of a view or of files are expensive to find, and have no constraints.
+        if declared.columns.is_empty() && declared.keys.is_empty() {
+            continue;
+        }
+        let schema = columns_of(planner, &table.schema, &table.name).await?;
+        let name_of = |idx: usize| schema.fields().get(idx).map(|field| field.name().clone());
+        for key in declared.keys {
+            column_names.append_value(key.columns.into_iter().map(name_of));
+            let kind = if key.is_primary { "PRIMARY KEY" } else { "UNIQUE" };
+            rows.push((table.clone(), kind, key.name));
+        }
+        for (idx, _) in declared.columns.iter().enumerate().filter(|(_, it)| it.is_not_null) {
+            column_names.append_value([name_of(idx)]);
+            rows.push((table.clone(), "NOT NULL", None));
+        }
+    }
+    Ok(vec![
+        ("database_name", strings(rows.iter().map(|_| DATABASE))),
+        ("schema_name", strings(rows.iter().map(|(table, ..)| &table.schema))),
+        ("table_name", strings(rows.iter().map(|(table, ..)| &table.name))),
+        ("constraint_type", strings(rows.iter().map(|(_, kind, _)| kind))),
+        ("constraint_column_names", Arc::new(column_names.finish()) as ArrayRef),
+        ("constraint_name", optional_strings(rows.iter().map(|(.., name)| name.as_deref()))),
+    ])
+}
+
 fn list_indexes(tables: &[(RelationName, Declarations)]) -> Columns {
     let mut rows = Vec::new();
     for (table, declared) in tables {
@@ -253,11 +299,14 @@ fn list_relations(rows: &[Relation], name_column: &'static str) -> Columns {
 }
 
 fn list_columns(relations: &[Relation]) -> Columns {
-    let mut rows = Vec::new();
+    let (mut rows, mut defaults) = (Vec::new(), StringBuilder::new());
     for relation in relations {
         let mut declared = relation.declared.columns.iter();
         for (field, position) in relation.fields.iter().flatten().zip(1_i32..) {
-            let comment = declared.next().and_then(|column| column.comment.as_deref());
+            let column = declared.next();
+            defaults
+                .append_option(column.and_then(|it| it.default.as_ref()).map(ToString::to_string));
+            let comment = column.and_then(|column| column.comment.as_deref());
             rows.push((&relation.name, field, comment, position));
         }
     }
@@ -273,6 +322,7 @@ fn list_columns(relations: &[Relation]) -> Columns {
         ("internal", booleans(rows.iter().map(|_| false))),
         ("is_nullable", booleans(fields().map(|field| field.is_nullable()))),
         ("data_type", strings(fields().map(|field| sql_type_name(field.data_type())))),
+        ("column_default", Arc::new(defaults.finish()) as ArrayRef),
     ]
 }
 

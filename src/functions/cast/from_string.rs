@@ -25,46 +25,71 @@ use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
 use crate::formats::text::nested::NestedParser;
 use crate::formats::text::parse::parse_interval;
+use crate::formats::text::postgres::parse_bytea;
 use crate::functions::datetime::{cast_iso_strings, clock_of, date_of, instant_in_zone, time_of};
 
 /// A call that casts `value`, a string, a timestamp or a nested value, to `target`.
 ///
 /// The second argument shows the type in printed plans; the third is a NULL that carries it.
 pub(crate) fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
+    call_with(Caster::new(is_try), value, target)
+}
+
+/// [`call`] for a type that is written as `bytea` or an array of it.
+pub(crate) fn bytea_call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
+    call_with(Caster { is_try, is_bytea: true }, value, target)
+}
+
+fn call_with(caster: Caster, value: Expr, target: &DataType) -> Result<Expr> {
     let typed_null = ScalarValue::try_from(target)?;
-    Ok(function(is_try).call(vec![value, lit(sql_type_name(target)), lit(typed_null)]))
+    Ok(function(caster).call(vec![value, lit(sql_type_name(target)), lit(typed_null)]))
 }
 
 /// Casts a constant, or returns `None` if CAST would fail.
 pub(crate) fn cast_constant(value: &ScalarValue, target: &DataType) -> Option<ScalarValue> {
-    let array = Caster { is_try: false }.cast(&value.to_array().ok()?, target).ok()?;
+    let array = Caster::new(false).cast(&value.to_array().ok()?, target).ok()?;
     ScalarValue::try_from_array(&array, 0).ok()
 }
 
 /// Casts strings as CAST or TRY_CAST does.
 pub(crate) fn cast_array(values: ArrayRef, target: &DataType, is_try: bool) -> Result<ArrayRef> {
-    Caster { is_try }.cast(&values, target)
+    Caster::new(is_try).cast(&values, target)
+}
+
+/// Casts the strings that a PostgreSQL client has sent.
+///
+/// # Errors
+/// When one is not a value of the type.
+pub fn cast_input(values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
+    Caster { is_try: false, is_bytea: true }.cast(values, target)
 }
 
 /// The function of a name that [`call`] uses.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
-    [false, true].into_iter().map(function).find(|function| function.name() == name)
+    let casters =
+        [false, true].map(|is_try| [false, true].map(|is_bytea| Caster { is_try, is_bytea }));
+    casters.into_iter().flatten().map(function).find(|function| function.name() == name)
 }
 
-fn function(is_try: bool) -> ScalarUDF {
+fn function(caster: Caster) -> ScalarUDF {
     let signature = Signature::any(3, Volatility::Immutable);
-    ScalarUDF::new_from_impl(StringCast { is_try, signature })
+    ScalarUDF::new_from_impl(StringCast { caster, signature })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct StringCast {
-    is_try: bool,
+    caster: Caster,
     signature: Signature,
 }
 
 impl ScalarUDFImpl for StringCast {
     fn name(&self) -> &str {
-        if self.is_try { "swath_try_cast" } else { "swath_cast" }
+        match (self.caster.is_try, self.caster.is_bytea) {
+            (false, false) => "swath_cast",
+            (true, false) => "swath_try_cast",
+            (false, true) => "swath_bytea_cast",
+            (true, true) => "swath_try_bytea_cast",
+        }
     }
 
     fn signature(&self) -> &Signature {
@@ -77,13 +102,14 @@ impl ScalarUDFImpl for StringCast {
 
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
         let target = args.arg_fields[2].data_type();
-        let is_nullable = self.is_try || target.is_nested() || args.arg_fields[0].is_nullable();
+        let is_nullable =
+            self.caster.is_try || target.is_nested() || args.arg_fields[0].is_nullable();
         Ok(Arc::new(Field::new(self.name(), target.clone(), is_nullable)))
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
-        let (caster, target) = (Caster { is_try: self.is_try }, args.return_type());
+        let (caster, target) = (self.caster, args.return_type());
         let result = match target.is_nested() || matches!(target, DataType::Timestamp(..)) {
             true => caster.cast_any(&values, target),
             false => caster.cast(&values, target),
@@ -92,12 +118,18 @@ impl ScalarUDFImpl for StringCast {
     }
 }
 
-#[derive(Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Caster {
     pub(super) is_try: bool,
+    /// Whether BLOB values are in the notation of PostgreSQL.
+    is_bytea: bool,
 }
 
 impl Caster {
+    pub(super) fn new(is_try: bool) -> Self {
+        Caster { is_try, is_bytea: false }
+    }
+
     /// Casts strings, or values by way of their strings.
     pub(super) fn cast(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
         if !values.data_type().is_string() {
@@ -119,6 +151,9 @@ impl Caster {
             DataType::Date32 => self.normalize_all(values, target, date_of),
             DataType::Time64(_) => self.normalize_all(values, target, time_of),
             DataType::Interval(IntervalUnit::MonthDayNano) => self.parse_intervals(&views(values)?),
+            _ if self.is_bytea && target.is_binary() => {
+                self.arrow_cast(&self.parse_byteas(&views(values)?)?, target)
+            }
             DataType::Binary | DataType::LargeBinary | DataType::BinaryView => {
                 let bytes: BinaryArray =
                     views(values)?.iter().map(|text| text.map(unescape_bytes)).collect();
@@ -195,6 +230,17 @@ impl Caster {
     /// The outcome for a string that is not a value of the type: NULL or an error.
     fn reject<T>(self, error: impl FnOnce() -> Error) -> Result<Option<T>> {
         if self.is_try { Ok(None) } else { Err(error().into()) }
+    }
+
+    fn parse_byteas(self, texts: &StringViewArray) -> Result<BinaryArray> {
+        let values = texts.iter().map(|text| match (text, text.and_then(parse_bytea)) {
+            (Some(text), None) => self.reject(|| {
+                Error::invalid_cast(text, "BYTEA")
+                    .hint(r"write two hexadecimal digits for each byte: '\x00ff'")
+            }),
+            (_, bytes) => Ok(bytes),
+        });
+        values.collect()
     }
 
     fn parse_intervals(self, texts: &StringViewArray) -> Result<ArrayRef> {

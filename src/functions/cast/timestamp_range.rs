@@ -45,7 +45,7 @@ fn find_timestamp(
     is_wanted: fn(i64) -> bool,
 ) -> Result<Option<String>> {
     let wide = DataType::Timestamp(TimeUnit::Microsecond, Some(Arc::from(zone)));
-    let times = Caster { is_try: true }.cast_any(values, &wide)?;
+    let times = Caster::new(true).cast_any(values, &wide)?;
     let mut micros = times.as_primitive::<TimestampMicrosecondType>().iter();
     let Some(row) = micros.position(|time| time.is_some_and(is_wanted)) else { return Ok(None) };
     let text = nested_to_string::text(&times.slice(row, 1))?;

@@ -127,6 +127,16 @@ fn is_accepted(from: &DataType, to: &DataType) -> bool {
         | DataType::Decimal256(_, 0) => to.is_numeric(),
         DataType::Date32 | DataType::Date64 => to.is_temporal(),
         DataType::Timestamp(..) => matches!(to, DataType::Timestamp(..)),
+        DataType::Decimal128(_, scale) if let DataType::Decimal128(_, max) = to => scale <= max,
+        DataType::List(item) if let DataType::List(wanted) = to => {
+            is_accepted(item.data_type(), wanted.data_type())
+        }
+        DataType::Struct(fields) if let DataType::Struct(wanted) = to => {
+            let mut pairs = fields.iter().zip(wanted.iter());
+            fields.len() == wanted.len()
+                && pairs
+                    .all(|(a, b)| a.name() == b.name() && is_accepted(a.data_type(), b.data_type()))
+        }
         _ if from.is_integer() => to.is_numeric(),
         _ if from.is_numeric() => to.is_floating(),
         _ if from.is_string() => to.is_string() || to.is_temporal(),

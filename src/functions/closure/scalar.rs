@@ -1,4 +1,4 @@
-//! Scalar functions from closures that take one row at a time.
+//! Scalar functions from closures that take one row at a time, or arrays.
 
 use std::hash::{Hash, Hasher};
 
@@ -73,22 +73,29 @@ impl<F: Fn() -> R + Send + Sync + 'static, R: FunctionResult> ScalarFunction<(R,
     }
 }
 
-/// A function without arguments is always volatile: it would otherwise be a constant.
 pub(crate) fn udf<Types: 'static, F: ScalarFunction<Types>>(
     name: &str,
     function: F,
     is_volatile: bool,
 ) -> ScalarUDF {
-    let (arguments, result) = F::types();
+    let call = move |columns: &[ArrayRef], count: usize| function.call_rows(columns, count);
+    array_udf(name, F::types(), Box::new(call), is_volatile)
+}
+
+/// A function without arguments is always volatile: it would otherwise be a constant.
+pub(crate) fn array_udf(
+    name: &str,
+    (arguments, result): (Vec<DataType>, DataType),
+    call: Box<Call>,
+    is_volatile: bool,
+) -> ScalarUDF {
     let volatility = match is_volatile || arguments.is_empty() {
         true => Volatility::Volatile,
         false => Volatility::Immutable,
     };
     ScalarUDF::new_from_impl(ClosureUdf {
         declaration: Declaration::new(name, arguments, result, volatility),
-        call: Box::new(move |columns: &[ArrayRef], count: usize| {
-            function.call_rows(columns, count)
-        }),
+        call,
     })
 }
 

@@ -30,6 +30,8 @@ pub(super) struct Connection {
     pub sessions: Mutex<Vec<Arc<FlightSession>>>,
     /// Its place among the pending logins, and then among the connections unless a session holds that.
     pub permit: Mutex<Option<OwnedSemaphorePermit>>,
+    /// Held while a password waits and is checked, so that a socket tries one at a time.
+    pub login_turn: tokio::sync::Mutex<()>,
     /// When the client last took a part of a response.
     last_response: Mutex<Instant>,
 }
@@ -64,9 +66,16 @@ pub(super) async fn supervise(
         None => Box::new(socket),
     };
     let (permit, last_response) = (Mutex::new(Some(pending)), Mutex::new(started));
-    let connection =
-        Arc::new(Connection { peer, sessions: Mutex::default(), permit, last_response });
+    let connection = Arc::new(Connection {
+        peer,
+        sessions: Mutex::default(),
+        permit,
+        login_turn: tokio::sync::Mutex::default(),
+        last_response,
+    });
     let closed = CancellationToken::new();
+    // The listener aborts this task to make room for another login.
+    let _on_abort = closed.clone().drop_guard();
     let stream = Stream {
         socket: Box::new(BufWriter::with_capacity(WRITE_BYTES, socket)),
         connection: Arc::clone(&connection),

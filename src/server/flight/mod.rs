@@ -7,6 +7,7 @@ mod connection;
 mod discovery;
 mod framing;
 mod listings;
+mod login_delay;
 mod parameters;
 mod portable;
 mod results;
@@ -24,6 +25,7 @@ use tonic::service::interceptor::InterceptedService;
 
 use self::discovery::WithDiscovery;
 use self::framing::WithRawMessages;
+use self::login_delay::WithLoginDelay;
 use self::session::Sessions;
 use super::client::Shared;
 use super::limits::CURSORS_MAX;
@@ -41,6 +43,7 @@ pub(super) async fn serve(listener: std::net::TcpListener, server: Arc<Shared>) 
     let service = InterceptedService::new(WithRawMessages(service), move |request| {
         authenticator.authenticate(request)
     });
+    let service = WithLoginDelay(service, Arc::clone(&server));
     let (sender, mut receiver) = mpsc::channel(1);
     let incoming = futures::stream::poll_fn(move |context| {
         receiver.poll_recv(context).map(|stream| stream.map(Ok::<_, std::io::Error>))

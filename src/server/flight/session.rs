@@ -8,8 +8,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{MutexGuard, OwnedSemaphorePermit};
@@ -17,6 +15,7 @@ use tokio::time::Instant;
 use tonic::{Request, Status};
 
 use super::connection::{CHECK_INTERVAL, Connection};
+use super::login_delay::decode_credentials;
 use super::results::OpenResult;
 use crate::server::client::{Client, Login, Shared};
 use crate::server::error::{ClientError, Result, sqlstate};
@@ -75,12 +74,10 @@ impl Sessions {
     }
 
     fn log_in(&self, connection: &Connection, credentials: &str) -> Result<Arc<FlightSession>> {
-        let credentials = credentials.trim_end_matches('=');
-        let decoded =
-            BASE64.decode(credentials).ok().and_then(|bytes| String::from_utf8(bytes).ok());
-        let (user, password) =
-            decoded.as_deref().and_then(|text| text.split_once(':')).unwrap_or_default();
+        let (user, password) = decode_credentials(credentials);
+        let (user, password) = (user.as_str(), password.as_str());
         let access = tokio::task::block_in_place(|| self.server.users.authenticate(user, password));
+        let login = Login { protocol: "flight", peer: connection.peer, user };
         // Some clients send the password with every call.
         let is_own = |known: &&Arc<FlightSession>| {
             known.client.user == user && !known.state.lock().is_closed
@@ -88,9 +85,9 @@ impl Sessions {
         if let Some(known) =
             access.and_then(|_| connection.sessions.lock().iter().find(is_own).cloned())
         {
+            self.server.throttle.record(login, true);
             return Ok(known);
         }
-        let login = Login { protocol: "flight", peer: connection.peer, user };
         let mut client = Client::log_in(&self.server, login, access)?;
         let state = State { permit: client.connection.take(), ..State::default() };
         let session = Arc::new(FlightSession {
@@ -283,7 +280,7 @@ impl FlightSession {
         if self.client.server.draining.is_cancelled() {
             return Err(ClientError::shutdown());
         }
-        let execution = Execution::new(&self.client.server, None);
+        let execution = Execution::new(&self.client, None);
         Ok((execution, self.turn.lock().await))
     }
 

@@ -186,6 +186,7 @@ impl Connection {
         }
         self.wire.send(&ReadyForQuery::new(status))?;
         *self.cancel_target.lock() = None;
+        self.client.entry.set_application_name(self.settings.lock().get("application_name"));
         self.is_ready = true;
         self.release_slots();
         self.wire.flush().await
@@ -217,8 +218,7 @@ impl Connection {
     pub(super) fn new_execution(&mut self) -> Execution {
         // It must not wait for a slot that its own connection holds.
         self.release_slots();
-        let execution =
-            Execution::new(&self.client.server, self.settings.lock().statement_timeout());
+        let execution = Execution::new(&self.client, self.settings.lock().statement_timeout());
         *self.cancel_target.lock() = Some(execution.canceller());
         execution
     }

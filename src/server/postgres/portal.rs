@@ -101,6 +101,7 @@ impl Connection {
         let tag = match &prepared.command {
             Command::Empty => "",
             Command::Query(query) => return self.run_query(query, portal, limit).await,
+            Command::CopyIn(copy) => return self.copy_in(copy, portal).await.map(Some),
             Command::CopyOut(query, format) => {
                 return self.copy_out(query, format, portal).await.map(Some);
             }
@@ -199,7 +200,11 @@ impl Connection {
         Ok(())
     }
 
-    async fn run_without_rows(&mut self, query: &Query, portal: &mut Portal) -> Result<String> {
+    pub(super) async fn run_without_rows(
+        &mut self,
+        query: &Query,
+        portal: &mut Portal,
+    ) -> Result<String> {
         let (mut execution, started) = self.start(query, &portal.params).await?;
         let count = self.wire.while_connected(execution.finish()).await;
         self.send_notes(&mut execution);

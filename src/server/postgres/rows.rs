@@ -39,6 +39,13 @@ impl Rows {
         self.is_exhausted
     }
 
+    /// Makes the current row unread again. Returns false before the first row and after the last.
+    pub(super) fn step_back(&mut self) -> bool {
+        let is_on_row = !self.is_exhausted && self.unread.start > 0;
+        self.unread.start -= usize::from(is_on_row);
+        is_on_row
+    }
+
     /// Makes a batch the current one.
     pub(super) fn load(&mut self, batch: &RecordBatch) -> Result<()> {
         self.readers = batch.columns().iter().map(Reader::new).collect::<Result<_>>()?;
@@ -116,6 +123,7 @@ impl Connection {
             formats.check_count(rows.columns.len())?;
         }
         *self.cancel_target.lock() = Some(rows.execution.canceller());
+        rows.execution.resume(self.settings.lock().statement_timeout());
         let mut encoder = Encoder::new(self.settings.lock().time_zone()?);
         let mut count = 0;
         let send = async {

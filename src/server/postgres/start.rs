@@ -30,7 +30,7 @@ impl Connection {
         let is_copy = query.sql.get(..4).is_some_and(|verb| verb.eq_ignore_ascii_case("copy"));
         is_copy && !query.statement.gives_count()
             || query.statement.has_returning()
-            || self.effect(query) == Effect::Read
+            || self.effect(query) == Effect::Read && query.statement.gives_rows()
     }
 
     pub(super) async fn start(
@@ -93,7 +93,8 @@ impl Connection {
         self.apply_search_path(execution).await?;
         let (session, applied_zone) = match &query.catalog {
             Some(needs) => {
-                let load = self.catalog.load(needs, &self.client, execution);
+                let load =
+                    self.catalog.load(needs, &self.client, &self.session_search_path, execution);
                 (self.wire.while_connected(load).await?, &mut self.catalog.time_zone)
             }
             None => (self.client.session.clone(), &mut self.session_time_zone),

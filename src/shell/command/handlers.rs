@@ -96,7 +96,11 @@ impl Shell<'_> {
     }
 
     pub(super) fn tables(&self) -> Done {
-        self.table_names().iter().for_each(|name| println!("{}", escape_control(name, &[])));
+        let mut names = self.table_names();
+        if names.is_empty() {
+            names = self.session.data_paths();
+        }
+        names.iter().for_each(|name| println!("{}", escape_control(name, &[])));
         STAY
     }
 
@@ -305,6 +309,7 @@ impl Shell<'_> {
         self.depth += 1;
         let mut last = Some(Outcome::Stay);
         let lines_before = self.lines_before;
+        let outer = self.settings.report.script.replace(shown.to_string());
         for (line, item) in script::items(text) {
             self.lines_before = line - 1;
             last = self.run_item(item);
@@ -316,6 +321,7 @@ impl Shell<'_> {
             }
         }
         (self.depth, self.lines_before) = (self.depth - 1, lines_before);
+        self.settings.report.script = outer;
         Ok(last)
     }
 

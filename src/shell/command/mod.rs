@@ -71,7 +71,9 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "Validate the files and list all problems",
                 |shell, path| shell.inspect(path, inspect_queries::CHECK, ".check 'data/sales'"),
             ),
-            command(".tables", "", "List tables and views", |shell, _| shell.tables()),
+            command(".tables", "", "List tables and views, or else data files", |shell, _| {
+                shell.tables()
+            }),
             command(
                 ".functions",
                 "[NAME]",

@@ -17,6 +17,7 @@ use super::scope::{Input, Outer, ScopeColumn, Visibility, unique_qualifier};
 use super::spelling::respell;
 use super::{Binder, FoundTable, Result, error_at, recurse};
 use crate::common::error::{Detail, Error, ErrorCode};
+use crate::functions::bounds::calls::bound_calls;
 use crate::sql::ast::inspect::positional;
 use crate::sql::desugar;
 
@@ -202,7 +203,7 @@ impl<'a> Binder<'a> {
                 "in the shell, _ is the last result, unless that was too large to keep; see .last"
                     .to_string()
             }
-            name => format!("to read a file or directory, quote its path: FROM '{name}'"),
+            _ => "to read a file or directory, quote its path".to_string(),
         });
         Err(error_at(error, &name_parts(name)[0]))
     }
@@ -230,7 +231,7 @@ impl<'a> Binder<'a> {
         for arg in args {
             let syntax = positional(arg)
                 .ok_or_else(|| Error::sql(format!("invalid argument to {name}: {arg}")))?;
-            let value = self.bind_constant(syntax, outer)?;
+            let value = bound_calls(self.bind_constant(syntax, outer)?)?.data;
             values.push(simplifier.simplify(simplifier.coerce(value, &DFSchema::empty())?)?);
         }
         let provider = function

@@ -25,6 +25,7 @@ use crate::formats::text::nested::find_field;
 use crate::sql::ast::build;
 use crate::sql::parser::token_rewrite::BY_NAME;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
+use crate::sql::types::postgres_literals::read_bytea;
 
 /// Defaults become part of later statements, whose volatile calls must have other ids.
 const DEFAULT_IDS_START: usize = 1 << 30;
@@ -76,6 +77,7 @@ impl Binder<'_> {
         logical_type: Option<&LogicalType>,
         schema: &DFSchema,
     ) -> Result<Expr> {
+        let value = read_bytea(value, field.data_type(), schema, self.state.config())?;
         let mut value = value.cast_to(field.data_type(), schema)?;
         if let Some(own) = logical_type {
             value = cast(own.convert(value, false, self.state)?, field.data_type().clone());

@@ -14,6 +14,7 @@ use super::statement::check_width;
 use super::{Binder, Result};
 use crate::common::error::Error;
 use crate::common::units::HIDDEN;
+use crate::sql::types::postgres_literals::read_bytea;
 use crate::sql::types::{implicit_casts, propagation};
 
 impl Binder<'_> {
@@ -51,7 +52,13 @@ impl Binder<'_> {
                 continue;
             };
             for cell in cells {
-                *cell = std::mem::take(cell).cast_to(target.data_type(), scope.schema())?;
+                let value = read_bytea(
+                    std::mem::take(cell),
+                    target.data_type(),
+                    scope.schema(),
+                    self.state.config(),
+                )?;
+                *cell = value.cast_to(target.data_type(), scope.schema())?;
             }
         }
         let plan = match rows.iter().flatten().any(|value| contains(value, is_subquery)) {

@@ -173,7 +173,10 @@ fn parse_to(
         }
         match parser.parse_one_of_keywords(&words) {
             Some(Keyword::TO) => {
-                copy.target = parser.parse_literal_string()?;
+                copy.target = match parser.parse_keyword(Keyword::STDOUT) {
+                    true => "/dev/stdout".to_string(),
+                    false => parser.parse_literal_string()?,
+                };
                 has_target = true;
             }
             Some(Keyword::STORED) => {

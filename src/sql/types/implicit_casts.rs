@@ -209,8 +209,8 @@ pub(crate) fn type_operand(literal: &mut Expr, other: &Expr, schema: &DFSchema) 
     }
 }
 
-/// Casts values that need one type, where DataFusion finds none: a BOOLEAN beside an integer, and a row
-/// beside a struct.
+/// Casts values that need one type, where DataFusion finds none: a BOOLEAN beside an integer, a row
+/// beside a struct, and NULL beside a BLOB.
 pub(crate) fn unify_booleans_and_rows(values: &mut [&mut Expr], schema: &DFSchema) {
     let types: Vec<DataType> =
         values.iter().map(|value| value.get_type(schema).unwrap_or(DataType::Null)).collect();
@@ -218,9 +218,11 @@ pub(crate) fn unify_booleans_and_rows(values: &mut [&mut Expr], schema: &DFSchem
         fields.iter().enumerate().all(|(position, field)| *field.name() == format!("c{position}"))
     };
     let integer = types.iter().find(|own| own.is_integer());
+    let blob = types.iter().find(|own| own.is_binary());
     let named = types.iter().find(|own| matches!(own, DataType::Struct(fields) if !is_row(fields)));
     for (value, own) in values.iter_mut().zip(&types) {
         let target = match (own, integer, named) {
+            _ if let Some(blob) = blob.filter(|_| is_null_literal(value)) => blob.clone(),
             (DataType::Boolean, Some(integer), _) => integer.clone(),
             (DataType::Struct(row), _, Some(DataType::Struct(named)))
                 if is_row(row)

@@ -86,7 +86,7 @@ fn undefined_table(text: &str) -> Option<Error> {
     let hint = match name {
         "_" => "in the shell, _ is the last result, unless that was too large to keep; see .last"
             .to_string(),
-        name => format!("to read a file or directory, quote its path: FROM '{name}'"),
+        _ => "to read a file or directory, quote its path".to_string(),
     };
     Some(Error::undefined_table(name).hint(hint))
 }

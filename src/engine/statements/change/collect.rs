@@ -15,6 +15,7 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Typ
 use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, Projection, cast, ident, lit, when,
 };
+use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast::{self, Query};
 use futures::TryStreamExt;
 
@@ -28,6 +29,7 @@ use crate::engine::statements::dml::{conform, positions};
 use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::build;
 use crate::sql::statement::dml::{Action, Clause, Rows};
+use crate::sql::types::postgres_literals::read_bytea;
 
 /// The column with the index of the clause that a row has chosen.
 const CHOICE: &str = "__swath_choice";
@@ -165,13 +167,16 @@ impl SelectList {
     }
 
     /// Adds the defaults and guards, and casts the values to the types of their columns.
-    fn convert(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
+    fn convert(&self, plan: LogicalPlan, config: &SessionConfig) -> Result<LogicalPlan> {
         let (mut values, mut plan) = split_projection(plan);
         if values.len() != self.values.len() {
             return Err(Error::sql("the value of a column must not expand to several columns"));
         }
         for (item, default) in &self.defaults {
             values[*item].clone_from(default);
+        }
+        for (value, to) in values.iter_mut().zip(&self.types) {
+            *value = read_bytea(std::mem::take(value), to, plan.schema(), config)?;
         }
         if let Some(choice) = self.choice {
             // As a column, the choice is computed once, even if it is volatile.
@@ -245,7 +250,8 @@ impl Changes {
         let statement = build::statement(query(list.values.clone()));
         let plan = planner
             .plan_with(&statement, change.request, async |planner, bound| {
-                let plan = list.convert(planner.logical(&bound.statement).await?)?;
+                let config = planner.catalog.context().copied_config();
+                let plan = list.convert(planner.logical(&bound.statement).await?, &config)?;
                 match bound.keeps_order || rows == Rows::SourceOnly || is_small {
                     true => planner.plan_in_order(&plan).await,
                     false => planner.physical(planner.catalog.context().state(), &plan).await,

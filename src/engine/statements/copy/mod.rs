@@ -225,8 +225,14 @@ async fn plan_written_rows(
     if let Some(folder) = &mut target.folder {
         folder.options.spill = Some(Arc::new(WriteSpill(planner.executor.runtime.task_context())));
     }
-    let logical =
-        target.shape(logical, columns, bound.headers.as_deref(), &planner.executor.notes)?;
+    let config = planner.catalog.context().copied_config();
+    let logical = target.shape(
+        logical,
+        columns,
+        bound.headers.as_deref(),
+        &planner.executor.notes,
+        &config,
+    )?;
     // Columns that were cast for a directory already have its names.
     let mut headers = bound.headers.clone().filter(|_| !target.has_columns());
     let logical = match &target.load {

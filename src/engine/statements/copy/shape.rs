@@ -1,6 +1,7 @@
 //! Adapts the plan of a query to the columns of a target directory.
 
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::prelude::SessionConfig;
 
 use super::Target;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -15,6 +16,7 @@ impl Target {
         into: &[String],
         headers: Option<&[Option<String>]>,
         notes: &Notes,
+        config: &SessionConfig,
     ) -> Result<LogicalPlan> {
         let Some(folder) = &self.folder else { return Ok(logical) };
         let own = names(&logical, headers);
@@ -29,7 +31,7 @@ impl Target {
             || matches!(into, [only] if only == crate::sql::parser::token_rewrite::BY_NAME);
         let into = if by_name { &own[..] } else { into };
         match &folder.columns {
-            Some(columns) => cast_to(logical, columns, into),
+            Some(columns) => cast_to(logical, columns, into, config),
             None => Ok(logical),
         }
     }

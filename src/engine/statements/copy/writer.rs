@@ -16,6 +16,7 @@ use super::{Directory, DirectoryKind, Target};
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, NoteTag, Notes};
+use crate::engine::allocations::spawn_blocking;
 use crate::engine::executor::Executor;
 use crate::engine::instance::{blocking, done};
 use crate::engine::statements::append_check;
@@ -95,7 +96,7 @@ async fn fill(
     mut batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
 ) -> Result<Option<Vec<Written>>> {
     let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
-    let writing = tokio::task::spawn_blocking(move || writer.write_all(receiver));
+    let writing = spawn_blocking(move || writer.write_all(receiver));
     let mut failed = None;
     while let Some(batch) = batches.next().await {
         let part = match batch {

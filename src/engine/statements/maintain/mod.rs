@@ -24,6 +24,7 @@ pub(in crate::engine) use self::checks::{delta_checks, delta_checks_for};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::dataset::listing;
+use crate::engine::allocations::spawn_blocking;
 use crate::engine::compact::optimize;
 use crate::engine::done;
 use crate::engine::executor::Executor;
@@ -200,5 +201,5 @@ async fn blocking<T: Send + 'static>(
     work: impl FnOnce(&Executor) -> Result<T> + Send + 'static,
 ) -> Result<T> {
     let (_paused, executor) = (planner.executor.timer.pause(), planner.executor.clone());
-    done(Some(tokio::task::spawn_blocking(move || work(&executor)))).await?
+    done(Some(spawn_blocking(move || work(&executor)))).await?
 }

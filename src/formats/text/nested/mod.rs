@@ -17,6 +17,7 @@ use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::{Result, internal_err};
 
+use super::postgres::{array_dimensions, split_array};
 use crate::common::error::Error;
 use crate::common::sql_type::sql_type_name;
 use split::Element;
@@ -73,7 +74,8 @@ impl NestedParser<'_> {
     ) -> Result<ListArray> {
         let hint = "a list is written as [1, 2]; \
                     to split a string without brackets: string_to_array(x, ',')";
-        let lists = self.split_all(texts, split::split_list, target, hint)?;
+        let lists =
+            self.split_all(texts, |text| list_items(text, item.data_type()), target, hint)?;
         let items = lists.iter().flatten().flatten().map(|element| element.as_deref()).collect();
         let items = self.parse(items, item.data_type())?;
         let (offsets, nulls) = layout(&lists);
@@ -110,6 +112,15 @@ impl NestedParser<'_> {
             [self.parse(keys.finish(), key_type)?, self.parse(values.finish(), value_type)?];
         let (offsets, nulls) = layout(&maps);
         build_maps(target, &offsets, Some(&nulls), entries, self.is_try)
+    }
+}
+
+/// The items of `[1, 2]`, or of PostgreSQL's `{1,2}`.
+fn list_items<'t>(text: &'t str, item: &DataType) -> Option<Vec<Element<'t>>> {
+    match array_dimensions(text) {
+        0 => split::split_list(text),
+        2.. if !item.is_list() => None,
+        _ => Some(split_array(text)?.into_iter().map(|item| item.map(Into::into)).collect()),
     }
 }
 

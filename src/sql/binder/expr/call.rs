@@ -13,6 +13,7 @@ use datafusion::sql::sqlparser::ast;
 use super::access::round_slice_bound;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
+use crate::functions::registry::{Property, has_property};
 use crate::functions::{adapt_arguments, annotation};
 use crate::sql::ast::build;
 use crate::sql::ast::call_sites::{call_site, needs_site};
@@ -348,6 +349,11 @@ impl Binder<'_> {
         mut args: Vec<Expr>,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
+        if has_property(function.name(), Property::UnifiesArguments) {
+            // The first argument of `nvl2` is only tested.
+            let skipped = usize::from(function.name() == "nvl2").min(args.len());
+            self.cast_among(&mut args[skipped..], scope)?;
+        }
         implicit_casts::match_signature(function.as_ref(), &mut args, scope.schema())?;
         Ok(Expr::ScalarFunction(ScalarFunction::new_udf(function, args)))
     }

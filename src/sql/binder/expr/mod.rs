@@ -13,6 +13,7 @@ mod lambda;
 mod names;
 mod numbered_columns;
 mod operators;
+mod string_literals;
 mod subquery;
 mod window;
 
@@ -27,7 +28,9 @@ use datafusion::sql::sqlparser::ast;
 use super::scope::{Input, Outer, Scope};
 use super::{Binder, Interrupt, Result, recurse};
 use crate::common::error::Error;
+use crate::functions::cast::from_string::bytea_call;
 use crate::sql::types::logical::LogicalType;
+use crate::sql::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
 use crate::sql::types::{implicit_casts, type_names};
 
 pub(super) use self::aggregate::{OuterAggregate, is_count_of_rows};
@@ -202,6 +205,10 @@ impl Binder<'_> {
             value = self.call_builtin("json_as_text", vec![value])?;
         }
         let is_try = matches!(kind, ast::CastKind::TryCast | ast::CastKind::SafeCast);
+        let target = with_dimensions(&value, target, scope.schema());
+        if names_bytea(sql_type) && holds_strings(&value, scope.schema()) {
+            return Ok(bytea_call(value, &target, is_try)?);
+        }
         if let Some(logical) = LogicalType::from_sql(sql_type) {
             let strings = if is_try { try_cast(value, target) } else { cast(value, target) };
             return Ok(logical.annotate(logical.convert(strings, is_try, self.state)?));
@@ -240,6 +247,7 @@ impl Binder<'_> {
         }
         let mut results =
             self.bind_exprs(branches.iter().map(|branch| &branch.result).chain(otherwise), scope)?;
+        self.cast_among(&mut results, scope)?;
         implicit_casts::type_number_literals(&mut results, scope.schema())?;
         let otherwise = results.pop_if(|_| otherwise.is_some()).map(Box::new);
         let branches = conditions.into_iter().map(Box::new).zip(results.into_iter().map(Box::new));

@@ -44,6 +44,13 @@ impl Binder<'_> {
         if compares(op) && !matches!(op, ast::BinaryOperator::Eq | ast::BinaryOperator::NotEq) {
             [left, right] = comparable([left, right], scope);
         }
+        use ast::BinaryOperator::{ArrowAt, AtArrow, StringConcat};
+        if matches!(op, ArrowAt | AtArrow | StringConcat) {
+            // `list || '{a}'` appends one string.
+            let reads_arrays = *op != StringConcat;
+            left = self.cast_beside(left, &right, reads_arrays, scope)?;
+            right = self.cast_beside(right, &left, reads_arrays, scope)?;
+        }
         let is_list = |operand: &Expr| scope.type_of(operand).is_ok_and(|own| own.is_list());
         if *op == ast::BinaryOperator::Plus && is_list(&right) && is_list(&left) {
             return self.call_builtin("array_concat", vec![left, right]);
@@ -112,7 +119,12 @@ impl Binder<'_> {
     }
 
     /// Gives a value the type of what it is compared with, where DataFusion would not.
-    fn cast_compared(&self, value: Expr, other: &Expr, scope: &Scope<'_>) -> Result<Expr> {
+    pub(super) fn cast_compared(
+        &self,
+        value: Expr,
+        other: &Expr,
+        scope: &Scope<'_>,
+    ) -> Result<Expr> {
         if let Some((_, [guess, _, _, text])) = annotation::parts(&value, annotation::GUESS) {
             let is_string = scope.type_of(other).is_ok_and(|own| match own {
                 DataType::Dictionary(_, values) => values.is_string(),
@@ -134,7 +146,7 @@ impl Binder<'_> {
         }
         Ok(match scope.type_of(other) {
             Ok(DataType::Duration(_)) => cast(value, implicit_casts::INTERVAL),
-            _ => value,
+            _ => self.cast_beside(value, other, true, scope)?,
         })
     }
 

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::Subquery;
 use datafusion::logical_expr::expr::{
     AggregateFunction, Exists, InSubquery, SetComparison, SetQuantifier,
 };
-use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_expr, lit};
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::enums::comparable;
@@ -23,6 +24,7 @@ use crate::sql::binder::relation::Relation;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::parser::markers::{LISTED, marker_args};
+use crate::sql::types::implicit_casts::string_literal;
 use crate::sql::types::logical::{LogicalType, with_logical_type};
 
 impl Binder<'_> {
@@ -146,6 +148,9 @@ impl Binder<'_> {
             }
             _ => {
                 let list = self.bind_expr(set, scope)?;
+                if let Some(array) = string_literal(&list) {
+                    return self.compare_with_elements(value, op, is_all, array, scope);
+                }
                 self.any_element(value, if is_all { opposite } else { operator }, list, scope)?
             }
         };
@@ -164,6 +169,15 @@ impl Binder<'_> {
             [value, list]
         } else {
             comparable([value, list], scope)
+        };
+        // A list and a column can hold BLOB values in different layouts.
+        let value = match (scope.type_of(&value), scope.type_of(&list)) {
+            (Ok(DataType::BinaryView), Ok(DataType::List(item)))
+                if *item.data_type() == DataType::Binary =>
+            {
+                cast(value, DataType::Binary)
+            }
+            _ => value,
         };
         let of_list = |function: &str| self.call_builtin(function, vec![list.clone()]);
         let compare = |extreme: &str| -> Result<Expr> {
