@@ -25,6 +25,7 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
@@ -153,6 +154,9 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         if let Some(window) = sort_by_all_partition_keys(&node)? {
             return Ok(Transformed::yes(window));
         }
+        if let Some(offset) = isolate_offset(&node) {
+            return Ok(Transformed::yes(offset));
+        }
         if node.is::<UnionExec>() {
             return node.map_children(isolate_constant_inputs);
         }
@@ -185,6 +189,15 @@ fn in_one_partition(mut plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> 
         plan = Arc::new(CoalescePartitionsExec::new(plan));
     }
     Arc::new(GlobalLimitExec::new(plan, 0, None))
+}
+
+/// Ends a stage after an OFFSET without LIMIT. When Ballista plans a stage again, it replaces the merge
+/// below the OFFSET with an unordered gather. It does not do so in a stage that feeds a merge.
+fn isolate_offset(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
+    node.downcast_ref::<GlobalLimitExec>()
+        .filter(|limit| limit.skip() > 0 && limit.fetch().is_none())?;
+    let order = node.output_ordering()?.clone();
+    Some(Arc::new(SortPreservingMergeExec::new(order, Arc::clone(node))))
 }
 
 /// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other

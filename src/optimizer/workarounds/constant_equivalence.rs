@@ -8,7 +8,9 @@
 //! GROUP BY ROLLUP (y) over y = 1              y is NULL in the total, and so is a literal
 //! ```
 //!
-//! The rule hides such constants with a [`crate::exec::property_barrier`], which describes the
+//! Likewise, columns that are equal below grouping sets differ where only one of them is grouped.
+//!
+//! The rule hides such properties with a [`crate::exec::property_barrier`], which describes the
 //! effects. The same barrier fixes another ordering defect of DataFusion 55: a sort above an
 //! OFFSET without LIMIT replaces the sort below it, so that other rows are skipped. The rule must run
 //! before all rules that use orderings.
@@ -38,14 +40,17 @@ fn replacement(
     if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>() {
         return if limit.fetch().is_none() { pin_offset_ordering(limit) } else { Ok(None) };
     }
-    let has_constants =
-        |side: &Arc<dyn ExecutionPlan>| !side.equivalence_properties().constants().is_empty();
+    let has_stale_properties = |side: &Arc<dyn ExecutionPlan>| {
+        let properties = side.equivalence_properties();
+        !properties.constants().is_empty()
+            || plan.is::<AggregateExec>() && !properties.eq_group().is_empty()
+    };
     let mut changed = false;
     let inputs: Vec<Arc<dyn ExecutionPlan>> = plan
         .children()
         .into_iter()
         .enumerate()
-        .map(|(idx, input)| match adds_other_values(plan, idx) && has_constants(input) {
+        .map(|(idx, input)| match adds_other_values(plan, idx) && has_stale_properties(input) {
             true => {
                 changed = true;
                 Arc::new(PropertyBarrierExec::new(Arc::clone(input)))
@@ -57,7 +62,7 @@ fn replacement(
         true => replace_children_if_necessary(Arc::clone(plan), inputs)?,
         false => Arc::clone(plan),
     };
-    if plan.is::<AggregateExec>() && adds_other_values(plan, 0) && has_constants(&new) {
+    if plan.is::<AggregateExec>() && adds_other_values(plan, 0) && has_stale_properties(&new) {
         return Ok(Some(Arc::new(PropertyBarrierExec::new(new))));
     }
     Ok(changed.then_some(new))
