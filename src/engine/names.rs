@@ -19,7 +19,7 @@ use crate::sql::binder::identifiers::{
     self, is_same_name, name_parts, normalize, table_reference, view_key,
 };
 use crate::sql::statement::copy::from_create_table;
-pub(super) use crate::sql::statement::table_names::undefined_schema;
+pub(super) use crate::sql::statement::table_names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::sql::statement::table_names::{
     MAIN_SCHEMA, change_references, created_name, is_database_name, is_in_main,
 };
@@ -28,7 +28,6 @@ use crate::storage::catalog::Kind;
 pub(super) const DATABASE: &str = "swath";
 /// The name of the database in DataFusion, and so in `information_schema`.
 pub(super) const DATAFUSION_CATALOG: &str = "datafusion";
-pub(super) const DEFAULT_SCHEMA: &str = "public";
 pub(super) const INFORMATION_SCHEMA: &str = "information_schema";
 
 /// A table or a view of the database.

@@ -76,6 +76,12 @@ pub(crate) fn alias(name: Ident) -> TableAlias {
     TableAlias { explicit: true, name, columns: Vec::new(), at: None }
 }
 
+/// The alias of what replaces the table `schema.name`, whose columns can still be qualified with both.
+/// The schema is carried in `at`, a clause that our dialect does not parse.
+pub(crate) fn alias_in_schema(name: Ident, schema: Option<Ident>) -> TableAlias {
+    TableAlias { at: schema, ..alias(name) }
+}
+
 /// `AS name (columns)`
 pub(crate) fn alias_with_columns(
     name: Ident,

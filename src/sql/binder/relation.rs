@@ -148,7 +148,13 @@ impl Relation {
     ) -> Result<Input> {
         let (mut relation, name) = match alias {
             Some(alias) => {
-                (self.with_column_list(alias)?, TableReference::bare(normalize(&alias.name)))
+                let table = normalize(&alias.name);
+                // See `build::alias_in_schema`.
+                let name = match &alias.at {
+                    Some(schema) => TableReference::partial(normalize(schema), table),
+                    None => TableReference::bare(table),
+                };
+                (self.with_column_list(alias)?, name)
             }
             None => (self, name),
         };

@@ -8,7 +8,6 @@
 //!
 //! This step only rewrites the syntax tree; it opens no file.
 
-use std::collections::HashSet;
 use std::ops::ControlFlow;
 
 use datafusion::arrow::datatypes::DataType;
@@ -30,6 +29,9 @@ use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::{flow, result, walk_mut};
 use crate::sql::parser::markers::is_marker;
 use crate::sql::parser::token_rewrite::ANSWER_OF;
+use crate::sql::statement::table_names::{
+    CteScopes, DEFAULT_SCHEMA, change_references, other_schema,
+};
 
 /// A dataset that a statement reads.
 #[derive(Debug, Clone)]
@@ -158,7 +160,7 @@ pub(crate) struct Context<'a> {
 /// # Errors
 /// When a reading function is called wrongly.
 pub(crate) fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
-    let mut binder = Binder { context, sources: Vec::new(), ctes: HashSet::new(), views: 0 };
+    let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0 };
     let mut inner = statement;
     while let Statement::Explain(explain) = inner {
         inner = explain.statement.as_mut();
@@ -172,7 +174,7 @@ pub(crate) fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Ve
 struct Binder<'a> {
     context: Context<'a>,
     sources: Vec<Source>,
-    ctes: HashSet<String>,
+    ctes: CteScopes,
     /// Views put in so far.
     views: usize,
 }
@@ -199,19 +201,12 @@ impl VisitorMut for Binder<'_> {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<Error> {
-        if let Some(with) = query.with.as_mut().filter(|with| !with.recursive) {
-            // `WITH orders AS (SELECT * FROM orders)` reads what has this name outside.
-            for table in &mut with.cte_tables {
-                let own = table.alias.name.value.to_lowercase();
-                let mut expand = |factor: &mut TableFactor| {
-                    let names_it = matches!(factor, TableFactor::Table { name, .. }
-                        if name.to_string().trim_matches('"').to_lowercase() == own);
-                    if names_it { self.expand_view(factor).map(drop) } else { Ok(()) }
-                };
-                each_table(&mut table.query, &mut expand)?;
-            }
-        }
-        self.ctes.extend(super::identifiers::ctes_of(query));
+        self.ctes.enter(query);
+        ControlFlow::Continue(())
+    }
+
+    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<Error> {
+        self.ctes.leave();
         ControlFlow::Continue(())
     }
 
@@ -228,16 +223,26 @@ impl Binder<'_> {
         };
         let Some(ObjectNamePart::Identifier(ident)) = name.0.last() else { return Ok(false) };
         let lower = super::identifiers::view_key(name);
-        if ident.quote_style == Some('\'') || name.0.len() == 1 && self.ctes.contains(&lower) {
+        if ident.quote_style == Some('\'') || name.0.len() == 1 && self.ctes.contains(ident) {
             return Ok(false);
         }
-        let Some(query) = (self.context.view)(&lower) else { return Ok(false) };
+        let Some(mut query) = (self.context.view)(&lower) else { return Ok(false) };
         self.views += 1;
         if self.views > VIEWS_MAX {
             return Err(Error::sql(format!("view `{lower}` is defined in terms of itself")));
         }
-        let alias =
-            alias.clone().unwrap_or_else(|| build::alias(build::name(ident.value.to_lowercase())));
+        let alias = alias.clone().unwrap_or_else(|| {
+            build::alias_in_schema(build::name(ident.value.to_lowercase()), other_schema(name))
+        });
+        // A view does not see the CTEs around its name.
+        change_references(&mut query, &mut |name, _| {
+            if let [ObjectNamePart::Identifier(table)] = &name.0[..]
+                && table.quote_style != Some('\'')
+                && self.ctes.contains(table)
+            {
+                name.0.insert(0, ObjectNamePart::Identifier(Ident::new(DEFAULT_SCHEMA)));
+            }
+        });
         if self.context.has_search_path {
             check_no_nested_statement(&query)?;
         }
@@ -256,7 +261,8 @@ impl Binder<'_> {
 
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
         super::view_location::inline_location(table, &|name| {
-            let is_other = self.ctes.contains(name) || (self.context.is_materialized)(name);
+            let is_other =
+                self.ctes.contains(&Ident::new(name)) || (self.context.is_materialized)(name);
             (self.context.view)(name).filter(|_| !is_other)
         })?;
         if self.expand_view(table)? || derived_tables::expand(table)? {
@@ -323,7 +329,7 @@ impl Binder<'_> {
             return Err(Error::sql(format!("{verb} cannot be used as a table"))
                 .hint("use FROM (DESCRIBE t), FROM (SUMMARIZE t) or FROM (SHOW TABLES)"));
         }
-        match words.find(|word| self.ctes.contains(*word)) {
+        match words.find(|word| self.ctes.contains(&Ident::new(*word))) {
             Some(table) => Err(Error::sql(format!(
                 "{verb} cannot reference `{table}` from an enclosing WITH clause"
             ))
@@ -365,7 +371,7 @@ impl Binder<'_> {
         if let [only] = parts[..] {
             let known = || {
                 let lower = only.value.to_lowercase();
-                self.ctes.contains(&lower)
+                self.ctes.contains(only)
                     || (self.context.table_exists)(&lower)
                     || (self.context.table_exists)(&only.value)
             };

@@ -27,6 +27,8 @@ pub(crate) const USING_COLUMNS: &str = "__swath_using_columns";
 #[derive(Debug)]
 pub(crate) struct Side {
     pub alias: Ident,
+    /// Set for a table outside the default schema that has no explicit alias.
+    pub schema: Option<Ident>,
     pub columns: Vec<String>,
 }
 

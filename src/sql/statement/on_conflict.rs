@@ -73,7 +73,7 @@ pub(crate) fn take_conflict_clause(
 /// The source of the MERGE.
 pub(crate) fn excluded_side(target: &Side) -> Side {
     let columns = (0..target.columns.len()).map(|idx| format!("__swath_excluded{idx}"));
-    Side { alias: Ident::new(EXCLUDED), columns: columns.collect() }
+    Side { alias: Ident::new(EXCLUDED), schema: None, columns: columns.collect() }
 }
 
 /// `keys` and `listed` are indices of columns: those of the keys to match, and those with values.

@@ -12,6 +12,7 @@ use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::identifiers::{ctes_of, sql_of_mut};
 
+pub(crate) const DEFAULT_SCHEMA: &str = "public";
 /// DuckDB's name for the default schema.
 pub(crate) const MAIN_SCHEMA: &str = "main";
 
@@ -49,6 +50,12 @@ pub(crate) fn change_references(
     change: &mut dyn FnMut(&mut ObjectName, bool),
 ) {
     let _ = walk_mut(tree, &mut References { change, scopes: CteScopes::default() });
+}
+
+/// The schema of a resolved name, unless it is the default one.
+pub(crate) fn other_schema(name: &ObjectName) -> Option<Ident> {
+    let schema = name.0.iter().nth_back(1)?.as_ident()?;
+    (!schema.value.eq_ignore_ascii_case(DEFAULT_SCHEMA)).then(|| schema.clone())
 }
 
 /// Whether a name has the form `main.name`.

@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::ast::{
 use futures::TryStreamExt;
 
 use super::collect::Changes;
-use super::{Change, alias_of, is_quoted, new_spool, register};
+use super::{Change, alias_of, is_quoted, new_spool, register, schema_of};
 use crate::common::error::Result;
 use crate::common::row_edits::{ROW_ID, split_row_id};
 use crate::common::units::unique_names;
@@ -72,7 +72,8 @@ pub(super) async fn collect_merge(
         })
         .await?;
     let columns = unique_names(plan.schema().fields().iter().map(|field| field.name().clone()));
-    let side = Side { alias: alias_of(planner, &merge.source), columns };
+    let side =
+        Side { alias: alias_of(planner, &merge.source), schema: schema_of(&merge.source), columns };
     planner.text_types.clear();
     // As for INSERT: a directory has its partition keys last, wherever they were in its source.
     let is_star_by_name = change.is_files() && sorted_names(&side) == sorted_names(&change.side);

@@ -43,6 +43,7 @@ use crate::sql::statement::dml::{FilteredChange, target_relation, written_table}
 use crate::sql::statement::leading_with::skip_with;
 use crate::sql::statement::merge::{Side, visible_name};
 use crate::sql::statement::returning::returned_items;
+use crate::sql::statement::table_names::other_schema;
 use crate::sql::types::logical::LogicalTypes;
 
 /// A statement and its open table.
@@ -122,7 +123,7 @@ async fn open_target<'a>(
         types = planner.catalog.default_schema().logical_types.get(template);
     }
     let columns = table.schema.fields().iter().map(|field| field.name().clone()).collect();
-    let side = Side { alias: alias_of(planner, &relation), columns };
+    let side = Side { alias: alias_of(planner, &relation), schema: schema_of(&relation), columns };
     Ok(Change { statement, request, verb, name, table, side, template, types })
 }
 
@@ -156,7 +157,14 @@ fn register(
     types.resize(table.schema().fields().len(), None);
     planner.catalog.default_schema().logical_types.set(&table, types);
     let name = planner.add_table_with_virtual_columns(table, side.columns.len());
-    build::table(name, None, Some(build::alias(side.alias.clone())))
+    build::table(name, None, Some(build::alias_in_schema(side.alias.clone(), side.schema.clone())))
+}
+
+fn schema_of(table: &TableFactor) -> Option<Ident> {
+    match table {
+        TableFactor::Table { name, alias: None, args: None, .. } => other_schema(name),
+        _ => None,
+    }
 }
 
 /// The name by which a statement refers to a table. A location gets it from the binder.

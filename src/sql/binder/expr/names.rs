@@ -18,7 +18,9 @@ use crate::sql::binder::scope::{Scope, ScopeColumn, prefer};
 use crate::sql::binder::select_list::Item;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
 use crate::sql::macros::MacroPart;
-use crate::sql::statement::table_names::{MAIN_SCHEMA, is_database_name, undefined_schema};
+use crate::sql::statement::table_names::{
+    DEFAULT_SCHEMA, MAIN_SCHEMA, is_database_name, undefined_schema,
+};
 use crate::sql::types::logical::{LogicalType, with_logical_type};
 
 /// The most aliases that one expression may stand for. Each may double the one before it.
@@ -384,6 +386,6 @@ pub(in crate::sql::binder) fn volatile_alias_error(alias: &str) -> Error {
 fn names_other_schema(parts: &[Ident], owner: &Scope<'_>) -> bool {
     (2..parts.len().min(4)).flat_map(|len| owner.input.find(&parts[..len], &parts[len])).any(|at| {
         let table = owner.input.columns()[at].table.as_ref();
-        table.and_then(TableReference::schema).is_some_and(|schema| schema != "public")
+        table.and_then(TableReference::schema).is_some_and(|schema| schema != DEFAULT_SCHEMA)
     })
 }
