@@ -4,14 +4,20 @@
 //! gate before it is reported. Only one of them can succeed, so a user who sees "interrupted" can
 //! safely run an INSERT again.
 
+use std::time::{Duration, Instant};
+
 use tokio::sync::watch;
 
-use super::error::{Error, ErrorKind, Result};
+use super::error::{Error, ErrorCode, ErrorKind, Result};
 use super::notes::Notes;
 
 /// The gate of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct CommitGate(watch::Sender<State>, Option<Notes>);
+pub(crate) struct CommitGate {
+    state: watch::Sender<State>,
+    fatal_notes: Option<Notes>,
+    pub(crate) lock_timeout: Option<Duration>,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum State {
@@ -25,17 +31,30 @@ impl CommitGate {
     /// Makes this handle and its clones refuse to pass if one of these notes is a warning.
     pub(crate) fn refuse_warnings(&mut self, notes: &Notes) {
         notes.set_fatal(true);
-        self.1 = Some(notes.clone());
+        self.fatal_notes = Some(notes.clone());
     }
 
     /// Fails if the statement is stopped: what is left to do would be in vain.
     pub(crate) fn check(&self) -> Result<()> {
-        if *self.0.borrow() == State::Closed { Err(interrupted()) } else { Ok(()) }
+        if *self.state.borrow() == State::Closed { Err(interrupted()) } else { Ok(()) }
+    }
+
+    /// Fails if a wait for a lock has to end. After the commit point, it never has to.
+    pub(crate) fn check_lock_wait(&self, started: Instant) -> Result<()> {
+        match self.lock_timeout {
+            Some(timeout) if started.elapsed() >= timeout && !self.is_passed() => {
+                let message = format!("another writer held a lock for more than {timeout:?}");
+                Err(Error::new(ErrorKind::Limit, message)
+                    .with_code(ErrorCode::LockNotAvailable)
+                    .hint("try again, or raise lock_timeout"))
+            }
+            _ => self.check(),
+        }
     }
 
     /// Fails if the statement is stopped; else it no longer can be.
     pub(crate) fn pass(&self) -> Result<()> {
-        if let Some(notes) = &self.1 {
+        if let Some(notes) = &self.fatal_notes {
             notes.check_fatal()?;
             notes.set_fatal(false);
         }
@@ -45,7 +64,7 @@ impl CommitGate {
 
     /// Whether the statement takes effect, or has.
     pub(crate) fn is_passed(&self) -> bool {
-        *self.0.borrow() == State::Passed
+        *self.state.borrow() == State::Passed
     }
 
     /// Says that the step behind the gate has failed, and changed nothing.
@@ -55,7 +74,7 @@ impl CommitGate {
 
     /// Closes it; waits for as long as it is passed.
     pub(crate) async fn close(&self) {
-        let mut changes = self.0.subscribe();
+        let mut changes = self.state.subscribe();
         while self.check().is_ok() {
             self.turn(State::Open, State::Closed);
             // This gate holds the sender: it is never gone.
@@ -64,7 +83,7 @@ impl CommitGate {
     }
 
     fn turn(&self, from: State, to: State) {
-        self.0.send_if_modified(|state| {
+        self.state.send_if_modified(|state| {
             let turns = *state == from;
             if turns {
                 *state = to;

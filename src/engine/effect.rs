@@ -41,6 +41,11 @@ impl Session {
         self.runtime.set_read_only(is_on);
     }
 
+    /// Limits how long a write waits for each lock on a local table. By default there is no limit.
+    pub fn set_lock_timeout(&self, timeout: Option<std::time::Duration>) {
+        *self.runtime.lock_timeout.lock() = timeout;
+    }
+
     /// What a statement would change if it ran now.
     pub fn effect(&self, statement: &Statement) -> Effect {
         self.catalog.effect(statement)

@@ -33,6 +33,7 @@ pub(super) struct SessionRuntime {
     preserves_insertion_order: AtomicBool,
     /// See `Session::set_read_only`.
     refuses_writes: AtomicBool,
+    pub(super) lock_timeout: Mutex<Option<std::time::Duration>>,
     remote: Mutex<Remote>,
 }
 
@@ -45,6 +46,7 @@ impl SessionRuntime {
             engine,
             options,
             lowered_memory: Mutex::default(),
+            lock_timeout: Mutex::default(),
             refuses_writes: AtomicBool::new(false),
             preserves_insertion_order: AtomicBool::new(true),
             remote,

@@ -85,6 +85,7 @@ error_codes! {
     UniqueViolation "23505" "unique_violation" "Two rows have the same value of a PRIMARY KEY or UNIQUE constraint.",
     CheckViolation "23514" "check_violation" "A row does not meet a CHECK constraint.",
     SequenceExhausted "2200H" "sequence_generator_limit_exceeded" "A sequence has no values left.",
+    LockNotAvailable "55P03" "lock_not_available" "The wait for a lock exceeded the lock timeout.",
 }
 
 impl ErrorCode {

@@ -84,7 +84,9 @@ impl Runner {
             self.session.runtime.settings().planning_limit,
             cancel.clone(),
         );
-        let cancellation = Cancellation::new(cancel, self.session.runtime.engine().options.timeout);
+        let mut cancellation =
+            Cancellation::new(cancel, self.session.runtime.engine().options.timeout);
+        cancellation.gate.lock_timeout = *self.session.runtime.lock_timeout.lock();
         let lease = self.lease()?;
         let runner = Runner { lease: Some(Arc::clone(&lease)), ..self.clone() };
         let bounds = (cancellation.clone(), timer.clone());

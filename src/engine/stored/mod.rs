@@ -299,11 +299,13 @@ pub(super) async fn lock_table(
 ) -> Result<File> {
     let snapshot = catalog.open_snapshot()?;
     let _paused = executor.timer.pause();
+    let started = std::time::Instant::now();
     loop {
         if let Some(lock) = snapshot.catalog.store.try_lock_table(key)? {
             executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
             return Ok(lock);
         }
+        executor.cancellation.gate.check_lock_wait(started)?;
         tokio::time::sleep(LOCK_POLL_INTERVAL).await;
     }
 }

@@ -84,11 +84,12 @@ impl Journal {
             disk.0.open_with(&place, File::options().create(true).truncate(false).write(true));
         // That of another user can be locked all the same.
         let lock = lock.or_else(|error| disk.0.open(&place).or(Err(error)))?;
+        let started = std::time::Instant::now();
         while let Err(error) = lock.try_lock() {
             if let fs::TryLockError::Error(error) = error {
                 return Err(error);
             }
-            gate.check().map_err(io::Error::other)?;
+            gate.check_lock_wait(started).map_err(io::Error::other)?;
             std::thread::sleep(ASKED_EVERY);
         }
         if !is_same(&lock.metadata()?, &fs::metadata(&place)?) {

@@ -124,7 +124,7 @@ impl Connection {
         }
         *self.cancel_target.lock() = Some(rows.execution.canceller());
         rows.execution.resume(self.settings.lock().statement_timeout());
-        let mut encoder = Encoder::new(self.settings.lock().time_zone()?);
+        let mut encoder = self.settings.lock().encoder()?;
         let mut count = 0;
         let send = async {
             while count < limit && !rows.is_exhausted {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use arrow::array::timezone::Tz;
 
 use super::time_zone;
+use super::values::encode::Encoder;
 use crate::server::client::Client;
 use crate::server::error::{ClientError, Result, sqlstate};
 
@@ -56,6 +57,8 @@ enum Accepts {
     /// Any value, because it does not affect results.
     Anything,
     Boolean,
+    /// The least and the greatest value.
+    Integer(i8, i8),
     OneOf(&'static [&'static str]),
     /// ISO with any order of fields. No order changes a result, because an ambiguous date is an error.
     DateStyle,
@@ -78,8 +81,7 @@ const PARAMETERS: [(&str, &str, Accepts); 35] = [
     ("default_tablespace", "", Accepts::Nothing),
     ("default_transaction_isolation", "read committed", Accepts::Nothing),
     (DEFAULT_READ_ONLY, "off", Accepts::Boolean),
-    // Floating-point numbers are always sent with all their digits.
-    ("extra_float_digits", "1", Accepts::OneOf(&["1", "2", "3"])),
+    ("extra_float_digits", "1", Accepts::Integer(-15, 3)),
     (IDLE_IN_TRANSACTION, "0", Accepts::Timeout),
     ("in_hot_standby", "off", Accepts::Nothing),
     ("integer_datetimes", "on", Accepts::Nothing),
@@ -87,7 +89,7 @@ const PARAMETERS: [(&str, &str, Accepts); 35] = [
     ("is_superuser", "off", Accepts::Nothing),
     ("jit", "off", Accepts::Boolean),
     ("lc_collate", "C", Accepts::Nothing),
-    ("lock_timeout", "0", Accepts::Nothing),
+    ("lock_timeout", "0", Accepts::Timeout),
     ("max_connections", "", Accepts::Nothing),
     ("max_identifier_length", "63", Accepts::Nothing),
     ("max_index_keys", "32", Accepts::Nothing),
@@ -231,6 +233,16 @@ impl Settings {
         self.timeout(STATEMENT_TIMEOUT)
     }
 
+    pub(super) fn lock_timeout(&self) -> Option<Duration> {
+        self.timeout("lock_timeout")
+    }
+
+    pub(super) fn encoder(&self) -> Result<Encoder> {
+        let mut encoder = Encoder::new(self.time_zone()?);
+        encoder.extra_float_digits = self.get("extra_float_digits").parse().unwrap_or(1);
+        Ok(encoder)
+    }
+
     pub(super) fn timeout(&self, name: &str) -> Option<Duration> {
         parse_timeout(self.get(name)).filter(|timeout| !timeout.is_zero())
     }
@@ -274,12 +286,15 @@ impl Settings {
             Accepts::OneOf(choices) => {
                 // PostgreSQL ignores punctuation in the name of an encoding, as in 'utf-8'.
                 let letters = |text: &str| text.replace(|c: char| !c.is_ascii_alphanumeric(), "");
-                let is_value = |choice: &&&str| {
-                    !value.starts_with('-') && letters(choice).eq_ignore_ascii_case(&letters(value))
-                };
+                let is_value =
+                    |choice: &&&str| letters(choice).eq_ignore_ascii_case(&letters(value));
                 let choice = choices.iter().find(is_value).map(ToString::to_string);
                 choice.ok_or_else(|| invalid(&format!("use one of {}", choices.join(", "))))
             }
+            Accepts::Integer(min, max) => match value.parse::<i8>() {
+                Ok(number) if (min..=max).contains(&number) => Ok(number.to_string()),
+                _ => Err(invalid(&format!("use an integer from {min} to {max}"))),
+            },
             Accepts::DateStyle => {
                 let style =
                     lower.split(',').try_fold(self.get(name), |style, word| match word.trim() {

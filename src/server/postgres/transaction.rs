@@ -104,6 +104,7 @@ impl Connection {
     pub(super) fn check_transaction_mode(&self, effect: Effect) -> Result<()> {
         let is_read_only = self.settings.lock().get(READ_ONLY) != "off";
         self.client.session.set_read_only(is_read_only);
+        self.client.session.set_lock_timeout(self.settings.lock().lock_timeout());
         if effect != Effect::Write || !is_read_only {
             return Ok(());
         }

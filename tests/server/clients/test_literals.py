@@ -1,6 +1,7 @@
 """Bytes, arrays and settings as PostgreSQL's drivers write them."""
 
 import datetime as dt
+import fcntl
 import select
 from contextlib import closing
 
@@ -64,7 +65,7 @@ def test_settings_show_what_applies(serve):
         for change in ["SET {0} = '1TB'", "SET {0} = '1B'; RESET {0}"]:
             connection.execute(change.format("swath.max_scan_bytes"))
             assert connection.execute("SHOW swath.max_scan_bytes").fetchone()[-1] == "1000"
-        for setting in ["extra_float_digits = -1", "lock_timeout = 5"]:
+        for setting in ["extra_float_digits = 4", "lock_timeout = soon"]:
             with pytest.raises(errors.InvalidParameterValue):
                 connection.execute(f"SET {setting}")
 
@@ -84,3 +85,21 @@ def test_an_idle_transaction_times_out(server):
         with pytest.raises(errors.Error):
             connection.execute("SELECT 1")
         assert connection.closed
+
+
+@pytest.mark.parametrize("digits, expected", [(1, 0.1 + 0.2 + 1 / 3), (0, 0.633333333333333), (-13, 0.63), (-15, 0.6)])
+def test_extra_float_digits_rounds_text(server, digits, expected):
+    with server.connect() as connection:
+        connection.execute(f"SET extra_float_digits = {digits}")
+        assert connection.execute("SELECT 0.1::DOUBLE + 0.2::DOUBLE + 1::DOUBLE / 3").fetchone() == (expected,)
+
+
+def test_lock_timeout_ends_the_wait_for_another_writer(serve):
+    server = serve("--allow-writes")
+    with server.connect(options="-c lock_timeout=50") as connection:
+        connection.execute("CREATE TABLE 'locked/' AS SELECT 1 AS n; INSERT INTO 'locked/' VALUES (2)")
+        with (server.directory / "locked/.swath/lock").open() as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            with pytest.raises(errors.LockNotAvailable):
+                connection.execute("INSERT INTO 'locked/' VALUES (4)")
+        assert connection.execute("SELECT sum(n) FROM 'locked/'").fetchone() == (3,)

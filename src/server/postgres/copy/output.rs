@@ -43,7 +43,7 @@ impl Connection {
             text: BytesMut::new(),
         };
         if format.has_header && !is_binary {
-            let mut encoder = Encoder::new(self.settings.lock().time_zone()?);
+            let mut encoder = self.settings.lock().encoder()?;
             let names = rows.columns.iter().map(|column| (Value::Text(&column.name), column));
             let mut header = BytesMut::new();
             message(b'd', &mut header, |output| writer.write_row(&mut encoder, names, output))?;

@@ -19,6 +19,8 @@ const NUL_CHARACTER: &str = "contains the character NUL, at which some clients c
 
 pub(crate) struct Encoder {
     zone: Tz,
+    /// PostgreSQL's setting: unless it is positive, floating-point numbers are rounded in text.
+    pub(crate) extra_float_digits: i32,
     /// What the current value has lost.
     loss: Option<&'static str>,
     /// The names of columns, with what they have lost.
@@ -27,7 +29,19 @@ pub(crate) struct Encoder {
 
 impl Encoder {
     pub(crate) fn new(zone: Tz) -> Self {
-        Encoder { zone, loss: None, losses: Vec::new() }
+        Encoder { zone, extra_float_digits: 1, loss: None, losses: Vec::new() }
+    }
+
+    fn round<F>(&self, value: F, digits: u32) -> F
+    where
+        F: Copy + Into<f64> + std::fmt::LowerExp + std::str::FromStr,
+    {
+        if self.extra_float_digits > 0 {
+            return value;
+        }
+        let decimals = digits.saturating_add_signed(self.extra_float_digits - 1) as usize;
+        let rounded = format!("{value:.decimals$e}").parse::<F>().ok();
+        rounded.filter(|rounded| (*rounded).into().is_finite()).unwrap_or(value)
     }
 
     /// Warnings about the values so far.
@@ -80,8 +94,12 @@ impl Encoder {
             Value::Null => output.put_slice(b"NULL"),
             Value::Boolean(value) => output.put_u8(if value { b't' } else { b'f' }),
             Value::Integer(value) => output.put_slice(itoa::Buffer::new().format(value).as_bytes()),
-            Value::Real(value) => write_float(ryu::Buffer::new().format(value), output),
-            Value::Double(value) => write_float(ryu::Buffer::new().format(value), output),
+            Value::Real(value) => {
+                write_float(ryu::Buffer::new().format(self.round(value, f32::DIGITS)), output)
+            }
+            Value::Double(value) => {
+                write_float(ryu::Buffer::new().format(self.round(value, f64::DIGITS)), output)
+            }
             Value::Decimal { unscaled, scale } => {
                 output.put_slice(numeric::format(unscaled, scale).as_bytes())
             }
