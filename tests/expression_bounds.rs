@@ -53,6 +53,7 @@ fn copies_of_a_large_value_are_counted() {
         "SELECT list_filter(range(5000), x -> x = i) FROM range(8000) t(i)",
         "SELECT list_transform([range(i)], l -> list_transform(l, x -> l)) FROM range(6000, 6001) t(i)",
         "SELECT list(i) OVER () FROM range(8000) t(i)",
+        "SELECT list(i) OVER (PARTITION BY i % 2) FROM range(16000) t(i)",
         "SELECT string_agg(repeat('x', 500), '') OVER (ORDER BY i) FROM range(1000) t(i)",
         "SELECT l, unnest(l) FROM (SELECT list(i) AS l FROM range(8000) t(i))",
     ] {

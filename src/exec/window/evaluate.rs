@@ -24,7 +24,7 @@ use crate::common::string_view;
 use crate::exec::YieldTimer;
 use crate::exec::hash_aggregate::group_ids::GroupIds;
 use crate::functions::bounds::Bounds;
-use crate::functions::bounds::frames::evaluate_within;
+use crate::functions::bounds::frames::{evaluate_partition, evaluate_within};
 
 /// A chunk has at least this many rows, unless it is the last one.
 const CHUNK_ROWS: usize = 1 << 15;
@@ -377,7 +377,7 @@ fn evaluate_partitions(
 ) -> Result<ArrayRef> {
     let parts = chunk.partitions().map(|partition| {
         let (start, end) = (partition.start as usize, partition.end as usize);
-        expr.evaluate(&batch.slice(start, end - start))
+        evaluate_partition(expr, &batch.slice(start, end - start))
     });
     concat(&parts.collect::<Result<Vec<_>>>()?)
 }

@@ -20,6 +20,7 @@ use super::streaming::{self, Column};
 use super::task::{Task, into_stream};
 use crate::exec::YieldTimer;
 use crate::exec::spill::{Frugal, MemoryBudget, RowWriter, SpilledRows};
+use crate::functions::bounds::frames::{evaluate_partition, evaluate_within};
 use crate::functions::registry::{Property, has_property};
 
 pub(super) async fn evaluate(task: &Task, mut sorted: Batches) -> Result<Batches> {
@@ -113,7 +114,9 @@ impl PartitionBuffer {
                         Some(rows) => rows,
                         None => self.load().await?,
                     };
-                    let values = expr.evaluate(loaded.insert(rows))?;
+                    let values = evaluate_within(self.task.bounds(), || {
+                        evaluate_partition(expr.as_ref(), loaded.insert(rows))
+                    })?;
                     self.memory.resize(self.memory.size() + values.get_array_memory_size());
                     Column::computed(values)
                 }

@@ -4,9 +4,10 @@
 
 use std::cell::RefCell;
 
-use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::Accumulator;
+use datafusion::physical_expr::window::{PlainAggregateWindowExpr, WindowExpr};
 
 use super::Bounds;
 use super::size::{Views, scalar_bytes};
@@ -17,6 +18,8 @@ struct Evaluation {
     bounds: Bounds,
     frame_count: usize,
     result_bytes: usize,
+    /// The rows that get a copy of each result.
+    rows_per_frame: usize,
 }
 
 thread_local! {
@@ -33,9 +36,30 @@ pub(crate) fn evaluate_within<T>(bounds: &Bounds, evaluate: impl FnOnce() -> T) 
         }
     }
 
-    CURRENT.set(Some(Evaluation { bounds: bounds.clone(), frame_count: 0, result_bytes: 0 }));
+    let bounds = bounds.clone();
+    CURRENT.set(Some(Evaluation { bounds, frame_count: 0, result_bytes: 0, rows_per_frame: 1 }));
     let _reset = Reset;
     evaluate()
+}
+
+/// Evaluates a function for all rows of a partition, inside [`evaluate_within`].
+pub(crate) fn evaluate_partition(expr: &dyn WindowExpr, rows: &RecordBatch) -> Result<ArrayRef> {
+    let set_rows_per_frame = |count| {
+        CURRENT.with_borrow_mut(|current| {
+            if let Some(current) = current {
+                current.rows_per_frame = count;
+            }
+        });
+    };
+    // DataFusion computes an aggregate of the whole partition once, and copies it for each row.
+    let frame = expr.get_window_frame();
+    let is_whole = frame.start_bound.is_unbounded() && frame.end_bound.is_unbounded();
+    if is_whole && expr.as_any().is::<PlainAggregateWindowExpr>() {
+        set_rows_per_frame(rows.num_rows());
+    }
+    let values = expr.evaluate(rows);
+    set_rows_per_frame(1);
+    values
 }
 
 /// Counts a frame whose result takes this many more bytes.
@@ -43,7 +67,7 @@ pub(crate) fn check_frame(len_bytes: usize) -> Result<()> {
     CURRENT.with_borrow_mut(|current| {
         let Some(current) = current else { return Ok(()) };
         current.frame_count += 1;
-        current.result_bytes += len_bytes;
+        current.result_bytes += len_bytes * current.rows_per_frame;
         if current.frame_count.is_multiple_of(FRAMES_PER_CHECK) {
             current.bounds.check_running()?;
         }
