@@ -23,6 +23,7 @@ const COUNTED_BLOCK_BYTES: usize = 16 << 10;
 /// the block, so that a buffer of 64 KiB takes 80 KiB.
 const NATURAL_ALIGNMENT: usize = size_of::<usize>();
 
+static MINIMIZES_MEMORY: AtomicBool = AtomicBool::new(false);
 static AWAITS_HUGE_PAGES: AtomicBool = AtomicBool::new(false);
 static COUNTED_BYTES: AtomicIsize = AtomicIsize::new(0);
 
@@ -43,6 +44,7 @@ pub fn defer_huge_pages() {
 /// For use under a memory limit, against which freed memory and partly used huge pages count.
 pub fn minimize_retained_memory() {
     keep_free_memory(KEPT_UNDER_LIMIT_MS);
+    MINIMIZES_MEMORY.store(true, Relaxed);
     AWAITS_HUGE_PAGES.store(false, Relaxed);
     allow_huge_pages(false);
 }
@@ -69,6 +71,33 @@ fn count_block(old_bytes: usize, new_bytes: usize) {
         let total = COUNTED_BYTES.fetch_add(change, Relaxed).wrapping_add(change);
         if total >= HUGE_PAGES_FROM_BYTES && AWAITS_HUGE_PAGES.swap(false, Relaxed) {
             allow_huge_pages(true);
+        }
+    }
+}
+
+/// Returns the pages of a huge block that another thread allocated. mimalloc would leave them
+/// resident until that thread collects the block, which an idle thread never does.
+///
+/// # Safety
+/// The block must be from mimalloc, have this length, and not be read again.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "a system call")]
+#[inline]
+unsafe fn discard_foreign_block(block: *mut u8, len_bytes: usize) {
+    use libmimalloc_sys::{mi_heap_contains_block, mi_heap_get_default};
+    /// mimalloc gives a larger block a segment of its own.
+    const HUGE_BLOCK_BYTES: usize = 16 << 20;
+    /// A multiple of every page size.
+    const PAGE_BYTES: usize = 64 << 10;
+    if len_bytes <= HUGE_BLOCK_BYTES || !MINIMIZES_MEMORY.load(Relaxed) {
+        return;
+    }
+    let skipped = block.align_offset(PAGE_BYTES);
+    let whole_pages_bytes = (len_bytes - skipped) / PAGE_BYTES * PAGE_BYTES;
+    // SAFETY: the pages lie inside the block, whose contents the caller has given up.
+    unsafe {
+        if !mi_heap_contains_block(mi_heap_get_default(), block.cast()) {
+            libc::madvise(block.add(skipped).cast(), whole_pages_bytes, libc::MADV_DONTNEED);
         }
     }
 }
@@ -136,6 +165,10 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn dealloc(&self, old: *mut u8, layout: Layout) {
         count_block(layout.size(), 0);
         // SAFETY: by the promises of the caller.
-        unsafe { MiMalloc.dealloc(old, layout) }
+        unsafe {
+            #[cfg(target_os = "linux")]
+            discard_foreign_block(old, layout.size());
+            MiMalloc.dealloc(old, layout);
+        }
     }
 }
