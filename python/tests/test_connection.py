@@ -100,6 +100,8 @@ class Stderr:
 
 
 def test_progress_and_ctrl_c(monkeypatch):
+    # A background job of a shell starts with SIGINT ignored.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     monkeypatch.setattr("swath._progress.DELAY_SECONDS", 0)
     monkeypatch.setattr("sys.stderr", Stderr(lambda: signal.raise_signal(signal.SIGINT)))
     with swath.connect(progress=True) as con:

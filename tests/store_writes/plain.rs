@@ -68,7 +68,11 @@ fn a_write_that_fails_leaves_the_old_objects() {
         (copy("('c', 3)", "APPEND, BATCH 'x'"), ErrorCode::FeatureNotSupported),
         (copy("('c', 3), ('z', 4)", "OVERWRITE"), ErrorCode::IoError),
         (copy("('c', 3), ('d', 4 // 0)", "OVERWRITE"), ErrorCode::DivisionByZero),
-        ("COPY (SELECT 1 AS n) TO 's3://b/d' (APPEND)".into(), ErrorCode::InvalidStatement),
+        ("COPY (SELECT 1 AS n) TO 's3://b/d' (APPEND)".into(), ErrorCode::UndefinedColumn),
+        (
+            "COPY (SELECT 1 AS n, 2 AS m) TO 's3://b/d' (APPEND, PARTITION_BY m)".into(),
+            ErrorCode::InvalidStatement,
+        ),
         ("COPY (SELECT 1 AS n) TO 's3://b/' (OVERWRITE)".into(), ErrorCode::InvalidParameterValue),
     ] {
         assert_eq!(engine.query(&sql).expect_err(&sql).code(), code, "{sql}");
