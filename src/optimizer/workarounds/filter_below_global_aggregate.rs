@@ -6,11 +6,10 @@
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
-use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-/// Rewrites by that rule what is no such aggregate.
+/// Applies the rule, except to the filters above such an aggregate.
 pub(crate) fn rewrite(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
@@ -23,11 +22,15 @@ pub(crate) fn rewrite(
     Ok(Transformed::no(plan))
 }
 
+/// The rule first merges adjacent filters and turns contradictions into `false`, so any predicate
+/// can become one without columns. It pushes no other predicate below these aggregates.
 fn must_stay_above(plan: &LogicalPlan) -> bool {
     let LogicalPlan::Filter(filter) = plan else { return false };
-    let LogicalPlan::Aggregate(aggregate) = filter.input.as_ref() else { return false };
-    let is_keyless = aggregate.group_expr.is_empty()
-        || aggregate.group_expr.iter().any(|key| matches!(key, Expr::GroupingSet(_)));
-    let conditions = split_conjunction(&filter.predicate);
-    is_keyless && conditions.iter().any(|condition| condition.column_refs().is_empty())
+    match filter.input.as_ref() {
+        LogicalPlan::Aggregate(aggregate) => {
+            aggregate.group_expr.is_empty()
+                || aggregate.group_expr.iter().any(|key| matches!(key, Expr::GroupingSet(_)))
+        }
+        input => must_stay_above(input),
+    }
 }

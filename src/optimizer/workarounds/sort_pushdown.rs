@@ -47,7 +47,7 @@ fn groups_sorted_input(plan: &Plan) -> bool {
 /// Puts a barrier above each limit that a sort could reach from above.
 fn guard_limits(plan: Plan) -> Result<Plan> {
     plan.transform_down(|node| {
-        Ok(if node.is::<GlobalLimitExec>() {
+        Ok(if node.is::<GlobalLimitExec>() || pins_offset(&node) {
             Transformed::new(barrier(node), true, TreeNodeRecursion::Jump)
         } else if node.is::<PropertyBarrierExec>() || node.is::<SortExec>() {
             Transformed::new(node, false, TreeNodeRecursion::Jump)
@@ -56,6 +56,12 @@ fn guard_limits(plan: Plan) -> Result<Plan> {
         })
     })
     .data()
+}
+
+/// Whether this is the barrier that requires the order of an OFFSET. A sort passes it if one of
+/// their keys agrees.
+fn pins_offset(plan: &Plan) -> bool {
+    plan.is::<PropertyBarrierExec>() && plan.required_input_ordering().iter().any(Option::is_some)
 }
 
 fn barrier(plan: Plan) -> Plan {
