@@ -17,6 +17,7 @@ from .workspace import Workspace
 # Every third query is a shape. Most queries use small tables, which find as much in far less time.
 SHAPE_EVERY = 3
 SIZE_WEIGHTS = {LARGE: 1, SMALL: 7, TINY: 2}
+REJECTIONS = (duckdb.BinderException, duckdb.NotImplementedException, duckdb.DataError)
 ATTEMPTS_MAX = 50
 
 
@@ -48,7 +49,10 @@ def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int
         workspace.create_tables(query.sql)
         try:
             expected = duck.sql(oracle_sql(query.sql)).to_arrow_table()
-        except (duckdb.BinderException, duckdb.NotImplementedException, duckdb.DataError) as error:
+        except duckdb.Error as error:
+            # DuckDB raises the base class for a C++ exception that it did not expect.
+            if not isinstance(error, REJECTIONS) and type(error) is not duckdb.Error:
+                raise
             rejection = error
             continue
         if expected.num_rows or draw.chance(0.2):

@@ -83,8 +83,10 @@ def value(draw: Draw, source: Relation, kinds: Sequence[str] = SCALARS) -> Colum
         return Column(f"({template.format(chosen.sql)})", kind, min(distinct or chosen.distinct, chosen.distinct))
     # The literals of the calendar domain have several types, and would change that of the result.
     literal = draw.pick(*(LITERALS[chosen.kind] if chosen.domain == "calendar" else literals(chosen)))
+    # DuckDB rounds a default to the scale of a DECIMAL(38, 2), such as a sum, and swath does not.
+    default = f"{literal}::DECIMAL(18, 2)" if chosen.kind == "decimal" else literal
     sql = draw.pick(
-        f"coalesce({chosen.sql}, {literal})",
+        f"coalesce({chosen.sql}, {default})",
         f"nullif({chosen.sql}, {literal})",
         f"CASE WHEN {comparison(draw, source)} THEN {chosen.sql} END",
     )
