@@ -8,13 +8,14 @@ use std::sync::Arc;
 use ballista_core::config::BallistaConfig;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{JoinType, Result};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::statistics::StatisticsContext;
 use datafusion::physical_plan::{ExecutionPlan, StatisticsArgs};
 
+use crate::common::traverse::Traverse;
 use crate::optimizer::{self, PlanTarget};
 
 type Plan = Arc<dyn ExecutionPlan>;

@@ -7,7 +7,7 @@ use ballista_core::serde::BallistaPhysicalExtensionCodec;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::SortOptions;
 use datafusion::arrow::datatypes::Schema;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result, internal_err, not_impl_err};
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::{ColumnarValue, HigherOrderUDF, ScalarUDF};
@@ -28,6 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use super::functions::{internal_in_keys, with_internal};
 use super::scan_codec;
+use crate::common::traverse::Traverse;
 use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::functions;
@@ -227,7 +228,7 @@ impl PhysicalProtoConverterExtension for Sending {
         expr: &Arc<dyn PhysicalExpr>,
         codec: &dyn PhysicalExtensionCodec,
     ) -> Result<PhysicalExprNode> {
-        let valued = Arc::clone(expr).transform(|expr| {
+        let valued = Arc::clone(expr).transform_up(|expr| {
             if !expr.is::<ScalarSubqueryExpr>() {
                 return Ok(Transformed::no(expr));
             }

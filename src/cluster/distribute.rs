@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::logical_expr::JoinType;
@@ -32,6 +32,7 @@ use datafusion::physical_plan::{
 };
 
 use super::{functions, scan_codec};
+use crate::common::traverse::Traverse;
 use crate::exec::window::calls::window_calls;
 
 /// Operators that were looked at: what a task gives of its partitions does not depend on others.

@@ -7,7 +7,7 @@ use ballista_core::JobId;
 use ballista_core::execution_plans::UnresolvedShuffleExec;
 use ballista_scheduler::planner::{DefaultDistributedPlanner, DistributedPlanner};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
@@ -15,6 +15,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitio
 
 use super::distribute::{self, Placement};
 use crate::common::error::{Error, Result};
+use crate::common::traverse::Traverse;
 use crate::exec::stage_graph::{Exchange, StageGraph};
 use crate::explain::stages::{keys_of, order_of, stage_of};
 

@@ -7,10 +7,12 @@ use ballista_core::JobId;
 use ballista_core::execution_plans::{RangeShuffleReaderExec, ShuffleReaderExec};
 use ballista_core::serde::decode_protobuf;
 use ballista_core::serde::scheduler::Action;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, plan_err};
 use datafusion::physical_plan::ExecutionPlan;
 use tonic::Status;
+
+use crate::common::traverse::Traverse;
 
 /// Refuses a task that would write or read rows outside an executor's own folder.
 pub(super) fn check_task(job_id: &JobId, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {

@@ -9,7 +9,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use ballista_core::execution_plans::ShuffleReaderExec;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result, internal_err, plan_err};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::source::ParquetSource;
@@ -39,6 +39,7 @@ use super::distribute;
 use super::executor::Host;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::notes::Notes;
+use crate::common::traverse::Traverse;
 use crate::dataset::provider::CaselessAdapterFactory;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
 use crate::formats::archive::Entry as ArchiveEntry;

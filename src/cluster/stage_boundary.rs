@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use ballista_core::execution_plans::{ShuffleReaderExec, stats_for_partitions};
 use datafusion::arrow::error::ArrowError;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DataFusionError, Result, Statistics, exec_err, internal_err};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
@@ -23,6 +23,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use tokio::sync::watch;
 
 use super::compact::{compact_strings, detach_buffers};
+use crate::common::traverse::Traverse;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

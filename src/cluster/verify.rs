@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig, FileScanConfigBuilder};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::TaskContext;
@@ -15,6 +15,7 @@ use super::client::Cluster;
 use super::distribute::{self, Placement};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, Notes};
+use crate::common::traverse::Traverse;
 use crate::exec::progress::RemoteProgress;
 use crate::formats::file_source::RowSource;
 use crate::optimizer;

@@ -22,6 +22,7 @@ pub(crate) mod string_view;
 pub(crate) mod table_words;
 pub(crate) mod terminal;
 pub(crate) mod time_zone;
+pub(crate) mod traverse;
 pub(crate) mod units;
 pub(crate) mod window;
 pub(crate) mod zone_offsets;

@@ -3,10 +3,11 @@
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::MemTable;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::dataset::provider::file_bytes;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
@@ -27,7 +28,7 @@ pub(super) fn comes_in_order(plan: &LogicalPlan, ties: Ties) -> bool {
 /// The share of all that a plan reads, if a function asks for rows in an order that the statement does not give.
 fn share_if_ordered(plan: &LogicalPlan) -> Option<f64> {
     let (mut asks, mut share) = (false, Some(0.0));
-    let seen = plan.apply_with_subqueries(|node| {
+    let seen = plan.apply_deep(|node| {
         if let LogicalPlan::TableScan(scan) = node {
             share = share.and_then(|share| Some(share + share_of(scan)?));
         }

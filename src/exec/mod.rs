@@ -58,12 +58,14 @@ use std::time::{Duration, Instant};
 
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateInputMode, AggregateMode};
+
+use crate::common::traverse::Traverse;
 
 pub(crate) type Expr = Arc<dyn PhysicalExpr>;
 

@@ -9,8 +9,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::hash_join::SharedHashJoinExec;
+use crate::common::traverse::Traverse;
 use crate::functions::registry::{Property, has_property};
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Result, internal_err};
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use datafusion::common::Statistics;
 use datafusion::common::stats::Precision;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -29,6 +29,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitio
 
 use super::expr;
 use super::operator::{describe, file_fallback_mark, scan_of, skip_wrappers};
+use crate::common::traverse::Traverse;
 use crate::common::units::{format_bytes, format_counted};
 use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
 use crate::exec::external_sort::SortedMergeExec;

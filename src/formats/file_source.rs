@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{Fields, Schema};
 use datafusion::common::Statistics;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::config::ConfigOptions;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::{
@@ -43,6 +43,7 @@ use super::prefetch::{Prefetcher, SharedExtents};
 use super::source_file::SourceFile;
 use super::{FileLayout, FilePart, ReadRequest, Wanted};
 use crate::common::notes::{Counts, Notes};
+use crate::common::traverse::Traverse;
 
 /// What bytes read are counted as among the metrics of a scan; DataFusion calls them so, too.
 pub(crate) const READ_BYTES: &str = "bytes_scanned";

@@ -13,6 +13,7 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, SubqueryAlias};
 
 use super::{any_expr, any_node};
+use crate::common::traverse::TraverseSubqueries;
 use crate::exec::recursive_cte::WorkTable;
 use crate::functions::registry::{Property, has_property};
 
@@ -31,7 +32,7 @@ pub(crate) fn is_volatile(plan: &LogicalPlan) -> bool {
 pub(crate) fn may_vary(plan: &LogicalPlan) -> bool {
     let mut varies = false;
     // The closure does not fail.
-    let _ = plan.apply_with_subqueries(|node| {
+    let _ = plan.apply_deep(|node| {
         varies |= matches!(node, LogicalPlan::Limit(_))
             || any_expr(node, |expr| Ok(is_volatile_call(expr)))?;
         Ok(if marker_id(node).is_some() {
@@ -70,7 +71,7 @@ fn marker_id(node: &LogicalPlan) -> Option<usize> {
 /// The innermost marked plan that would be evaluated more than once, and its id.
 pub(crate) fn next_repeated(plan: &LogicalPlan) -> Result<Option<(usize, LogicalPlan)>> {
     let (mut copies, mut has_loop) = (BTreeMap::new(), false);
-    plan.apply_with_subqueries(|node| {
+    plan.apply_deep(|node| {
         has_loop |= matches!(node, LogicalPlan::RecursiveQuery(_))
             || node.contains_outer_reference()
             || any_expr(node, |expr| {

@@ -6,11 +6,12 @@
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
 
 use super::{any_expr, any_node};
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::bounds::estimates::amplifies;
 use crate::functions::bounds::size::{Views, scalar_bytes};
 use crate::functions::bounds::size_check::add_size_check;
@@ -26,7 +27,7 @@ pub(super) fn add_size_checks(plan: LogicalPlan) -> Result<LogicalPlan> {
     if !any_node(&plan, |node| any_expr(node, |expr| Ok(is_source(expr))))? {
         return Ok(plan);
     }
-    plan.transform_up_with_subqueries(|node| {
+    plan.transform_up_deep(|node| {
         if !matches!(
             node,
             LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::Aggregate(_)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DFSchema, DFSchemaRef, Result};
 use datafusion::logical_expr::expr::{Cast, TryCast};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
@@ -11,6 +11,8 @@ use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Operator};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
+
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 
 pub(super) type Plan = Arc<dyn ExecutionPlan>;
 
@@ -85,7 +87,7 @@ pub(super) fn rewrite_exprs(
     is_wanted: fn(&Expr) -> bool,
     change: impl Fn(Expr, &DFSchema) -> Result<Transformed<Expr>>,
 ) -> Result<LogicalPlan> {
-    plan.transform_up_with_subqueries(|plan| {
+    plan.transform_up_deep(|plan| {
         if !any_expr(&plan, |expr| Ok(is_wanted(expr)))? {
             return Ok(Transformed::no(plan));
         }
@@ -105,7 +107,7 @@ pub(crate) fn any_node(
     mut is_it: impl FnMut(&LogicalPlan) -> Result<bool>,
 ) -> Result<bool> {
     let mut is_found = false;
-    plan.apply_with_subqueries(|node| {
+    plan.apply_deep(|node| {
         is_found = is_found || is_it(node)?;
         Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
     })?;

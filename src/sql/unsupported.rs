@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::expr::{AggregateFunction, Cast, TryCast};
 use datafusion::logical_expr::{
@@ -24,6 +24,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::binder::CUBE_KEYS_MAX;
 use super::desugar::to_char::unknown_pattern;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::operators;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::{compares, schema_within};
@@ -120,7 +121,7 @@ fn check_column(column: &ColumnDef) -> Result<()> {
 /// # Errors
 /// When there is such a comparison, order or call.
 pub(crate) fn check_plan(plan: &LogicalPlan) -> Result<()> {
-    let checked = plan.apply_with_subqueries(|node| {
+    let checked = plan.apply_deep(|node| {
         let schema = schema_within(node)?;
         let mut error = None;
         node.apply_expressions(|expr| {

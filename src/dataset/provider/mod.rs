@@ -41,6 +41,7 @@ use super::options::ReadOptions;
 use super::pruning::FilePruner;
 use super::{Dataset, DatasetFile};
 use crate::common::notes::Counts;
+use crate::common::traverse::Traverse;
 use crate::formats::Wanted;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::file_source::{FilePlan, RowSource};
@@ -278,7 +279,6 @@ fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileG
 
 /// Whether an expression holds a query, or a column of the query around its own.
 pub(crate) fn contains_subquery(filter: &Expr) -> bool {
-    use datafusion::common::tree_node::TreeNode;
     filter
         .exists(|expr| {
             Ok(matches!(

@@ -8,7 +8,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::LazyLock;
 
 use datafusion::catalog::TableProvider;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::source_as_provider;
 use datafusion::execution::session_state::SessionState;
@@ -20,6 +20,7 @@ use datafusion::sql::sqlparser::ast::Expr as SqlExpr;
 use regex::bytes::{Captures, Regex};
 
 use crate::common::error::Result;
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::dataset::Dataset;
 #[cfg(feature = "delta")]
 use crate::dataset::delta::DeltaTable;
@@ -47,7 +48,7 @@ pub(super) fn find_volatility(
         return Ok(Some("the program has registered functions".into()));
     }
     let mut found = None;
-    query.apply_with_subqueries(|node| {
+    query.apply_deep(|node| {
         node.apply_expressions(|expr| {
             expr.apply(|expr| {
                 if let Expr::ScalarFunction(call) = expr
@@ -72,7 +73,7 @@ pub(super) async fn compute_fingerprint(
     locations: &[Source],
 ) -> Result<Option<String>> {
     let mut tables = Vec::new();
-    query.apply_with_subqueries(|node| {
+    query.apply_deep(|node| {
         if let LogicalPlan::TableScan(scan) = node {
             tables.push(source_as_provider(&scan.source)?);
         }

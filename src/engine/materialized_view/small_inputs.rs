@@ -12,6 +12,7 @@ use datafusion::logical_expr::{JoinType, LogicalPlan};
 
 use super::memory_table;
 use crate::common::error::Result;
+use crate::common::traverse::TraverseSubqueries;
 use crate::dataset::provider::{file_bytes, file_count};
 use crate::engine::forward::relabel;
 use crate::engine::planner::Planner;
@@ -27,7 +28,7 @@ pub(super) async fn read_small_inputs(
     mut plan: LogicalPlan,
 ) -> Planning<LogicalPlan> {
     let mut inputs = Vec::new();
-    plan.apply_with_subqueries(|node| {
+    plan.apply_deep(|node| {
         if let LogicalPlan::Aggregate(aggregate) = node {
             find_small_inputs(&aggregate.input, &mut inputs);
         }
@@ -82,7 +83,7 @@ fn find_small_inputs(mut node: &LogicalPlan, found: &mut Vec<LogicalPlan>) {
 /// The number of files of the largest table in a plan, and the bytes of all its files.
 fn size(plan: &LogicalPlan) -> (usize, u64) {
     let (mut count, mut len_bytes) = (0, 0_u64);
-    let _ = plan.apply_with_subqueries(|node| {
+    let _ = plan.apply_deep(|node| {
         if let LogicalPlan::TableScan(scan) = node
             && let Ok(table) = source_as_provider(&scan.source)
         {

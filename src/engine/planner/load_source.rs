@@ -9,6 +9,7 @@ use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
 
 use crate::common::error::{Error, Result};
+use crate::common::traverse::TraverseSubqueries;
 use crate::dataset::provider::DatasetTable;
 use crate::dataset::subset::FileSubset;
 use crate::formats::csv::reject::OnError;
@@ -56,7 +57,6 @@ impl LoadSource {
 
 fn contains(plan: &LogicalPlan, is_wanted: impl Fn(&LogicalPlan) -> bool) -> bool {
     use TreeNodeRecursion::{Continue, Stop};
-    let found =
-        plan.apply_with_subqueries(|node| Ok(if is_wanted(node) { Stop } else { Continue }));
+    let found = plan.apply_deep(|node| Ok(if is_wanted(node) { Stop } else { Continue }));
     matches!(found, Ok(Stop))
 }

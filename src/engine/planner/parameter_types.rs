@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::{Cast, Expr as LogicalExpr, LogicalPlan, TryCast};
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
@@ -16,6 +16,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::{Planner, Request};
 use crate::common::error::Result;
 use crate::common::notes::Notes;
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::engine::description::ParameterTypes;
 use crate::engine::params::Params;
 use crate::engine::statement::{Mode, Statement};
@@ -52,7 +53,7 @@ pub(in crate::engine) async fn infer_parameter_types(
         && let Ok(plan) = plan_for_types(planner, query, request).await
     {
         // The closures do not fail.
-        let _ = plan.apply_with_subqueries(|node| {
+        let _ = plan.apply_deep(|node| {
             node.apply_expressions(|expr| {
                 if matches!(node, LogicalPlan::Limit(_)) {
                     record_placeholder(&mut types, expr, &DataType::Int64);

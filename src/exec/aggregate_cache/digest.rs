@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use datafusion::DATAFUSION_VERSION;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::Volatility;
 use datafusion::physical_expr::expressions::{
     BinaryExpr, CaseExpr, CastExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, LambdaExpr,
@@ -19,6 +18,7 @@ use datafusion::physical_expr::expressions::{
 use datafusion::physical_expr::{HigherOrderFunctionExpr, PhysicalExpr, ScalarFunctionExpr};
 use twox_hash::XxHash64;
 
+use crate::common::traverse::Traverse;
 use crate::exec::expr::is_wrapper;
 use crate::functions::registry::is_cacheable;
 

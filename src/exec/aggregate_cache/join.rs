@@ -8,12 +8,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::JoinType;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::physical_plan::ExecutionPlan;
 use twox_hash::XxHash64;
+
+use crate::common::traverse::Traverse;
 
 /// The other input of a join is read for every refresh, so it must not be longer than this.
 pub(crate) const SMALL_INPUT_LEN_MAX_BYTES: u64 = 32 << 20;

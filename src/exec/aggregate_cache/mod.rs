@@ -29,7 +29,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::error::Result;
@@ -48,6 +48,7 @@ use parking_lot::Mutex;
 
 use super::phase;
 use crate::common::notes::Notes;
+use crate::common::traverse::Traverse;
 use crate::formats::file_source::{FilePlan, READ_BYTES, SkippedRanges};
 use crate::formats::parquet::ParquetReaderFactory;
 use crate::storage::disk_cache::DiskCache;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::logical_expr::sort_properties::ExprProperties;
 use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Column, lit};
@@ -20,6 +20,7 @@ use datafusion::physical_expr_common::physical_expr::is_volatile;
 use super::memoize::MemoizedExpr;
 use super::{decimal, greatest_least, subscript, temporal};
 use crate::common::cpu::with_best_instructions;
+use crate::common::traverse::Traverse;
 use crate::exec::Expr;
 
 /// Computes an expression from the values of its children, or declines.

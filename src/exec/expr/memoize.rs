@@ -19,7 +19,7 @@ use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::Result;
 use datafusion::common::hash_utils::RandomState;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::{ColumnarValue, Operator, Volatility};
 use datafusion::physical_expr::expressions::{BinaryExpr, Column, LikeExpr, Literal};
 use datafusion::physical_expr::utils::collect_columns;
@@ -27,6 +27,7 @@ use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
 use super::conjunction::ConjunctionExpr;
 use super::with_fast_parts;
+use crate::common::traverse::Traverse;
 use crate::exec::remap_columns;
 use crate::formats::dictionary_codes::Codes;
 use crate::functions::registry::{Property, has_property, is_built_in};

@@ -17,10 +17,11 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 
 use self::substring_search::SubstringSearchExpr;
 use super::Expr;
+use crate::common::traverse::Traverse;
 
 /// Whether an expression always has the value of its only child, and hashes as that does.
 pub(crate) fn is_wrapper(expr: &Expr) -> bool {

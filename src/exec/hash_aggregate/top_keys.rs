@@ -14,7 +14,6 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::{SortOptions, filter_record_batch, take};
 use datafusion::arrow::row::{OwnedRow, RowConverter, SortField};
 use datafusion::common::cast::as_boolean_array;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{
@@ -30,6 +29,7 @@ use parking_lot::Mutex;
 use super::filters::passing;
 use super::table::Rows;
 use super::{HashAggregateExec, Plan};
+use crate::common::traverse::Traverse;
 use crate::exec::Expr;
 
 /// The largest N for which keys are kept.

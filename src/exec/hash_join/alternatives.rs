@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::JoinSide;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::expressions::{BinaryExpr, IsNullExpr};
 use datafusion::physical_expr::{HigherOrderFunctionExpr, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::joins::utils::JoinFilter;
 
+use crate::common::traverse::Traverse;
 use crate::exec::Expr;
 use crate::exec::range_join::over_input;
 

@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::physical_expr::expressions::{CastExpr, Column};
 
+use crate::common::traverse::Traverse;
 use crate::exec::Expr;
 use crate::exec::expr::field_usage::field_access;
 use crate::formats::parquet::ParquetLayout;

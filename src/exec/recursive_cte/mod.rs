@@ -18,7 +18,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{BooleanArray, RecordBatch};
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::arrow::datatypes::SchemaRef;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::common::{DataFusionError, Result, internal_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
@@ -43,6 +43,7 @@ pub(crate) use self::keyed_rows::ColumnRole;
 use self::keyed_rows::{KeyedRows, has_key};
 pub(crate) use self::work_table::{Iterations, WorkTable, WorkTableScanExec};
 use super::{Expr, YieldTimer};
+use crate::common::traverse::Traverse;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

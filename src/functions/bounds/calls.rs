@@ -10,7 +10,7 @@ use datafusion::arrow::array::{Array, ArrayRef, RecordBatch};
 use datafusion::arrow::compute::concat;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::logical_expr::interval_arithmetic::Interval;
 use datafusion::logical_expr::preimage::PreimageResult;
@@ -23,6 +23,7 @@ use datafusion::logical_expr::{
 
 use super::size::{Views, value_bytes};
 use super::{Bounds, estimates, lambdas};
+use crate::common::traverse::Traverse;
 use crate::functions::registry::{Property, has_property, is_in_catalog};
 use crate::functions::{list, string};
 

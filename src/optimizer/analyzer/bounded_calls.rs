@@ -10,6 +10,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::AnalyzerRule;
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::functions::bounds::calls::{bound_calls, needs_bounds};
 use crate::optimizer::any_expr;
 
@@ -22,11 +23,9 @@ impl AnalyzerRule for BoundedCalls {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(|node| {
-            match any_expr(&node, |expr| Ok(needs_bounds(expr)))? {
-                true => node.map_expressions(bound_calls),
-                false => Ok(Transformed::no(node)),
-            }
+        plan.transform_up_deep(|node| match any_expr(&node, |expr| Ok(needs_bounds(expr)))? {
+            true => node.map_expressions(bound_calls),
+            false => Ok(Transformed::no(node)),
         })
         .data()
     }

@@ -6,11 +6,12 @@
 //! coercion, which inserts the casts.
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, cast, lit};
 
+use crate::common::traverse::Traverse;
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
 

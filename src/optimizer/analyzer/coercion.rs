@@ -13,7 +13,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::types::{Decimal128Type, Decimal256Type, DecimalType};
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRewriter};
+use datafusion::common::tree_node::{self, Transformed, TransformedResult, TreeNodeRewriter};
 use datafusion::common::{Column, DFSchema, Result, ScalarValue};
 use datafusion::logical_expr::expr::{InList, InSubquery};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
@@ -25,6 +25,7 @@ use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 
 use super::time_zones::compare_dates_as_instants;
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::conditional::string_literals::cast_literals;
 use crate::functions::operators;
 use crate::functions::registry::{Property, has_property};
@@ -40,7 +41,7 @@ impl AnalyzerRule for CoerceTypes {
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
         let mut has_changed = false;
-        plan.transform_up_with_subqueries(|plan| {
+        plan.transform_up_deep(|plan| {
             let plan = match plan {
                 LogicalPlan::Union(union) => {
                     let before = Arc::clone(&union.schema);

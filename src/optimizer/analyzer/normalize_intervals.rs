@@ -27,6 +27,7 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::AnalyzerRule;
 
 use crate::common::error::Error;
+use crate::common::traverse::TraverseSubqueries;
 use crate::common::units::HIDDEN;
 use crate::functions::operators::length_of_interval;
 use crate::functions::registry::{Property, has_property};
@@ -42,7 +43,7 @@ impl AnalyzerRule for NormalizeIntervals {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(|node| {
+        plan.transform_up_deep(|node| {
             let schema = schema_within(&node)?;
             normalize_plan(node, &schema)
         })

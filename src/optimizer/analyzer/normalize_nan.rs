@@ -29,6 +29,7 @@ use datafusion::physical_expr::expressions::{
 };
 use datafusion::physical_plan::ExecutionPlan;
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::formats::canonical_nan;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::rule::OperatorRule;
@@ -44,7 +45,7 @@ impl AnalyzerRule for NormalizeNan {
     }
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(|plan| {
+        plan.transform_up_deep(|plan| {
             let schema = crate::optimizer::schema_within(&plan)?;
             crate::optimizer::with_expressions(plan, |expr| Ok(within(expr, &schema)))?
                 .transform_data(above)

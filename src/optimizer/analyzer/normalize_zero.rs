@@ -14,6 +14,8 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::AnalyzerRule;
 
+use crate::common::traverse::TraverseSubqueries;
+
 /// The rule.
 #[derive(Debug, Default)]
 pub(crate) struct NormalizeZero;
@@ -24,7 +26,7 @@ impl AnalyzerRule for NormalizeZero {
     }
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(|plan| {
+        plan.transform_up_deep(|plan| {
             let schema = crate::optimizer::schema_within(&plan)?;
             let plan = match plan {
                 LogicalPlan::Sort(mut sort) => {

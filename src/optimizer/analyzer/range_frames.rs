@@ -27,6 +27,7 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::AnalyzerRule;
 
 use super::time_zones::is_utc;
+use crate::common::traverse::TraverseSubqueries;
 use crate::functions::datetime::nanos_per;
 use crate::functions::operators::NANOS_PER_DAY;
 use crate::functions::window::general;
@@ -43,8 +44,7 @@ impl AnalyzerRule for RangeFrames {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(|node| use_groups(node)?.transform_data(rewrite_window))
-            .data()
+        plan.transform_up_deep(|node| use_groups(node)?.transform_data(rewrite_window)).data()
     }
 }
 

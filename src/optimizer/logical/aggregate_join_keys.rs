@@ -13,6 +13,7 @@ use datafusion::common::{Column, NullEquality, Result};
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, Join, JoinType, LogicalPlan};
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::cardinality::estimate;
 
 /// Moves the equalities with aggregate results from the keys of joins to their filters.
@@ -20,7 +21,7 @@ use crate::optimizer::cardinality::estimate;
 /// # Errors
 /// Those of walking a plan.
 pub(crate) fn move_to_filters(plan: LogicalPlan) -> Result<LogicalPlan> {
-    plan.transform_up_with_subqueries(|mut node| {
+    plan.transform_up_deep(|mut node| {
         let LogicalPlan::Join(join) = &mut node else { return Ok(Transformed::no(node)) };
         let Some(is_key) = group_key_mask(join) else { return Ok(Transformed::no(node)) };
         let mut conditions: Vec<Expr> = join.filter.take().into_iter().collect();

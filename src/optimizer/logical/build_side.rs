@@ -10,6 +10,7 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Projection};
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::cardinality::estimate;
 
 /// The plan with its build sides chosen; `None` if it has no join, or one without an estimate.
@@ -18,7 +19,7 @@ use crate::optimizer::cardinality::estimate;
 /// Those of building a plan.
 pub(crate) fn choose_build_sides(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
     let (mut has_joins, mut is_complete) = (false, true);
-    let chosen = plan.clone().transform_up_with_subqueries(|node| {
+    let chosen = plan.clone().transform_up_deep(|node| {
         let LogicalPlan::Join(join) = &node else { return Ok(Transformed::no(node)) };
         has_joins = true;
         match (weigh(&join.left), weigh(&join.right)) {

@@ -15,6 +15,7 @@ use datafusion::common::{Column, DFSchema, Result};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::{any_expr, any_node};
 
 /// More constants than this are kept from what stands above them.
@@ -34,7 +35,7 @@ pub(crate) fn is_wide(plan: &LogicalPlan) -> bool {
 pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> {
     let mut counts: HashMap<LogicalPlan, usize> = HashMap::new();
     let mut is_recursive = false;
-    plan.apply_with_subqueries(|node| {
+    plan.apply_deep(|node| {
         is_recursive |= matches!(node, LogicalPlan::RecursiveQuery(_));
         if aggregate_of(node).is_some() && !depends_on_its_place(node)? {
             *counts.entry(node.clone()).or_default() += 1;
@@ -47,7 +48,7 @@ pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> 
     if is_recursive || counts.is_empty() {
         return Ok(found);
     }
-    plan.apply_with_subqueries(|node| {
+    plan.apply_deep(|node| {
         // A filter is included if every use of the aggregate has it.
         let count = aggregate_of(node).and_then(|aggregate| counts.get(aggregate));
         if count.is_some() && count == counts.get(node) {
@@ -97,7 +98,7 @@ pub(crate) fn replace_with_table(
 ) -> Result<LogicalPlan> {
     let source = provider_as_source(table);
     let mut use_count = 0;
-    let plan = plan.transform_down_with_subqueries(|node| {
+    let plan = plan.transform_down_deep(|node| {
         if !is_replaced(&node) {
             return Ok(Transformed::no(node));
         }

@@ -14,6 +14,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, HashMap, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::common::units::STRUCT_FIELD;
 
 /// Splits the projections that compute a struct or map repeatedly.
@@ -21,7 +22,7 @@ use crate::common::units::STRUCT_FIELD;
 /// # Errors
 /// Those of walking a plan.
 pub(crate) fn compute_once(plan: LogicalPlan) -> Result<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
+    plan.transform_up_deep(|node| {
         let LogicalPlan::Projection(projection) = &node else { return Ok(Transformed::no(node)) };
         Ok(match split_projection(projection)? {
             Some(split) => Transformed::yes(LogicalPlan::Projection(split)),

@@ -25,6 +25,7 @@ use datafusion::logical_expr::{
     cast,
 };
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::functions::aggregate::partial_state::Decomposed;
 use crate::optimizer::cardinality::estimate;
 
@@ -44,7 +45,7 @@ const CACHE_MISS_FACTOR: f64 = 3.0;
 /// # Errors
 /// Those of building a plan.
 pub(crate) fn aggregate_before_joins(plan: LogicalPlan) -> Result<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| {
+    plan.transform_up_deep(|node| {
         let LogicalPlan::Aggregate(aggregate) = &node else { return Ok(Transformed::no(node)) };
         let Some(placement) = choose_placement(aggregate) else { return Ok(Transformed::no(node)) };
         Ok(split(aggregate, &placement)?.map_or(Transformed::no(node), Transformed::yes))

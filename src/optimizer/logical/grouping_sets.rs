@@ -15,11 +15,12 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, Result, ScalarValue};
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Projection, Union, lit};
 
 use super::common_subplan::depends_on_its_place;
+use crate::common::traverse::Traverse;
 use crate::functions::aggregate::partial_state::Decomposed;
 use crate::optimizer::any_node;
 use crate::optimizer::cardinality::estimate;

@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
 };
 
 use super::common_subplan::depends_on_its_place;
+use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::cardinality::estimate;
 
 /// Fewer rows are put into a hash table in less time than the second subquery takes to start.
@@ -30,7 +31,7 @@ const RATIO_MIN: f64 = 4.0;
 /// # Errors
 /// Those of building a plan.
 pub(crate) fn use_plain_anti_joins(plan: LogicalPlan) -> Result<LogicalPlan> {
-    plan.transform_up_with_subqueries(|node| match node {
+    plan.transform_up_deep(|node| match node {
         LogicalPlan::Join(join) if is_worthwhile(&join) && !depends_on_its_place(&join.right)? => {
             rewrite(join).map(Transformed::yes)
         }

@@ -8,9 +8,10 @@
 use std::collections::HashSet;
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, TableScanBuilder};
 
+use crate::common::traverse::Traverse;
 use crate::optimizer::{any_expr, any_node};
 
 type Names = HashSet<String>;

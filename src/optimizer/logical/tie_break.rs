@@ -7,10 +7,11 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Column, Result};
 use datafusion::logical_expr::{Distinct, Expr, FetchType, LogicalPlan, Sort, SortExpr};
 
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::exec::ordered_coalesce::HEAD_ROWS_MAX;
 use crate::functions::registry::{Property, has_property};
 
@@ -38,7 +39,7 @@ pub(crate) fn break_ties(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
             _ => Ok(Transformed::no(node)),
         }
     };
-    let plan = plan.transform_up_with_subqueries(below_limits).data()?;
+    let plan = plan.transform_up_deep(below_limits).data()?;
     if ties == Ties::All { in_one_order(plan, ties).data() } else { Ok(plan) }
 }
 
@@ -54,7 +55,7 @@ fn are_left(plan: &LogicalPlan) -> bool {
             matches!(expr, Expr::AggregateFunction(call) if !has_property(call.func.name(), Property::OrderInsensitive)),
         )
     };
-    let seen = plan.apply_with_subqueries(|node| {
+    let seen = plan.apply_deep(|node| {
         let chooses = match node {
             LogicalPlan::Limit(limit) => !has_one_order(&limit.input),
             LogicalPlan::Aggregate(groups) => {

@@ -4,7 +4,7 @@
 //!
 //! Invariant: an operator that is not known here uses all of its input.
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{JoinSide, Result};
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
@@ -22,6 +22,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::unnest::UnnestExec;
 
+use crate::common::traverse::Traverse;
 use crate::exec::expr::field_usage::FieldUsage;
 use crate::exec::parquet_scan::SelectiveParquetSource;
 use crate::exec::partitioned_top_n::PartitionedTopNExec;

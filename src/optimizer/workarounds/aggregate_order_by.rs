@@ -7,11 +7,12 @@
 use std::sync::Arc;
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, SortExpr};
 
+use crate::common::traverse::Traverse;
 use crate::functions::registry::{Property, has_property, is_cacheable};
 use crate::optimizer::rule::AggregateRule;
 

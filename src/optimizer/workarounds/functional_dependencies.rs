@@ -19,6 +19,7 @@ use datafusion::common::{
 use datafusion::logical_expr::{Aggregate, Distinct, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::any_node;
 
 /// Before a rule that relies on keys: leaves an aggregate only its group key, and UNNEST no key.
@@ -74,7 +75,7 @@ pub(crate) fn distinct(
 }
 
 fn with_own_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    plan.transform_up_with_subqueries(|node| {
+    plan.transform_up_deep(|node| {
         Ok(Transformed::yes(match node.recompute_schema()? {
             LogicalPlan::Aggregate(mut aggregate) => {
                 aggregate.schema = Arc::new(with_own_key(&aggregate)?);

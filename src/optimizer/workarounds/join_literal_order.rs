@@ -11,6 +11,8 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Operator};
 use datafusion::optimizer::AnalyzerRule;
 
+use crate::common::traverse::TraverseSubqueries;
+
 /// The rule.
 #[derive(Debug, Default)]
 pub(crate) struct JoinLiteralOrder;
@@ -21,7 +23,7 @@ impl AnalyzerRule for JoinLiteralOrder {
     }
 
     fn analyze(&self, plan: LogicalPlan, _config: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_with_subqueries(|plan| {
+        plan.transform_up_deep(|plan| {
             crate::optimizer::with_expressions(plan, |expr| Ok(move_literal_right(expr)))
         })
         .data()

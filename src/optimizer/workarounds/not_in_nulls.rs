@@ -10,13 +10,14 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::utils::{split_conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Projection, try_cast};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
+use crate::common::traverse::Traverse;
 use crate::optimizer::analyzer::decorrelate::builders::filter;
 use crate::optimizer::analyzer::decorrelate::membership;
 

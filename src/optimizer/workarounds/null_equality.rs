@@ -8,10 +8,12 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{NullEquality, Result};
 use datafusion::logical_expr::{JoinType, LogicalPlan, Projection};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 
 /// Rewrites by a rule that would mix the two.
 pub(crate) fn rewrite(
@@ -30,7 +32,7 @@ pub(crate) fn rewrite(
         return rule.rewrite(plan, config);
     }
     crate::optimizer::trace::record_rule("null_equality");
-    let isolated = plan.transform_up_with_subqueries(|node| match equates_nulls(&node) {
+    let isolated = plan.transform_up_deep(|node| match equates_nulls(&node) {
         true => isolate_join(node),
         false => Ok(Transformed::no(node)),
     });

@@ -2,10 +2,11 @@
 //! false instead of NULL for a NULL string. The empty pattern matches the same strings and is
 //! simplified correctly, so it takes the place of `.*`.
 
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, lit, when};
 
+use crate::common::traverse::Traverse;
 use crate::optimizer::rule::ExprRule;
 
 /// The rule. It runs before type coercion, which then gives the new pattern its type.

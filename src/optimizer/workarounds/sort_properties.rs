@@ -14,12 +14,13 @@ use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::union::UnionExec;
 
+use crate::common::traverse::Traverse;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::window::calls::window_calls;
 use crate::optimizer::{OperatorRule, Plan};

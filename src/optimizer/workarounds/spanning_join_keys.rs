@@ -10,6 +10,7 @@ use datafusion::logical_expr::{Expr, JoinType, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use super::null_equality::{self, isolate_join};
+use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::{any_node, trace};
 
 /// Applies the rule, with its other guard, to a whole plan.
@@ -20,7 +21,7 @@ pub(crate) fn rewrite(
 ) -> Result<Transformed<LogicalPlan>> {
     if any_node(&plan, |node| Ok(has_spanning_key(node)))? {
         trace::record_rule("spanning_join_keys");
-        let isolated = plan.transform_up_with_subqueries(|node| match has_spanning_key(&node) {
+        let isolated = plan.transform_up_deep(|node| match has_spanning_key(&node) {
             true => isolate_join(node),
             false => Ok(Transformed::no(node)),
         });

@@ -5,10 +5,11 @@
 //! cast inside an identity function.
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator};
 
+use crate::common::traverse::Traverse;
 use crate::functions::math::range_check;
 use crate::optimizer::ExprRule;
 

@@ -8,6 +8,7 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
+use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::with_expressions;
 
 /// Applies the rule, and removes the aliases within the keys of windows.
@@ -20,7 +21,7 @@ pub(crate) fn rewrite(
     if !rewritten.transformed {
         return Ok(rewritten);
     }
-    let plan = rewritten.data.transform_up_with_subqueries(|node| match node {
+    let plan = rewritten.data.transform_up_deep(|node| match node {
         LogicalPlan::Window(_) => with_expressions(node, |expr| Ok(remove_key_aliases(expr))),
         other => Ok(Transformed::no(other)),
     })?;

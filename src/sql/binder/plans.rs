@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, DFSchemaRef, NullEquality, TableReference};
 use datafusion::logical_expr::{
     EmptyRelation, Expr, Filter, Join, JoinConstraint, JoinType, Limit, LogicalPlan, Projection,
@@ -13,6 +13,7 @@ use datafusion::logical_expr::{
 };
 
 use super::Result;
+use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
 use crate::optimizer::analyzer::decorrelate::outer_refs::{outer_columns, subquery_of};
 use crate::optimizer::cte_marker;

@@ -7,7 +7,6 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{Column, NullHandling, TableReference, UnnestOptions};
 use datafusion::logical_expr::expr::Unnest as UnnestExpr;
 use datafusion::logical_expr::{Expr, LogicalPlan, Unnest, cast, lit};
@@ -24,6 +23,7 @@ use super::select::{Clauses, check_no_aggregate};
 use super::select_list::{Item, Naming};
 use super::{Binder, Result};
 use crate::common::error::{Error, ErrorCode};
+use crate::common::traverse::Traverse;
 use crate::functions::errors::wrong_argument_type;
 use crate::sql::ast::inspect::{arguments, is_called, positional};
 

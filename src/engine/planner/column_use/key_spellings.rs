@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Case, Expr, LogicalPlan, cast, lit, try_cast};
 
 use super::InferredColumn;
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::dataset::hive_partitions::keys_in;
 use crate::engine::planner::lineage::{Origin, StringOperand, Usage};
 
@@ -45,9 +46,9 @@ pub(super) fn restore_spellings(
             None => Ok(Transformed::no(child)),
         })
     };
-    let rewritten = plan.clone().transform_up_with_subqueries(|node| {
-        node.map_expressions(|expr| expr.transform_down(&mut replace))
-    })?;
+    let rewritten = plan
+        .clone()
+        .transform_up_deep(|node| node.map_expressions(|expr| expr.transform_down(&mut replace)))?;
     // An equal expression in another part of the statement may refer to another column.
     let is_unambiguous = |(site, lookup): &(&StringOperand, Expr)| {
         lookups.iter().all(|(other, its_lookup)| {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, Result, ScalarValue};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, lit};
@@ -11,6 +11,7 @@ use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, lit};
 use super::builders::{column, columns_of, filter, projected, seen_from_within};
 use super::outer_refs::{outer_columns, subquery_from, subquery_of};
 use super::{Decorrelator, is_constant};
+use crate::common::traverse::Traverse;
 use crate::optimizer::analyzer::volatile_calls::{contains_call, join_subquery_error};
 
 impl Decorrelator {

@@ -25,7 +25,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, DFSchemaRef, Result, ScalarValue, TableReference};
 use datafusion::error::DataFusionError;
 use datafusion::functions::expr_fn::coalesce;
@@ -41,6 +41,7 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::AnalyzerRule;
 
 use crate::common::error::Error;
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::common::units::HIDDEN;
 use crate::functions::single_row_check;
 use crate::optimizer::cte_marker::reads_work_table;
@@ -71,7 +72,7 @@ impl AnalyzerRule for Decorrelate {
             return Ok(plan);
         }
         let mut joiner = Decorrelator { made_count: 0 };
-        plan.transform_up_with_subqueries(|node| joiner.node(node.recompute_schema()?)).data()
+        plan.transform_up_deep(|node| joiner.node(node.recompute_schema()?)).data()
     }
 }
 
@@ -131,9 +132,7 @@ impl Domain {
             {
                 return Ok(Transformed::no(part));
             }
-            let plan = plan
-                .clone()
-                .transform_up_with_subqueries(|node| with_expressions(node, put_nested));
+            let plan = plan.clone().transform_up_deep(|node| with_expressions(node, put_nested));
             Ok(Transformed::yes(with_subquery(part, plan.data()?)))
         })
         .data()

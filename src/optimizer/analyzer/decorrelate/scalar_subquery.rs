@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions_aggregate::expr_fn::{first_value, max};
 use datafusion::logical_expr::expr::{Exists, InSubquery};
@@ -14,6 +14,7 @@ use datafusion::logical_expr::{
 
 use super::builders::{all_rows, column, columns_of, filter, projected, seen_from_within};
 use super::outer_refs::{outer_columns, subquery_from};
+use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
 use crate::functions::single_row_check;
 use crate::optimizer::analyzer::volatile_calls::is_per_outer_row;

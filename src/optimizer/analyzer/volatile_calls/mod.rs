@@ -15,7 +15,7 @@ mod sequences;
 use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Column, Result};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::utils::{
@@ -28,6 +28,7 @@ pub(crate) use self::outer_rows::is_per_outer_row;
 pub(crate) use self::parameters::join_subquery_error;
 use super::decorrelate::builders::{column, columns_of, filter, projected};
 use super::decorrelate::outer_refs::lateral_of;
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::common::units::HIDDEN;
 use crate::functions::annotation::{self, CALL_SITE};
 use crate::functions::list::higher_order::GIVEN;
@@ -51,12 +52,9 @@ impl AnalyzerRule for VolatileCalls {
             return Ok(plan);
         }
         let (plan, mut count) = (sequences::keep_in_place(plan)?, 0);
-        let plan = plan.transform_down_with_subqueries(|node| hoist(node, &mut count))?.data;
-        let plan = plan
-            .transform_up_with_subqueries(|node| parameters::bind_calls(node, &mut count))?
-            .data;
-        let plan =
-            plan.transform_up_with_subqueries(|node| outer_rows::correlate_calls(node, &mut count));
+        let plan = plan.transform_down_deep(|node| hoist(node, &mut count))?.data;
+        let plan = plan.transform_up_deep(|node| parameters::bind_calls(node, &mut count))?.data;
+        let plan = plan.transform_up_deep(|node| outer_rows::correlate_calls(node, &mut count));
         let is_annotated = |expr: &Expr| annotation::parts(expr, CALL_SITE).is_some();
         rewrite_exprs(plan.data()?, is_annotated, |expr, _| {
             Ok(match annotation::parts(&expr, CALL_SITE) {

@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, Result};
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
 };
 
 use super::{filter_above, join_subquery_error};
+use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::common::units::HIDDEN;
 use crate::functions::annotation::{self, CALL_SITE};
 use crate::optimizer::analyzer::decorrelate::builders::{column, columns_of, outer, projected};
@@ -106,7 +107,7 @@ fn correlate(
     let name = format!("{HIDDEN}occurrence{name_count}");
     *rows = number_rows(std::mem::take(rows), keys, &name)?;
     let number = outer(&Column::new_unqualified(name), rows.schema())?;
-    let changed = subquery.clone().transform_down_with_subqueries(|node| {
+    let changed = subquery.clone().transform_down_deep(|node| {
         if is_evaluated_once(&node)? {
             return Ok(Transformed::new(node, false, TreeNodeRecursion::Jump));
         }
@@ -155,7 +156,7 @@ fn is_volatile_subquery(expr: &Expr) -> Result<bool> {
 /// Whether a subquery has written calls outside of its uncorrelated parts.
 fn has_own_calls(subquery: &LogicalPlan) -> Result<bool> {
     let mut is_found = false;
-    subquery.apply_with_subqueries(|node| {
+    subquery.apply_deep(|node| {
         if is_evaluated_once(node)? {
             return Ok(TreeNodeRecursion::Jump);
         }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, DataFusionError, Result};
 use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
@@ -12,6 +12,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 
 use super::{contains_call, has_calls, is_call, replace, shared_column};
 use crate::common::error::Error;
+use crate::common::traverse::Traverse;
 use crate::functions::annotation::{self, CALL_SITE};
 use crate::functions::list::higher_order;
 use crate::optimizer::analyzer::decorrelate::outer_refs::subquery_of;

@@ -4,10 +4,11 @@
 use std::collections::HashMap;
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
+use crate::common::traverse::Traverse;
 use crate::functions::annotation::{self, CALL_SITE};
 use crate::optimizer::tree::{any_expr, any_node};
 

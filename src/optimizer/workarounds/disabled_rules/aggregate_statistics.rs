@@ -2,9 +2,9 @@
 //! DataFusion 55 goes on, and answers with the statistics of another aggregate further down.
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::physical_plan::aggregates::AggregateExec;
 
+use crate::common::traverse::Traverse;
 use crate::optimizer::Plan;
 
 pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {

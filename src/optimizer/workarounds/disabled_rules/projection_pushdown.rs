@@ -11,13 +11,14 @@
 use std::sync::Arc;
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_expr::HigherOrderFunctionExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use datafusion::physical_plan::joins::NestedLoopJoinExec;
 use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 
+use crate::common::traverse::Traverse;
 use crate::optimizer::Plan;
 
 /// Whether a plan has a nested loop join with a lambda.

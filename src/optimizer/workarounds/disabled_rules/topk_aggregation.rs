@@ -6,10 +6,10 @@
 //! group again whose key is NaN.
 
 use datafusion::common::Result;
-use datafusion::common::tree_node::TreeNode;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
 
+use crate::common::traverse::Traverse;
 use crate::exec::ordered_coalesce::HEAD_ROWS_MAX;
 use crate::optimizer::{Plan, has_windows};
 

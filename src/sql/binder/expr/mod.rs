@@ -19,7 +19,7 @@ mod window;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::common::DFSchema;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::expr::SetQuantifier;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult};
 use datafusion::logical_expr::{Case, Expr, cast, lit, try_cast};
@@ -28,6 +28,7 @@ use datafusion::sql::sqlparser::ast;
 use super::scope::{Input, Outer, Scope};
 use super::{Binder, Interrupt, Result, recurse};
 use crate::common::error::Error;
+use crate::common::traverse::Traverse;
 use crate::functions::cast::from_string::bytea_call;
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
