@@ -124,7 +124,7 @@ fn the_library_reads_no_environment_and_no_terminal() {
         }
         let code = code(&path);
         // COPY .. TO '/dev/stdout' asks for it.
-        let is_named = path.ends_with("output/commit/atomic_file.rs");
+        let is_named = path.ends_with("common/platform/files.rs");
         // `EngineBuilder::credentials_from_env` asks for it.
         let is_opt_in = path.ends_with("object_store/connect/environment.rs");
         for forbidden in ["std::env::var", "io::stdin()", "io::stdout()", "is_terminal", "println!"]
@@ -138,9 +138,33 @@ fn the_library_reads_no_environment_and_no_terminal() {
 }
 
 #[test]
+fn only_the_platform_modules_call_one_system() {
+    for path in sources(Path::new("src")) {
+        if path.iter().any(|name| name == "platform" || name == "allocator.rs") {
+            continue;
+        }
+        let code = code(&path);
+        let code = code.split("#[cfg(all(test").next().unwrap_or_default();
+        // The last three compile everywhere, but need help on Windows or macOS.
+        for name in [
+            "std::os::",
+            "libc::",
+            "rustix::",
+            "windows_sys::",
+            "fs::canonicalize",
+            ".canonicalize()",
+            ".sync_all()",
+        ] {
+            assert!(!code.contains(name), "{} uses {name}", path.display());
+        }
+    }
+}
+
+#[test]
 fn unsafe_code_is_confined_to_known_files() {
-    const KNOWN: [&str; 7] = [
+    const KNOWN: [&str; 8] = [
         "src/common/cpu.rs",
+        "src/common/platform",
         "src/common/string_store.rs",
         "src/common/string_view.rs",
         "src/formats/csv/simd",

@@ -249,7 +249,12 @@ pub(super) fn main(give_back_at_once: fn()) -> Option<std::process::ExitCode> {
         Role::Cluster { verb: Verb::Up { executors, port, jobs, limits, key } } => {
             up(executors, port, jobs.as_deref(), &limits, &key)
         }
-        Role::Cluster { verb: Verb::Key { file } } => Key::create(&file),
+        Role::Cluster { verb: Verb::Key { file } } => Key::create(&file).inspect(|()| {
+            if cfg!(windows) {
+                let note = "note: whoever can read the directory can read the key\n";
+                let _ = std::io::stderr().write_all(note.as_bytes());
+            }
+        }),
         Role::Submit { sql, output, at } => submit(sql, output, &at),
         Role::Jobs { at } => jobs(&at),
         Role::Job { id, wait, cancel, format, at } => job(id, wait, cancel, format, &at),

@@ -23,7 +23,9 @@ use std::process::ExitCode;
 use self::args::{Args, Color, NotesForm, ProgressArg};
 use crate::common::command_line;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::common::platform::root::PINS_DIRECTORIES;
 use crate::common::units::format_bytes;
+use crate::console::platform::process::{home, run_main};
 use crate::console::{Interrupt, ProgressForm, Report, Settings, is_dumb, terminal_width, watch};
 use crate::dataset::metadata_cache::MetadataCache;
 use crate::engine::Engine;
@@ -32,6 +34,15 @@ use crate::output::{TableOptions, UPRIGHT_LINES_MAX};
 use crate::shell::Files;
 use crate::storage::disk_cache::DiskCacheStats;
 use subcommands::Task;
+
+/// What the sandbox cannot guarantee on this system.
+const SANDBOX_CAVEAT: Option<&str> = match PINS_DIRECTORIES {
+    true => None,
+    false => Some(
+        "on this system, another program that creates links in an allowed directory can make a \
+         running statement leave it",
+    ),
+};
 
 /// Runs the command inside another program, once, and returns its exit code. `program` is the
 /// executable and the arguments that start the command in a new process.
@@ -52,6 +63,10 @@ pub fn main_hosted(
 /// If the arguments set a memory limit, it calls `give_back_at_once`, which should make the
 /// allocator return freed memory to the operating system immediately.
 pub fn main(give_back_at_once: fn()) -> ExitCode {
+    run_main(move || dispatch(give_back_at_once))
+}
+
+fn dispatch(give_back_at_once: fn()) -> ExitCode {
     // A mistake of ours is reported as an error of the statement, not as a panic's text.
     std::panic::set_hook(Box::new(|_| {}));
     #[cfg(feature = "cluster")]
@@ -97,6 +112,12 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
         settings.report.error(&error, None);
         error.kind()
     };
+    if let Some(caveat) = SANDBOX_CAVEAT
+        && !args.allowed_dirs.is_empty()
+        && !settings.report.json
+    {
+        settings.report.warn(caveat);
+    }
     let task = subcommands::parse_task(&args.sql, args.format.as_deref()).map_err(shown)?;
     compact::check_flags(args, matches!(task, Some(Task::Compact(_)))).map_err(shown)?;
     match &task {
@@ -314,11 +335,6 @@ fn rc_path() -> Option<PathBuf> {
 /// Where what was learned of files is kept: the XDG cache folder.
 fn cache_dir() -> Option<PathBuf> {
     own_dir("XDG_CACHE_HOME", ".cache")
-}
-
-/// The user's folder, if there is one.
-fn home() -> Option<PathBuf> {
-    std::env::var_os("HOME").map(PathBuf::from).filter(|home| home.is_absolute())
 }
 
 /// Our folder in one of the XDG base directories, which a variable may name.

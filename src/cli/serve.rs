@@ -14,6 +14,7 @@ use rand::distr::{Alphanumeric, SampleString};
 use super::network::{address, say};
 use crate::common::command_line;
 use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::platform::paths::canonicalize;
 use crate::common::units::{parse_bytes, parse_duration};
 use crate::console::Stops;
 use crate::engine::Engine;
@@ -202,6 +203,9 @@ fn serve(args: &Args) -> Result<()> {
         builder = builder.log(eprint_line);
     }
     let server = builder.start()?;
+    if let Some(caveat) = super::SANDBOX_CAVEAT {
+        eprint_line(&format!("note: {caveat}"));
+    }
 
     let access = if args.allow_writes { "writes are allowed" } else { "read-only" };
     say(&format!(
@@ -323,10 +327,10 @@ fn engine(args: &Args, limits: &Limits) -> Result<Engine> {
         ["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE", "GOOGLE_APPLICATION_CREDENTIALS"];
     secrets.extend(variables.iter().filter_map(std::env::var_os).map(PathBuf::from));
     secrets.push("/proc/self/environ".into());
-    let in_home = [".aws", ".azure", ".config/gcloud", ".ssh", ".pgpass", ".netrc"];
+    let in_home =
+        [".aws", ".azure", ".config/gcloud", "AppData/Roaming/gcloud", ".ssh", ".pgpass", ".netrc"];
     secrets.extend(super::home().iter().flat_map(|home| in_home.map(|name| home.join(name))));
-    let secrets: Vec<PathBuf> =
-        secrets.iter().filter_map(|path| path.canonicalize().ok()).collect();
+    let secrets: Vec<PathBuf> = secrets.iter().filter_map(|path| canonicalize(path).ok()).collect();
 
     std::env::set_current_dir(&directory).map_err(|error| {
         Error::usage(format!("cannot serve the directory {}: {error}", directory.display()))

@@ -23,6 +23,8 @@ use super::client::Cluster;
 use super::idempotence::is_idempotent;
 use super::tls::Key;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::common::platform::files::{sync_directory, sync_file};
+use crate::common::platform::rename::persist;
 use crate::storage::object_store;
 use crate::storage::sandbox::Sandbox;
 
@@ -173,11 +175,11 @@ impl Jobs {
         let text = serde_json::to_string(&record)
             .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?;
         let mut file = tempfile::NamedTempFile::new_in(&self.folder).map_err(cannot)?;
-        file.write_all(text.as_bytes()).and_then(|()| file.as_file().sync_all()).map_err(cannot)?;
-        file.persist(&path).map_err(|error| cannot(error.error))?;
+        file.write_all(text.as_bytes()).and_then(|()| sync_file(file.as_file())).map_err(cannot)?;
+        persist(file, &path, true).map_err(cannot)?;
         // If a power failure undid the rename, a job that has started would look new. Not every
         // system can sync a directory.
-        let _ = std::fs::File::open(&self.folder).and_then(|folder| folder.sync_all());
+        let _ = sync_directory(&self.folder);
         self.records.lock().insert(record.id, record);
         Ok(())
     }

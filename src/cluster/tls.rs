@@ -4,7 +4,6 @@
 //! The key is one file with a self-signed certificate and its private key, which every process has.
 //! Both ends of a connection present that certificate and trust no other, regardless of host names.
 
-use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,6 +21,8 @@ use tokio_rustls::rustls::{RootCertStore, ServerConfig, crypto};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Server, ServerTlsConfig};
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::files::{create_private_file, sync_file};
+use crate::common::platform::paths::canonicalize;
 
 /// The name in each certificate: it is the same for all hosts.
 const NAME: &str = "swath";
@@ -58,13 +59,9 @@ impl Key {
         let made = rcgen::generate_simple_self_signed([NAME.to_string()]);
         let made = made.map_err(|error| Error::data(format!("cannot generate a key: {error}")))?;
         let text = made.cert.pem() + &made.signing_key.serialize_pem();
-        let mut options = OpenOptions::new();
-        options.write(true).create_new(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let written = options.open(path).and_then(|mut file| {
+        let written = create_private_file(path).and_then(|mut file| {
             file.write_all(text.as_bytes())?;
-            file.sync_all()
+            sync_file(&file)
         });
         written.map_err(|error| match error.kind() {
             ErrorKind::AlreadyExists => {
@@ -80,7 +77,7 @@ impl Key {
     /// # Errors
     /// When the file cannot be read or is not a cluster key.
     pub fn read(path: &Path) -> Result<Self> {
-        let read = path.canonicalize().and_then(|path| Ok((std::fs::read(&path)?, path)));
+        let read = canonicalize(path).and_then(|path| Ok((std::fs::read(&path)?, path)));
         let (text, path) = read.map_err(|error| {
             Error::usage(format!("cannot read the cluster key {}: {error}", path.display()))
                 .with_code(ErrorCode::IoError)

@@ -14,6 +14,7 @@ pub(crate) mod nested_types;
 pub(crate) mod normalized_key;
 pub(crate) mod notes;
 pub(crate) mod parallel;
+pub(crate) mod platform;
 pub(crate) mod replaced;
 pub(crate) mod row_edits;
 pub(crate) mod sql_type;

@@ -2,12 +2,13 @@
 //!
 //! The third Ctrl-C exits immediately, except in the shell.
 
-use std::io::Write;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
+use super::platform::signals::Stops;
+use super::platform::terminal::Mode;
 use crate::engine::Handle;
 
 /// Passes signals on to the statement that runs.
@@ -20,8 +21,7 @@ struct State {
     presses: AtomicUsize,
     stays: AtomicBool,
     /// How the terminal was before a line editor had it.
-    #[cfg(unix)]
-    terminal: std::sync::OnceLock<rustix::termios::Termios>,
+    terminal: std::sync::OnceLock<Mode>,
 }
 
 impl Interrupt {
@@ -70,11 +70,8 @@ impl Interrupt {
             None if stays => {}
             _ => {
                 // Someone who typed at a prompt wants to see the next one.
-                #[cfg(unix)]
-                if let Some(terminal) = self.0.terminal.get().filter(|_| has_terminal()) {
-                    use rustix::termios::{OptionalActions, tcsetattr};
-                    let _ = tcsetattr(std::io::stdin(), OptionalActions::Now, terminal);
-                    let _ = writeln!(std::io::stderr());
+                if let Some(terminal) = self.0.terminal.get() {
+                    terminal.restore();
                 }
                 std::process::exit(code)
             }
@@ -84,8 +81,7 @@ impl Interrupt {
     /// Between statements Ctrl-C does nothing, as a shell wants it, which calls this before it reads a line.
     pub(crate) fn stay(&self) {
         self.0.stays.store(true, Ordering::Relaxed);
-        #[cfg(unix)]
-        if let Ok(terminal) = rustix::termios::tcgetattr(std::io::stdin()) {
+        if let Some(terminal) = Mode::save() {
             let _ = self.0.terminal.set(terminal);
         }
     }
@@ -101,62 +97,6 @@ impl Interrupt {
     /// No statement runs any more.
     pub(crate) fn end(&self) {
         *self.0.running.lock() = None;
-    }
-}
-
-/// Whether the terminal listens to this process: one in the background would be stopped for touching it. Known on
-/// Linux only.
-#[cfg(unix)]
-fn has_terminal() -> bool {
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // Behind the name, which may hold anything: state, parent, group, session, terminal, and the terminal's group.
-    let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields);
-    let fields: Vec<&str> = fields.split_whitespace().collect();
-    matches!(fields[..], [_, _, group, _, _, of_terminal, ..] if group == of_terminal)
-}
-
-/// The signals that ask a process to stop. None is lost between two of them.
-#[cfg(unix)]
-pub(crate) struct Stops {
-    interrupt: tokio::signal::unix::Signal,
-    terminate: tokio::signal::unix::Signal,
-}
-
-#[cfg(unix)]
-impl Stops {
-    /// Listens from now on; within a runtime.
-    pub(crate) fn listen() -> std::io::Result<Self> {
-        use tokio::signal::unix::{SignalKind, signal};
-        Ok(Stops {
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-        })
-    }
-
-    /// Waits for the next one; the exit code that stands for it.
-    pub(crate) async fn next(&mut self) -> Option<i32> {
-        tokio::select! {
-            _ = self.interrupt.recv() => Some(130),
-            _ = self.terminate.recv() => Some(143),
-        }
-    }
-}
-
-/// The signals that ask a process to stop.
-#[cfg(not(unix))]
-pub(crate) struct Stops;
-
-#[cfg(not(unix))]
-impl Stops {
-    /// Listens from the first call of `next` on.
-    pub(crate) fn listen() -> std::io::Result<Self> {
-        Ok(Stops)
-    }
-
-    /// Waits for the next one; the exit code that stands for it.
-    pub(crate) async fn next(&mut self) -> Option<i32> {
-        tokio::signal::ctrl_c().await.ok()?;
-        Some(130)
     }
 }
 

@@ -10,6 +10,7 @@ mod interrupt;
 mod last_result;
 mod pager;
 mod pipe;
+pub(crate) mod platform;
 mod progress;
 mod report;
 mod run_statement;
@@ -17,11 +18,11 @@ mod snippet;
 mod terminal_writer;
 mod watch;
 
-#[cfg(feature = "server")]
-pub(crate) use self::interrupt::Stops;
 pub(crate) use self::interrupt::{Interrupt, next_stop};
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
 pub(crate) use self::pipe::{Pipe, external_command};
+#[cfg(feature = "server")]
+pub(crate) use self::platform::signals::Stops;
 pub(crate) use self::report::Report;
 pub(crate) use self::watch::watch;
 pub(crate) use last_result::LastResult;

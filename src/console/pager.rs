@@ -7,6 +7,9 @@ use std::process::{Child, Command, Stdio};
 
 use crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers};
 
+use super::platform::process::shell_command;
+use super::platform::terminal;
+
 /// The terminal that answers are shown on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Screen {
@@ -35,7 +38,7 @@ impl Screen {
 
 /// Whether the terminal can do no more than print.
 pub(crate) fn is_dumb() -> bool {
-    std::env::var_os("TERM").is_some_and(|term| term == "dumb")
+    std::env::var_os("TERM").is_some_and(|term| term == "dumb") || !terminal::enable_ansi()
 }
 
 /// The width of the terminal, if it tells; COLUMNS comes first.
@@ -52,12 +55,7 @@ fn told(name: &str) -> Option<usize> {
 }
 
 fn size() -> Option<(usize, usize)> {
-    // Without a terminal, `terminal::size` starts `tput` twice, which takes milliseconds.
-    #[cfg(unix)]
-    let size = crossterm::terminal::window_size().map(|size| (size.columns, size.rows));
-    #[cfg(not(unix))]
-    let size = crossterm::terminal::size();
-    let size = size.ok().filter(|size| size.0 > 0 && size.1 > 0);
+    let size = terminal::size().ok().filter(|size| size.0 > 0 && size.1 > 0);
     size.map(|(width, height)| (usize::from(width), usize::from(height)))
 }
 
@@ -242,14 +240,6 @@ fn is_program(name: &str) -> bool {
         folder.join(name).is_file() || folder.join(format!("{name}.exe")).is_file()
     };
     std::path::Path::new(name).is_file() || std::env::split_paths(&folders).any(is_there)
-}
-
-/// A line as the system's shell runs it.
-pub(super) fn shell_command(line: &str) -> Command {
-    let (shell, flag) = if cfg!(windows) { ("cmd", "/C") } else { ("sh", "-c") };
-    let mut command = Command::new(shell);
-    command.arg(flag).arg(line);
-    command
 }
 
 #[cfg(test)]

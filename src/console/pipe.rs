@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
 
-use super::pager::shell_command;
+use super::platform::process::shell_command;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::sandbox::Sandbox;
 

@@ -3,6 +3,7 @@
 use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
+use super::platform::terminal::wait_for_closed_stdout;
 use super::{Interrupt, Screen, Settings};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
@@ -37,30 +38,9 @@ pub(crate) fn watch(
 
 /// Stops the statement once nobody reads our pipe any more, also while there is nothing to write.
 fn end_with_reader(handle: &Handle) {
-    #[cfg(unix)]
-    {
-        use mio::{Events, Interest, Poll, Token, unix::SourceFd};
-        use std::os::fd::AsRawFd;
-
-        let handle = handle.clone();
-        let wait = move || {
-            let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(1));
-            let out = std::io::stdout().as_raw_fd();
-            // What is no pipe is refused here, and has no reader to wait for.
-            poll.registry().register(&mut SourceFd(&out), Token(0), Interest::READABLE)?;
-            while !events.iter().any(|event| event.is_error() || event.is_read_closed()) {
-                match poll.poll(&mut events, None) {
-                    Err(error) if error.kind() != std::io::ErrorKind::Interrupted => {
-                        return Err(error);
-                    }
-                    _ => {}
-                }
-            }
-            handle.cancel();
-            Ok(())
-        };
-        let _ = std::thread::Builder::new().name("reader".into()).spawn(wait);
-    }
+    let handle = handle.clone();
+    let wait = move || wait_for_closed_stdout().map(|()| handle.cancel());
+    let _ = std::thread::Builder::new().name("reader".into()).spawn(wait);
 }
 
 fn show_answers(answers: impl Iterator<Item = Result<Answer>>, settings: &Settings) -> Result<()> {

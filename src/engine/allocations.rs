@@ -15,7 +15,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-use crate::exec::resources::machine_bytes;
+use crate::common::platform::usage::machine_bytes;
 
 /// Set by an allocator that keeps freed memory. It is called when the process exceeds its limit, and
 /// when the engine is idle.

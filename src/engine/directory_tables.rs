@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement as SqlStateme
 
 use super::session_catalog::{SessionCatalog, View};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::paths::canonicalize;
 use crate::common::units::quote_literal;
 use crate::dataset::listing::is_hidden;
 use crate::formats::InputFormat;
@@ -72,7 +73,7 @@ impl SessionCatalog {
         let is_catalog = |path: &Path| {
             catalog.as_deref().is_some_and(|catalog| {
                 catalog.file_name() == path.file_name()
-                    && catalog.canonicalize().ok() == path.canonicalize().ok()
+                    && canonicalize(catalog).ok() == canonicalize(path).ok()
             })
         };
         let mut by_stem: BTreeMap<String, Vec<(String, PathBuf)>> = BTreeMap::new();

@@ -28,6 +28,7 @@ use tokio::time::Instant;
 use super::answer::Handle;
 use crate::common::commit_gate::interrupted;
 use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::platform::usage::cpu_time;
 use crate::common::units::show_seconds;
 
 /// What is asked to stop and can, does so in this time.
@@ -81,7 +82,7 @@ impl Start {
         if passed < limit {
             return limit - passed;
         }
-        let spent = match worked().zip(self.worked) {
+        let spent = match cpu_time().zip(self.worked) {
             Some((now, then)) => now.saturating_sub(then).clamp(passed / PATIENCE, passed),
             None => passed,
         };
@@ -89,23 +90,14 @@ impl Start {
     }
 }
 
-/// How long processors have worked for this process, in hundredths of a second; None where the system does not tell.
-fn worked() -> Option<Duration> {
-    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
-    // Behind the name, which may hold anything, these are the twelfth and thirteenth.
-    let fields = stat.rsplit_once(')')?.1.split_ascii_whitespace().skip(11).take(2);
-    let ticks: u64 = fields.filter_map(|field| field.parse::<u64>().ok()).sum();
-    Some(Duration::from_millis(ticks * 10))
-}
-
-/// As [`worked`], but a reading is reused for one tick of that clock: the timer is paused for every
+/// As [`cpu_time`], but a reading is reused for one tick of that clock: the timer is paused for every
 /// table, and each reading opens a file.
 fn recently_worked() -> Option<Duration> {
     const TICK: Duration = Duration::from_millis(10);
     static LAST: Mutex<Option<(std::time::Instant, Duration)>> = Mutex::new(None);
     let mut last = LAST.lock();
     if last.is_none_or(|(at, _)| at.elapsed() >= TICK) {
-        *last = Some((std::time::Instant::now(), worked()?));
+        *last = Some((std::time::Instant::now(), cpu_time()?));
     }
     last.map(|(_, worked)| worked)
 }

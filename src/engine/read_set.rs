@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use crate::common::platform::paths::canonicalize;
 use crate::dataset::Dataset;
 use crate::dataset::listing::{self, StorageContext};
 use crate::formats::source_file::SourceFile;
@@ -85,6 +86,6 @@ fn canonical(location: &str, places: &StorageContext) -> Option<PathBuf> {
     }
     let path = Path::new(".").join(listing::resolve(location, places).ok()?);
     path.ancestors().find_map(|existing| {
-        Some(existing.canonicalize().ok()?.join(path.strip_prefix(existing).ok()?))
+        Some(canonicalize(existing).ok()?.join(path.strip_prefix(existing).ok()?))
     })
 }

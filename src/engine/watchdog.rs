@@ -12,8 +12,8 @@ use super::answer::Message;
 use super::cancel::Cancellation;
 use super::runtime::Lease;
 use crate::common::error::{Error, ErrorCode, ErrorKind};
+use crate::common::platform::usage::resident_bytes;
 use crate::common::units::format_bytes;
-use crate::exec::resources::resident_bytes;
 
 /// How often the memory of the process is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

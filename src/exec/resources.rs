@@ -21,6 +21,8 @@ use object_store::memory::InMemory;
 
 use super::spill::files::{MERGED_RUNS_MAX, SpillFiles};
 use crate::common::error::{Error, Result};
+use crate::common::platform::locks::{OPENS_DIRECTORIES, open_directory_lock};
+use crate::common::platform::usage::machine_bytes;
 use crate::formats::column_cache::ColumnCache;
 
 /// Share of the machine's memory that a session takes unless told otherwise.
@@ -36,31 +38,6 @@ pub(super) const CONSUMERS_NAMED: NonZeroUsize = NonZeroUsize::new(3).expect("th
 /// The default memory limit: a share of what the machine or its control group allows.
 pub(crate) fn default_memory_bytes() -> usize {
     (machine_bytes().unwrap_or(MEMORY_FALLBACK_BYTES) as f64 * MEMORY_SHARE) as usize
-}
-
-/// The memory of the machine or of its control group; None where the system does not tell.
-pub(crate) fn machine_bytes() -> Option<usize> {
-    static BYTES: std::sync::OnceLock<Option<usize>> = std::sync::OnceLock::new();
-    *BYTES.get_or_init(read_machine_bytes)
-}
-
-fn read_machine_bytes() -> Option<usize> {
-    let machine = std::fs::read_to_string("/proc/meminfo").ok().and_then(|text| {
-        let line = text.lines().find(|line| line.starts_with("MemTotal:"))?.to_string();
-        let kib: usize = line.split_whitespace().nth(1)?.parse().ok()?;
-        Some(kib * 1024)
-    });
-    let group = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"]
-        .iter()
-        .find_map(|path| std::fs::read_to_string(path).ok()?.trim().parse::<usize>().ok());
-    machine.into_iter().chain(group).min()
-}
-
-/// How much memory this process has written to and still holds; None where the system does not tell.
-pub(crate) fn resident_bytes() -> Option<usize> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find(|line| line.starts_with("RssAnon:"))?;
-    Some(line.split_whitespace().nth(1)?.parse::<usize>().ok()? * 1024)
 }
 
 /// The default number of threads: one for each core that the process may use.
@@ -171,7 +148,7 @@ impl MemoryPool for EvictingPool {
 pub(crate) struct SpillDirectory {
     path: PathBuf,
     /// Held as long as the folder is in use.
-    _lock: Option<File>,
+    lock: Option<File>,
 }
 
 impl SpillDirectory {
@@ -186,21 +163,21 @@ impl SpillDirectory {
             match std::fs::create_dir(&path) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => continue,
                 // Whoever spills will say so.
-                Err(_) => return SpillDirectory { path, _lock: None },
+                Err(_) => return SpillDirectory { path, lock: None },
                 Ok(()) => {}
             }
-            let folder = match File::open(&path) {
+            let folder = match open_directory_lock(&path) {
                 Ok(folder) => folder,
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                Err(_) => return SpillDirectory { path, _lock: None },
+                Err(_) => return SpillDirectory { path, lock: None },
             };
             match folder.try_lock() {
                 // Someone may have swept it before it was locked.
                 Ok(()) if !path.exists() => {}
                 Err(TryLockError::WouldBlock) => {}
-                Ok(()) => return SpillDirectory { path, _lock: Some(folder) },
+                Ok(()) => return SpillDirectory { path, lock: Some(folder) },
                 // A file system without locks.
-                Err(TryLockError::Error(_)) => return SpillDirectory { path, _lock: None },
+                Err(TryLockError::Error(_)) => return SpillDirectory { path, lock: None },
             }
         }
     }
@@ -213,6 +190,8 @@ impl SpillDirectory {
 
 impl Drop for SpillDirectory {
     fn drop(&mut self) {
+        // An open lock file would keep the directory from being renamed.
+        self.lock.take_if(|_| !OPENS_DIRECTORIES);
         remove_spilled(&self.path);
     }
 }
@@ -237,7 +216,9 @@ fn sweep(parent: &Path) {
         let process =
             name.to_str().and_then(|name| name.strip_prefix(SPILL_PREFIX)?.split('-').next());
         let is_ours = process.is_some_and(|process| process.parse::<u32>().is_ok());
-        if is_ours && File::open(entry.path()).is_ok_and(|folder| folder.try_lock().is_ok()) {
+        if is_ours
+            && open_directory_lock(&entry.path()).is_ok_and(|folder| folder.try_lock().is_ok())
+        {
             // Another process may be sweeping too.
             let _ = std::fs::remove_dir_all(entry.path());
         }

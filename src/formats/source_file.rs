@@ -8,7 +8,6 @@
 use std::fs::{File, Metadata};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, Read};
-use std::num::NonZeroU64;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,6 +21,8 @@ use super::archive::{Entry, Member};
 #[cfg(feature = "excel")]
 use super::excel::sheet_cache::SheetCache;
 use crate::common::error::{Error, Place, Result};
+use crate::common::platform::files::{read_ahead, read_exact_at};
+use crate::common::platform::identity::Inode;
 use crate::storage::object_store::{Charge, Lease, Object, ObjectReader};
 use crate::storage::sandbox::Sandbox;
 
@@ -42,8 +43,8 @@ const OBJECT_HEAD_LENS_BYTES: [u64; 2] = [64 * 1024 + 1, 260 * 1024];
 const LITTLE_LEN_MAX_BYTES: usize = 4 * 1024;
 /// What is asked for then.
 const WINDOW_LEN_BYTES: u64 = 256 * 1024;
-/// Of what will be read, a kernel is told in pieces of this length: it takes no longer ones.
-const AHEAD_LEN_BYTES: usize = 1024 * 1024;
+/// The buffer through which a temporary copy is written.
+const SPOOL_BUFFER_BYTES: usize = 1024 * 1024;
 /// All small files together are not longer than this.
 const SMALL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// A longer copy of a stream or of a member of an archive is written to a temporary file.
@@ -66,8 +67,12 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Reads the identity out of a file's metadata.
-    pub fn of(metadata: &Metadata) -> Self {
+    /// The identity of the file at a path, whose metadata has been read.
+    pub fn of(path: &Path, metadata: &Metadata) -> Self {
+        Identity::new(metadata, Inode::of_path(path, metadata))
+    }
+
+    fn new(metadata: &Metadata, inode: Inode) -> Self {
         let modified_ns = match metadata.modified() {
             Ok(time) => match time.duration_since(UNIX_EPOCH) {
                 Ok(after) => after.as_nanos() as i128,
@@ -75,30 +80,8 @@ impl Identity {
             },
             Err(_) => 0,
         };
-        Identity { len: metadata.len(), modified_ns, inode: inode(metadata) }
+        Identity { len: metadata.len(), modified_ns, inode: inode.id }
     }
-}
-
-#[cfg(unix)]
-fn inode(metadata: &Metadata) -> (u64, u64) {
-    use std::os::unix::fs::MetadataExt;
-    (metadata.dev(), metadata.ino())
-}
-
-#[cfg(unix)]
-fn changed_ns(metadata: &Metadata) -> i128 {
-    use std::os::unix::fs::MetadataExt;
-    i128::from(metadata.ctime()) * 1_000_000_000 + i128::from(metadata.ctime_nsec())
-}
-
-#[cfg(not(unix))]
-fn changed_ns(_metadata: &Metadata) -> i128 {
-    0
-}
-
-#[cfg(not(unix))]
-fn inode(_metadata: &Metadata) -> (u64, u64) {
-    (0, 0)
 }
 
 fn now_ns() -> i128 {
@@ -165,11 +148,12 @@ impl SourceFile {
         path: PathBuf,
         metadata: &Metadata,
     ) -> Self {
+        let inode = Inode::of_path(&path, metadata);
         SourceFile {
             name: name.into(),
-            identity: Identity::of(metadata),
+            identity: Identity::new(metadata, inode),
             bytes: Bytes::Local(path, roots),
-            changed_ns: changed_ns(metadata),
+            changed_ns: inode.changed_ns,
             listed_ns: now_ns(),
             small: OnceLock::new(),
             #[cfg(feature = "excel")]
@@ -227,7 +211,7 @@ impl SourceFile {
             return Ok(SourceFile::from_bytes(name.to_string(), head.into()));
         }
         let file = tempfile::tempfile().map_err(fail)?;
-        let mut writer = io::BufWriter::with_capacity(AHEAD_LEN_BYTES, file);
+        let mut writer = io::BufWriter::with_capacity(SPOOL_BUFFER_BYTES, file);
         let len = io::copy(&mut head.as_slice().chain(reader), &mut writer).map_err(fail)?;
         let file = writer.into_inner().map_err(|error| fail(error.into_error()))?;
         Ok(SourceFile::private(name.to_string(), len, Private::Temporary(Arc::new(file))))
@@ -652,18 +636,9 @@ impl OpenFile {
     }
 
     /// Says what will be read soon, so that a disk may begin with it.
-    #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
     pub fn will_read(&self, ranges: &[Range<u64>]) {
-        #[cfg(target_os = "linux")]
         if let OpenBytes::Local(file) = &self.bytes {
-            use rustix::fs::{Advice, fadvise};
-            for range in ranges {
-                for start in range.clone().step_by(AHEAD_LEN_BYTES) {
-                    let len = (range.end - start).min(AHEAD_LEN_BYTES as u64);
-                    // It is advice: where it is not taken, nothing is lost.
-                    let _ = fadvise(file, start, NonZeroU64::new(len), Advice::WillNeed);
-                }
-            }
+            ranges.iter().for_each(|range| read_ahead(file, range));
         }
     }
 
@@ -676,7 +651,7 @@ impl OpenFile {
         let metadata = file
             .metadata()
             .map_err(|error| Error::io("read file metadata", &self.source.name, &error))?;
-        let now = Identity::of(&metadata);
+        let now = Identity::new(&metadata, Inode::of_file(file, &metadata));
         if now == self.source.identity {
             return Ok(());
         }
@@ -694,26 +669,6 @@ impl OpenFile {
             .hint("run the statement again once the file is complete")
             .transient()
     }
-}
-
-#[cfg(unix)]
-fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-    std::os::unix::fs::FileExt::read_exact_at(file, buffer, offset)
-}
-
-#[cfg(windows)]
-fn read_exact_at(file: &File, mut buffer: &mut [u8], mut offset: u64) -> io::Result<()> {
-    use std::os::windows::fs::FileExt;
-    while !buffer.is_empty() {
-        match file.seek_read(buffer, offset)? {
-            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-            count => {
-                buffer = &mut buffer[count..];
-                offset += count as u64;
-            }
-        }
-    }
-    Ok(())
 }
 
 /// The bytes of a small file, counted as long as they are held.

@@ -15,7 +15,7 @@ pub(crate) fn is_archive_name(name: &str) -> bool {
 /// whole path, but not the name of a bucket or host.
 pub(crate) fn archive_prefixes(path: &str) -> impl Iterator<Item = &str> {
     let start = object_store::bucket_and_key(path).map_or(0, |(bucket, _)| bucket.len());
-    let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
+    let ends = path.match_indices(std::path::is_separator).map(|(end, _)| end).chain([path.len()]);
     ends.filter(move |end| *end > start).map(|end| &path[..end]).filter(|up| is_archive_name(up))
 }
 

@@ -24,6 +24,8 @@ use std::time::SystemTime;
 
 use parking_lot::{Mutex, MutexGuard};
 
+use crate::common::platform::files::create_private_directory;
+
 /// How many files are made between two looks at the size of the folder.
 const MADE_BETWEEN_LOOKS: u64 = 64;
 /// Fewer entries are files of their own.
@@ -378,11 +380,7 @@ fn make_private(folder: &Path) -> io::Result<()> {
     if folder.is_dir() {
         return Ok(());
     }
-    let mut builder = std::fs::DirBuilder::new();
-    builder.recursive(true);
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(folder)
+    create_private_directory(folder)
 }
 
 #[cfg(test)]

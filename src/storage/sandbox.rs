@@ -2,8 +2,8 @@
 //! roots), for programs that run untrusted SQL.
 //!
 //! Invariant: in a sandbox, every path that is opened, created, renamed or deleted is inside a root
-//! at that moment, even if a directory is concurrently replaced by a symbolic link. Links may point
-//! from one place inside the roots to another.
+//! at that moment; on Linux, even if a directory is concurrently replaced by a symbolic link. Links
+//! may point from one place inside the roots to another.
 //!
 //! A sandbox may exclude the hidden entries below its local roots. Statements can then name none of
 //! them, and swath itself opens only the metadata of tables.
@@ -15,8 +15,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::files::{sync_directory, sync_file};
+use crate::common::platform::paths::{canonicalize, has_drive, is_share_or_device};
+use crate::common::platform::root::{PINS_DIRECTORIES, Pinned, RootDirectory, refuse_link};
 
 /// The directories that statements may access. The default allows everything.
+///
+/// Only on Linux does the restriction hold while another program replaces a directory by a link.
 #[derive(Debug, Clone, Default)]
 pub struct Sandbox(Option<Arc<Allowed>>);
 
@@ -63,29 +68,14 @@ struct Root {
     name: String,
     /// Without links.
     path: PathBuf,
-    /// Held open: what bears its name later does not count.
-    #[cfg(target_os = "linux")]
-    folder: File,
-}
-
-/// A path that leads where it did when it was made, for as long as this lives.
-#[derive(Debug)]
-pub(crate) struct Pinned {
-    path: PathBuf,
-    _folder: Option<File>,
-}
-
-impl AsRef<Path> for Pinned {
-    fn as_ref(&self) -> &Path {
-        &self.path
-    }
+    directory: RootDirectory,
 }
 
 impl Sandbox {
     /// Allows these directories, local or in object stores (`s3://bucket/dir`), and their contents.
     ///
     /// # Errors
-    /// When a path is not a directory, or the platform does not support the sandbox.
+    /// When a path is not a directory.
     pub fn new(folders: &[PathBuf]) -> Result<Self> {
         Sandbox::from_folders(folders, Allowed::default())
     }
@@ -97,7 +87,7 @@ impl Sandbox {
 
     fn from_folders(folders: &[PathBuf], mut allowed: Allowed) -> Result<Self> {
         for folder in folders {
-            match folder.to_str().filter(|folder| folder.contains("://")) {
+            match folder.to_str().filter(|folder| folder.contains("://") && !has_drive(folder)) {
                 Some(url) => allowed.urls.push(url.trim_end_matches('/').to_string()),
                 None => allowed.folders.push(Root::new(folder)?),
             }
@@ -176,6 +166,12 @@ impl Sandbox {
     fn holds_for(&self, path: &Path, origin: Origin) -> bool {
         let Some(allowed) = &self.0 else { return true };
         let roots = || allowed.folders.iter().map(|root| &root.path);
+        // Resolving the path of a share would send the user's credentials to its server.
+        if is_share_or_device(path)
+            && !roots().any(|root| is_share_or_device(root) && path.starts_with(root))
+        {
+            return false;
+        }
         let is_inside = |path: &PathBuf| allowed.locate(path, origin).is_some();
         // A way through another folder and back would tell whether that is there.
         let is_known = |folder: PathBuf| {
@@ -194,36 +190,35 @@ impl Sandbox {
     /// As [`File::open`]; permission is denied outside the roots.
     pub fn open(&self, path: &Path) -> io::Result<File> {
         let Some(allowed) = &self.0 else { return File::open(path) };
-        let path = std::fs::canonicalize(path)?;
+        let path = canonicalize(path)?;
         let (root, inner) = allowed.locate(&path, Origin::Engine).ok_or_else(denied)?;
-        root.open(inner)
+        root.directory.open(inner)
+    }
+
+    /// Makes the names in a directory survive a power failure.
+    pub(crate) fn sync_directory(&self, path: &Path) -> io::Result<()> {
+        if PINS_DIRECTORIES { sync_file(&self.open(path)?) } else { sync_directory(path) }
     }
 
     /// Opens or makes a file for writing; fails as [`Sandbox::open`] does.
     pub(crate) fn open_with(&self, path: &Path, options: &mut OpenOptions) -> io::Result<File> {
-        #[cfg(target_os = "linux")]
         if self.is_confined() {
-            use std::os::unix::fs::OpenOptionsExt;
-            options.custom_flags(rustix::fs::OFlags::NOFOLLOW.bits().cast_signed());
-            return options.open(self.pin(&without_links(path).ok_or_else(denied)?)?);
+            return refuse_link(options).open(self.pin(&without_links(path).ok_or_else(denied)?)?);
         }
         options.open(path)
     }
 
     /// A path for calls that do not follow a link at its end, such as to rename; fails as [`Sandbox::open`] does.
     pub(crate) fn pin(&self, path: &Path) -> io::Result<Pinned> {
-        #[cfg(target_os = "linux")]
-        if self.is_confined() {
-            use std::os::fd::AsRawFd;
-            let (folder, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
-            if self.conceals(name) && !is_metadata(name) {
-                return Err(denied());
-            }
-            let folder = self.open(&folder.join("."))?;
-            let path = Path::new("/proc/self/fd").join(folder.as_raw_fd().to_string()).join(name);
-            return Ok(Pinned { path, _folder: Some(folder) });
+        let Some(allowed) = &self.0 else { return Ok(Pinned::by_name(path.to_path_buf())) };
+        let (folder, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
+        // Joining a name such as `C:a` would replace the directory.
+        if self.conceals(name) && !is_metadata(name) || has_drive(&name.to_string_lossy()) {
+            return Err(denied());
         }
-        Ok(Pinned { path: path.to_path_buf(), _folder: None })
+        let folder = canonicalize(folder.join("."))?;
+        let (root, inner) = allowed.locate(&folder, Origin::Engine).ok_or_else(denied)?;
+        root.directory.pin(inner, Path::new(name))
     }
 
     fn outside(&self, location: &str) -> Error {
@@ -255,46 +250,16 @@ fn climbs(url: &str) -> bool {
 }
 
 impl Root {
-    #[cfg(target_os = "linux")]
     fn new(folder: &Path) -> Result<Self> {
         let name = folder.display().to_string();
         let fail = |error: io::Error| Error::io("open the allowed directory", &name, &error);
-        let path = std::fs::canonicalize(folder).map_err(fail)?;
+        let path = canonicalize(folder).map_err(fail)?;
         if !path.is_dir() {
             return Err(Error::usage(format!("{name} is not a directory"))
                 .hint("specify a directory that statements may access"));
         }
-        let folder = File::open(&path).map_err(fail)?;
-        Ok(Root { name, path, folder })
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    fn new(_folder: &Path) -> Result<Self> {
-        Err(Error::usage("restricting statements to directories is not supported on this platform")
-            .with_code(ErrorCode::FeatureNotSupported))
-    }
-
-    /// Opens a path that holds no links, step by step: a link that has come since is an error.
-    #[cfg(target_os = "linux")]
-    fn open(&self, inner: &Path) -> io::Result<File> {
-        use rustix::fs::{Mode, OFlags, openat};
-        let flags = OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let mut folder = None;
-        let mut components = inner.components().peekable();
-        while let Some(component) = components.next() {
-            let at = folder.as_ref().unwrap_or(&self.folder);
-            let flags = match components.peek() {
-                Some(_) => flags | OFlags::PATH | OFlags::DIRECTORY,
-                None => flags | OFlags::RDONLY,
-            };
-            folder = Some(File::from(openat(at, component.as_os_str(), flags, Mode::empty())?));
-        }
-        folder.map_or_else(|| self.folder.try_clone(), Ok)
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    fn open(&self, inner: &Path) -> io::Result<File> {
-        File::open(self.path.join(inner))
+        let directory = RootDirectory::new(&path).map_err(fail)?;
+        Ok(Root { name, path, directory })
     }
 }
 
@@ -303,7 +268,7 @@ pub(crate) fn without_links(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let mut rest = Vec::new();
     for folder in path.ancestors() {
-        match std::fs::canonicalize(folder) {
+        match canonicalize(folder) {
             Ok(found) => return Some(rest.iter().rev().fold(found, |path, name| path.join(name))),
             // A link to nothing: what is written through it goes who knows where.
             Err(_) if folder.is_symlink() => return None,

@@ -17,6 +17,7 @@ use super::catalog::check_outside_catalog;
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::paths::path_text;
 
 /// How many prefixes above an object are checked. Each costs one request per format.
 const PREFIXES_MAX: usize = 8;
@@ -119,7 +120,7 @@ pub(crate) struct Table {
 
 impl Table {
     fn local(format: TableFormat, root: &Path) -> Self {
-        Table { format, root: root.display().to_string() }
+        Table { format, root: path_text(root) }
     }
 
     /// Finds the table that an object is in, or whose root has its name. The object need not exist.

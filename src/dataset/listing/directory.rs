@@ -4,6 +4,8 @@ use std::fs::{self, DirEntry, FileType, Metadata};
 use std::io;
 use std::path::Path;
 
+use crate::common::platform::paths::is_trimmed;
+
 /// An entry of a directory. It keeps the directory open.
 pub(super) struct Entry {
     pub name: String,
@@ -49,6 +51,12 @@ pub(super) fn read_entries(path: &Path) -> io::Result<(Vec<Entry>, Vec<DirEntry>
     for handle in fs::read_dir(path)? {
         let handle = handle?;
         match handle.file_name().into_string() {
+            // Its rows would be missed, or those of another entry read twice.
+            Ok(name) if is_trimmed(&name) => {
+                let message =
+                    format!("Windows cannot open {name:?}: it ends with a period or space");
+                return Err(io::Error::new(io::ErrorKind::InvalidFilename, message));
+            }
             Ok(name) => entries.push(Entry { name, kind: handle.file_type().ok(), handle }),
             Err(_) => invalid.push(handle),
         }

@@ -11,6 +11,7 @@ use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, NoteTag, Notes};
+use crate::common::platform::paths::{FOLDS_NAMES, canonicalize};
 use crate::dataset::options::ReadOptions;
 use crate::dataset::snapshot::Snapshot;
 use crate::formats::source_file::SourceFile;
@@ -89,7 +90,7 @@ fn not_loadable(what: &str) -> Error {
 /// One spelling of a path or URL. `None` for a path that does not exist.
 pub(crate) fn canonical_address(path: &Path) -> Option<PathBuf> {
     let Some((scheme, rest)) = path.to_str().and_then(|url| url.split_once("://")) else {
-        return path.canonicalize().ok();
+        return canonicalize(path).ok();
     };
     let (scheme, (bucket, key)) =
         (scheme.to_lowercase(), rest.split_once('/').unwrap_or((rest, "")));
@@ -104,6 +105,11 @@ pub(crate) fn canonical_address(path: &Path) -> Option<PathBuf> {
 fn find_address(file: &SourceFile, directories: &mut HashMap<PathBuf, PathBuf>) -> Result<PathBuf> {
     let stored = file.outermost();
     let address = match stored.path().and_then(|path| path.parent().zip(path.file_name())) {
+        // Only the file system knows how the names are spelled.
+        Some((parent, name)) if FOLDS_NAMES && !parent.join(name).is_symlink() => {
+            canonicalize(parent.join(name))
+                .map_err(|error| Error::io("open file", &stored.name, &error))?
+        }
         Some((parent, name)) => resolve_directory(parent, directories)
             .map_err(|error| Error::io("read directory", &stored.name, &error))?
             .join(name),
@@ -124,8 +130,10 @@ fn resolve_directory(path: &Path, known: &mut HashMap<PathBuf, PathBuf>) -> io::
         return Ok(resolved.clone());
     }
     let resolved = match path.parent().zip(path.file_name()) {
-        Some((parent, name)) if !path.is_symlink() => resolve_directory(parent, known)?.join(name),
-        _ => Path::new(".").join(path).canonicalize()?,
+        Some((parent, name)) if !FOLDS_NAMES && !path.is_symlink() => {
+            resolve_directory(parent, known)?.join(name)
+        }
+        _ => canonicalize(Path::new(".").join(path))?,
     };
     known.insert(path.to_path_buf(), resolved.clone());
     Ok(resolved)

@@ -43,9 +43,12 @@ use self::walk::walk_pattern;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::NoteKind;
 use crate::common::parallel::{core_count, in_parallel};
+use crate::common::platform::paths::{
+    canonicalize, from_file_url, is_share_or_device, path_text, strip_home, with_slashes,
+};
 use crate::common::units::show_count;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
-use crate::output::commit::State;
+use crate::output::commit::{State, check_partition_spelling};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::TableFormat;
@@ -201,7 +204,7 @@ impl DirectoryStates {
 
     /// Looks at the folders above one.
     fn look_above(&mut self, path: &Path, roots: &Sandbox) -> std::io::Result<()> {
-        let Ok(path) = fs::canonicalize(path) else { return Ok(()) };
+        let Ok(path) = canonicalize(path) else { return Ok(()) };
         for folder in path.ancestors().skip(1) {
             if !roots.holds(folder) || !self.above.insert(folder.to_path_buf()) {
                 break;
@@ -214,7 +217,7 @@ impl DirectoryStates {
     /// Whether all folders are as they were, so that what was found belongs together.
     fn are_unchanged(&self) -> bool {
         let is_same = |(folder, inode): &(PathBuf, (u64, u64))| {
-            fs::metadata(folder).is_ok_and(|now| Identity::of(&now).inode == *inode)
+            fs::metadata(folder).is_ok_and(|now| Identity::of(folder, &now).inode == *inode)
         };
         let parts: Vec<_> = self.inodes.chunks(DIRECTORIES_PER_PART).collect();
         let are_same = match parts.len() {
@@ -235,7 +238,7 @@ impl DirectoryStates {
     fn left_out(&self) -> HashSet<PathBuf> {
         let mut paths = HashSet::new();
         for (folder, state) in &self.journals {
-            let folder = fs::canonicalize(folder).unwrap_or_else(|_| folder.clone());
+            let folder = canonicalize(folder).unwrap_or_else(|_| folder.clone());
             paths.extend(state.left_out().map(|path| folder.join(path)));
         }
         paths
@@ -307,7 +310,7 @@ fn list_consistently(
         if !left_out.is_empty() {
             listing.files.retain(|file| {
                 file.path()
-                    .and_then(|path| fs::canonicalize(path).ok())
+                    .and_then(|path| canonicalize(path).ok())
                     .is_none_or(|path| !left_out.contains(&path))
             });
         }
@@ -365,22 +368,21 @@ fn list_once(locations: &[String], places: &StorageContext, listing: &mut Listin
 /// # Errors
 /// When it lies where swath cannot look.
 pub(crate) fn resolve(text: &str, places: &StorageContext) -> Result<String> {
-    if let Some(rest) = text.strip_prefix("file://") {
-        let path = rest.strip_prefix("localhost").unwrap_or(rest);
-        return Ok(percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned());
-    }
     if object_store::is_url(text) {
         return Err(Error::sql("a local path is required here")
             .with_code(ErrorCode::FeatureNotSupported)
             .at(Place::file(object_store::shown(text)))
             .hint("to write a whole object to an object store: COPY (SELECT ...) TO 's3://...'"));
     }
-    match (text.strip_prefix('~'), &places.home) {
-        (Some(rest), Some(home)) if rest.is_empty() || rest.starts_with('/') => {
-            Ok(format!("{}{rest}", home.display()))
-        }
-        _ => Ok(text.to_string()),
+    let path = match (strip_home(text), &places.home) {
+        (Some(rest), Some(home)) => path_text(home) + &*with_slashes(rest),
+        _ => from_file_url(text).unwrap_or_else(|| with_slashes(text).into_owned()),
+    };
+    if is_share_or_device(Path::new(&path)) {
+        places.roots.check(Path::new(&path))?;
     }
+    check_partition_spelling(Path::new(&path), &places.roots)?;
+    Ok(path)
 }
 
 #[cfg(test)]
@@ -398,7 +400,7 @@ mod tests {
     }
 
     fn names(dir: &Path, pattern: &str) -> Vec<String> {
-        let root = dir.display().to_string();
+        let root = path_text(dir);
         match list(&[format!("{root}/{pattern}")], &StorageContext::default()) {
             Ok(listing) => {
                 listing.files.iter().map(|file| file.name[root.len() + 1..].to_string()).collect()
@@ -426,6 +428,8 @@ mod tests {
         assert_eq!(names(root, "a/**"), ["a/1.csv", "a/b/2.csv"]);
         assert_eq!(names(root, "a/?/[0-9].csv"), ["a/b/2.csv"]);
         assert_eq!(names(root, "c[1].csv"), ["c[1].csv"]);
+        assert_eq!(names(root, "c[[]1].csv"), ["c[1].csv"]);
+        assert_eq!(names(root, r"a\b\*.csv") == ["a/b/2.csv"], cfg!(windows));
         assert!(names(root, "a/3.csv")[0].contains("did you mean '/a/1.csv'?"));
     }
 

@@ -9,6 +9,7 @@ use super::skip::{SkipReason, is_hidden};
 use super::walk::entry_names;
 use super::{Listing, Skipped, StorageContext, remote, resolve};
 use crate::common::error::{Error, ErrorCode, Place, nearest};
+use crate::common::platform::paths::{path_text, split_root, with_slashes};
 use crate::common::units::quote_literal;
 use crate::storage::archive::archive_prefixes;
 use crate::storage::object_store;
@@ -70,8 +71,10 @@ pub(super) fn no_match_error(
 
 /// The error of a path that is not there, with what stands where it stops to exist.
 pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
-    let mut reached = PathBuf::from(if path.starts_with('/') { "/" } else { "." });
-    for component in path.split('/').filter(|component| !component.is_empty()) {
+    let path = with_slashes(path);
+    let (root, below) = split_root(&path);
+    let mut reached = PathBuf::from(if root.is_empty() { "." } else { root });
+    for component in below.split('/').filter(|component| !component.is_empty()) {
         let next = reached.join(component);
         if next.exists() {
             reached = next;
@@ -79,7 +82,7 @@ pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
         }
         let mut ignored = Listing::default();
         let names = entry_names(&reached, &mut ignored).unwrap_or_default();
-        let shown = reached.display().to_string();
+        let shown = path_text(&reached);
         let shown = shown.strip_prefix("./").unwrap_or(&shown);
         return error.hint(suggest_entry(component, shown, &names));
     }

@@ -13,6 +13,7 @@ use super::skip::extension;
 use super::{Listing, StorageContext};
 use crate::common::error::Result;
 use crate::common::notes::NoteKind;
+use crate::common::platform::paths::path_text;
 use crate::formats::InputFormat;
 use crate::formats::source_file::SourceFile;
 use crate::storage::object_store;
@@ -27,7 +28,7 @@ pub(super) const STREAMING_LOG: &str = "_spark_metadata";
 pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &mut Listing) {
     let has =
         |wanted: &str| names.is_some_and(|names| names.iter().any(|entry| entry.name == wanted));
-    let root = || at.join("").display().to_string();
+    let root = || path_text(&at.join(""));
     if has(STREAMING_LOG) {
         report_streaming_log(&root(), listing);
     }

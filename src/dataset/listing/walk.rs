@@ -15,9 +15,10 @@ use super::skip::{
 };
 use super::{Listing, StorageContext, core_count, remote, resolve, tables};
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::platform::paths::{path_text, split_root};
 use crate::dataset::in_parallel;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
-use crate::output::commit::JOURNAL;
+use crate::output::commit::{JOURNAL, check_partition_spelling};
 use crate::storage::archive::{archive_prefixes, is_archive_name};
 use crate::storage::object_store;
 
@@ -39,10 +40,11 @@ pub(super) fn walk_pattern(
         return remote::walk(pattern, places, listing);
     }
     let path = resolve(pattern, places)?;
-    let components: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
+    let (root, below) = split_root(&path);
+    let components: Vec<&str> = below.split('/').filter(|part| !part.is_empty()).collect();
     let plain_count = components.iter().take_while(|component| !has_glob(component)).count();
     let (plain, patterns) = components.split_at(plain_count);
-    let mut start = PathBuf::from(if path.starts_with('/') { "/" } else { "" });
+    let mut start = PathBuf::from(root);
     start.extend(plain);
     listing.folders.look_above(&start, &places.roots).map_err(|error| {
         Error::io("read the commit journal of a parent directory", pattern, &error)
@@ -61,15 +63,11 @@ pub(super) fn walk_pattern(
     }
     let steps = compile(&patterns.join("/"), pattern, listing)?;
     listing.roots.check(or_here(&start))?;
-    listing.starts.insert(name_of(&start));
+    listing.starts.insert(path_text(&start));
     if fs::metadata(or_here(&start)).is_ok() {
         follow(&start, &steps, &mut Vec::new(), listing)?;
     }
     Ok(())
-}
-
-fn name_of(path: &Path) -> String {
-    path.display().to_string()
 }
 
 /// The folder that a path means; an empty one is where the process works.
@@ -83,7 +81,7 @@ fn is_archive(at: &Path, listing: &Listing) -> bool {
 
 /// Queues an archive in which the remaining steps select members.
 fn enter_archive(at: &Path, steps: &[Step], listing: &mut Listing) -> Result<()> {
-    let name = name_of(at);
+    let name = path_text(at);
     let metadata =
         fs::metadata(at).map_err(|error| Error::io("read file metadata", &name, &error))?;
     if metadata.len() == 0 {
@@ -114,9 +112,10 @@ fn follow(
             if listing.roots.holds(&next)
                 && let Ok(metadata) = fs::symlink_metadata(&next)
             {
+                check_partition_spelling(&next, &listing.roots)?;
                 tables::detect_in_directory(at, None, listing);
                 if metadata.is_symlink() {
-                    listing.starts.insert(name_of(&next));
+                    listing.starts.insert(path_text(&next));
                 }
                 if rest.is_empty() || next.is_dir() || is_archive_file(&next) {
                     follow(&next, rest, ancestors, listing)?;
@@ -130,7 +129,7 @@ fn follow(
                 let (name, next) = (&entry.name, at.join(&entry.name));
                 if !glob.matches(name) {
                     if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
-                        listing.skip(name_of(&next), SkipReason::OtherCase);
+                        listing.skip(path_text(&next), SkipReason::OtherCase);
                     }
                 } else if !listing.keeps_all && glob.skips(name, || entry.is_dir()) {
                     skip_hidden(&next, name, rest, listing);
@@ -174,7 +173,7 @@ fn follow(
 fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
     if is_marker(name) || !listing.roots.holds(at) || !at.is_dir() {
         if steps.is_empty() || is_archive_name(name) {
-            listing.skip(name_of(at), why_hidden(name));
+            listing.skip(path_text(at), why_hidden(name));
         }
         return;
     }
@@ -186,7 +185,7 @@ fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
             }
             entry_count += 1;
             if entry_count > HIDDEN_ENTRIES_MAX {
-                return listing.skip(name_of(at), SkipReason::Hidden);
+                return listing.skip(path_text(at), SkipReason::Hidden);
             }
             let path = format!("{directory}{}", entry.file_name().to_string_lossy());
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
@@ -194,7 +193,7 @@ fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
                     pending.push(format!("{path}/"));
                 }
             } else if match_path(&path, steps).iter().any(|found| found.rest.is_empty()) {
-                listing.skip(name_of(&at.join(&path)), why_hidden(&format!("{name}/{path}")));
+                listing.skip(path_text(&at.join(&path)), why_hidden(&format!("{name}/{path}")));
             }
         }
     }
@@ -204,7 +203,7 @@ fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
 fn skip_unreadable(at: &Path, reason: SkipReason, listing: &mut Listing) {
     let name = at.file_name().unwrap_or_default().to_string_lossy();
     let is_data = classify(&name) != Verdict::Skip(SkipReason::NotData);
-    listing.skip(name_of(at), if is_data { reason } else { SkipReason::NotData });
+    listing.skip(path_text(at), if is_data { reason } else { SkipReason::NotData });
 }
 
 /// Whether an entry that was found leads out of the sandbox, in which case it is skipped.
@@ -218,8 +217,8 @@ fn leads_out(at: &Path, listing: &mut Listing) -> bool {
 
 fn directory_identity(at: &Path) -> Result<Identity> {
     let metadata = fs::metadata(or_here(at))
-        .map_err(|error| Error::io("read directory", &name_of(at), &error))?;
-    Ok(Identity::of(&metadata))
+        .map_err(|error| Error::io("read directory", &path_text(at), &error))?;
+    Ok(Identity::of(or_here(at), &metadata))
 }
 
 /// Notes that a directory is being walked; `None` if it is its own ancestor (a symlink loop).
@@ -230,7 +229,7 @@ fn enter(
     listing: &mut Listing,
 ) -> Option<()> {
     if identity.inode != (0, 0) && ancestors.iter().any(|known| known.inode == identity.inode) {
-        listing.skip(name_of(at), SkipReason::LinkLoop);
+        listing.skip(path_text(at), SkipReason::LinkLoop);
         return None;
     }
     ancestors.push(identity);
@@ -247,7 +246,7 @@ pub(super) fn entry_names(at: &Path, listing: &mut Listing) -> Result<Vec<String
 /// The entries of a directory, sorted by name. `identity` is what it had before this call.
 fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<Entry>> {
     let path = or_here(at);
-    let fail = |error| Error::io("read directory", &name_of(at), &error);
+    let fail = |error| Error::io("read directory", &path_text(at), &error);
     listing.roots.check(path)?;
     listing.folders.inodes.push((path.to_path_buf(), identity.inode));
     let (mut entries, mut invalid) = read_entries(path).map_err(fail)?;
@@ -263,7 +262,7 @@ fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<
         skip_unreadable(&at.join(entry.file_name()), SkipReason::InvalidName, listing);
     }
     let links = entries.iter().filter(|entry| entry.is_symlink());
-    listing.starts.extend(links.map(|entry| name_of(&at.join(&entry.name))));
+    listing.starts.extend(links.map(|entry| path_text(&at.join(&entry.name))));
     Ok(entries)
 }
 
@@ -294,7 +293,7 @@ fn visit_all(
         let Some((fork, result)) = part else {
             return Err(Error::data("cannot read file metadata")
                 .with_code(ErrorCode::IoError)
-                .at(Place::file(name_of(directory)))
+                .at(Place::file(path_text(directory)))
                 .hint("run the statement again"));
         };
         listing.merge(fork);
@@ -333,7 +332,7 @@ fn walk_looked_at(
     ancestors: &mut Vec<Identity>,
     listing: &mut Listing,
 ) -> Result<()> {
-    let name = at.display().to_string();
+    let name = path_text(at);
     let metadata = match metadata {
         Ok(metadata) => metadata,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -348,7 +347,7 @@ fn walk_looked_at(
         return Ok(());
     }
     if metadata.is_dir() {
-        let identity = Identity::of(&metadata);
+        let identity = Identity::of(at, &metadata);
         let Some(()) = enter(at, identity, ancestors, listing) else { return Ok(()) };
         let mut found = entries(at, &identity, listing)?;
         found.retain(|entry| {

@@ -18,13 +18,15 @@ use super::{CompactReport, Job, count_fitting, parquet, text};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::parallel::in_parallel;
+use crate::common::platform::open_files::OpenFiles;
+use crate::common::platform::paths::canonicalize;
 use crate::common::units::show_count;
 use crate::dataset::listing;
 use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::source_file::{Identity, SourceFile};
 use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
-use crate::output::commit::{OpenFiles, Replacement, Turn};
+use crate::output::commit::{Replacement, Turn};
 use crate::output::{OutputFile, key_and_value};
 use crate::storage::catalog;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};
@@ -102,7 +104,7 @@ pub(super) fn compact(
     }
     check_outside_table(directory, &places.objects, &places.roots)?;
     check_no_table_below(directory, &places.roots)?;
-    let top = fs::canonicalize(directory).map_err(|error| Error::io("open", &name, &error))?;
+    let top = canonicalize(directory).map_err(|error| Error::io("open", &name, &error))?;
     // Otherwise frequent row changes would make each attempt fail.
     let takes_turn = !job.options.is_dry_run && Turn::exists(&top);
     let _turn = takes_turn.then(|| Turn::take(&top, &places.roots, &job.gate)).transpose()?;
@@ -165,7 +167,7 @@ fn find_small_files(
         // Members of archives have no path.
         let Some(path) = file.path() else { continue };
         let fail = |error| Error::io("open file", &file.name, &error);
-        let canonical = fs::canonicalize(path).map_err(fail)?;
+        let canonical = canonicalize(path).map_err(fail)?;
         let absolute = std::path::absolute(path).map_err(fail)?;
         if !absolute.strip_prefix(&base).is_ok_and(|relative| top.join(relative) == canonical) {
             linked.insert(canonical.clone());
@@ -180,7 +182,7 @@ fn find_small_files(
             if is_small {
                 kept.add(&file, "a symbolic link leads to the file");
             }
-        } else if is_small && path.metadata().is_ok_and(|found| open.contains(&found)) {
+        } else if is_small && path.metadata().is_ok_and(|found| open.contains(&path, &found)) {
             kept.add(&file, "the file is open for writing");
         } else if let Some(folder) = path.parent() {
             let files = folders.entry(folder.to_path_buf()).or_default();
@@ -252,7 +254,7 @@ fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Cand
     job.gate.check()?;
     let metadata =
         fs::symlink_metadata(path).map_err(|error| Error::io("open file", &source.name, &error))?;
-    if Identity::of(&metadata) != source.identity {
+    if Identity::of(path, &metadata) != source.identity {
         let error = Error::data("the file changed after it was listed");
         return Err(error.at(Place::file(&source.name)).transient());
     }

@@ -21,6 +21,7 @@ use tempfile::NamedTempFile;
 use super::memory_table;
 use crate::common::error::{Error, Result};
 use crate::common::notes::{Note, NoteKind};
+use crate::common::platform::files::sync_file;
 use crate::common::string_view::release_unused_buffers;
 use crate::engine::forward::relabel;
 use crate::exec::aggregate_cache::AggregateCache;
@@ -193,7 +194,7 @@ impl<'a> ResultWriter<'a> {
 /// Completes a file and gives it its final name.
 fn publish(writer: FileWriter<BufWriter<NamedTempFile>>) -> Result<PathBuf, ArrowError> {
     let file = writer.into_inner()?.into_inner().map_err(|error| error.into_error())?;
-    file.as_file().sync_all()?;
+    sync_file(file.as_file())?;
     let path = file.path().with_file_name(format!("{FILE_PREFIX}{}.arrow", uuid::Uuid::now_v7()));
     file.persist(&path).map_err(|error| error.error)?;
     path.parent().into_iter().for_each(remove_old_files);

@@ -14,6 +14,7 @@ use datafusion::prelude::SessionConfig;
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::map_scalar_types;
+use crate::common::platform::paths::path_text;
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::file_selection::ScanHints;
 use crate::dataset::listing::is_hidden;
@@ -148,7 +149,7 @@ fn first_file(folder: &Path, is_meant: &impl Fn(&Path) -> bool) -> Option<PathBu
 /// Refuses other partition keys than those of the files in a folder.
 pub(crate) fn check_keys(folder: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
     let keys_of = |file: &Path| -> Vec<String> {
-        let below = file.strip_prefix(folder).unwrap_or(file).to_string_lossy();
+        let below = path_text(file.strip_prefix(folder).unwrap_or(file));
         hive_partitions::keys_in(&below).into_iter().map(|(key, _)| key).collect()
     };
     let has_rows = |file: &Path| format_of(file) == Some(format) || !keys_of(file).is_empty();
@@ -193,7 +194,7 @@ pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataTy
 pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Result<Vec<DataType>> {
     let first = first_file(folder, &|file| format_of(file) == Some(OutputFormat::Parquet));
     let first = first.and_then(|path| {
-        let (name, found) = (path.display().to_string(), path.metadata().ok()?);
+        let (name, found) = (path_text(&path), path.metadata().ok()?);
         Some(SourceFile::within(roots.clone(), name, path, &found))
     });
     check_file_types(folder, first, given)
@@ -207,7 +208,7 @@ pub(super) fn check_object_types(
     objects: &Objects,
 ) -> Result<Vec<DataType>> {
     let first = match first_object(directory) {
-        Some((name, OutputFormat::Parquet)) => objects.find(&url.join(name).to_string_lossy())?,
+        Some((name, OutputFormat::Parquet)) => objects.find(&path_text(&url.join(name)))?,
         _ => None,
     };
     check_file_types(url, first.map(SourceFile::object), given)

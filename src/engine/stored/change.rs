@@ -12,6 +12,7 @@ use datafusion::catalog::TableProvider;
 use super::rows::{data_file_options, kept_file_count, read_data_files};
 use super::{Catalog, StoredTable};
 use crate::common::error::Result;
+use crate::common::platform::files::sync_file;
 use crate::common::row_edits::RowEdits;
 use crate::dataset::Dataset;
 use crate::dataset::row_ids::with_row_ids;
@@ -149,7 +150,7 @@ impl ChangeWriter for StoredWriter {
         }
         self.files = files.into_iter().flatten().chain(names).collect();
         self.staged.retain(|(staged, _)| self.files.iter().any(|name| name == staged.name()));
-        self.staged.iter().try_for_each(|(_, file)| file.sync_all()).map_err(failed)?;
+        self.staged.iter().try_for_each(|(_, file)| sync_file(file)).map_err(failed)?;
         // This also fails for a file that would not read back with the types of its table.
         self.catalog.scan(&self.dataset.schema, &self.files).map(Some)
     }

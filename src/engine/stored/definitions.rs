@@ -13,6 +13,7 @@ use datafusion::sql::sqlparser::ast::{SchemaName, Statement as SqlStatement};
 use super::sequences::Sequence;
 use super::table::StoredTable;
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::platform::paths::{canonicalize, portable_path};
 use crate::engine::names::{DEFAULT_SCHEMA, relation_key};
 use crate::sql::binder::identifiers::{is_same_name, table_reference, view_key, written_name};
 use crate::sql::binder::locations::anchor_locations;
@@ -248,13 +249,13 @@ fn base_directory(text: &str, catalog: &Path) -> PathBuf {
 /// The line that leads from the catalog to the working directory.
 pub(super) fn base_line(catalog: &Path) -> Result<String> {
     let here = std::env::current_dir()
-        .and_then(std::fs::canonicalize)
+        .and_then(canonicalize)
         .map_err(|error| Error::io("find the working directory", ".", &error))?;
     let pairs = catalog.components().zip(here.components());
     let shared_count = pairs.take_while(|(one, other)| one == other).count();
     let up = catalog.components().skip(shared_count).map(|_| Component::ParentDir);
     let relative: PathBuf = up.chain(here.components().skip(shared_count)).collect();
-    match relative.to_str().filter(|text| !text.contains(char::is_control)) {
+    match portable_path(relative).to_str().filter(|text| !text.contains(char::is_control)) {
         Some("") => Ok(String::new()),
         Some(text) => Ok(format!("{BASE_LINE}{text}\n")),
         None => Err(Error::usage("the name of the working directory cannot be stored as text")

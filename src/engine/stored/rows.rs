@@ -18,6 +18,7 @@ use super::Catalog;
 use super::ddl::{IfExists, stored_name, table_text};
 use super::table::{StoredTable, stored_schema};
 use crate::common::error::{Error, Result};
+use crate::common::platform::files::sync_file;
 use crate::common::time_zone::schema_in_time_zone;
 use crate::common::traverse::Traverse;
 use crate::common::units::unique_names;
@@ -235,7 +236,7 @@ async fn write_data_file(
         tokio::task::yield_now().await;
         next = rows.try_next().await?;
     }
-    writer.finish().and_then(|()| file.sync_all()).map_err(failed)?;
+    writer.finish().and_then(|()| sync_file(&file)).map_err(failed)?;
     // A file that would not read back with the types of its table must not be committed.
     persistent.scan(schema, &[staged.name().to_string()])?;
     Ok((Some(staged), count))

@@ -18,9 +18,15 @@ use super::background_sync::SyncingFile;
 use super::fs_ops::{Disk, claim};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::files::{
+    default_permissions, is_device, open_device, sync_directory, sync_file,
+};
+use crate::common::platform::paths::canonicalize;
+use crate::common::platform::rename::persist;
+use crate::common::platform::root::Pinned;
 use crate::output::format::OutputFormat;
 use crate::storage::object_store::{self, Objects};
-use crate::storage::sandbox::{Pinned, Sandbox};
+use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::check_outside_table;
 
 /// How the names of files begin that are not published.
@@ -131,7 +137,7 @@ impl OutputFile {
         objects: &Objects,
         roots: &Sandbox,
     ) -> Result<Self> {
-        if !target.to_str().is_some_and(object_store::is_url) {
+        if !target.to_str().is_some_and(object_store::is_url) && !is_device(target) {
             roots.check_target(target)?;
             std::path::absolute(folder_of(target))
                 .and_then(|folder| Disk(roots.clone()).create_dir_all(&folder))
@@ -153,8 +159,8 @@ impl OutputFile {
             check_outside_table(target, objects, roots)?;
             return OutputFile::upload(target, objects);
         }
-        if let Some(stdout) = stdout_of(target) {
-            return OutputFile::direct(target, stdout);
+        if is_device(target) {
+            return OutputFile::direct(target, open_device(target));
         }
         if is_open_here(target) {
             let error = format!("{} refers to a file that is already open", target.display());
@@ -163,7 +169,7 @@ impl OutputFile {
         }
         check_outside_table(target, objects, roots)?;
         // Through a link the file it points to is replaced, not the link.
-        let target = fs::canonicalize(target).unwrap_or_else(|_| target.to_path_buf());
+        let target = canonicalize(target).unwrap_or_else(|_| target.to_path_buf());
         let existing = fs::metadata(&target).ok();
         if existing.as_ref().is_some_and(fs::Metadata::is_dir) {
             return Err(Error::usage(format!("{} is a directory", target.display()))
@@ -188,7 +194,8 @@ impl OutputFile {
         let place = roots.pin(&target).map_err(fail)?;
         let mut builder = tempfile::Builder::new();
         builder.prefix(STAGE_PREFIX).suffix(".tmp");
-        let permissions = existing.map(|metadata| metadata.permissions()).or_else(new_permissions);
+        let permissions =
+            existing.map(|metadata| metadata.permissions()).or_else(default_permissions);
         if let Some(permissions) = permissions {
             builder.permissions(permissions);
         }
@@ -283,7 +290,7 @@ impl OutputFile {
                 | Stage::Upload { file: staged, .. } => staged.as_file(),
                 Stage::Folder(file) => file,
             };
-            file.sync_all()?;
+            sync_file(file)?;
             format.check(file, row_count)?;
             Ok(file.metadata()?.len())
         };
@@ -312,13 +319,12 @@ impl OutputFile {
                 objects.upload(&self.target.to_string_lossy(), reopened, may_replace, gate)
             }
             Stage::Beside(stage, place) | Stage::New(stage, place) => {
-                let persist =
-                    if is_new { NamedTempFile::persist_noclobber } else { NamedTempFile::persist };
                 // If it fails, the stage is deleted here: its path holds only while the place is pinned.
-                gate.pass()
-                    .and_then(|()| persist(stage, &place).map_err(|error| fail(&error.error)))?;
+                gate.pass().and_then(|()| {
+                    persist(stage, place.as_ref(), !is_new).map_err(|error| fail(&error))
+                })?;
                 // Best effort: some systems cannot sync folders.
-                let _ = File::open(folder_of(place.as_ref())).and_then(|folder| folder.sync_all());
+                let _ = sync_directory(folder_of(place.as_ref()));
                 Ok(())
             }
         }
@@ -343,22 +349,6 @@ fn folder_of(file: &Path) -> &Path {
     file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// What stdout goes to, if a path says that: behind what is there, be it a pipe or a file.
-#[cfg(unix)]
-fn stdout_of(path: &Path) -> Option<io::Result<File>> {
-    use std::os::fd::AsFd;
-    let is_it = ["/dev/stdout", "/dev/fd/1"].iter().any(|own| path == Path::new(own));
-    is_it.then(|| {
-        io::stdout().flush()?;
-        io::stdout().as_fd().try_clone_to_owned().map(File::from)
-    })
-}
-
-#[cfg(not(unix))]
-fn stdout_of(_: &Path) -> Option<io::Result<File>> {
-    None
-}
-
 /// Whether a path is that of a file which this process has open, as `/dev/stdout` may be, also through links. Put anew
 /// in its place, it would lose what others have written there.
 fn is_open_here(path: &Path) -> bool {
@@ -375,18 +365,6 @@ fn is_open_here(path: &Path) -> bool {
         path = folder.join(next);
     }
     false
-}
-
-#[cfg(unix)]
-fn new_permissions() -> Option<fs::Permissions> {
-    use std::os::unix::fs::PermissionsExt;
-    // The umask takes its share, as for any new file.
-    Some(fs::Permissions::from_mode(0o666))
-}
-
-#[cfg(not(unix))]
-fn new_permissions() -> Option<fs::Permissions> {
-    None
 }
 
 #[cfg(test)]

@@ -9,6 +9,8 @@ use std::io::{self, Write};
 use std::sync::Arc;
 use std::thread::{Builder, JoinHandle};
 
+use crate::common::platform::files::sync_data;
+
 /// A sync starts once this much has been written since the start of the one before.
 const UNSYNCED_LEN_MIN_BYTES: usize = 8 << 20;
 
@@ -33,7 +35,7 @@ impl Write for SyncingFile {
             self.flush()?;
             let file = Arc::clone(&self.file);
             // Without a thread, the last sync does all the work.
-            self.sync = Builder::new().name("sync".into()).spawn(move || file.sync_data()).ok();
+            self.sync = Builder::new().name("sync".into()).spawn(move || sync_data(&file)).ok();
             self.unsynced_len_bytes = 0;
         }
         let count = self.file.write(bytes)?;

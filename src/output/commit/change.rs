@@ -3,7 +3,6 @@
 //! Invariant: the commit fails with a transient error if a file that the statement has read was
 //! changed or removed. Files that were appended meanwhile stay.
 
-use std::collections::BTreeSet;
 use std::fs::{self, Metadata};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,6 +18,7 @@ use super::replace::{Replacement, STEM_LEN_MAX_BYTES};
 use super::turn::{Turn, dataset_root};
 use super::{Commit, JOURNAL};
 use crate::common::error::{Error, Result};
+use crate::common::platform::paths::{canonicalize, path_text};
 use crate::output::partition::names::record_varchar_keys;
 use crate::output::{
     FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
@@ -69,7 +69,7 @@ impl DirectoryChange {
         let mut commit = self.commit.lock();
         let (path, metadata) = commit.read[file].clone();
         let absolute = commit.target.join(&path);
-        if fs::canonicalize(&absolute).map_err(|error| commit.to_error(&error))? != absolute {
+        if canonicalize(&absolute).map_err(|error| commit.to_error(&error))? != absolute {
             let shown = absolute.display();
             return Err(Error::unsupported(format!("changing {shown} through a symbolic link"))
                 .hint("change the directory that holds the file, or replace the link by a copy"));
@@ -80,7 +80,7 @@ impl DirectoryChange {
         let stem = stem.split_once(MARKER).map_or(stem, |(original, _)| original);
         let stem = &stem[..stem.floor_char_boundary(STEM_LEN_MAX_BYTES)];
         let name = format!("{stem}{MARKER}{}-{file:05}.{extension}", commit.id);
-        let folder = path.parent().unwrap_or(Path::new("")).to_string_lossy().into_owned();
+        let folder = path_text(path.parent().unwrap_or(Path::new("")));
         let (shared, permissions) = (Arc::clone(&self.commit), metadata.permissions());
         commit.replaced.push((path, metadata));
         Ok(Box::new(move || {
@@ -143,9 +143,7 @@ impl Destination for DirectoryChange {
 
 impl Commit {
     fn publish_change(&self) -> io::Result<()> {
-        let parents = self.replaced.iter().flat_map(|(path, _)| path.ancestors().skip(1));
-        let parents = parents.filter(|folder| !folder.as_os_str().is_empty());
-        let folders: BTreeSet<PathBuf> = parents.map(|folder| self.target.join(folder)).collect();
+        let folders = self.parents_of(self.replaced.iter().map(|(path, _)| path));
         // The writers of a subdirectory that is not a partition lock only its own journal.
         let mut held = Vec::new();
         for folder in folders.iter().rev() {
@@ -158,9 +156,7 @@ impl Commit {
         // The name of an empty directory is a deleted value. The lock keeps other commits from
         // moving files into one.
         if let Ok(_journal) = Journal::lock(&self.target, &self.disk, &self.gate) {
-            for folder in folders.iter().rev() {
-                let _ = self.disk.0.pin(folder).and_then(fs::remove_dir);
-            }
+            self.remove_empty(&folders);
         }
         drop(held);
         Ok(())

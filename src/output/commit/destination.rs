@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use super::atomic_file::OutputFile;
 use super::{Commit, IfExists};
 use crate::common::error::Result;
+use crate::common::platform::paths::path_text;
 use crate::output::partition::writer::Written;
 
 /// A local directory, a directory in an object store, or a Delta table.
@@ -50,7 +51,7 @@ impl Destination for Mutex<Commit> {
     fn commit(self: Box<Self>, files: &mut [Written]) -> Result<bool> {
         let commit = self.into_inner();
         for (file, (partition, path)) in files.iter_mut().zip(commit.paths()) {
-            file.path = path.display().to_string();
+            file.path = path_text(&path);
             file.partition = partition.to_string();
         }
         commit.publish()

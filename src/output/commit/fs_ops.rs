@@ -6,6 +6,9 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
+use crate::common::platform::files::sync_file;
+use crate::common::platform::locks::{OPENS_DIRECTORIES, try_advisory_lock};
+use crate::common::platform::rename::{exchange, rename};
 use crate::storage::sandbox::Sandbox;
 
 /// The file in a staging directory that its writer keeps locked.
@@ -38,7 +41,7 @@ impl Disk {
             self.0.open_with(path, File::options().write(true).create(true).truncate(true))?;
         file.write_all(bytes)?;
         step()?;
-        file.sync_all()
+        sync_file(&file)
     }
 
     /// The file is durable once its directory is synced.
@@ -49,30 +52,14 @@ impl Disk {
 
     pub(in crate::output) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         step()?;
-        fs::rename(self.0.pin(from)?, self.0.pin(to)?)
+        rename(self.0.pin(from)?, self.0.pin(to)?)
     }
 
     /// Gives two folders each other's name: in one step where the system can, else in three.
     pub(in crate::output) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         step()?;
         let pinned = (self.0.pin(one)?, self.0.pin(other)?);
-        let (one, other) = (pinned.0.as_ref(), pinned.1.as_ref());
-        #[cfg(target_os = "linux")]
-        {
-            use rustix::fs::{CWD, RenameFlags, renameat_with};
-            match renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE) {
-                Err(rustix::io::Errno::INVAL | rustix::io::Errno::NOSYS) => {}
-                result => return Ok(result?),
-            }
-        }
-        let mut aside = one.as_os_str().to_os_string();
-        aside.push("-old");
-        fs::rename(other, &aside)?;
-        if let Err(error) = fs::rename(one, other) {
-            fs::rename(&aside, other)?;
-            return Err(error);
-        }
-        fs::rename(&aside, one)
+        exchange(pinned.0.as_ref(), pinned.1.as_ref())
     }
 
     /// Deletes a file, if it is there.
@@ -98,13 +85,13 @@ impl Disk {
             if name.starts_with(prefix)
                 && !name.ends_with("-old")
                 && entry.file_type().is_ok_and(|kind| kind.is_file() || kind.is_dir())
-                && let Ok(stage) = self.0.open(&entry.path())
-                && stage.try_lock().is_ok()
+                && let Ok(stage) = self.open_staged(&entry.path())
+                && stage.as_ref().is_none_or(|stage| try_advisory_lock(stage).is_ok())
             {
                 let path = entry.path();
                 if !path.is_dir() || name.ends_with(SWEPT_SUFFIX) {
                     self.discard(&path);
-                } else if !self.is_locked(&path.join(STAGE_LOCK)) {
+                } else if !may_be_between_locks(&path) && !self.is_locked(&path.join(STAGE_LOCK)) {
                     // If its writer lives after all, it must not publish a half-deleted directory.
                     let swept = folder.join(format!("{name}{SWEPT_SUFFIX}"));
                     if self.rename(&path, &swept).is_ok() {
@@ -115,6 +102,11 @@ impl Disk {
         }
     }
 
+    /// Opens a staged file or directory; `None` for a directory on a system that opens only files.
+    pub(super) fn open_staged(&self, path: &Path) -> io::Result<Option<File>> {
+        (OPENS_DIRECTORIES || !path.is_dir()).then(|| self.0.open(path)).transpose()
+    }
+
     /// Whether there is a regular file that cannot be locked.
     fn is_locked(&self, path: &Path) -> bool {
         if !path.symlink_metadata().is_ok_and(|found| found.is_file()) {
@@ -122,13 +114,13 @@ impl Disk {
         }
         // NFS locks only files that are open for writing. Elsewhere, read access is enough.
         let file = self.0.open_with(path, File::options().write(true));
-        !file.or_else(|_| self.0.open(path)).is_ok_and(|file| file.try_lock().is_ok())
+        !file.or_else(|_| self.0.open(path)).is_ok_and(|file| try_advisory_lock(&file).is_ok())
     }
 
     /// Makes the names in a folder survive a power cut.
     pub(in crate::output) fn sync_folder(&self, path: &Path) -> io::Result<()> {
         step()?;
-        match self.0.open(path)?.sync_all() {
+        match self.0.sync_directory(path) {
             // Some file systems cannot.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
             result => result,
@@ -136,9 +128,18 @@ impl Disk {
     }
 }
 
+/// A live stage has no lock file just after it is created and just before it is renamed. Without a
+/// lock on the directory, only its age tells it from a dead one.
+fn may_be_between_locks(stage: &Path) -> bool {
+    let age = || stage.metadata().ok()?.modified().ok()?.elapsed().ok();
+    !OPENS_DIRECTORIES
+        && !stage.join(STAGE_LOCK).exists()
+        && age().is_none_or(|age| age.as_secs() < 60)
+}
+
 /// Locks what has just been made; false if another writer has taken it for that of a dead one meanwhile.
 pub(super) fn claim(stage: &File, path: &Path) -> io::Result<bool> {
-    match stage.try_lock() {
+    match try_advisory_lock(stage) {
         Err(fs::TryLockError::WouldBlock) => Ok(false),
         locked => locked.map_err(io::Error::from).and_then(|()| path.try_exists()),
     }

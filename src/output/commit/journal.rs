@@ -34,9 +34,11 @@ use serde::{Deserialize, Serialize};
 
 use super::fs_ops::Disk;
 use super::loaded::{list_parts, part_path};
-use super::{is_same, new_id};
+use super::new_id;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode};
+use crate::common::platform::identity::Inode;
+use crate::common::platform::paths::canonicalize;
 use crate::storage::sandbox::without_links;
 
 /// The folder of the journal.
@@ -92,7 +94,8 @@ impl Journal {
             gate.check_lock_wait(started).map_err(io::Error::other)?;
             std::thread::sleep(ASKED_EVERY);
         }
-        if !is_same(&lock.metadata()?, &fs::metadata(&place)?) {
+        let locked = Inode::of_file(&lock, &lock.metadata()?);
+        if locked.id != Inode::of_path(&place, &fs::metadata(&place)?).id {
             let message = "another writer replaced the directory";
             return Err(io::Error::new(io::ErrorKind::NotFound, message));
         }
@@ -170,7 +173,7 @@ impl Journal {
         &self,
         files: impl IntoIterator<Item = &'a PathBuf>,
     ) -> io::Result<()> {
-        let target = fs::canonicalize(&self.target)?;
+        let target = canonicalize(&self.target)?;
         let folders: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
         let is_outside = |folder: &&Path| {
             folder.components().any(|part| !matches!(part, Component::Normal(_)))

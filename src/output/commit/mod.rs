@@ -3,7 +3,7 @@
 //!
 //! A new directory, or one that replaces another as a whole, is staged next to the target and
 //! renamed in one step. Adding files to a directory, or replacing some of them, goes through the
-//! [`journal`].
+//! [`journal`]. On Windows, so does every write to a directory that exists.
 //!
 //! Invariant: a reader that follows the journal sees only complete commits; other readers see only
 //! complete files. The directory is untrusted: whatever its journal says and wherever its symbolic
@@ -16,10 +16,10 @@ pub(super) mod atomic_file;
 mod background_sync;
 mod change;
 pub(super) mod destination;
+mod folded_names;
 pub(super) mod fs_ops;
 mod journal;
 mod loaded;
-mod open_files;
 mod replace;
 mod stage;
 pub(super) mod store_directory;
@@ -35,11 +35,11 @@ use std::time::SystemTime;
 
 use self::atomic_file::OutputFile;
 pub(crate) use self::change::{CreateFile, DirectoryChange, NewFiles};
+pub(crate) use self::folded_names::check_partition_spelling;
 use self::fs_ops::Disk;
 use self::journal::{Change, Journal, check_journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
 pub(crate) use self::loaded::read_load_record;
-pub(crate) use self::open_files::OpenFiles;
 pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
 pub(crate) use self::turn::Turn;
@@ -47,6 +47,10 @@ use super::partition::names::{is_code, key_and_value, legacy_name};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::identity::DirectoryId;
+use crate::common::platform::open_files::OpenFiles;
+use crate::common::platform::paths::{canonicalize, portable_path};
+use crate::common::platform::rename::REPLACES_DIRECTORIES;
 use crate::storage::catalog::check_no_catalog_below;
 use crate::storage::load_record::Load;
 use crate::storage::sandbox::Sandbox;
@@ -126,9 +130,9 @@ impl Commit {
             check_safe_to_overwrite(&target, &options.roots)?;
         }
         let (id, disk) = (new_id(), Disk(options.roots.clone()));
-        let is_whole = !target.is_dir()
-            || if_exists == IfExists::Overwrite
+        let replaces = if_exists == IfExists::Overwrite
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
+        let is_whole = !target.is_dir() || replaces && REPLACES_DIRECTORIES;
         // There is no place beside a root.
         let is_root = target.parent().is_some_and(|parent| !options.roots.holds(parent))
             || target.file_name().is_some_and(|name| options.roots.conceals(name));
@@ -296,7 +300,7 @@ impl Commit {
     fn lock_journal(&self) -> io::Result<Option<Journal>> {
         let journal = Journal::lock(&self.target, &self.disk, &self.gate)?;
         if let Some(read) = &self.made_from
-            && !read.is_same(&Version::of(&self.target)?)
+            && *read != Version::of(&self.target)?
         {
             let message = "another writer modified the directory after it was read";
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
@@ -309,11 +313,12 @@ impl Commit {
 
     /// The staged folder becomes the target.
     fn publish_by_rename(&mut self) -> io::Result<bool> {
+        self.check_not_folded(&self.stage.path)?;
         let mut markers = self.load_markers()?;
         markers.extend(self.batch.iter().map(|batch| Path::new(JOURNAL).join(done_name(batch))));
         self.write_markers(&self.stage.path, &markers)?;
         self.sync_folders(&self.stage.path)?;
-        if self.if_exists == IfExists::Overwrite && self.target.is_dir() {
+        if REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite && self.target.is_dir() {
             // Whoever adds to the old folder comes before, or finds that it is another one.
             let Some(journal) = self.lock_journal()? else { return Ok(false) };
             // Rows that are written anew are still those of their batches and loads.
@@ -348,7 +353,8 @@ impl Commit {
             return Ok(());
         }
         let open = OpenFiles::scan();
-        let is_open = |path: &PathBuf| path.symlink_metadata().is_ok_and(|it| open.contains(&it));
+        let is_open =
+            |path: &PathBuf| path.symlink_metadata().is_ok_and(|it| open.contains(path, &it));
         let Some(path) = replaced.iter().map(|path| self.target.join(path)).find(is_open) else {
             return Ok(());
         };
@@ -372,6 +378,12 @@ impl Commit {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
         self.check_staged()?;
         self.check_replaced()?;
+        if !REPLACES_DIRECTORIES && self.if_exists == IfExists::Error && holds_files(&self.target)?
+        {
+            return Err(io::ErrorKind::DirectoryNotEmpty.into());
+        }
+        self.check_not_folded(&self.stage.path)?;
+        self.check_not_folded(&self.target)?;
         let markers = self.load_markers()?;
         let add = self.files.iter().map(|(folder, name)| Path::new(folder).join(name));
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
@@ -400,6 +412,8 @@ impl Commit {
         journal.check_within(add.iter().chain(&remove))?;
         self.announce_removal(&remove);
         self.check_rewritten_closed(&remove)?;
+        let [add, remove] =
+            [add, remove].map(|paths| paths.into_iter().map(portable_path).collect::<Vec<_>>());
         let mut change = Change { add, remove, batch: self.batch.clone() };
         let begin = journal.at(&format!("begin-{}", self.id));
         let committed = journal.at(&format!("commit-{}", self.id));
@@ -429,14 +443,31 @@ impl Commit {
         let moved = self.move_replaced_to_stage();
         change.remove.retain(|path| !moved.contains_key(path));
         let _ = journal.finish(&committed, &change);
+        if !REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite {
+            self.remove_empty(&self.parents_of(change.remove.iter()));
+        }
         self.keep_late_writes(&moved).map(|()| true)
+    }
+
+    /// The directories between the target and some files below it.
+    fn parents_of<'a>(&self, files: impl Iterator<Item = &'a PathBuf>) -> BTreeSet<PathBuf> {
+        let parents = files.flat_map(|path| path.ancestors().skip(1));
+        let parents = parents.filter(|folder| !folder.as_os_str().is_empty());
+        parents.map(|folder| self.target.join(folder)).collect()
+    }
+
+    /// Deletes those of the directories that are empty. The caller holds the lock.
+    fn remove_empty(&self, folders: &BTreeSet<PathBuf>) {
+        for folder in folders.iter().rev() {
+            let _ = self.disk.0.pin(folder).and_then(fs::remove_dir);
+        }
     }
 }
 
 /// A folder at one moment: each commit makes it another one.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Version {
-    folder: fs::Metadata,
+    folder: DirectoryId,
     journal: State,
     /// Other programs, and writers into a folder below, leave the journal as it is, and may use a name again.
     files: Vec<(PathBuf, Option<(u64, SystemTime)>)>,
@@ -448,7 +479,7 @@ impl Version {
     /// # Errors
     /// When it, or its journal, cannot be read.
     pub(crate) fn of(folder: &Path) -> io::Result<Self> {
-        let (found, journal) = (fs::metadata(folder)?, State::of(folder)?.unwrap_or_default());
+        let (found, journal) = (DirectoryId::read(folder)?, State::of(folder)?.unwrap_or_default());
         let mut files = Vec::new();
         files_below(folder, Path::new(""), &mut files)?;
         files.sort();
@@ -458,14 +489,6 @@ impl Version {
         };
         let files = files.into_iter().map(with_state).collect();
         Ok(Version { folder: found, journal, files })
-    }
-
-    fn is_same(&self, other: &Version) -> bool {
-        // The number of a folder that is gone is soon given to another one.
-        is_same(&self.folder, &other.folder)
-            && self.folder.created().ok() == other.folder.created().ok()
-            && self.journal == other.journal
-            && self.files == other.files
     }
 }
 
@@ -477,20 +500,9 @@ fn new_id() -> String {
     format!("{:x}-{:x}-{count:x}", since.as_nanos(), std::process::id())
 }
 
-#[cfg(unix)]
-fn is_same(one: &fs::Metadata, other: &fs::Metadata) -> bool {
-    use std::os::unix::fs::MetadataExt;
-    (one.dev(), one.ino()) == (other.dev(), other.ino())
-}
-
-#[cfg(not(unix))]
-fn is_same(one: &fs::Metadata, other: &fs::Metadata) -> bool {
-    one.created().ok() == other.created().ok()
-}
-
 /// The path from the root; through a link the folder that it points to.
 fn absolute(target: &Path) -> io::Result<PathBuf> {
-    match fs::canonicalize(target) {
+    match canonicalize(target) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let plain: PathBuf = std::path::absolute(target)?.components().collect();
             Ok(plain)
@@ -758,6 +770,7 @@ mod tests {
     }
 
     /// Another NFS client sees only the lock of the file. The first release locks the directory.
+    #[cfg(unix)]
     #[test]
     fn either_lock_keeps_a_stage_from_being_swept() {
         let dir = tempfile::tempdir().expect("dir");

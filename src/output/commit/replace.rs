@@ -13,9 +13,11 @@ use std::path::{Path, PathBuf};
 
 use super::fs_ops::Disk;
 use super::journal::check_journal;
-use super::{Commit, IfExists, JOURNAL, OpenFiles, STAGE_PREFIX, State, is_same};
+use super::{Commit, IfExists, JOURNAL, STAGE_PREFIX, State};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::identity::is_same_file;
+use crate::common::platform::open_files::OpenFiles;
 use crate::output::{OutputFile, PartitionedWriteOptions};
 use crate::storage::sandbox::Sandbox;
 
@@ -187,11 +189,13 @@ impl Commit {
 
 /// Whether a file is as it was `then`, and nobody can add to it without opening it.
 fn is_idle(path: &Path, then: &Metadata, open: &OpenFiles) -> bool {
-    fs::symlink_metadata(path).is_ok_and(|now| is_unchanged(then, &now) && !open.contains(&now))
+    fs::symlink_metadata(path)
+        .is_ok_and(|now| is_unchanged(then, &now) && !open.contains(path, &now))
 }
 
 fn is_unchanged(then: &Metadata, now: &Metadata) -> bool {
-    is_same(then, now) && (then.len(), then.modified().ok()) == (now.len(), now.modified().ok())
+    is_same_file(then, now)
+        && (then.len(), then.modified().ok()) == (now.len(), now.modified().ok())
 }
 
 fn conflict(path: &Path) -> io::Error {
@@ -258,7 +262,6 @@ mod tests {
         assert_eq!(read(&target), set(&[("k=1", "a"), ("k=2", "bc"), ("k=2", "d")]));
     }
 
-    #[cfg(target_os = "linux")]
     #[test]
     fn a_file_that_is_opened_for_writing_meanwhile_fails_the_commit() {
         let (_dir, target) = dataset();

@@ -2,7 +2,7 @@
 //!
 //! Its writer holds two locks, which keep [`Disk::sweep`] away. The one on a regular file is the
 //! only one that other NFS clients see. The one on the directory is the only one that the first
-//! release looks at.
+//! release looks at; Windows does not have it.
 //!
 //! Invariant: a stage that was deleted is never created again. Where locks do not work, a write
 //! fails instead of publishing some of its files.
@@ -19,7 +19,7 @@ use super::new_id;
 pub(super) struct Stage {
     disk: Disk,
     pub(super) path: PathBuf,
-    directory: File,
+    directory: Option<File>,
     lock_file: Option<File>,
 }
 
@@ -41,8 +41,10 @@ impl Stage {
 
     /// Locks a new directory; None if another writer is already sweeping it.
     fn lock(disk: &Disk, path: &Path) -> io::Result<Option<Self>> {
-        let directory = disk.0.open(path)?;
-        if !claim(&directory, path)? {
+        let directory = disk.open_staged(path)?;
+        if let Some(directory) = &directory
+            && !claim(directory, path)?
+        {
             return Ok(None);
         }
         let lock_path = path.join(STAGE_LOCK);
@@ -57,7 +59,7 @@ impl Stage {
     }
 
     pub(super) fn set_permissions(&self, permissions: Permissions) -> io::Result<()> {
-        self.directory.set_permissions(permissions)
+        self.directory.as_ref().map_or(Ok(()), |directory| directory.set_permissions(permissions))
     }
 
     /// Creates a directory below the stage, but never the stage itself. Returns its path.
@@ -76,7 +78,7 @@ impl Stage {
     /// Fails if a staged file or directory is gone.
     pub(super) fn check_exists(&self, path: &Path) -> io::Result<()> {
         // An NFS client asks the server when it opens a file, but answers `stat` from its cache.
-        match self.disk.0.open(path) {
+        match self.disk.open_staged(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let message = format!("another process deleted the staged {}", path.display());
                 Err(io::Error::new(io::ErrorKind::NotFound, message))

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use parking_lot::Mutex;
 
 use crate::common::error::{Error, Result};
+use crate::common::platform::paths::portable_path;
 use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::join;
 use crate::output::commit::fs_ops::Disk;
@@ -35,9 +36,9 @@ impl DataFiles {
         let path = Path::new(table.location());
         let root = match table.is_remote() {
             true => path.to_path_buf(),
-            false => {
-                std::path::absolute(path).map_err(|error| Error::cannot_write(path, &error))?
-            }
+            false => portable_path(
+                std::path::absolute(path).map_err(|error| Error::cannot_write(path, &error))?,
+            ),
         };
         let mut files = DataFiles {
             root: root.to_string_lossy().into_owned(),

@@ -16,6 +16,7 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use percent_encoding::{CONTROLS, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::platform::paths::escape_name;
 
 /// The value in the directory name of rows whose key is NULL.
 const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
@@ -46,7 +47,7 @@ pub(crate) fn format(key: &str, value: Option<&str>) -> String {
         Some(NULL_FOLDER) => NULL_FOLDER.replacen('_', "%5F", 1),
         Some(text) => escape(text),
     };
-    format!("{}={value}", escape(key))
+    escape_name(format!("{}={value}", escape(key)))
 }
 
 fn escape(text: &str) -> String {

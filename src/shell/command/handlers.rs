@@ -9,9 +9,11 @@ use rustyline::EditMode;
 use super::help::describe_functions;
 use super::{Done, Outcome, STAY, tells_format};
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::paths::strip_home;
 use crate::common::terminal::escape_control;
 use crate::common::units::quote_literal;
 use crate::console::chart::{Chart, ImageFormat, Request};
+use crate::console::platform::process::{DEFAULT_EDITOR, PATH_ARGUMENT, pass_path};
 use crate::console::{Screen, inspect_queries, parse_format, show_rows, show_text, watch};
 use crate::output::OutputFormat;
 use crate::shell::highlight::Palette;
@@ -268,21 +270,24 @@ impl Shell<'_> {
     /// Opens the last statement in an editor; what it has become is typed next.
     pub(in crate::shell) fn edit(&self) -> Done {
         let editor = ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok());
-        let editor = editor.unwrap_or_else(|| "vi".to_string());
+        let editor = editor.unwrap_or_else(|| DEFAULT_EDITOR.to_string());
         let fail = |error: std::io::Error| {
             Error::usage(format!("cannot run the editor: {error}")).with_code(ErrorCode::IoError)
         };
         let mut file = tempfile::Builder::new().suffix(".sql").tempfile().map_err(fail)?;
         file.write_all(self.last_sql.as_bytes()).map_err(fail)?;
-        // The path is an argument of its own: nothing in it is the shell's business.
-        let mut command =
-            crate::console::external_command(&format!("{editor} \"$0\""), self.session.roots())?;
-        let status = command.arg(file.path()).status().map_err(fail)?;
+        // On Windows, editors cannot save a file that is open here.
+        let path = file.into_temp_path();
+        let mut command = crate::console::external_command(
+            &format!("{editor} {PATH_ARGUMENT}"),
+            self.session.roots(),
+        )?;
+        let status = pass_path(&mut command, &path).status().map_err(fail)?;
         if !status.success() {
             return Err(Error::usage(format!("editor `{editor}` failed: {status}"))
                 .hint("set VISUAL or EDITOR to choose an editor"));
         }
-        let text = std::fs::read_to_string(file.path()).map_err(fail)?;
+        let text = std::fs::read_to_string(&path).map_err(fail)?;
         Ok(Some(Outcome::Edit(text.trim_end().to_string())))
     }
 
@@ -383,9 +388,8 @@ impl Shell<'_> {
     /// A path as it was typed; `~` is the home folder.
     fn path(&self, text: &str) -> PathBuf {
         let path = unquoted(text);
-        let home = self.session.home().filter(|_| path == "~" || path.starts_with("~/"));
-        match home {
-            Some(home) => home.join(path[1..].trim_start_matches('/')),
+        match self.session.home().zip(strip_home(&path)) {
+            Some((home, rest)) => home.join(rest.trim_start_matches(std::path::is_separator)),
             None => PathBuf::from(path),
         }
     }

@@ -1,6 +1,6 @@
 //! Path completion in local directories and object stores.
 
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, is_separator};
 
 use crate::storage::object_store::{self, Objects};
 
@@ -11,15 +11,16 @@ pub(super) fn list_paths(
     objects: &Objects,
     close: &str,
 ) -> Vec<String> {
-    let (folder, name) =
-        typed.rsplit_once('/').map_or(("", typed), |(folder, name)| (folder, name));
-    let shown = if typed.contains('/') { format!("{folder}/") } else { String::new() };
+    let (shown, name) = typed.split_at(typed.rfind(is_separator).map_or(0, |idx| idx + 1));
+    let separator = if shown.ends_with('\\') { "\\" } else { "/" };
     let wanted =
         |own: &str| own.starts_with(name) && (!own.starts_with('.') || name.starts_with('.'));
-    let mut found: Vec<String> = entries(&shown, home, objects)
+    let mut found: Vec<String> = entries(shown, home, objects)
         .into_iter()
         .filter(|(own, _)| wanted(own))
-        .map(|(own, is_folder)| format!("{shown}{own}{}", if is_folder { "/" } else { close }))
+        .map(|(own, is_folder)| {
+            format!("{shown}{own}{}", if is_folder { separator } else { close })
+        })
         .collect();
     found.sort();
     found
@@ -33,7 +34,7 @@ fn entries(folder: &str, home: Option<&Path>, objects: &Objects) -> Vec<(String,
         return folders.chain(found.objects.into_iter().map(|name| (name, false))).collect();
     }
     let place = match (folder.strip_prefix('~'), home) {
-        (Some(rest), Some(home)) => home.join(rest.trim_start_matches('/')),
+        (Some(rest), Some(home)) => home.join(rest.trim_start_matches(is_separator)),
         _ if folder.is_empty() => PathBuf::from("."),
         _ => PathBuf::from(folder),
     };

@@ -121,7 +121,7 @@ impl Completion {
         let path = before.rsplit(char::is_whitespace).next()?;
         let start = before.len() - path.len();
         let verb = before[..start].trim_end().rsplit(char::is_whitespace).next()?.to_lowercase();
-        let is_path = path.contains('/') && !path.contains(['\'', '"', '(']);
+        let is_path = path.contains(std::path::is_separator) && !path.contains(['\'', '"', '(']);
         if !is_path || !["from", "join", "describe", "summarize"].contains(&verb.as_str()) {
             return None;
         }

@@ -1,7 +1,7 @@
 //! Relative locations in stored definitions, which must not depend on the working directory.
 
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{MAIN_SEPARATOR, Path};
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, Statement, TableFactor,
@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::tables::takes_locations;
+use crate::common::platform::paths::{path_text, strip_home, with_slashes};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
 
@@ -32,19 +33,20 @@ struct Anchor<'a> {
 
 impl Anchor<'_> {
     fn absolute(&mut self, location: &str) -> Option<String> {
-        if matches!(location, "" | "stdin" | "-" | "~")
-            || location.starts_with("~/")
+        if matches!(location, "" | "stdin" | "-")
+            || strip_home(location).is_some()
             || location.contains("://")
             || Path::new(location).is_absolute()
         {
             return None;
         }
+        let location = with_slashes(location);
         let (mut base, mut rest) = (self.base, location.trim_start_matches("./"));
         while let Some((below, parent)) = rest.strip_prefix("../").zip(base.parent()) {
             (base, rest) = (parent, below);
         }
         self.has_changed = true;
-        Some(base.join(rest).to_string_lossy().into_owned())
+        Some(path_text(&base.join(rest)))
     }
 
     fn anchor_argument(&mut self, argument: &mut Expr) {
@@ -81,7 +83,10 @@ impl VisitorMut for Anchor<'_> {
         } else if let [ObjectNamePart::Identifier(ident)] = &mut name.0[..] {
             let is_location = match ident.quote_style {
                 Some('\'') => true,
-                Some(_) => ident.value.contains(['/', '.', '*']) && !(self.is_table)(&ident.value),
+                Some(_) => {
+                    ident.value.contains(['/', MAIN_SEPARATOR, '.', '*'])
+                        && !(self.is_table)(&ident.value)
+                }
                 None => false,
             };
             if is_location && let Some(absolute) = self.absolute(&ident.value) {

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::ops::ControlFlow;
+use std::path::MAIN_SEPARATOR;
 
 use datafusion::sql::parser::{CopyToSource, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::{
@@ -91,7 +92,7 @@ impl References {
         let lower = name.value.to_lowercase();
         let is_location = match name.quote_style {
             Some('\'') => true,
-            Some(_) => lower.contains(['/', '.', '*']),
+            Some(_) => lower.contains(['/', MAIN_SEPARATOR, '.', '*']),
             None => lower == "stdin",
         };
         if !is_location && !self.scopes.contains(name) {

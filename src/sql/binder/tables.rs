@@ -9,6 +9,7 @@
 //! This step only rewrites the syntax tree; it opens no file.
 
 use std::ops::ControlFlow;
+use std::path::MAIN_SEPARATOR;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::parser::Statement;
@@ -377,7 +378,7 @@ impl Binder<'_> {
             };
             return Ok(match only.quote_style {
                 Some('\'') => Some(only.value.clone()),
-                Some(_) if only.value.contains(['/', '.', '*']) && !known() => {
+                Some(_) if only.value.contains(['/', MAIN_SEPARATOR, '.', '*']) && !known() => {
                     Some(only.value.clone())
                 }
                 None if only.value.eq_ignore_ascii_case("stdin") && !known() => {
@@ -549,7 +550,8 @@ fn text_of(expr: &Expr) -> Option<String> {
 
 /// The name that a location gets without an alias: `data/sales.csv` is `sales`.
 fn stem(location: &str) -> String {
-    let names: Vec<&str> = location.split('/').filter(|part| !part.is_empty()).collect();
+    let names: Vec<&str> =
+        location.split(['/', MAIN_SEPARATOR]).filter(|part| !part.is_empty()).collect();
     let plain = names
         .iter()
         .rev()

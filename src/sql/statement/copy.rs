@@ -5,6 +5,8 @@
 //! too. `COPY ... FROM` is parsed here and lowered in [`super::copy_from`]. `COPY INTO`
 //! is a `COPY ... TO` with the option [`INTO`].
 
+use std::path::is_separator;
+
 use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{CopyToSource, CopyToStatement, Statement};
 use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
@@ -230,7 +232,7 @@ pub(crate) fn from_create_table(statement: &Statement) -> Result<Option<(Stateme
             let has_only_columns = !table.columns.is_empty()
                 && table.columns.iter().all(|column| column.options.is_empty())
                 && (CreateTable { columns: Vec::new(), ..table.clone() }).to_string() == bare;
-            if !name.value.ends_with('/') || !has_only_columns {
+            if !name.value.ends_with(is_separator) || !has_only_columns {
                 return Err(empty_location_error(&name.value));
             }
             Box::new(select_no_rows(&table.columns))
@@ -249,7 +251,7 @@ pub(crate) fn from_create_table(statement: &Statement) -> Result<Option<(Stateme
 fn looks_like_location(name: &str) -> bool {
     let lower = name.to_lowercase();
     let extension = Compression::strip_extension(&lower).rsplit_once('.');
-    name.contains('/')
+    name.contains(is_separator)
         || extension.is_some_and(|(_, extension)| InputFormat::is_known_extension(extension))
 }
 

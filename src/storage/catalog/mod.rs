@@ -33,6 +33,10 @@ pub(crate) use self::protect::{
 pub(crate) use self::sweep::{Lease, StagedFile};
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::platform::files::{sync_directory, sync_file};
+use crate::common::platform::identity::Inode;
+use crate::common::platform::paths::{canonicalize, has_drive};
+use crate::common::platform::rename::rename;
 
 /// That of a new catalog, which every release can open.
 const FIRST_VERSION: u64 = 1;
@@ -61,20 +65,14 @@ struct FileState {
 
 impl FileState {
     /// `None` if a later state of the file might look the same.
-    #[cfg(unix)]
-    fn if_settled(metadata: &fs::Metadata) -> Option<Self> {
-        use std::os::unix::fs::MetadataExt;
-        let (seconds, nanos) = (metadata.ctime(), metadata.ctime_nsec());
-        let since_epoch = Duration::new(seconds.try_into().ok()?, nanos.try_into().ok()?);
+    fn if_settled(path: &Path, metadata: &fs::Metadata) -> Option<Self> {
+        let Inode { id: (_, inode), changed_ns } = Inode::of_path(path, metadata);
+        let since_epoch =
+            Duration::from_nanos(u64::try_from(changed_ns).ok().filter(|ns| *ns > 0)?);
         let changed = SystemTime::UNIX_EPOCH.checked_add(since_epoch)?;
         let modified = metadata.modified().ok()?;
-        let state = FileState { len: metadata.len(), inode: metadata.ino(), modified, changed };
+        let state = FileState { len: metadata.len(), inode, modified, changed };
         (changed.max(modified).elapsed().ok()? > SETTLED).then_some(state)
-    }
-
-    #[cfg(not(unix))]
-    fn if_settled(_metadata: &fs::Metadata) -> Option<Self> {
-        None
     }
 }
 
@@ -105,7 +103,7 @@ impl Store {
                 .hint("name a new or empty directory: --catalog my_catalog"));
         }
         let directory = fs::create_dir_all(path)
-            .and_then(|()| fs::canonicalize(path))
+            .and_then(|()| canonicalize(path))
             .map_err(|error| Error::io("open the catalog", &name, &error))?;
         let sandbox = match is_confined {
             true => Sandbox::new(std::slice::from_ref(&directory))?,
@@ -262,7 +260,7 @@ impl Store {
         if !metadata.is_file() {
             return Err(io::Error::other("not a regular file"));
         }
-        let state = FileState::if_settled(&metadata);
+        let state = FileState::if_settled(&path, &metadata);
         if let Some((known, text)) = self.known.lock().get(file)
             && state == Some(*known)
         {
@@ -281,7 +279,8 @@ impl Store {
             return Ok(Vec::new());
         };
         let changes: Vec<Change> = serde_json::from_str(&text)?;
-        match changes.iter().any(|change| change.file.stem.contains(std::path::is_separator)) {
+        let is_path = |stem: &str| stem.contains(std::path::is_separator) || has_drive(stem);
+        match changes.iter().any(|change| is_path(&change.file.stem)) {
             true => Err(io::Error::other("the journal names a file outside the catalog")),
             false => Ok(changes),
         }
@@ -320,8 +319,8 @@ impl Store {
         let mut file =
             self.sandbox.open_with(&temporary, File::options().write(true).create_new(true))?;
         file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(self.sandbox.pin(&temporary)?, self.sandbox.pin(path)?)?;
+        sync_file(&file)?;
+        rename(self.sandbox.pin(&temporary)?, self.sandbox.pin(path)?)?;
         path.parent().map_or(Ok(()), sync_directory)
     }
 
@@ -401,8 +400,4 @@ fn try_lock(file: File) -> io::Result<Option<File>> {
         Err(fs::TryLockError::WouldBlock) => Ok(None),
         Err(fs::TryLockError::Error(error)) => Err(error),
     }
-}
-
-fn sync_directory(path: &Path) -> io::Result<()> {
-    if cfg!(unix) { File::open(path)?.sync_all() } else { Ok(()) }
 }

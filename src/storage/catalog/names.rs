@@ -7,6 +7,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use serde::{Deserialize, Serialize};
 
 use super::Files;
+use crate::common::platform::paths::escape_name;
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 const STEM_LEN_MAX: usize = 120;
@@ -81,7 +82,7 @@ impl FileId {
 pub(super) fn encode(name: &str) -> String {
     let mut stem = utf8_percent_encode(&name.to_lowercase(), ESCAPED).to_string();
     stem.truncate(STEM_LEN_MAX);
-    if stem.is_empty() { "_".to_string() } else { stem }
+    if stem.is_empty() { "_".to_string() } else { escape_name(stem) }
 }
 
 /// A name for a new data file of a table.

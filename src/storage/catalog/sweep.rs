@@ -13,7 +13,8 @@ use std::io;
 use std::path::PathBuf;
 
 use super::names::{is_data_file, listed_data_files, mentioned_data_files, new_data_file};
-use super::{DATA, Files, JOURNAL, Kind, Store, WORK, list, sync_directory, try_lock};
+use super::{DATA, Files, JOURNAL, Kind, Store, WORK, list, try_lock};
+use crate::common::platform::files::sync_directory;
 
 const EPOCH: &str = "epoch-";
 const STAGED: &str = ".staged";

@@ -18,6 +18,8 @@ use url::{Position, Url};
 
 use super::commit_version;
 use crate::common::error::{Error, ErrorCode, Place};
+use crate::common::platform::files::{default_permissions, sync_file};
+use crate::common::platform::rename::persist;
 use crate::storage::object_store::{Object, Objects};
 use crate::storage::sandbox::Sandbox;
 
@@ -112,14 +114,15 @@ impl Storage {
         let target: &Path = pinned.as_ref();
         let mut builder = tempfile::Builder::new();
         builder.prefix(".").suffix(".tmp");
-        #[cfg(unix)]
-        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
+        if let Some(permissions) = default_permissions() {
+            builder.permissions(permissions);
+        }
         let mut file = builder.tempfile_in(target.parent().unwrap_or(directory))?;
         file.write_all(bytes)?;
-        file.as_file().sync_all()?;
-        if overwrite { file.persist(target) } else { file.persist_noclobber(target) }?;
+        sync_file(file.as_file())?;
+        persist(file, target, overwrite)?;
         // The file is visible now, so a failure here must not be reported as a failed write.
-        let _ = self.sandbox.open(directory).and_then(|directory| directory.sync_all());
+        let _ = self.sandbox.sync_directory(directory);
         Ok(())
     }
 }

@@ -16,6 +16,7 @@ use delta_kernel::{KernelError, KernelResult, SnapshotRef};
 use super::{DeltaLog, FileLocation, partition_values};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{NoteKind, Notes};
+use crate::common::platform::paths::path_text;
 use crate::common::units::format_counted;
 use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
 
@@ -214,7 +215,7 @@ impl TableVersion {
                 let relative = percent_encoding::percent_decode_str(relative).decode_utf8_lossy();
                 format!("{}/{relative}", self.log.name().trim_end_matches('/'))
             }
-            (None, FileLocation::Local(path)) => path.display().to_string(),
+            (None, FileLocation::Local(path)) => path_text(path),
             (None, FileLocation::Object(url)) => url.clone(),
         };
         if url.scheme() == "file" && root.scheme() != "file" {

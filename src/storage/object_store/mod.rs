@@ -45,6 +45,7 @@ use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
 use super::sandbox::Sandbox;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
+use crate::common::platform::paths::has_drive;
 pub(crate) use blocks::Lease;
 pub(crate) use budget::Charge;
 use budget::ReadBudget;
@@ -102,7 +103,7 @@ fn split(url: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = url.split_once("://")?;
     let is_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
         && scheme.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'));
-    if !is_scheme || scheme.eq_ignore_ascii_case("file") {
+    if !is_scheme || has_drive(url) || scheme.eq_ignore_ascii_case("file") {
         return None;
     }
     let root_len = scheme.len() + 3 + rest.find('/').unwrap_or(rest.len());

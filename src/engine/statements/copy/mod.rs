@@ -29,6 +29,8 @@ use self::time_zones::cast_appended_times;
 use self::type_guard::{TypeGuard, plan_type_guard};
 use super::append_check::{self, DirectoryColumn, check_appended_numbers};
 use crate::common::error::{Error, Result};
+use crate::common::platform::files::is_stdout;
+use crate::common::platform::paths::{path_text, portable_path};
 use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
 use crate::engine::planner::load_source::LoadSource;
@@ -113,7 +115,7 @@ impl DirectoryKind {
     fn first_file(&self, path: &Path) -> Option<PathBuf> {
         match self {
             DirectoryKind::Store(directory) => {
-                Some(path.join(append_check::first_object(directory)?.0))
+                Some(portable_path(path.join(append_check::first_object(directory)?.0)))
             }
             _ => append_check::first_data_file(path),
         }
@@ -122,7 +124,7 @@ impl DirectoryKind {
     /// The partition keys of the existing files, if there are files.
     fn existing_keys(&self, path: &Path) -> Option<Vec<String>> {
         let first = self.first_file(path)?;
-        let keys = hive_partitions::keys_in(first.strip_prefix(path).ok()?.to_str()?);
+        let keys = hive_partitions::keys_in(&path_text(first.strip_prefix(path).ok()?));
         Some(keys.into_iter().map(|(key, _)| key).collect())
     }
 
@@ -262,10 +264,6 @@ fn has_objects(url: &str, places: &StorageContext) -> Result<bool> {
     Ok(names.iter().flatten().any(|name| !name.is_empty()))
 }
 
-fn is_stdout(path: &Path) -> bool {
-    path == Path::new("/dev/stdout") || path == Path::new("/dev/fd/1")
-}
-
 impl Target {
     fn new(
         path: PathBuf,
@@ -306,14 +304,11 @@ impl Target {
     }
 
     fn from_copy(copy: &CopyToStatement, places: &StorageContext) -> Result<Self> {
-        let path = match (copy.target.strip_prefix("~/"), &places.home) {
-            (Some(rest), Some(home)) => home.join(rest),
-            _ if copy.target.starts_with("file://") => {
-                listing::resolve(&copy.target, places)?.into()
-            }
-            _ => PathBuf::from(&copy.target),
-        };
         let is_object = object_store::is_url(&copy.target);
+        let path = match is_object || copy.target == "~" {
+            true => PathBuf::from(&copy.target),
+            false => listing::resolve(&copy.target, places)?.into(),
+        };
         if is_object {
             Objects::check_writable(&copy.target)?;
         }
@@ -344,7 +339,8 @@ impl Target {
                 table_format::check_no_table_below(&path, &places.roots)?;
             }
         }
-        let is_directory = is_directory || copy.target.ends_with('/') || path.is_dir();
+        let is_directory =
+            is_directory || copy.target.ends_with(std::path::is_separator) || path.is_dir();
         let adds = options.if_exists.adds();
         if adds && !is_directory && OutputFormat::of_path(&path).is_ok() {
             return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(

@@ -16,6 +16,7 @@ use super::{Directory, DirectoryKind, Target};
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, NoteTag, Notes};
+use crate::common::platform::paths::path_text;
 use crate::engine::allocations::spawn_blocking;
 use crate::engine::executor::Executor;
 use crate::engine::instance::{blocking, done};
@@ -233,7 +234,7 @@ impl Writer {
             Writer::File { file, format, rows, gate } => {
                 rows.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
                 let len_bytes = file.check(format, row_count)?;
-                let path = file.target().display().to_string();
+                let path = path_text(file.target());
                 file.publish_through(&gate)?;
                 let partition = String::new();
                 Ok(Some(vec![Written { path, row_count, len_bytes, partition }]))

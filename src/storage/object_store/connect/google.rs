@@ -12,7 +12,10 @@ use crate::common::error::Result;
 use crate::storage::object_store::Inner;
 
 /// Where `gcloud auth application-default login` writes, below the home directory.
-const DEFAULT_CREDENTIALS: &str = ".config/gcloud/application_default_credentials.json";
+const DEFAULT_CREDENTIALS: &str = match cfg!(windows) {
+    true => "AppData/Roaming/gcloud/application_default_credentials.json",
+    false => ".config/gcloud/application_default_credentials.json",
+};
 
 pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStore>> {
     let settings = Settings::new(registry, "google_", is_credential);

@@ -20,6 +20,7 @@ use super::writer::{FileTable, FileWriter, Removed, count_rows};
 use super::{IsReopened, watch_reads};
 use super::{open_whole, refusal, run_untimed, unsupported_location, write_options};
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::platform::paths::{canonicalize, path_text};
 use crate::dataset::row_ids::with_row_ids;
 use crate::dataset::{Dataset, DatasetFile, hive_partitions};
 use crate::engine::constraints::TableRules;
@@ -42,7 +43,7 @@ pub(super) async fn open(
     path: &Path,
     shown: String,
 ) -> Result<ChangeTarget> {
-    let top = fs::canonicalize(path).map_err(|error| Error::cannot_write(path, &error))?;
+    let top = canonicalize(path).map_err(|error| Error::cannot_write(path, &error))?;
     if !Turn::exists(&top) {
         // A directory that is refused must not get a lock file.
         let mut quiet = planner.detached();
@@ -145,8 +146,9 @@ impl Directory {
     fn begin(&self) -> Result<DirectoryChange> {
         let read = self.dataset.files.iter().map(|file| {
             let path = self.relative_path(file)?;
-            match fs::metadata(self.path.join(&path)) {
-                Ok(now) if Identity::of(&now) == file.source.identity => Ok((path, now)),
+            let full = self.path.join(&path);
+            match fs::metadata(&full) {
+                Ok(now) if Identity::of(&full, &now) == file.source.identity => Ok((path, now)),
                 _ => Err(Error::data("another writer changed the file after it was listed")
                     .with_code(ErrorCode::SerializationFailure)
                     .at(Place::file(&file.source.name))
@@ -183,7 +185,7 @@ impl Directory {
         }
         if let Some(idx) = kept.next() {
             let path = self.relative_path(&files[idx])?;
-            return Ok(path.parent().map(|folder| folder.to_string_lossy().into_owned()));
+            return Ok(path.parent().map(path_text));
         }
         // A zero keeps the type of a key without showing a deleted value. NULL is read as VARCHAR.
         let keys = self.dataset.partitions.fields.iter();

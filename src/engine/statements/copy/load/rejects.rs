@@ -12,6 +12,7 @@ use super::KeyedFile;
 use super::target::open_quietly;
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
+use crate::common::platform::paths::portable_path;
 use crate::common::units::quote_literal;
 use crate::dataset::table_functions::check::{pass, rejects_table};
 use crate::engine::planner::Planner;
@@ -45,7 +46,7 @@ pub(super) async fn save_rejects(
     for rows in rejects.chunk_by(|one, other| one.file == other.file) {
         executor.cancellation.gate.check()?;
         let name = FileKey::encode(&[keys[&rows[0].file]]);
-        let path = directory.join(format!("part-{name}.parquet"));
+        let path = portable_path(directory.join(format!("part-{name}.parquet")));
         let fail = |error: std::io::Error| Error::cannot_write(&path, &error);
         let rows = rejects_table(rows).map_err(DataFusionError::from)?;
         let file = OutputFile::create_with_parents(&path, &places.objects, &places.roots)?;

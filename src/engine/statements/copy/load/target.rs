@@ -11,6 +11,7 @@ use datafusion::sql::sqlparser::ast::Value;
 use super::path_of;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, Notes};
+use crate::common::platform::paths::path_text;
 use crate::dataset::listing::StorageContext;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::{Dataset, hive_partitions};
@@ -71,7 +72,8 @@ fn existing_keys(path: &Path) -> Option<Vec<String>> {
     if path.join(TableFormat::Delta.log_directory()).exists() {
         return None;
     }
-    let keys = hive_partitions::keys_in(first_data_file(path)?.strip_prefix(path).ok()?.to_str()?);
+    let keys =
+        hive_partitions::keys_in(&path_text(first_data_file(path)?.strip_prefix(path).ok()?));
     Some(keys.into_iter().map(|(key, _)| key).collect())
 }
 

@@ -13,6 +13,7 @@ use serde_json::Value;
 use url::Url;
 
 use crate::common::error::{Error, Result};
+use crate::common::platform::paths::canonicalize;
 use crate::storage::delta::FileLocation;
 use crate::storage::delta::write::DeltaTable;
 use crate::storage::object_store::bucket_and_key;
@@ -44,7 +45,7 @@ impl StoredFile {
 /// has several URLs.
 pub(super) fn identify(url: &Url) -> Result<PathBuf> {
     Ok(match FileLocation::from_url(url)? {
-        FileLocation::Local(path) => path.canonicalize().unwrap_or(path),
+        FileLocation::Local(path) => canonicalize(&path).unwrap_or(path),
         FileLocation::Object(url) => bucket_and_key(&url)?.1.into(),
     })
 }

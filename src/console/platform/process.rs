@@ -1,0 +1,54 @@
+//! The setup of this process, the user's home, and the programs that it starts.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+pub(crate) const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
+/// Stands for the path of [`pass_path`] in a command line, so that the shell does not interpret it.
+pub(crate) const PATH_ARGUMENT: &str = if cfg!(windows) { "\"%SWATH_FILE%\"" } else { "\"$0\"" };
+
+/// Runs the command with as much stack and as many open files as it would have on Linux.
+pub(crate) fn run_main(main: impl FnOnce() -> ExitCode + Send + Copy + 'static) -> ExitCode {
+    const STACK_LEN_BYTES: usize = 8 << 20;
+    #[cfg(target_os = "macos")]
+    {
+        use rustix::process::{Resource, getrlimit, setrlimit};
+        /// The highest limit that every version accepts. The default is 256.
+        const OPEN_MAX: u64 = 10_240;
+        let mut limit = getrlimit(Resource::Nofile);
+        let wanted = limit.maximum.unwrap_or(OPEN_MAX).min(OPEN_MAX);
+        limit.current = limit.current.map(|current| current.max(wanted));
+        let _ = setrlimit(Resource::Nofile, limit);
+    }
+    // Also for `--color always`, which does not ask.
+    super::terminal::enable_ansi();
+    // The main thread of Windows has 1 MB.
+    if cfg!(windows)
+        && let Ok(thread) = std::thread::Builder::new().stack_size(STACK_LEN_BYTES).spawn(main)
+    {
+        return thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+    }
+    main()
+}
+
+/// The user's directory, if there is one.
+pub(crate) fn home() -> Option<PathBuf> {
+    let names: &[&str] = if cfg!(windows) { &["HOME", "USERPROFILE"] } else { &["HOME"] };
+    names.iter().filter_map(std::env::var_os).map(PathBuf::from).find(|home| home.is_absolute())
+}
+
+/// A line as the system's shell runs it.
+pub(in crate::console) fn shell_command(line: &str) -> Command {
+    let mut command = Command::new(if cfg!(windows) { "cmd" } else { "sh" });
+    #[cfg(unix)]
+    command.args(["-c", line]);
+    // `cmd` does not understand the escaping that `arg` applies to quotes.
+    #[cfg(windows)]
+    std::os::windows::process::CommandExt::raw_arg(&mut command, format!("/S /C \"{line}\""));
+    command
+}
+
+/// Gives [`PATH_ARGUMENT`] its value.
+pub(crate) fn pass_path<'a>(command: &'a mut Command, path: &Path) -> &'a mut Command {
+    if cfg!(windows) { command.env("SWATH_FILE", path) } else { command.arg(path) }
+}
