@@ -1,4 +1,7 @@
-//! Run-time selection of processor instructions, for builds that target the x86-64 baseline.
+//! Instructions that differ between processors. AVX2 is selected at run time, because builds target
+//! the x86-64 baseline. NEON is part of the AArch64 baseline.
+
+use wide::u8x16;
 
 /// Runs `work` compiled for AVX2 and the bit manipulation instructions, if the processor has them.
 /// This applies only to code that is inlined into the closure.
@@ -27,8 +30,45 @@ pub(crate) fn prefetch<T: Copy>(items: &[T], index: usize) {
         use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
         _mm_prefetch::<_MM_HINT_T0>(items.as_ptr().wrapping_add(index).cast());
     }
-    #[cfg(not(target_arch = "x86_64"))]
+    #[cfg(target_arch = "aarch64")]
+    #[expect(unsafe_code, reason = "the intrinsic is not stable")]
+    // SAFETY: every AArch64 processor has this instruction, and it accepts any address.
+    unsafe {
+        std::arch::asm!(
+            "prfm pldl1keep, [{address}]",
+            address = in(reg) items.as_ptr().wrapping_add(index).cast::<u8>(),
+            options(nostack, preserves_flags, readonly),
+        );
+    }
+    #[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
     std::hint::black_box(items.get(index).copied());
+}
+
+/// [`MASK_BITS`] equal bits for each of 16 bytes, those of the first byte lowest.
+#[cfg(not(target_arch = "aarch64"))]
+pub(crate) type ByteMask = u32;
+#[cfg(target_arch = "aarch64")]
+pub(crate) type ByteMask = u64;
+
+/// NEON needs a sum across the vector for one bit per byte, but only a narrowing shift for four.
+pub(crate) const MASK_BITS: u32 = if cfg!(target_arch = "aarch64") { 4 } else { 1 };
+
+/// Marks the bytes whose highest bit is set.
+#[inline(always)]
+pub(crate) fn byte_mask(bytes: u8x16) -> ByteMask {
+    #[cfg(target_arch = "aarch64")]
+    #[expect(unsafe_code, reason = "intrinsics")]
+    // SAFETY: every AArch64 processor has NEON.
+    unsafe {
+        use std::arch::aarch64::{
+            vcltzq_s8, vget_lane_u64, vreinterpret_u64_u8, vreinterpretq_s8_u8,
+            vreinterpretq_u16_u8, vshrn_n_u16,
+        };
+        let pairs = vreinterpretq_u16_u8(vcltzq_s8(vreinterpretq_s8_u8(bytes.into())));
+        vget_lane_u64::<0>(vreinterpret_u64_u8(vshrn_n_u16::<4>(pairs)))
+    }
+    #[cfg(not(target_arch = "aarch64"))]
+    bytes.to_bitmask()
 }
 
 /// Whether the processor has AVX2 and the instructions that were introduced with it.
@@ -37,4 +77,27 @@ pub(crate) fn prefetch<T: Copy>(items: &[T], index: usize) {
 pub(crate) fn has_avx2() -> bool {
     use std::arch::is_x86_feature_detected as has;
     has!("avx2") && has!("bmi1") && has!("bmi2") && has!("popcnt")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mask_has_the_highest_bit_of_each_byte() {
+        for bits in 0..=u16::MAX {
+            let bytes =
+                std::array::from_fn(|at| (bits.rotate_right(at as u32) as u8).reverse_bits());
+            let expected =
+                (0..16 * MASK_BITS).map(|at| ByteMask::from((bits >> (at / MASK_BITS)) & 1) << at);
+            assert_eq!(byte_mask(u8x16::new(bytes)), expected.sum::<ByteMask>());
+        }
+    }
+
+    #[test]
+    fn a_prefetch_accepts_any_index() {
+        for index in [0, 1, usize::MAX / 16, usize::MAX] {
+            prefetch(&[0_u64], index);
+        }
+    }
 }

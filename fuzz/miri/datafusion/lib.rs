@@ -1,4 +1,4 @@
-//! What the scanner uses of DataFusion, without all the rest, which Miri would have to look at too.
+//! What the kernels use of DataFusion, without all the rest, which Miri would have to look at too.
 pub mod arrow {
     pub mod array {
         pub use arrow_array::*;

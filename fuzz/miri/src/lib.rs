@@ -1,57 +1,50 @@
-//! The scanner's own files, with as much around them as they need.
+//! The files of the kernels under their module paths in swath, with stubs for what else they use.
+#![cfg(test)]
 #![allow(dead_code)]
 
-#[path = "../../../src/formats/csv/tokenizer.rs"]
-pub mod tokenizer;
-#[path = "../../../src/formats/csv/simd/mod.rs"]
-pub mod simd;
+pub(crate) mod stubs;
 
-/// Where these files look for each other.
-#[path = "../../../src/common/cpu.rs"]
-pub mod cpu;
-
-pub mod common {
-    pub use crate::cpu;
+#[path = "../../../src/common"]
+mod common {
+    pub(crate) mod cpu;
+    pub(crate) use crate::{stubs as hash_index, stubs as mutations};
 }
 
-pub mod formats {
-    pub mod csv {
-        pub use crate::tokenizer;
-    }
-}
-
-pub mod dialect {
-    #[derive(Debug, Clone, PartialEq)]
-    pub struct Dialect {
-        pub delimiter: Option<u8>,
-        pub blank_after_delimiter: bool,
-        pub quote: Option<u8>,
-        pub escape: Option<u8>,
-        pub comment: Option<u8>,
-        pub newline: u8,
-        pub strict: bool,
+#[path = "../../../src/formats"]
+mod formats {
+    pub(crate) mod csv {
+        pub(crate) mod simd;
+        pub(crate) mod tokenizer;
+        use crate::stubs as dialect;
     }
 
-    impl Default for Dialect {
-        fn default() -> Self {
-            Dialect {
-                delimiter: Some(b','),
-                blank_after_delimiter: false,
-                quote: Some(b'"'),
-                escape: None,
-                comment: None,
-                newline: b'\n',
-                strict: true,
+    mod json {
+        mod tokenizer;
+    }
+
+    mod parquet {
+        mod decode {
+            mod null_codes;
+            mod snappy;
+            mod unpack;
+            use crate::stubs as plain;
+
+            mod fuzzing {
+                mod snappy;
+                pub(crate) use crate::stubs as sample;
             }
         }
     }
+
+    mod text {
+        pub(crate) use crate::stubs as parse;
+    }
 }
 
-#[cfg(test)]
 mod tests {
-    use crate::dialect::Dialect;
-    use crate::tokenizer::Tokenizer;
-    use crate::simd::{Scanner, Structure};
+    use crate::formats::csv::simd::{Scanner, Structure};
+    use crate::formats::csv::tokenizer::Tokenizer;
+    use crate::stubs::Dialect;
 
     #[test]
     fn records_end_where_the_tokenizer_says() {

@@ -12,6 +12,7 @@ use std::ops::Range;
 use wide::u8x16;
 
 use self::key_predictor::{KeyPredictor, Slot, first_slot};
+use crate::common::cpu::{ByteMask, MASK_BITS, byte_mask};
 
 /// The deepest nesting of objects and arrays that is accepted.
 pub(super) const DEPTH_MAX: usize = 1000;
@@ -352,9 +353,9 @@ fn find_special(text: &[u8], mut at: usize, stops_at_non_ascii: bool) -> usize {
             // The bitmask consists of the highest bit of each byte.
             special |= bytes;
         }
-        match special.to_bitmask() {
+        match byte_mask(special) {
             0 => at = at.wrapping_add(16),
-            mask => return at.wrapping_add(mask.trailing_zeros() as usize),
+            mask => return at.wrapping_add((mask.trailing_zeros() / MASK_BITS) as usize),
         }
     }
     let is_special =
@@ -440,20 +441,21 @@ fn scan_scalar(text: &[u8], start: usize, first: u8) -> Parsed<(Kind, usize)> {
 fn scan_short_number(text: &[u8], start: usize, first: u8) -> Option<usize> {
     let bytes = block_at(text, start)?;
     let digits = digit_mask(bytes);
-    // Adding 1 carries through the integer digits, to the bit of the byte after them.
+    // Adding 1 carries through the integer digits, to the lowest bit of the byte after them.
     let after_integer = digits.wrapping_add(1) & !digits;
-    let point = bytes.simd_eq(u8x16::splat(b'.')).to_bitmask() & after_integer & digits >> 1;
-    let len = (digits | point).trailing_ones() as usize;
+    let point = byte_mask(bytes.simd_eq(u8x16::splat(b'.'))) & after_integer & digits >> MASK_BITS;
+    let point = point.wrapping_mul((1 << MASK_BITS) - 1);
+    let len = ((digits | point).trailing_ones() / MASK_BITS) as usize;
     let end = start.wrapping_add(len);
-    let has_valid_integer = digits & 1 != 0 && (first != b'0' || digits & 2 == 0);
+    let has_valid_integer = digits & 1 != 0 && (first != b'0' || digits & (1 << MASK_BITS) == 0);
     (has_valid_integer && len < 16 && !matches!(text.get(end)?, b'.' | b'e' | b'E')).then_some(end)
 }
 
-/// One bit for each byte that is a digit.
+/// Marks the bytes that are digits.
 #[inline(always)]
-fn digit_mask(bytes: u8x16) -> u32 {
+fn digit_mask(bytes: u8x16) -> ByteMask {
     let values = bytes ^ u8x16::splat(b'0');
-    values.min(u8x16::splat(9)).simd_eq(values).to_bitmask()
+    byte_mask(values.min(u8x16::splat(9)).simd_eq(values))
 }
 
 /// Returns the offset after one or more digits.
@@ -462,7 +464,7 @@ fn scan_digits(text: &[u8], start: usize) -> Parsed<usize> {
     let mut at = start;
     // A loop over single digits would mispredict the length of most numbers.
     while let Some(bytes) = block_at(text, at) {
-        let count = digit_mask(bytes).trailing_ones();
+        let count = digit_mask(bytes).trailing_ones() / MASK_BITS;
         at += count as usize;
         if count < 16 {
             break;
@@ -494,5 +496,53 @@ fn scan_word(text: &[u8], start: usize, letters: usize) -> Parsed<(Kind, usize)>
             Ok((Kind::Number, end))
         }
         _ => fail(Problem::ExpectedValue, start),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn vector_searches_stop_at_the_right_byte() {
+        for (at, byte) in (1..40).flat_map(|at| (0..=255_u8).map(move |byte| (at, byte))) {
+            let mut text = [b'7'; 41];
+            (text[at], text[40]) = (byte, b'"');
+            let end = |stops: bool| if stops { at } else { 40 };
+            let is_special = matches!(byte, b'"' | b'\\' | ..0x20);
+            for start in 0..at {
+                assert_eq!(find_special(&text, start, false), end(is_special));
+                assert_eq!(find_special(&text, start, true), end(is_special || byte >= 0x80));
+                assert_eq!(scan_digits(&text, start), Ok(end(!byte.is_ascii_digit())));
+            }
+        }
+    }
+
+    #[test]
+    fn short_numbers_of_every_length_are_recognized() {
+        for (whole, fraction) in (0..18).flat_map(|whole| (0..18).map(move |len| (whole, len))) {
+            for (digit, after) in [("1", ","), ("0", ","), ("9", "e"), ("9", ".")] {
+                let point = if fraction > 0 { "." } else { "" };
+                let number = format!("{}{point}{}", digit.repeat(whole), digit.repeat(fraction));
+                let text = format!("{number}{after:16}").into_bytes();
+                let is_valid = whole == 1 || (whole > 1 && digit != "0");
+                let expected =
+                    (is_valid && after == "," && number.len() < 16).then_some(number.len());
+                assert_eq!(scan_short_number(&text, 0, text[0]), expected, "{number}{after}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_key_is_predicted_only_if_every_byte_is_equal() {
+        for len in 3..=32 {
+            let (mut keys, text) = (KeyPredictor::default(), [b'k'; 40]);
+            keys.learn((0, 0), &text, (0, len), Span::new(1, len - 2));
+            for at in 0..40 {
+                let mut other = text;
+                other[at] = b'x';
+                assert_eq!(keys.find(0, &other, 0).is_some(), at >= len, "byte {at} of {len}");
+            }
+        }
     }
 }

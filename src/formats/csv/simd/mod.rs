@@ -10,9 +10,6 @@
 //! stops at the first one that is not, and [`super::tokenizer`], which accepts the deviations found
 //! in real files, handles that record. (Bitmasks and prefix XOR as in Langdale and Lemire, "Parsing
 //! Gigabytes of JSON per Second", VLDB Journal 28, 2019.)
-//!
-//! Apart from the allocator, all `unsafe` code of swath is in this directory: three places, each
-//! with a safe equivalent.
 
 pub(crate) mod digits;
 pub(crate) mod fields;
@@ -306,12 +303,7 @@ fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
     let quote = scanner.quote.map(u8x16::splat);
     let classify = |blocks: &[[u8; BLOCK_LEN]], masks: &mut [Masks; BLOCKS_MAX]| {
         for (block, masks) in blocks.iter().zip(masks) {
-            let (parts, _) = block.as_chunks::<16>();
-            let equal = |wanted: u8x16| {
-                parts.iter().rev().fold(0, |bits, part| {
-                    (bits << 16) | u64::from(u8x16::new(*part).simd_eq(wanted).to_bitmask())
-                })
-            };
+            let equal = |wanted: u8x16| equal_bytes(block, wanted);
             *masks = Masks {
                 delimiter: equal(delimiter),
                 newline: equal(newline),
@@ -322,6 +314,33 @@ fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
     };
     let add = |one, other| (u32x8::new(one) + u32x8::new(other)).to_array();
     scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
+}
+
+/// One bit for each byte of the block that equals those of `wanted`.
+#[cfg(not(target_arch = "aarch64"))]
+#[inline(always)]
+fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
+    block.as_chunks::<16>().0.iter().rev().fold(0, |bits, part| {
+        (bits << 16) | u64::from(u8x16::new(*part).simd_eq(wanted).to_bitmask())
+    })
+}
+
+/// NEON has no instruction for a bitmask, and `to_bitmask` would sum across each of four vectors.
+/// Here each byte keeps only its own bit, and pairwise additions merge the whole block.
+#[cfg(target_arch = "aarch64")]
+#[inline(always)]
+fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
+    use std::arch::aarch64::{uint8x16_t, vgetq_lane_u64, vpaddq_u8, vreinterpretq_u64_u8};
+
+    let own_bits = u8x16::new([1, 2, 4, 8, 16, 32, 64, 128, 1, 2, 4, 8, 16, 32, 64, 128]);
+    let (parts, _) = block.as_chunks::<16>();
+    let bits = |part: usize| uint8x16_t::from(u8x16::new(parts[part]).simd_eq(wanted) & own_bits);
+    #[expect(unsafe_code, reason = "intrinsics")]
+    // SAFETY: every AArch64 processor has NEON.
+    unsafe {
+        let nibbles = vpaddq_u8(vpaddq_u8(bits(0), bits(1)), vpaddq_u8(bits(2), bits(3)));
+        vgetq_lane_u64::<0>(vreinterpretq_u64_u8(vpaddq_u8(nibbles, nibbles)))
+    }
 }
 
 /// The twin without vector instructions: the oracle of the others.
@@ -486,11 +505,12 @@ mod tests {
         let narrow = Scanner { scan: scan_narrow, ..best.clone() };
         let scalar = Scanner { scan: scan_scalar, ..best.clone() };
         let mut state = 7;
-        for round in 0..1000 {
-            let text = random_text(&mut state, BLOCK_LEN * 3 + round % BLOCK_LEN, round as u64 % 9);
+        for round in 0..16 * 4 * BLOCK_LEN {
+            let (offset, len) = (round % 16, round / 16);
+            let text = random_text(&mut state, offset + len, round as u64 % 9);
             let structure = |scanner: &Scanner| {
                 let mut found = Structure::default();
-                scanner.scan(&text, true, &mut found);
+                scanner.scan(&text[offset..], true, &mut found);
                 let fields: Vec<_> =
                     (0..found.field_count).map(|idx| found.span(idx).range()).collect();
                 (fields, found.records, found.odd)

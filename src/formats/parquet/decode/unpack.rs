@@ -1,5 +1,8 @@
 //! Bit unpacking: reads integers of up to 32 bits that are packed from the lowest bit on.
 
+/// The widest values that vectors unpack: a value and its offset within a byte fit in 32 bits.
+const VECTOR_WIDTH_MAX: u32 = 25;
+
 /// The value that starts at a bit offset. Bits after the end are zero.
 #[inline(always)]
 pub(super) fn value_at(bytes: &[u8], bit: usize, width: u32) -> u32 {
@@ -31,15 +34,51 @@ fn unpack_scalar(bytes: &[u8], width: u32, first: usize, values: &mut [u32]) {
 }
 
 /// Unpacks groups of eight values with vector instructions, and returns how many values it wrote.
-#[cfg_attr(not(target_arch = "x86_64"), expect(unused_variables))]
 fn unpack_groups(bytes: &[u8], width: u32, values: &mut [u32]) -> usize {
     #[cfg(target_arch = "x86_64")]
-    if width <= avx2::WIDTH_MAX && crate::common::cpu::has_avx2() {
+    if width <= VECTOR_WIDTH_MAX && crate::common::cpu::has_avx2() {
         #[expect(unsafe_code, reason = "the compiler does not know the processor")]
         // SAFETY: the processor has AVX2.
         return unsafe { avx2::unpack_groups(bytes, width, values) };
     }
+    if cfg!(target_arch = "aarch64") && width <= VECTOR_WIDTH_MAX {
+        return neon::unpack_groups(bytes, width, values);
+    }
     0
+}
+
+/// `wide` emulates these instructions on other processors, where only the tests use them.
+mod neon {
+    use wide::bytemuck::cast;
+    use wide::{u8x16, u32x4};
+
+    /// As with AVX2, but each half of a group has its own vector.
+    pub(super) fn unpack_groups(bytes: &[u8], width: u32, values: &mut [u32]) -> usize {
+        let (step, half) = (width as usize, width as usize / 2);
+        let mask = u32x4::splat((1 << width) - 1);
+        let unpacker = |first_bit: u32| {
+            let bits = [0_u32, 1, 2, 3].map(|lane| first_bit + lane * width);
+            let sources: u8x16 = cast(bits.map(|bit| bit / 8 * 0x0101_0101 + 0x0302_0100));
+            let shifts = u32x4::new(bits.map(|bit| bit % 8));
+            move |packed: [u8; 16]| {
+                let words: u32x4 = cast(u8x16::new(packed).shuffle(sources));
+                (words >> shifts) & mask
+            }
+        };
+        let (unpack_low, unpack_high) = (unpacker(0), unpacker(4 * width % 8));
+        let (mut rest, mut done) = (bytes, 0_usize);
+        for group in values.as_chunks_mut::<8>().0 {
+            let Some(window) = rest.first_chunk::<32>() else { break };
+            let (Some(low), Some(high)) =
+                (window.first_chunk::<16>(), window[half..].first_chunk::<16>())
+            else {
+                break;
+            };
+            *group = cast([unpack_low(*low), unpack_high(*high)]);
+            (rest, done) = (&rest[step..], done.wrapping_add(8));
+        }
+        done
+    }
 }
 
 #[cfg(target_arch = "x86_64")]
@@ -51,9 +90,6 @@ mod avx2 {
     };
 
     use wide::bytemuck::cast;
-
-    /// A value and its offset within a byte fit in 32 bits.
-    pub(super) const WIDTH_MAX: u32 = 25;
 
     /// Each half of a vector holds the bytes of four values. A shuffle moves the four bytes that
     /// contain a value into its lane, where it is shifted and masked.
@@ -107,6 +143,29 @@ mod tests {
             for (idx, value) in (first..).zip(values) {
                 let expected = (0..width).fold(0, |sum, at| sum | bit(idx * width + at) << at);
                 assert_eq!(value, expected, "value {idx} of width {width}");
+            }
+        }
+    }
+
+    #[test]
+    fn vectors_agree_with_the_scalar_loop_at_every_length_and_alignment() {
+        let mut random = Random::new(2);
+        let bytes: Vec<u8> = (0..400).map(|_| random.below(256) as u8).collect();
+        for (width, len) in (0..=32_u32).flat_map(|width| (0..70).map(move |len| (width, len))) {
+            let (mut found, mut expected) = (vec![u32::MAX; len], vec![0; len]);
+            for first in 0..16_usize {
+                let packed_len = ((first + len) * width as usize).div_ceil(8);
+                for byte_count in [packed_len / 2, packed_len, packed_len + 32] {
+                    let bytes = &bytes[first..first + byte_count];
+                    unpack(bytes, width, first, &mut found);
+                    unpack_scalar(bytes, width, first, &mut expected);
+                    assert_eq!(found, expected, "width {width}, from value {first}");
+                }
+            }
+            if width <= VECTOR_WIDTH_MAX {
+                let done = neon::unpack_groups(&bytes, width, &mut found);
+                unpack_scalar(&bytes, width, 0, &mut expected);
+                assert_eq!(found[..done], expected[..len / 8 * 8], "width {width}");
             }
         }
     }
