@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import bisect
 import os
+import sys
 import tempfile
+import threading
 import weakref
 from collections.abc import Iterator
 from typing import IO
@@ -25,6 +27,7 @@ class Spool:
     def __init__(self, directory: Path | None) -> None:
         self._directory = directory
         self._file: IO[bytes] | None = None
+        self._position_lock = threading.Lock()
         # Each part is a table, or the length and the offset of one in the file.
         self._parts: list[Table | tuple[int, int]] = []
         # The position of the first row of each part, and then the number of rows.
@@ -66,7 +69,7 @@ class Spool:
         if self._file is None:
             self._file = tempfile.TemporaryFile(dir=self._directory)
             weakref.finalize(self, self._file.close)
-        offset = self._file.tell()
+        offset = self._file.seek(0, os.SEEK_END)
         self._file.write(data)
         self._file.flush()
         return len(data), offset
@@ -74,7 +77,15 @@ class Spool:
     def _read(self, index: int) -> Table:
         part = self._last_read.get(index, self._parts[index])
         if isinstance(part, tuple):
-            assert self._file
-            part = Table.from_ipc(os.pread(self._file.fileno(), *part))
+            part = Table.from_ipc(self._read_bytes(*part))
             self._last_read = {index: part}
         return part
+
+    def _read_bytes(self, length: int, offset: int) -> bytes:
+        assert self._file
+        if sys.platform != "win32":
+            # A forked child shares the position of the file, but not the lock.
+            return os.pread(self._file.fileno(), length, offset)
+        with self._position_lock:
+            self._file.seek(offset)
+            return self._file.read(length)
