@@ -9,6 +9,8 @@ use datafusion::arrow::util::display::array_value_to_string;
 use swath::{Engine, ErrorCode, Handle, Params, Session};
 use tempfile::TempDir;
 
+use crate::support::{isolated_swath, scratch_copy};
+
 fn scratch() -> TempDir {
     tempfile::tempdir().expect("a directory")
 }
@@ -43,8 +45,8 @@ fn check_error(session: &Session, sql: &str, code: ErrorCode) {
 }
 
 fn swath(directory: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
-    command.current_dir(directory).env_clear().stdin(Stdio::null());
+    let mut command = isolated_swath();
+    command.current_dir(directory).stdin(Stdio::null());
     command.args(["--format", "csv", "--no-header", "--threads", "2"]);
     command
 }
@@ -268,9 +270,7 @@ fn the_sandbox_applies_to_views_but_not_to_the_catalog() {
 
 #[test]
 fn format_version_1_can_be_read() {
-    let dir = scratch();
-    let copy = Command::new("cp").args(["-R", "testdata/catalog/."]).arg(dir.path()).status();
-    assert!(copy.expect("cp runs").success());
+    let dir = scratch_copy("testdata/catalog");
     let session = open(&dir.path().join("v1"));
     check(&session, "SHOW TABLES", "orders; prices; totals");
     check(&session, "SELECT id, item, tags FROM orders", "2 tea [a, b]; 1 jam []; 3 tea ");
@@ -456,9 +456,7 @@ fn logical_types_survive() {
 
 #[test]
 fn format_version_2_can_be_read() {
-    let dir = scratch();
-    let copy = Command::new("cp").args(["-R", "testdata/catalog/v2/."]).arg(dir.path()).status();
-    assert!(copy.expect("cp runs").success());
+    let dir = scratch_copy("testdata/catalog/v2");
     let session = open(dir.path());
     check(&session, "INSERT INTO items (code) VALUES ('oil') RETURNING id", "3");
     check_error(&session, "UPDATE items SET code = 'tea'", ErrorCode::UniqueViolation);

@@ -1,10 +1,12 @@
 use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Int64Array, RecordBatch};
 use datafusion::arrow::ipc::writer::StreamWriter;
+
+use crate::support::isolated_swath;
 
 /// Runs the program in an environment that no machine's settings reach.
 pub(crate) fn swath(args: &[&str]) -> Run {
@@ -24,10 +26,9 @@ impl Run {
 }
 
 pub(crate) fn swath_with_input(args: &[&str], input: Option<&str>) -> Run {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    let mut command = isolated_swath();
     command
         .args(args)
-        .env_clear()
         .stdin(if input.is_some() { Stdio::piped() } else { Stdio::null() })
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
@@ -428,9 +429,8 @@ fn the_timer_times_each_statement() {
 
 #[test]
 fn a_closed_pipe_ends_quietly() {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_swath"))
+    let mut child = isolated_swath()
         .args(["--format", "csv", "SELECT value FROM generate_series(1, 100000000) t(value)"])
-        .env_clear()
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -544,7 +544,7 @@ fn scans_have_a_limit() {
 }
 
 /// Rows that are sent to stdout by name go there, behind what a file has that it is redirected to.
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 #[test]
 fn stdout_by_its_names() {
     let dir = tempfile::tempdir().expect("dir");

@@ -632,8 +632,11 @@ impl Drop for Hosts {
 #[cfg(target_os = "linux")]
 #[test]
 #[ignore = "slow: fuzz/all runs it"]
+#[expect(clippy::print_stderr, reason = "says why the test is skipped")]
 fn a_host_that_is_cut_off_leaves_the_answer_right() {
-    let Some(hosts) = Hosts::new(4) else { return };
+    let Some(hosts) = Hosts::new(4) else {
+        return eprintln!("skipped: cannot create network namespaces with `ip`");
+    };
     let folder = tempfile::tempdir().expect("a folder");
     let sql = many_rows(folder.path());
     let expected = Engine::open().expect("an engine").query(&sql).expect("here");

@@ -8,6 +8,7 @@ use parquet::file::metadata::ParquetMetaDataReader;
 use swath::{CompactOptions, CompactReport, Engine, ErrorKind, Handle};
 
 use crate::cli::swath;
+use crate::support::with_slashes;
 
 fn run(sql: &str) {
     let answer = Engine::open().and_then(|engine| engine.query(sql));
@@ -254,7 +255,7 @@ fn a_failed_or_canceled_compaction_changes_nothing() {
     let before = files(dir.path());
     let (engine, options) = (Engine::open().expect("opens"), CompactOptions::default());
     let error = engine.compact(&path, &options).expect_err("a page is damaged");
-    assert!(error.to_string().contains(&name), "{error}");
+    assert!(with_slashes(error.to_string()).contains(&with_slashes(&name)), "{error}");
     let handle = Handle::default();
     handle.cancel();
     let error = engine.session().compact(&path, &options, &handle).expect_err("canceled");

@@ -1,9 +1,6 @@
 //! ALTER TABLE, time travel, RESTORE, OPTIMIZE and VACUUM on local Delta tables.
 
-use std::fs::{self, File};
-use std::time::UNIX_EPOCH;
-
-use serde_json::{Value, json};
+use std::fs;
 
 use super::delta_writes::Table;
 
@@ -128,6 +125,11 @@ fn vacuum_erases_what_no_retained_version_uses() {
 #[cfg(unix)]
 #[test]
 fn vacuum_keeps_what_is_needed_or_not_its_own() {
+    use std::fs::File;
+    use std::time::UNIX_EPOCH;
+
+    use serde_json::{Value, json};
+
     let table = check("");
     let kept = [
         "real.parquet",

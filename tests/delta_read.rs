@@ -10,6 +10,8 @@ use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use serde_json::{Value, json};
 use swath::{Answer, Engine, ErrorCode, Params};
 
+use crate::support::{file_url, lacks_program};
+
 /// A table whose log is written action by action, as other programs would.
 struct Table {
     dir: tempfile::TempDir,
@@ -75,7 +77,7 @@ impl Table {
             .expect("written");
         let mut changed = add.clone();
         changed["add"]["deletionVector"] = json!({"storageType": "p", "offset": 1,
-            "pathOrInlineDv": format!("file://{}", path.display()),
+            "pathOrInlineDv": file_url(&path),
             "sizeInBytes": len, "cardinality": rows.len()});
         self.commit(&[remove(add), changed.clone()]);
         changed
@@ -316,7 +318,7 @@ fn an_unsupported_feature_is_named() {
 fn a_log_cannot_lead_out_of_the_sandbox() {
     let mut table = Table::new(&[field("n", "long")], &[], json!({}));
     let other = Table::new(&[field("n", "long")], &[], json!({}));
-    let path = json!({"path": format!("file://{}/a.parquet", other.root())});
+    let path = json!({"path": file_url(&other.dir.path().join("a.parquet"))});
     table.commit(&[other.file("a.parquet", "SELECT 1 AS n", path)]);
     table.check("FROM $t", &["1"]);
     let engine = Engine::builder().roots(&[table.dir.path().into()]).expect("a directory");
@@ -349,6 +351,9 @@ fn the_golden_tables_of_the_kernel_give_their_rows() {
     let Ok(archives) = fs::read_dir("../shared/corpora/delta-golden") else {
         return eprintln!("skipped: ../shared/corpora/delta-golden is absent");
     };
+    if lacks_program("tar") {
+        return;
+    }
     let dir = tempfile::tempdir().expect("a directory");
     let archives = archives.map(|entry| entry.expect("an entry").path());
     archives.filter(|path| path.extension().is_some_and(|it| it == "zst")).for_each(|path| {

@@ -9,6 +9,8 @@ use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use swath::{CompactOptions, Engine, ErrorCode};
 
+use crate::support::file_url;
+
 /// A table, which statements call `'T'`.
 pub(super) struct Table {
     directory: tempfile::TempDir,
@@ -149,7 +151,7 @@ fn values_are_read_back_unchanged() {
 #[test]
 fn a_file_url_names_the_same_table() {
     let table = Table::new();
-    let url = format!("'file://{}'", table.path("").display());
+    let url = format!("'{}'", file_url(&table.path("")));
     table.run(&copy("(1, 'a')", "FORMAT delta").replace("'T'", &url));
     assert_eq!(table.run(ROWS), "a 1");
 }

@@ -16,6 +16,8 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use crate::support::{lacks_program, with_slashes};
+
 fn pages() -> Vec<PathBuf> {
     let docs = fs::read_dir("docs").expect("the manual").map(|entry| entry.expect("a page").path());
     docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"))
@@ -61,6 +63,7 @@ fn run(dir: &Path, script: &str) -> Output {
 /// Runs the examples of a page. Returns how many ran, and adds those that failed.
 fn run_page(path: &Path, failures: &mut Vec<String>) -> usize {
     let dir = tempfile::tempdir().expect("a directory");
+    #[cfg(unix)]
     for name in ["testdata", "queries"] {
         let target = fs::canonicalize(name).expect("the project");
         std::os::unix::fs::symlink(target, dir.path().join(name)).expect("a link");
@@ -91,7 +94,11 @@ fn run_page(path: &Path, failures: &mut Vec<String>) -> usize {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs bash and symbolic links")]
 fn examples_run_as_printed() {
+    if lacks_program("bash") {
+        return;
+    }
     let mut failures = Vec::new();
     let count: usize = pages().iter().map(|page| run_page(page, &mut failures)).sum();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
@@ -103,7 +110,7 @@ fn links_resolve_and_the_readme_lists_every_page() {
     let readme = fs::read_to_string("README.md").expect("the README");
     let others = ["benches/README.md", "src/ARCHITECTURE.md", "CHANGELOG.md"].map(PathBuf::from);
     for path in pages().into_iter().chain(others) {
-        let is_listed = readme.contains(&format!("]({})", path.display()));
+        let is_listed = readme.contains(&format!("]({})", with_slashes(&path)));
         assert!(is_listed || !path.starts_with("docs"), "{} is not in the README", path.display());
         let page = fs::read_to_string(&path).expect("a page");
         // Text between backticks is code.

@@ -5,6 +5,7 @@ use std::fs;
 use swath::Engine;
 
 use self::Step::{Fails, Gives, Run, Write};
+use crate::support::file_url;
 
 /// In SQL, `@` is a scratch directory and `#` the FORMAT option.
 enum Step {
@@ -29,6 +30,7 @@ fn check_format(format: &str, steps: &[Step]) {
     let engine = Engine::open().expect("an engine");
     let run = |sql: &str| {
         let sql = sql.replace('#', &format!("FORMAT {format}"));
+        let sql = sql.replace("file://@", &file_url(dir.path()));
         let answer = engine.query(&sql.replace('@', &dir.path().to_string_lossy()));
         let rows = super::slt::rows(&answer.map_err(|error| error.to_string())?);
         Ok::<_, String>(rows.iter().map(|row| row.join(" ")).collect::<Vec<_>>().join(", "))

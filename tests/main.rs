@@ -47,7 +47,6 @@ mod examples;
 mod expression_bounds;
 /// The same rows give the same table however they are split into files, and wherever those are.
 mod file_splits;
-#[cfg(unix)]
 mod first_steps;
 #[cfg(target_os = "linux")]
 mod hidden_files;
@@ -110,6 +109,7 @@ mod server;
 /// Sessions that share an engine: restrictions, memory limits and directory tables.
 mod session_options;
 /// The shell, in a pseudo-terminal.
+#[cfg(unix)]
 mod shell;
 /// The sqllogictest files, under several settings.
 mod slt;
@@ -119,6 +119,7 @@ mod spreadsheets;
 mod store_client;
 /// Multi-file writes to an object store, with faults and races.
 mod store_writes;
+mod support;
 /// Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
 /// Every kind of table is read and written in the session time zone.
@@ -130,6 +131,7 @@ mod trust;
 mod udfs;
 mod window_spill;
 mod windows;
+mod windows_paths;
 mod workarounds;
 /// Writes, and what is left when they fail.
 mod writes;

@@ -1,13 +1,14 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use s3s::auth::SimpleAuth;
 use s3s::service::S3ServiceBuilder;
 use swath::{Engine, EngineBuilder, ErrorCode, ErrorKind};
+
+use crate::support::isolated_swath;
 
 const KEY: &str = "test-key";
 const SECRET: &str = "test/secret+of=all";
@@ -224,8 +225,8 @@ fn what_is_missing_is_named_with_what_is_there() {
 }
 
 fn swath(args: &[&str], variables: &[(&str, String)]) -> (i32, String, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
-    command.args(args).env_clear().envs(variables.iter().map(|(name, value)| (name, value)));
+    let mut command = isolated_swath();
+    command.args(args).envs(variables.iter().map(|(name, value)| (name, value)));
     let output = command.env("AWS_EC2_METADATA_DISABLED", "true").output().expect("runs");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))

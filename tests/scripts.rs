@@ -1,10 +1,12 @@
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
+
+use crate::support::isolated_swath;
 
 /// The last line of the output, or the error.
 fn run(dir: &Path, flags: &[&str], sql: &str) -> Result<String, String> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
-    command.current_dir(dir).env_clear().stdin(Stdio::null()).args(["--format", "csv"]);
+    let mut command = isolated_swath();
+    command.current_dir(dir).stdin(Stdio::null()).args(["--format", "csv"]);
     let output = command.args(flags).arg(sql).output().expect("runs");
     let [out, error] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
     match output.status.success() {

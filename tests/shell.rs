@@ -340,7 +340,9 @@ fn tab_completes_what_the_statement_is_about() {
 #[test]
 fn the_editor_gives_the_next_line() {
     let state = tempfile::tempdir().expect("dir");
-    let editor = [("EDITOR", "sed -i s/17/1234/"), ("NO_COLOR", "1")];
+    // The sed of macOS needs the suffix of a backup.
+    let scratch = state.path().to_str().expect("UTF-8");
+    let editor = [("EDITOR", "sed -i.old s/17/1234/"), ("TMPDIR", scratch), ("NO_COLOR", "1")];
     let mut shell = shell_with(state.path(), "xterm", 60_000, &editor);
     ask(&mut shell, "SELECT 17 * 2 AS x;", "1 row");
     send(&mut shell, ".edit");

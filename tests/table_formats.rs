@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+
+use crate::support::isolated_swath;
 
 /// The name of each format, and a file that marks a table of it.
 pub(crate) const FORMATS: [(&str, &str); 4] = [
@@ -38,8 +39,8 @@ pub(crate) fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 /// Runs swath in a directory. It must succeed, or else fail with `refusal` and change nothing.
 fn check(directory: &Path, args: &[&str], refusal: Option<&str>) {
     let before = contents(directory);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
-    let output = command.args(args).env_clear().current_dir(directory).output().expect("runs");
+    let mut command = isolated_swath();
+    let output = command.args(args).current_dir(directory).output().expect("runs");
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.success(), refusal.is_none(), "{args:?}: {stderr}");
     if let Some(refusal) = refusal {

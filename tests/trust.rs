@@ -664,7 +664,7 @@ fn a_value_far_beyond_the_limit_gets_no_room() {
     );
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 #[test]
 fn a_sort_spills_more_runs_than_it_may_open_files() {
     let sql = "COPY (SELECT x, repeat('a', 100) || x FROM range(2000000) t(x) ORDER BY x % 1009) TO '/dev/null' (FORMAT arrow)";

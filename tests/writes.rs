@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use swath::Engine;
 
+use crate::support::with_slashes;
+
 fn answer(sql: &str) -> Result<String, String> {
     let answer = Engine::open().and_then(|engine| engine.query(sql));
     answer.map(|answer| answer.to_string()).map_err(|error| error.to_string())
@@ -35,7 +37,7 @@ fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
         if path.is_dir() {
             found.extend(files(&path));
         } else {
-            found.insert(path.display().to_string(), fs::read(&path).expect("reads"));
+            found.insert(with_slashes(&path), fs::read(&path).expect("reads"));
         }
     }
     found.retain(|path, _| !path.contains("/.swath"));
@@ -291,8 +293,9 @@ fn killed_writers_leave_whole_commits_only() {
             .stderr(Stdio::null())
             .spawn()
             .expect("starts");
-        // Somewhere in the first commits, differently each time.
-        std::thread::sleep(Duration::from_millis(150 + (round * 37) % 400));
+        // Somewhere after the first commit, however long a process takes to start.
+        while number(&count) == last && writer.try_wait().expect("a status").is_none() {}
+        std::thread::sleep(Duration::from_millis((round * 37) % 400));
         let during = number(&count);
         writer.kill().expect("killed");
         writer.wait().expect("ended");
@@ -568,7 +571,8 @@ fn the_rewrite_that_replaces_a_delete_keeps_the_partitions() {
         let error = outcome(&engine, &script, dir.path());
         let (_, rewrite) = error.split_once("rows to keep: ").expect("a hint");
         let script = format!(
-            "{}; SELECT v FROM '$/t' WHERE filename LIKE '%/k=_/a%b=x/%.{format}' ORDER BY v",
+            "{}; SELECT v FROM '$/t' \
+             WHERE replace(filename, chr(92), '/') LIKE '%/k=_/a%b=x/%.{format}' ORDER BY v",
             rewrite.lines().next().expect("a line").replace("...", "v > 0")
         );
         assert_eq!(outcome(&engine, &script, dir.path()), "1 2", "{error}");

@@ -32,7 +32,8 @@ def run_python():
 
     def run(program, without=()):
         prelude = f"import sys; sys.modules.update(dict.fromkeys({without!r}))\n"
-        done = subprocess.run([sys.executable, "-c", prelude + program], capture_output=True, text=True, timeout=120)
+        command = [sys.executable, "-X", "utf8", "-c", prelude + program]
+        done = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=120)
         assert (done.returncode, done.stderr) == (0, "")
         return done.stdout.strip()
 

@@ -1,6 +1,5 @@
 """Python functions in SQL."""
 
-import os
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -91,7 +90,7 @@ def test_side_effects(con):
 
 
 def test_ctrl_c(con):
-    con.create_function("f", lambda n: n or os.kill(os.getpid(), signal.SIGINT), [int], int)
+    con.create_function("f", lambda n: n or signal.raise_signal(signal.SIGINT), [int], int)
     with pytest.raises(KeyboardInterrupt):
         con.sql("SELECT max(f(i)) FROM range(1000000000000) t(i)")
     assert con.sql("SELECT f(1)").fetchall() == [(1,)]

@@ -47,7 +47,10 @@ PARAMETERS = {
 
 @pytest.fixture
 def stored(tmp_path):
-    return shutil.copytree("testdata/release/e084418", tmp_path / "stored")
+    copy = shutil.copytree("testdata/release/e084418", tmp_path / "stored")
+    # The README of the fixtures says why this name is escaped.
+    (copy / "orders/company=Acme, Inc%2E").rename(copy / "orders/company=Acme, Inc.")
+    return copy
 
 
 def test_names_and_parameters_exist():

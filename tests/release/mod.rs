@@ -6,6 +6,8 @@
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use crate::support::{isolated_swath, scratch_copy};
+
 mod api;
 mod cli;
 mod e084418;
@@ -19,28 +21,10 @@ fn fixtures() -> tempfile::TempDir {
     scratch_copy(FIXTURES)
 }
 
-fn scratch_copy(source: &str) -> tempfile::TempDir {
-    fn copy(from: &Path, to: &Path) {
-        std::fs::create_dir_all(to).expect("a directory");
-        for entry in std::fs::read_dir(from).expect("fixtures").map(|entry| entry.expect("a file"))
-        {
-            match entry.path().is_dir() {
-                true => copy(&entry.path(), &to.join(entry.file_name())),
-                false => {
-                    _ = std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied")
-                }
-            }
-        }
-    }
-    let dir = tempfile::tempdir().expect("a directory");
-    copy(Path::new(source), dir.path());
-    dir
-}
-
 fn command(dir: &Path, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
+    let mut command = isolated_swath();
     command.args(args).current_dir(dir).stdin(Stdio::null());
-    command.env_clear().env("XDG_CACHE_HOME", dir.join("cache"));
+    command.env("XDG_CACHE_HOME", dir.join("cache"));
     command
 }
 

@@ -1,9 +1,9 @@
 //! Which identity signs a request. One mock stands for the store and for every credential service.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 
 use super::{CSV, Reply, Request, Server, object, reply};
+use crate::support::isolated_swath;
 
 const KEYS: &str = "[default]\naws_access_key_id = DEFAULT\naws_secret_access_key = s\n";
 const EXPIRY: &str = "2100-01-01T00:00:00Z";
@@ -102,8 +102,8 @@ fn run(url: &str, files: &[(&str, &str)], variables: &[(&str, &str)]) -> Result<
         ("NO_PROXY", "127.0.0.1"),
     ];
     let variables = defaults.iter().chain(variables).map(|(name, value)| (name, expand(value)));
-    let mut command = Command::new(env!("CARGO_BIN_EXE_swath"));
-    command.args(["--format", "csv", &format!("FROM '{url}'")]).env_clear().envs(variables);
+    let mut command = isolated_swath();
+    command.args(["--format", "csv", &format!("FROM '{url}'")]).envs(variables);
     let output = command.output().expect("runs");
     let requests = server.requests();
     assert!(requests.iter().all(|request| request.line.contains(" /")), "{requests:?}");
@@ -140,11 +140,15 @@ fn sso_profile(session: &str) -> String {
 
 #[test]
 fn every_kind_of_profile_signs_as_its_identity() {
+    let process = match cfg!(windows) {
+        true => r"credential_process = type $HOME\process",
+        false => "credential_process = cat $HOME/process",
+    };
     for (profile, key) in [
         ("  aws_access_key_id = A#B;C\n  aws_secret_access_key = s", "A#B;C"),
         ("role_arn = arn:aws:iam::1:role/reader\nsource_profile = default", "ROLE"),
         ("role_arn = arn:aws:iam::1:role/r\nweb_identity_token_file = $HOME/token", "WEB"),
-        ("credential_process = cat $HOME/process", "PROCESS"),
+        (process, "PROCESS"),
         (&sso_profile("abc"), "SSO"),
     ] {
         let signer = run_s3(&format!("[profile p]\n{profile}"), &[("AWS_PROFILE", "p")]);
