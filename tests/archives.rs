@@ -143,7 +143,7 @@ fn writes_into_an_archive_are_refused() {
     }
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 #[test]
 fn an_archive_outside_the_sandbox_is_not_read() {
     let dir = tempfile::tempdir().expect("a directory");

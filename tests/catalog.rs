@@ -256,7 +256,6 @@ fn a_reader_survives_the_replacement_of_its_table() {
     assert_eq!(stream.map(|batch| batch.expect("a batch").num_rows()).sum::<usize>(), 40_000);
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn the_sandbox_applies_to_views_but_not_to_the_catalog() {
     let (dir, allowed) = (scratch(), scratch());

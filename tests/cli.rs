@@ -340,7 +340,6 @@ fn values_that_a_cast_refuses_name_it() {
 }
 
 /// What expressions build is counted by no operator.
-#[cfg(target_os = "linux")]
 #[test]
 fn a_statement_that_outgrows_the_limit_ends_and_not_the_process() {
     let sql =

@@ -224,7 +224,6 @@ fn concurrent_appends_and_compactions_lose_no_rows() {
     assert_eq!(contents(&path), contents(&expected));
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn a_file_that_is_open_for_writing_is_not_replaced() {
     use std::io::Write;

@@ -313,7 +313,7 @@ fn an_unsupported_feature_is_named() {
     table.check("SELECT count(*) FROM delta_scan($t, version => 0)", &["0"]);
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 #[test]
 fn a_log_cannot_lead_out_of_the_sandbox() {
     let mut table = Table::new(&[field("n", "long")], &[], json!({}));

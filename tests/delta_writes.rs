@@ -283,7 +283,9 @@ fn paths_escape_only_what_a_uri_does_not_allow() {
     let table = Table::new();
     table.run(&copy("(1, '!$&()+,;@~ é%=:#?*<|')", "FORMAT delta, PARTITION_BY (k)"));
     let path = r#""k=!$&()+,;@~%20%C3%A9%2525%253D%253A%2523%253F%252A%3C%7C/part-"#;
-    assert!(table.commit(0).contains(path), "{}", table.commit(0));
+    // Windows forbids the last two characters, so the name of the directory escapes them too.
+    let path = if cfg!(windows) { path.replace("%3C%7C", "%253C%257C") } else { path.into() };
+    assert!(table.commit(0).contains(&path), "{}", table.commit(0));
     assert_eq!(table.run(ROWS), "!$&()+,;@~ é%=:#?*<| 1");
 }
 

@@ -48,7 +48,7 @@ mod expression_bounds;
 /// The same rows give the same table however they are split into files, and wherever those are.
 mod file_splits;
 mod first_steps;
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod hidden_files;
 mod join_spill;
 mod json;
@@ -98,7 +98,7 @@ mod results;
 /// The cache of partial aggregates.
 mod reuse;
 /// The sandbox.
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 mod roots;
 /// What scheduled scripts use: `-P` and `--fatal-notes`.
 mod scripts;

@@ -514,6 +514,7 @@ fn a_file_of_the_web_may_change_without_a_sign() {
 }
 
 /// The variables by which a process knows the store.
+#[cfg(unix)]
 pub(crate) fn environment() -> [(String, String); 3] {
     settings(store().address).map(|(name, value)| (name.to_uppercase(), value))
 }

@@ -291,6 +291,7 @@ fn no_command_of_the_shell_leaves_the_roots() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_folder_that_becomes_a_link_during_a_write_lets_nothing_out() {
     // The columns of a PIVOT are computed after the target is checked, and before anything is written.

@@ -114,7 +114,6 @@ fn symbolic_links_into_and_out_of_a_table_are_followed() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn detection_stays_inside_the_sandbox() {
     let dir = lake(&[FORMATS[0].1]);

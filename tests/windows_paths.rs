@@ -164,13 +164,11 @@ mod typed_paths {
     }
 
     #[test]
-    fn the_sandbox_holds_or_says_that_it_is_unavailable() {
+    fn the_sandbox_holds_for_every_spelling() {
         let lake = Lake::new();
         let confined = |sql: &str| run(&lake, &["--allow-dir", r"in\k=1", sql]);
-        match confined(r"SELECT n FROM 'in\k=1\a.csv'") {
-            Ok(rows) => assert_eq!(rows, "10"),
-            Err(error) => assert!(error.contains("Linux"), "{error}"),
-        }
+        assert_eq!(confined(r"SELECT n FROM 'in\k=1\a.csv'").as_deref(), Ok("10"));
+        confined(r"COPY (SELECT 1) TO 'in\k=1\b.csv'").expect("inside");
         let absolute = lake.dir.path().join(r"in\k=2").display().to_string();
         for outside in [r"in\k=2", r"in\k=1\..\k=2", r"IN/K=1\../k=2", absolute.as_str()] {
             confined(&format!(r"FROM '{outside}\a.csv'")).expect_err(outside);

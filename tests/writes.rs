@@ -571,8 +571,7 @@ fn the_rewrite_that_replaces_a_delete_keeps_the_partitions() {
         let error = outcome(&engine, &script, dir.path());
         let (_, rewrite) = error.split_once("rows to keep: ").expect("a hint");
         let script = format!(
-            "{}; SELECT v FROM '$/t' \
-             WHERE replace(filename, chr(92), '/') LIKE '%/k=_/a%b=x/%.{format}' ORDER BY v",
+            "{}; SELECT v FROM '$/t' WHERE filename LIKE '%/k=_/a%b=x/%.{format}' ORDER BY v",
             rewrite.lines().next().expect("a line").replace("...", "v > 0")
         );
         assert_eq!(outcome(&engine, &script, dir.path()), "1 2", "{error}");
