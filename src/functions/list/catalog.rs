@@ -160,9 +160,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[SearchesList]),
     function("array_prepend(element, list)", "Adds an element at the start.",
         "SELECT array_prepend(0, [1, 2])")
-        .aliases(&["array_push_front", "list_prepend", "list_push_front"]),
+        .aliases(&["list_prepend", "list_push_front"]),
     function("array_product(list)", "Multiplies the elements.", "SELECT array_product([2, 3, 4])")
         .aliases(&["list_product"]),
+    function("array_push_front(list, element) or array_push_front(element, list)",
+        "Adds an element at the start of the more deeply nested argument.",
+        "SELECT array_push_front([1, 2], 0)"),
     function("array_reduce(list, (total, x) -> expression [, initial])",
         "Folds the elements into one value, from left to right.",
         "SELECT array_reduce([1, 2, 3], (total, x) -> total * 10 + x)")

@@ -6,6 +6,7 @@ pub(crate) mod compare;
 pub(crate) mod flatten;
 pub(crate) mod higher_order;
 pub(crate) mod length;
+pub(crate) mod push_front;
 pub(crate) mod range;
 pub(crate) mod select;
 pub(crate) mod set_ops;
