@@ -19,6 +19,7 @@ mod regexp_extract;
 pub(crate) mod regexp_fast_path;
 mod reverse;
 mod shift_left;
+pub(crate) mod similar_to;
 mod similarity;
 pub(crate) mod slice;
 mod split;
@@ -53,6 +54,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     ];
     all.push(glob::function());
     all.push(regexp_extract::function());
+    all.push(similar_to::function());
     all.push(substring::function());
     all.extend(byte_size::functions());
     all.extend(digest::functions());
