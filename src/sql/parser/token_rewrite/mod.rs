@@ -57,6 +57,8 @@ use cursor::{ENDS, match_brackets};
 pub(crate) const BY_NAME: &str = "__swath_by_name";
 /// Stands for the answer of a statement that is no query, where a query stands.
 pub(crate) const ANSWER_OF: &str = "__swath_answer_of";
+/// Qualifies a string that names a table if there is one, and otherwise a location.
+pub(crate) const TABLE_OR_LOCATION: &str = "__swath_table_or_location";
 /// Stands around `COLUMNS(..)` for the `*` before it.
 pub(crate) const UNPACK: &str = "UNPACK";
 /// Stands for the GROUP BY of a PIVOT, among its aggregates.

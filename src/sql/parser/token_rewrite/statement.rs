@@ -3,7 +3,7 @@
 
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::{ANSWER_OF, TokenRewriter};
+use super::{ANSWER_OF, TABLE_OR_LOCATION, TokenRewriter};
 use crate::sql::statement::ddl::NO_DATA;
 
 impl TokenRewriter<'_> {
@@ -162,11 +162,15 @@ impl TokenRewriter<'_> {
             && self.is(at + 1, "table_info")
             && self.token(at + 2) == Some(&Token::LParen)
             && names_table(self, at + 3)
-            && self.token(at + 4) == Some(&Token::RParen)
+            && let Some(close) = self.closing(at + 2, end)
+            && (at + 4..close).step_by(2).all(|at| self.token(at) == Some(&Token::Period))
         {
-            self.add(" DESCRIBE SELECT * FROM");
-            self.copy(at + 3);
-            return Some(at + 5);
+            self.add(" DESCRIBE SELECT * FROM ");
+            if matches!(self.token(at + 3), Some(Token::SingleQuotedString(_))) && close == at + 4 {
+                self.add(&format!("{TABLE_OR_LOCATION}."));
+            }
+            (at + 3..close).for_each(|at| self.copy(at));
+            return Some(close + 1);
         }
         if self.is(at, "show")
             && self.is(at + 1, "partitions")
