@@ -20,8 +20,9 @@ use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, PartitionMode};
 use datafusion::physical_plan::limit::GlobalLimitExec;
+use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::placeholder_row::PlaceholderRowExec;
-use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::scalar_subquery::{ScalarSubqueryExec, ScalarSubqueryLink};
 use datafusion::physical_plan::sorts::sort::SortExec;
@@ -158,6 +159,9 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         if let Some(offset) = isolate_offset(&node) {
             return Ok(Transformed::yes(offset));
         }
+        if let Some(series) = keep_series_column(&node)? {
+            return Ok(Transformed::yes(series));
+        }
         if node.is::<UnionExec>() {
             return node.map_children(isolate_constant_inputs);
         }
@@ -199,6 +203,18 @@ fn isolate_offset(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan
         .filter(|limit| limit.skip() > 0 && limit.fetch().is_none())?;
     let order = node.output_ordering()?.clone();
     Some(Arc::new(SortPreservingMergeExec::new(order, Arc::clone(node))))
+}
+
+/// Drops the unused column of a series in a projection. datafusion-proto rebuilds the generator with
+/// the schema of its operator, which must therefore have that column.
+fn keep_series_column(node: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    let series = node.downcast_ref::<LazyMemoryExec>().filter(|it| it.schema().fields().is_empty());
+    let Some([generator]) = series.map(|it| it.generators().as_slice()) else { return Ok(None) };
+    // A generator shows its schema only in its batches. One without rows never uses it.
+    let copy = generator.read().reset_state();
+    let Some(batch) = copy.write().generate_next_batch()? else { return Ok(None) };
+    let series = LazyMemoryExec::try_new(batch.schema(), vec![Arc::clone(generator)])?;
+    Ok(Some(Arc::new(ProjectionExec::try_new(Vec::<ProjectionExpr>::new(), Arc::new(series))?)))
 }
 
 /// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other
