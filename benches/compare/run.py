@@ -168,6 +168,14 @@ def print_counters(counters, names):
         print(f"| {question} | " + " | ".join(cells) + " |")
 
 
+def print_memory(peaks):
+    """Prints swath's peak memory over DuckDB's, given the peaks by question, then by engine."""
+    pairs = [[statistics.median(runs.get(name, [0])) for name in ("swath", "duckdb")] for runs in peaks.values()]
+    if ratios := [ours / theirs for ours, theirs in pairs if min(ours, theirs) > 0]:
+        mean = statistics.geometric_mean(ratios)
+        print(f"\npeak memory, swath / duckdb: {mean:.2f} over {len(ratios)} queries, at worst {max(ratios):.2f}")
+
+
 def compare(arguments, title, questions, tables, running):
     mode, repeat = arguments.mode, arguments.repeat
     peers = [engine.name for engine in running[1:]]
@@ -177,6 +185,7 @@ def compare(arguments, title, questions, tables, running):
     print("|---|" + "---|" * (len(peers) + 2))
     ratios, ratios_of = [], {name: [] for name in peers}
     counters, failed = {question.name: {} for question in questions}, []
+    peaks = {question.name: {} for question in questions}
     for number, question in enumerate(questions):
         measures = {engine.name: [] for engine in running}
         answers, failures = {}, {}
@@ -191,6 +200,7 @@ def compare(arguments, title, questions, tables, running):
                     failures[engine.name] = str(error)
                     continue
                 measures[engine.name] += [run.peak / 1e6 if mode == "memory" else run.seconds for run in runs]
+                peaks[question.name].setdefault(engine.name, []).append(runs[0].peak)
                 for heading, value in runs[0].counters.items():
                     counters[question.name].setdefault((heading, engine.name), []).append(value)
                 if engine.name not in answers:
@@ -222,6 +232,8 @@ def compare(arguments, title, questions, tables, running):
     if ratios:
         print(f"\nahead of every peer on {sum(ratio < 1 for ratio in ratios)} of {len(ratios)},"
               f" at worst {max(ratios):.2f}")
+    if mode == "first":
+        print_memory(peaks)
     if failed:
         print(f"\nfailed or disagreed, and excluded from the means: {', '.join(failed)}")
     print_counters(counters, ["swath", *peers])

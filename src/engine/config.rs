@@ -57,7 +57,8 @@ pub(super) fn session_state(engine: &Inner, session: &SessionOptions) -> Session
     options.optimizer.hash_join_single_partition_threshold = shared_build * SHARED_BUILD_ROW_BYTES;
     // The planner marks some columns of outer joins as NOT NULL, and would reject its own plan.
     options.execution.skip_physical_aggregate_schema_check = true;
-    // Perfect hash join: integer keys in a small range are looked up by position.
+    // Perfect hash join: integer keys in a small range are looked up by position. That is faster
+    // than hashing even for ranges as wide and sparse as those of the filtered keys of TPC-H.
     options.execution.perfect_hash_join_small_build_threshold = 4_000_000;
     options.execution.perfect_hash_join_min_key_density = 0.04;
     // An exchange deadlocks if two of its spill files are open (apache/datafusion#24891). With this

@@ -1,6 +1,7 @@
 //! Retries of a statement that has not returned a row yet.
 //!
-//! A statement runs again only when a file changes under it, or when inference was too narrow: a
+//! A statement runs again only after a transient error (a changed file, a conflict with another
+//! writer, a lost cluster job), or when inference was too narrow: a
 //! value does not fit the type of its column, or a provisional JSON layout is not confirmed.
 
 use std::time::Duration;

@@ -20,7 +20,8 @@ use datafusion::physical_expr::PhysicalExpr;
 
 use crate::common::traverse::Traverse;
 
-/// A filter that keeps more than this share of rows is let be for a while.
+/// A filter that keeps more than this share of the rows is suspended. The share is low because
+/// DataFusion's Parquet source decodes scattered rows slowly.
 const KEPT_SHARE_MAX: f64 = 0.05;
 /// Rows after which it is judged.
 const TRIAL_ROWS: u64 = 32 * 1024;

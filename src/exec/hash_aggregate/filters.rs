@@ -2,6 +2,7 @@
 //!
 //! A pivot has many filters that compare one key with constants. Instead of one comparison per
 //! filter and row, each row looks up its key once and sets a bit in the mask of that constant.
+//! Grouping by the key first would be slower for many groups.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -4,6 +4,7 @@
 //! Each partition is read back separately; one that still does not fit is partitioned again with
 //! another hash. This is hybrid hashing (Graefe, "Query Evaluation Techniques for Large Databases",
 //! 1993, section 4.3).
+//! Sorting and merging the groups, as DataFusion does, stalls under small limits.
 
 use std::sync::Arc;
 

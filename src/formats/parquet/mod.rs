@@ -1,4 +1,4 @@
-//! Parquet: swath reads and validates the footer. Its own decoder reads flat columns of local files,
+//! Parquet: swath reads and validates the footer. Its own decoder reads most types and codecs,
 //! and DataFusion's `ParquetSource` reads the rest.
 //!
 //! Invariant: the sizes that a footer or page header declares are validated before anything is

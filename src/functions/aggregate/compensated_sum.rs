@@ -1,4 +1,5 @@
-//! Compensated summation for `sum` and `avg` of DOUBLE.
+//! Compensated summation for `sum` and `avg` of DOUBLE. It costs up to a fifth more time with many
+//! groups, and none without groups.
 //!
 //! A plain sum depends on the order of its rows, and therefore on the number of partitions. Here
 //! each addition also keeps its rounding error (TwoSum: Knuth, The Art of Computer Programming 2,

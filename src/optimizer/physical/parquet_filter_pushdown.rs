@@ -33,7 +33,7 @@ use crate::formats::parquet::{ParquetLayout, compressed_len};
 use crate::optimizer::rule::OperatorRule;
 
 /// The other columns must be so many times as long as the filter's: decoding scattered rows takes
-/// longer than decoding all of them (measured in benches/README.md).
+/// longer than decoding all of them. With columns of equal size, TPC-H q06 is slower.
 const REST_SHARE_MIN: f64 = 8.0;
 
 /// Rows that a filter below a top-n keeps back at most.

@@ -2,6 +2,9 @@
 //!
 //! datafusion-pg-catalog supplies the columns of PostgreSQL's tables, and the rows of those that
 //! describe built-in types. A table that `definitions.sql` does not define is empty.
+//!
+//! Nothing else of that crate is used: its parser replaces some subqueries by NULL, and its type
+//! mapping is not the one that results are sent with.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
