@@ -14,7 +14,7 @@ use crate::dataset::options::{OPTIONS, OptionDoc};
 use crate::engine::{Param, Params};
 use crate::output::OutputFormat;
 
-/// Run SQL on directories of CSV, Parquet, JSON and Arrow files.
+/// Run SQL on directories of CSV, Parquet, JSON, Arrow and Excel files.
 ///
 /// With no statement, swath starts an interactive shell, or reads SQL from stdin if that is not a
 /// terminal. Results go to stdout; errors, notes and progress go to stderr.
@@ -191,7 +191,7 @@ Examples:
 Exit codes:
   0    Success, also if the output pipe was closed early
   1    SQL error
-  2    Invalid flag, option or setting
+  2    Invalid flag or dot-command
   3    Invalid or unreadable data
   4    Resource limit reached
   130  Interrupted";

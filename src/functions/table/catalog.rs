@@ -95,7 +95,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT * FROM read_xlsx('testdata/excel/report.xlsx', sheet => 'Sales')")
         .aliases(&["read_excel"]),
     function("rejects(location [, option => value, ...])",
-        "Lists the CSV rows that cannot be read, with their position and the reason.",
+        "Lists the rows that cannot be read, with their position and the reason.",
         "SELECT * FROM rejects('testdata/traps/ragged.csv')"),
     function("sniff(location [, option => value, ...])",
         "Shows the format, dialect and column types that are inferred for a location.",
