@@ -439,7 +439,7 @@ impl Dialect for SwathDialect {
 
     // Beyond the generic dialect.
     yes! {
-        supports_factorial_operator supports_from_trailing_commas
+        supports_alter_column_type_using supports_factorial_operator supports_from_trailing_commas
         supports_lambda_functions supports_numeric_literal_underscores supports_order_by_all
         supports_string_literal_concatenation_with_newline supports_trailing_commas
     }
