@@ -17,7 +17,7 @@ use clap::{Parser, Subcommand};
 use super::network::{address, say};
 use crate::cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
-    Submission, run_executor, run_scheduler,
+    Submission, run_executor, serve_scheduler,
 };
 use crate::common::command_line;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
@@ -323,7 +323,8 @@ fn serve(role: Role) -> Result<()> {
             let started = |running: Running| say(&format!("scheduler df://{}", running.address));
             let key = common.key.read()?;
             let options = SchedulerOptions { listen, advertise, jobs_dir, allowed_dirs, key };
-            let done = runtime.block_on(run_scheduler(options, started, stop));
+            let has_catalog = super::catalog_directory(None).is_some();
+            let done = runtime.block_on(serve_scheduler(options, has_catalog, started, stop));
             // Connections that are left have nobody who waits for them.
             runtime.shutdown_background();
             done

@@ -38,7 +38,7 @@ const EXECUTOR_POLL: Duration = Duration::from_millis(100);
 /// Follows the error of a failed job that is not idempotent.
 const NOT_REPEATED: &str = "\
     note: the job is not run again, because some of its writes may already have taken effect\n\
-    hint: check the files and directories that it writes, then submit only the statements that \
+    hint: check the files and tables that it writes, then submit only the statements that \
     are missing\n\
     hint: to make an append safe to retry: COPY ... TO 'directory' (APPEND, BATCH 'name')\n";
 /// What a job says on its way is kept up to this length.
@@ -119,6 +119,8 @@ pub(super) struct Terms {
     pub(super) roots: Sandbox,
     /// What the cluster asks them for.
     pub(super) key: Key,
+    /// Whether the environment that they inherit may name a catalog.
+    pub(super) has_catalog: bool,
 }
 
 /// The jobs of a scheduler.
@@ -293,9 +295,10 @@ impl Jobs {
     }
 
     async fn run(&self, record: JobRecord, terms: &Terms) -> Result<()> {
-        let sql = record.submission.sql.clone();
-        let may_repeat =
-            tokio::task::spawn_blocking(move || is_idempotent(&sql)).await.unwrap_or(false);
+        let (sql, has_catalog) = (record.submission.sql.clone(), terms.has_catalog);
+        let may_repeat = tokio::task::spawn_blocking(move || is_idempotent(&sql, has_catalog))
+            .await
+            .unwrap_or(false);
         if !may_repeat {
             if record.attempt_count > 0 {
                 let said =
@@ -351,7 +354,7 @@ impl Jobs {
 
     /// Runs a job once; its exit code and what it said, or None if it was cancelled.
     async fn attempt(&self, record: &JobRecord, terms: &Terms) -> Result<Option<(i32, String)>> {
-        let Terms { scheduler, roots, key } = terms;
+        let Terms { scheduler, roots, key, .. } = terms;
         let cannot = |error: std::io::Error| {
             Error::data(format!("cannot run the job: {error}")).with_code(ErrorCode::IoError)
         };

@@ -51,6 +51,7 @@ pub use self::executor_process::{ExecutorOptions, run_executor};
 pub(crate) use self::explain::stages;
 pub(crate) use self::jobs::{JobRecord, JobState, Submission};
 pub(crate) use self::operator::submit;
+pub(crate) use self::scheduler::serve_scheduler;
 pub use self::scheduler::{SchedulerOptions, run_scheduler};
 pub use flight_actions::Member;
 pub use tls::Key;

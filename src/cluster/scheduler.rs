@@ -77,6 +77,17 @@ pub async fn run_scheduler(
     started: impl FnOnce(Running),
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> Result<()> {
+    // The library does not read the environment, so it cannot rule out a catalog.
+    serve_scheduler(options, true, started, stop).await
+}
+
+/// Like [`run_scheduler`], for a caller that knows whether jobs inherit `SWATH_CATALOG`.
+pub(crate) async fn serve_scheduler(
+    options: SchedulerOptions,
+    has_catalog: bool,
+    started: impl FnOnce(Running),
+    stop: impl Future<Output = ()> + Send + 'static,
+) -> Result<()> {
     let cannot = |error: std::io::Error| {
         Error::usage(format!("cannot listen on {}: {error}", options.listen))
             .hint("check that the port is free and that the address belongs to this machine")
@@ -118,7 +129,7 @@ pub async fn run_scheduler(
     started(Running { address });
     if let Some(jobs) = kept {
         let key = options.key.clone();
-        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, roots, key })));
+        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, roots, key, has_catalog })));
     }
     let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
     let server = options.key.asked_by(tonic::transport::Server::builder());

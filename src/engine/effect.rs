@@ -2,19 +2,15 @@
 //!
 //! Read-only sessions depend on it, so a statement that is not known to be harmless is a write.
 
-use std::ops::ControlFlow;
-
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{
-    ObjectType, Query, Select, Statement as SqlStatement, Visitor,
-};
+use datafusion::sql::sqlparser::ast::{ObjectType, Statement as SqlStatement};
 
 use super::session::Session;
 use super::session_catalog::SessionCatalog;
 use super::statement::Statement;
 use super::statements::describe::only_inspects;
 use super::statements::macros::dropped_names;
-use crate::sql::ast::visit::walk;
+use crate::sql::ast::visit::contains_write;
 use crate::sql::macros::is_variable;
 use crate::sql::parser::with_stack;
 use crate::sql::statement::maintain::Command;
@@ -119,23 +115,4 @@ impl SessionCatalog {
             _ => Effect::Write,
         }
     }
-}
-
-/// Whether a query contains SELECT INTO or a statement, as `WITH ... DELETE` does.
-fn contains_write(query: &Query) -> bool {
-    struct Writes;
-
-    impl Visitor for Writes {
-        type Break = ();
-
-        fn pre_visit_statement(&mut self, _: &SqlStatement) -> ControlFlow<()> {
-            ControlFlow::Break(())
-        }
-
-        fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
-            select.into.as_ref().map_or(ControlFlow::Continue(()), |_| ControlFlow::Break(()))
-        }
-    }
-
-    walk(query, &mut Writes).is_break()
 }

@@ -18,6 +18,7 @@ use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{
     self, is_same_name, name_parts, normalize, table_reference, view_key,
 };
+use crate::sql::parser::token_rewrite::TABLE_OR_LOCATION;
 use crate::sql::statement::copy::from_create_table;
 pub(super) use crate::sql::statement::table_names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::sql::statement::table_names::{
@@ -124,12 +125,24 @@ impl SessionCatalog {
         view_key(&name)
     }
 
+    /// The resolved name of the table or view that a string such as `s.t` names.
+    fn find_relation(&self, text: &str) -> Option<ObjectName> {
+        let mut name = ObjectName::from(text.split('.').map(build::name).collect::<Vec<_>>());
+        self.resolve_reference(&mut name, false);
+        let key = view_key(&name);
+        (self.relation_kind(&key).is_some() || self.directory_table(&key).is_some()).then_some(name)
+    }
+
     /// A name that refers to nothing stays as it is: its statement reports that, or has IF EXISTS.
     fn resolve_reference(&self, name: &mut ObjectName, has_cte: bool) {
         let parts = name_parts(name);
         let Some((table, qualifier)) = parts.split_last() else { return };
         let schema = match qualifier {
             [] => self.find_in_path(table),
+            [marker] if marker.value == TABLE_OR_LOCATION => {
+                *name = self.find_relation(&table.value).unwrap_or_else(|| table.clone().into());
+                return;
+            }
             _ if self.is_view_as_written(name) => None,
             _ => self.find_schema(qualifier),
         };

@@ -144,6 +144,17 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "serialized_series_schema",
+        dependency: "datafusion-proto",
+        files: &["src/cluster/distribute.rs"],
+        defect: "A serialized series fails if its column is unused.",
+        plain: ByHand {
+            version: "55.2.0",
+            how: "remove `keep_series_column` and run the tests in tests/slt.rs",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "shuffle_key_codec",
         dependency: "ballista-core",
         files: &["src/cluster/codec.rs"],

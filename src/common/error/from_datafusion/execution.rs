@@ -23,6 +23,7 @@ const TRANSLATIONS: &[Translation] = &[
     invalid_timestamp,
     nanosecond_overflow,
     field_of_scalar,
+    scan_function,
 ];
 
 pub(super) fn translate(text: &str) -> Error {
@@ -51,6 +52,18 @@ fn field_of_scalar(text: &str) -> Option<Error> {
     let error =
         Error::sql(format!("cannot access a field of {given}: it is not a struct or a map"));
     Some(error.with_code(ErrorCode::DatatypeMismatch))
+}
+
+/// A call that DataFusion could not push into a scan.
+fn scan_function(text: &str) -> Option<Error> {
+    let (call, _) = text.split_once(" is source dependent")?;
+    let (files, column) = match call {
+        "input_file_name()" => ("files of one format", "filename"),
+        "file_row_index()" => ("Parquet files", "file_row_number"),
+        _ => return None,
+    };
+    let error = Error::sql(format!("{call} works only directly on a scan of {files}"));
+    Some(error.with_code(ErrorCode::FeatureNotSupported).hint(format!("use the column `{column}`")))
 }
 
 fn invalid_cast(text: &str) -> Option<Error> {

@@ -13,6 +13,7 @@ use datafusion::sql::sqlparser::ast;
 use super::access::round_slice_bound;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
+use crate::functions::list::push_front;
 use crate::functions::registry::{Property, has_property};
 use crate::functions::{adapt_arguments, annotation};
 use crate::sql::ast::build;
@@ -96,6 +97,9 @@ impl Binder<'_> {
         }
         if let Some(function) = state.scalar_functions().get(&name) {
             let mut args = self.bind_arguments(call, function.signature(), scope)?;
+            if name == "array_push_front" && function.name() == "array_prepend" {
+                push_front::order_arguments(&mut args, scope.schema());
+            }
             adapt_arguments(function.name(), &mut args, scope.schema());
             self.convert_json_source(function.name(), &mut args, scope)?;
             if function.name() == "array_slice" {

@@ -4,9 +4,9 @@
 //! Literal patterns are translated here; other patterns are wrapped in an expression that
 //! translates them for each row.
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Value, ValueWithSpan};
+use datafusion::sql::sqlparser::ast::{Expr, Value, ValueWithSpan};
 
-use crate::functions::string::glob;
+use crate::functions::string::{glob, similar_to};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
 
@@ -60,61 +60,32 @@ fn replace_escapes(pattern: &Expr, escape: &str) -> Expr {
     build::call("regexp_replace", [pattern.clone()].into_iter().chain(arguments))
 }
 
-/// SIMILAR TO: a regular expression of whole texts as in DuckDB, and where it has a `%` one of SQL's patterns.
+/// `expr [NOT] SIMILAR TO pattern [ESCAPE escape]`
 pub(super) fn rewrite_similar_to(
     expr: &Expr,
     pattern: &Expr,
     escape: Option<&ValueWithSpan>,
     negated: bool,
 ) -> Option<Expr> {
-    let matches = |regex: Expr| {
-        build::nested(build::not_if(negated, build::call("regexp_like", [expr.clone(), regex])))
-    };
-    let Some(pattern) =
-        text_in(pattern).filter(|pattern| escape.is_some() || pattern.contains('%'))
-    else {
-        return Some(matches(anchor_pattern(pattern)));
-    };
     let escape = match escape {
-        Some(escape) => build::text_of(&escape.value)?.chars().next(),
-        None => Some('\\'),
+        Some(escape) => Some(build::text_of(&escape.value)?),
+        None => None,
     };
-    let mut regex = String::from("(?s)^(?:");
-    let (mut rest, mut in_class) = (pattern.chars(), false);
-    while let Some(part) = rest.next() {
-        match part {
-            part if Some(part) == escape => {
-                regex.push_str(&regex::escape(&rest.next()?.to_string()));
-            }
-            '[' | ']' => {
-                in_class = part == '[';
-                regex.push(part);
-            }
-            part if in_class => regex.push(part),
-            '%' => regex.push_str(".*"),
-            '_' => regex.push('.'),
-            '.' | '^' | '$' | '\\' => regex.push_str(&regex::escape(&part.to_string())),
-            part => regex.push(part),
+    let regex = match text_in(pattern).map(|pattern| similar_to::translate(pattern, escape)) {
+        Some(Ok(regex)) => build::text(regex),
+        // The function also reports the error of a malformed literal.
+        _ => {
+            let escape = escape.map_or_else(build::null, build::text);
+            build::call(similar_to::TO_REGEX, [pattern.clone(), escape])
         }
-    }
-    regex.push_str(")$");
-    Some(matches(build::text(regex)))
+    };
+    Some(build::nested(build::not_if(negated, build::call("regexp_like", [expr.clone(), regex]))))
 }
 
 /// `value [NOT] GLOB pattern`
 pub(super) fn rewrite_glob(value: &Expr, pattern: &Expr, negated: bool) -> Expr {
     let regex = build::call(glob::TO_REGEX, [pattern.clone()]);
     build::nested(build::not_if(negated, build::call("regexp_like", [value.clone(), regex])))
-}
-
-/// A regular expression that must match the whole string.
-fn anchor_pattern(pattern: &Expr) -> Expr {
-    if let Some(pattern) = text_in(pattern) {
-        return build::text(format!("^(?:{pattern})$"));
-    }
-    let concat = |left, right| build::binary(left, BinaryOperator::StringConcat, right);
-    let start = concat(build::text("^(?:"), build::nested(pattern.clone()));
-    build::nested(concat(start, build::text(")$")))
 }
 
 /// The replacement argument of `regexp_replace` in the syntax of the `regex` crate.
