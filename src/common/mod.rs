@@ -5,6 +5,7 @@ pub(crate) mod command_line;
 pub(crate) mod commit_gate;
 pub(crate) mod cpu;
 pub(crate) mod error;
+pub(crate) mod forward_scan;
 #[cfg(test)]
 pub(crate) mod generated_docs;
 pub(crate) mod hash_index;

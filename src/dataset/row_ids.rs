@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::datatypes::{DataType, Field, SchemaBuilder, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{ColumnStatistics, ScalarValue, Statistics};
@@ -20,6 +19,7 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use super::Dataset;
 use super::provider::{DatasetTable, table_schema};
 use crate::common::error::Error;
+use crate::common::forward_scan::forward_scan;
 use crate::common::row_edits::{POSITION_BITS, ROW_ID};
 
 const FIRST_ROW_ID: &str = "__swath_first_row_id";
@@ -86,7 +86,6 @@ impl RowIdTable {
     }
 }
 
-#[async_trait]
 impl TableProvider for RowIdTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -113,7 +112,11 @@ impl TableProvider for RowIdTable {
         Some(self.table.statistics()?.add_column_statistics(ColumnStatistics::new_unknown()))
     }
 
-    async fn scan(
+    forward_scan!(RowIdTable);
+}
+
+impl RowIdTable {
+    async fn plan_scan(
         &self,
         state: &dyn Session,
         projection: Option<&Vec<usize>>,

@@ -18,6 +18,7 @@ use datafusion::physical_expr::{PhysicalExpr, expressions};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 
+use crate::common::forward_scan::forward_scan;
 use crate::common::time_zone::{UTC, schema_in_time_zone};
 
 #[derive(Debug)]
@@ -25,7 +26,7 @@ pub(super) struct ZonedTable {
     stored: Arc<dyn TableProvider>,
     schema: SchemaRef,
     /// The casts over a scan. The planner inlines it, so filters and projections reach the table.
-    plan: LogicalPlan,
+    view: Box<dyn TableProvider>,
 }
 
 impl ZonedTable {
@@ -50,8 +51,8 @@ impl ZonedTable {
                 false => cast(column, seen.data_type().clone()).alias(field.name()),
             });
         }
-        let plan = scan.project(columns)?.build()?;
-        Ok(Arc::new(ZonedTable { stored, schema, plan }))
+        let view = Box::new(ViewTable::new(scan.project(columns)?.build()?, None));
+        Ok(Arc::new(ZonedTable { stored, schema, view }))
     }
 
     /// The table that holds the rows of one that [`ZonedTable::wrap`] has returned.
@@ -75,23 +76,14 @@ impl TableProvider for ZonedTable {
     }
 
     fn get_logical_plan(&self) -> Option<Cow<'_, LogicalPlan>> {
-        Some(Cow::Borrowed(&self.plan))
+        self.view.get_logical_plan()
     }
 
     fn get_column_default(&self, column: &str) -> Option<&Expr> {
         self.stored.get_column_default(column)
     }
 
-    async fn scan(
-        &self,
-        state: &dyn Session,
-        projection: Option<&Vec<usize>>,
-        filters: &[Expr],
-        limit: Option<usize>,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
-        let view = ViewTable::new(self.plan.clone(), None);
-        view.scan(state, projection, filters, limit).await
-    }
+    forward_scan!(ZonedTable);
 
     async fn insert_into(
         &self,
@@ -108,6 +100,18 @@ impl TableProvider for ZonedTable {
         }
         let rows = Arc::new(ProjectionExec::try_new(columns, input)?);
         self.stored.insert_into(state, rows, insert_op).await
+    }
+}
+
+impl ZonedTable {
+    async fn plan_scan(
+        &self,
+        state: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        self.view.scan(state, projection, filters, limit).await
     }
 }
 

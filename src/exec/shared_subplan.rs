@@ -7,7 +7,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
@@ -34,6 +33,8 @@ use futures::future::{BoxFuture, Shared};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
+
+use crate::common::forward_scan::forward_scan;
 
 /// The batches are spilled if they take more than the memory limit divided by this, because other
 /// operators cannot reclaim their memory.
@@ -96,7 +97,6 @@ pub(crate) fn numbered_schema(schema: &Schema) -> SchemaRef {
     Arc::new(Schema::new(fields.collect::<Vec<_>>()))
 }
 
-#[async_trait]
 impl TableProvider for SharedTable {
     fn schema(&self) -> SchemaRef {
         self.plan.schema()
@@ -110,7 +110,11 @@ impl TableProvider for SharedTable {
         self.estimate.clone()
     }
 
-    async fn scan(
+    forward_scan!(SharedTable);
+}
+
+impl SharedTable {
+    async fn plan_scan(
         &self,
         _state: &dyn Session,
         projection: Option<&Vec<usize>>,

@@ -4,7 +4,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::array::{ArrayRef, BooleanArray, RecordBatch, UInt64Array};
 use datafusion::arrow::compute::filter_record_batch;
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
@@ -27,6 +26,7 @@ use datafusion::physical_plan::{
 
 use super::array_bounds::{ArrayBounds, Comparison};
 use super::spill::{Frugal, RowWriter, SpilledRows, with_columns};
+use crate::common::forward_scan::forward_scan;
 use crate::common::row_edits::{POSITION_BITS, ROW_ID};
 use crate::common::string_view::compact_batch;
 
@@ -155,7 +155,6 @@ impl Spool {
     }
 }
 
-#[async_trait]
 impl TableProvider for Spool {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -176,7 +175,11 @@ impl TableProvider for Spool {
         Ok(vec![TableProviderFilterPushDown::Inexact; filters.len()])
     }
 
-    async fn scan(
+    forward_scan!(Spool);
+}
+
+impl Spool {
+    async fn plan_scan(
         &self,
         state: &dyn Session,
         projection: Option<&Vec<usize>>,

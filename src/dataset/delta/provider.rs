@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::runtime::SpawnedTask;
@@ -16,6 +15,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use super::DeltaTable;
 use super::statistics::file_statistics;
 use crate::common::error::Error;
+use crate::common::forward_scan::forward_scan;
 use crate::dataset::Dataset;
 use crate::dataset::provider::{DatasetTable, depends_only_on, matching_partitions};
 use crate::dataset::pruning::FilePruner;
@@ -148,7 +148,6 @@ fn live_row_count(file: &DataFile) -> Option<u64> {
     file.stored_row_count?.checked_sub(file.deleted_row_count)
 }
 
-#[async_trait]
 impl TableProvider for DeltaTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.0.schema)
@@ -173,7 +172,11 @@ impl TableProvider for DeltaTable {
         Some(self.0.statistics.get_or_init(|| self.estimate_statistics()).clone())
     }
 
-    async fn scan(
+    forward_scan!(DeltaTable);
+}
+
+impl DeltaTable {
+    async fn plan_scan(
         &self,
         state: &dyn Session,
         projection: Option<&Vec<usize>>,

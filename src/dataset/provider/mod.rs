@@ -19,7 +19,6 @@ mod statistics;
 use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
-use async_trait::async_trait;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Statistics;
@@ -40,6 +39,7 @@ use super::hive_partitions::Partitions;
 use super::options::ReadOptions;
 use super::pruning::FilePruner;
 use super::{Dataset, DatasetFile};
+use crate::common::forward_scan::forward_scan;
 use crate::common::notes::Counts;
 use crate::common::traverse::Traverse;
 use crate::formats::Wanted;
@@ -293,7 +293,6 @@ pub(crate) fn contains_subquery(filter: &Expr) -> bool {
         .unwrap_or(true)
 }
 
-#[async_trait]
 impl TableProvider for DatasetTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.dataset.schema)
@@ -324,7 +323,11 @@ impl TableProvider for DatasetTable {
         Some(self.known.get_or_init(|| self.table_statistics()).clone())
     }
 
-    async fn scan(
+    forward_scan!(DatasetTable);
+}
+
+impl DatasetTable {
+    async fn plan_scan(
         &self,
         state: &dyn Session,
         projection: Option<&Vec<usize>>,

@@ -6,7 +6,6 @@
 use std::io::Read;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::array::{
     ArrayRef, BinaryViewArray, Int64Array, RecordBatch, RecordBatchOptions, StringViewArray,
     TimestampMicrosecondArray,
@@ -22,6 +21,7 @@ use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 
 use super::json_objects::{Framing, read_values};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place};
+use crate::common::forward_scan::forward_scan;
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::units::format_counted;
 use crate::dataset::provider::FILENAME;
@@ -59,7 +59,6 @@ pub(super) struct ContentTable {
     pub notes: Notes,
 }
 
-#[async_trait]
 impl TableProvider for ContentTable {
     fn schema(&self) -> SchemaRef {
         let filename = Field::new(FILENAME, DataType::Utf8View, true);
@@ -85,7 +84,11 @@ impl TableProvider for ContentTable {
         TableType::Temporary
     }
 
-    async fn scan(
+    forward_scan!(ContentTable);
+}
+
+impl ContentTable {
+    async fn plan_scan(
         &self,
         _state: &dyn Session,
         projection: Option<&Vec<usize>>,

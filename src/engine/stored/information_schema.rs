@@ -6,7 +6,6 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::information_schema::InformationSchemaProvider;
 use datafusion::catalog::{
@@ -22,6 +21,7 @@ use datafusion::sql::sqlparser::ast::{Expr as SqlExpr, ObjectName, TableFactor, 
 
 use super::metadata_functions::bind_metadata_functions;
 use crate::common::error::{Error, Result};
+use crate::common::forward_scan::forward_scan;
 use crate::common::notes::NoteKind;
 use crate::engine::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, qualified_name};
 use crate::engine::params::Params;
@@ -202,7 +202,6 @@ struct Description {
     definition: Option<String>,
 }
 
-#[async_trait]
 impl TableProvider for Description {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -216,7 +215,11 @@ impl TableProvider for Description {
         self.definition.as_deref()
     }
 
-    async fn scan(
+    forward_scan!(Description);
+}
+
+impl Description {
+    async fn plan_scan(
         &self,
         _state: &dyn datafusion::catalog::Session,
         _projection: Option<&Vec<usize>>,

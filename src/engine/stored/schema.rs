@@ -5,11 +5,11 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use async_trait::async_trait;
 use datafusion::catalog::{MemorySchemaProvider, SchemaProvider, TableProvider};
 use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
 use datafusion::prelude::SessionContext;
+use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 
 use super::Catalog;
@@ -158,7 +158,23 @@ impl SessionSchema {
     }
 }
 
-#[async_trait]
+type TableFuture<'a> = BoxFuture<'a, Result<Option<Arc<dyn TableProvider>>, DataFusionError>>;
+
+impl SessionSchema {
+    fn open_table<'a>(&'a self, name: &'a str) -> TableFuture<'a> {
+        Box::pin(async move {
+            let hidden = self.hidden.lock().get(name).and_then(Weak::upgrade);
+            if let Some(table) = hidden.or(self.own.table(name).await?) {
+                return ZonedTable::wrap(name, table, &self.time_zone()).map(Some);
+            }
+            let Some(snapshot) = self.snapshot() else { return Ok(None) };
+            Ok(snapshot
+                .entry(self.name.as_deref(), name)
+                .map_or(Ok(None), |entry| snapshot.open(entry))?)
+        })
+    }
+}
+
 impl SchemaProvider for SessionSchema {
     /// The default schema includes all views of the catalog, by key.
     fn table_names(&self) -> Vec<String> {
@@ -172,15 +188,12 @@ impl SchemaProvider for SessionSchema {
         names
     }
 
-    async fn table(&self, name: &str) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
-        let hidden = self.hidden.lock().get(name).and_then(Weak::upgrade);
-        if let Some(table) = hidden.or(self.own.table(name).await?) {
-            return ZonedTable::wrap(name, table, &self.time_zone()).map(Some);
-        }
-        let Some(snapshot) = self.snapshot() else { return Ok(None) };
-        Ok(snapshot
-            .entry(self.name.as_deref(), name)
-            .map_or(Ok(None), |entry| snapshot.open(entry))?)
+    // Without `#[async_trait]`, for the reason given in `common/forward_scan.rs`.
+    fn table<'a: 'future, 'b: 'future, 'future>(&'a self, name: &'b str) -> TableFuture<'future>
+    where
+        Self: 'future,
+    {
+        self.open_table(name)
     }
 
     fn register_table(

@@ -6,7 +6,6 @@
 use std::fmt;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
@@ -23,6 +22,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use super::Plan;
 use super::keyed_rows::has_key;
 use crate::common::error::Error;
+use crate::common::forward_scan::forward_scan;
 
 /// The iterations whose rows a scan returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,7 +46,6 @@ impl WorkTable {
     }
 }
 
-#[async_trait]
 impl TableProvider for WorkTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.schema)
@@ -56,7 +55,11 @@ impl TableProvider for WorkTable {
         TableType::Temporary
     }
 
-    async fn scan(
+    forward_scan!(WorkTable);
+}
+
+impl WorkTable {
+    async fn plan_scan(
         &self,
         _state: &dyn Session,
         projection: Option<&Vec<usize>>,

@@ -85,7 +85,8 @@ fn coerce_grouping_sets(plan: LogicalPlan, schema: &DFSchema) -> Result<LogicalP
     let names = NamePreserver::new(&plan);
     let coerce_key = |key: Expr| {
         // DataFusion's rule reports any error, once the types of the input are final.
-        Ok(match key.clone().rewrite(&mut TypeCoercionRewriter::new(schema)) {
+        let mut rewriter = TypeCoercionRewriter::new(schema);
+        Ok(match tree_node::TreeNode::rewrite(key.clone(), &mut rewriter) {
             Ok(coerced) if coerced.data.qualified_name() != key.qualified_name() => {
                 Transformed::yes(names.save(&key).restore(coerced.data))
             }

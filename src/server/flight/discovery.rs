@@ -8,6 +8,7 @@ use arrow_flight::{
 };
 use bytes::Bytes;
 use futures::StreamExt;
+use futures::future::BoxFuture;
 use prost::Message;
 use tonic::{Request, Response, Streaming};
 
@@ -38,9 +39,7 @@ impl FlightService for WithDiscovery {
     type ListActionsStream = <Service as FlightService>::ListActionsStream;
 
     async fn get_schema(&self, request: Request<FlightDescriptor>) -> Reply<SchemaResult> {
-        let call = Call::of(&request)?;
-        let command = Any::decode(request.into_inner().cmd).map_err(malformed)?;
-        Ok(Response::new(SchemaResult { schema: describe_command(&call, command).await? }))
+        answer_get_schema(request).await
     }
 
     async fn list_actions(&self, _: Request<Empty>) -> Reply<Self::ListActionsStream> {
@@ -86,6 +85,17 @@ impl FlightService for WithDiscovery {
     async fn do_action(&self, request: Request<Action>) -> Reply<Self::DoActionStream> {
         Service.do_action(request).await
     }
+}
+
+/// Boxed outside the trait, where rustc would take seconds to prove that the future is `Send`.
+fn answer_get_schema(
+    request: Request<FlightDescriptor>,
+) -> BoxFuture<'static, Reply<SchemaResult>> {
+    Box::pin(async move {
+        let call = Call::of(&request)?;
+        let command = Any::decode(request.into_inner().cmd).map_err(malformed)?;
+        Ok(Response::new(SchemaResult { schema: describe_command(&call, command).await? }))
+    })
 }
 
 /// The encoded schema of the result of a command. No statement is run.
