@@ -109,7 +109,9 @@ impl<'a> Layouts<'a> {
             }
             None => look(self.options)?,
         };
-        self.session.put(key, &layout);
+        if layout.confirmation().is_some() || !file.has_just_changed() {
+            self.session.put(key, &layout);
+        }
         Ok(layout)
     }
 
@@ -120,7 +122,7 @@ impl<'a> Layouts<'a> {
 
     /// Whether two files of the same length hold the same; they are read once for each state of theirs.
     pub(super) fn are_twins(&self, one: &Arc<SourceFile>, other: &Arc<SourceFile>) -> bool {
-        if !one.has_state() || !other.has_state() {
+        if [one, other].iter().any(|file| !file.has_state() || file.has_just_changed()) {
             return same_content(one, other);
         }
         let key = [one, other].map(|file| (file.name.clone(), file.state()));
@@ -243,6 +245,24 @@ mod tests {
             looked_at.map(|(file, layout)| (file, layout, depth, None)),
         );
         layouts.into_iter().map(|layout| layout.expect("readable")).collect()
+    }
+
+    #[test]
+    fn a_session_keeps_no_layout_from_the_clock_tick_of_a_change() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for pause_ms in [0, 60] {
+            std::fs::write(&file, "a,b\n1,2\n").expect("written");
+            std::thread::sleep(Duration::from_millis(pause_ms));
+            let metadata = std::fs::metadata(&file).expect("metadata");
+            let source = Arc::new(SourceFile::local("a.csv", file.path().into(), &metadata));
+            let (session, options) = (LayoutCache::default(), FormatOptions::default());
+            let known = Layouts::load(&session, None, "location", &[], &options);
+            known.of(&source, Depth::Head, false).expect("readable");
+            assert_eq!(
+                session.layouts.lock().is_empty(),
+                pause_ms == 0 && source.has_just_changed()
+            );
+        }
     }
 
     #[test]

@@ -370,6 +370,13 @@ impl SourceFile {
             && self.listed_ns - self.changed_ns > CLOCK_NS
     }
 
+    /// Whether the file was listed within a clock tick of its last change, so that a second change
+    /// could leave its state as it is.
+    pub fn has_just_changed(&self) -> bool {
+        self.outermost().as_object().is_none()
+            && (self.listed_ns - self.changed_ns).abs() <= CLOCK_NS
+    }
+
     /// Opens a file and checks that it is still the one that was listed; of an object each read
     /// does.
     ///
