@@ -55,10 +55,18 @@ fn copies_of_a_large_value_are_counted() {
         "SELECT list(i) OVER () FROM range(8000) t(i)",
         "SELECT list(i) OVER (PARTITION BY i % 2) FROM range(16000) t(i)",
         "SELECT string_agg(repeat('x', 500), '') OVER (ORDER BY i) FROM range(1000) t(i)",
+        "SELECT list(i) OVER (ORDER BY i ROWS 7000 PRECEDING) FROM range(8000) t(i)",
         "SELECT l, unnest(l) FROM (SELECT list(i) AS l FROM range(8000) t(i))",
     ] {
         check_refused(&engine, sql);
     }
+}
+
+#[test]
+fn lists_of_narrow_frames_are_accepted() {
+    let sql = "SELECT sum(length(l)) FROM \
+               (SELECT list(i) OVER (ORDER BY i ROWS 2 PRECEDING) AS l FROM range(20000) t(i))";
+    assert_eq!(rows(&engine().query(sql).expect(sql)), [["59997"]]);
 }
 
 #[test]

@@ -92,6 +92,12 @@ impl Function {
     }
 }
 
+/// Whether this is an aggregate whose result can be as large as its frame.
+pub(super) fn grows_with_frame(expr: &Arc<dyn WindowExpr>) -> bool {
+    !expr.as_any().is::<StandardWindowExpr>()
+        && expr.field().is_ok_and(|it| it.data_type().is_nested() || it.data_type().is_string())
+}
+
 pub(super) fn is_literal(expr: &Arc<dyn PhysicalExpr>) -> bool {
     expr.is::<Literal>()
 }

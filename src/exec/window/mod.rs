@@ -60,7 +60,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, future};
 
 use super::spill::Batches;
-use function::Function;
+use function::{Function, grows_with_frame};
 use task::Task;
 
 /// Batches with the number of the input partition that they come from.
@@ -153,7 +153,8 @@ impl Window {
     }
 
     /// A window that keeps the input of DataFusion's operator, if that operator would hold all rows
-    /// of a single partition, or all string views, in memory. It requires [`OutputOrder::Input`].
+    /// of a single partition, or all string views, in memory, or would build results of unchecked
+    /// size. It requires [`OutputOrder::Input`].
     pub(crate) fn without_kernels(plan: &Arc<dyn ExecutionPlan>) -> Option<Window> {
         let exprs = calls::window_calls(plan.as_ref());
         let is_partitioned = !exprs.first()?.partition_by().is_empty();
@@ -164,7 +165,8 @@ impl Window {
                     matches!(field.data_type(), DataType::Utf8View | DataType::BinaryView)
                 });
                 let is_sorted = window.input_order_mode == InputOrderMode::Sorted;
-                (has_views && is_sorted).then_some(Strategy::Streaming)?
+                ((has_views || exprs.iter().any(grows_with_frame)) && is_sorted)
+                    .then_some(Strategy::Streaming)?
             }
             None if is_partitioned => return None,
             None => Strategy::SinglePartition,
