@@ -286,6 +286,7 @@ fn killed_writers_leave_whole_commits_only() {
         std::env::var("SWATH_KILL_ROUNDS").map_or(12, |text| text.parse().expect("rounds"));
     let many = vec![copy.as_str(); 50].join("; ");
     let mut last = COMMIT_ROWS;
+    let file_count = || fs::read_dir(target.join("k=0")).expect("a partition").count();
     for round in 0..rounds {
         let mut writer = Command::new(env!("CARGO_BIN_EXE_swath"))
             .args(["--quiet", "--no-cache", &many])
@@ -293,9 +294,12 @@ fn killed_writers_leave_whole_commits_only() {
             .stderr(Stdio::null())
             .spawn()
             .expect("starts");
-        // Somewhere after the first commit, however long a process takes to start.
-        while number(&count) == last && writer.try_wait().expect("a status").is_none() {}
-        std::thread::sleep(Duration::from_millis((round * 37) % 400));
+        // The first writer commits, however long it takes to start: its second file shows that.
+        while round == 0 && file_count() < 3 && writer.try_wait().expect("a status").is_none() {
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        // Somewhere in the first commits, differently each time.
+        std::thread::sleep(Duration::from_millis(150 + (round * 37) % 400));
         let during = number(&count);
         writer.kill().expect("killed");
         writer.wait().expect("ended");
