@@ -52,8 +52,10 @@ def test_a_cursor_survives_the_failure_of_another_client(serve, hog):
         assert reader.execute("MOVE ALL c").statusmessage == "MOVE 499999"
 
 
-def test_an_idle_server_gives_back_threads_and_memory(serve):
-    server = serve("--threads", 2)
+# Without a limit, an idle thread keeps the large blocks that others freed: up to one for each connection.
+@pytest.mark.parametrize(("flags", "kept_kilobytes"), [(["--memory", "4GB"], 50_000), ([], 300_000)])
+def test_an_idle_server_gives_back_threads_and_memory(serve, flags, kept_kilobytes):
+    server = serve("--threads", 2, *flags)
     with contextlib.ExitStack() as stack:
         connections = [stack.enter_context(server.connect()) for _ in range(8)]
         connections[0].execute("SELECT 1")
@@ -64,7 +66,7 @@ def test_an_idle_server_gives_back_threads_and_memory(serve):
         for connection in connections:
             connection.execute("COMMIT")
         eventually(lambda: status(server, "Threads") <= threads)
-        eventually(lambda: status(server, "RssAnon") < kilobytes + 150_000)
+        eventually(lambda: status(server, "RssAnon") < kilobytes + kept_kilobytes)
         assert connections[0].execute("SELECT count(*) FROM pairs").fetchone() == (10,)
 
 
