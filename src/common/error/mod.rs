@@ -407,6 +407,11 @@ impl Error {
         self.0.is_transient
     }
 
+    /// Whether another writer committed first. Other transient errors only default to this code.
+    pub(crate) fn is_conflict(&self) -> bool {
+        self.0.code == Some(ErrorCode::SerializationFailure)
+    }
+
     /// Whether a decoder may have given it, which does not know what file it decodes.
     pub(crate) fn is_nameless(&self) -> bool {
         matches!(self.kind(), ErrorKind::Data | ErrorKind::Internal) && self.place().is_none()
@@ -519,6 +524,14 @@ mod tests {
         assert_eq!(Error::io("read", "b.csv", &io).to_string(), own.to_string());
         let arrow = datafusion::arrow::error::ArrowError::ExternalError(Box::new(own.clone()));
         assert_eq!(Error::from(DataFusionError::from(arrow)).to_string(), own.to_string());
+    }
+
+    #[test]
+    fn a_transient_error_is_a_conflict_only_if_it_states_the_code() {
+        let changed = Error::data("the file changed").transient();
+        assert_eq!(changed.code(), ErrorCode::SerializationFailure);
+        assert!(!changed.is_conflict());
+        assert!(changed.with_code(ErrorCode::SerializationFailure).is_conflict());
     }
 
     #[test]

@@ -29,7 +29,7 @@ use crate::sql::statement::leading_with::skip_with;
 /// How often a statement is retried because an inferred type was too narrow.
 const WIDENINGS_MAX: usize = 200;
 
-/// How often a statement is retried because files changed under it.
+/// How often a statement is retried because files changed under it or a cluster lost its job.
 const CHANGES_MAX: usize = 5;
 /// How often a write is retried because another one committed first.
 const CONFLICTS_MAX: usize = 100;
@@ -99,7 +99,7 @@ impl Runner {
                     continue;
                 }
             }
-            let is_conflict = error.code() == ErrorCode::SerializationFailure;
+            let is_conflict = error.is_conflict();
             if error.is_transient()
                 && !reads_stdin(&planner.inputs.sources)
                 && !reads_pipe(&planner.inputs.sources)
