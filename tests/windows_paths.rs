@@ -2,6 +2,7 @@
 //! they are.
 
 use std::fs;
+use std::process::Command;
 
 use swath::Engine;
 
@@ -62,6 +63,23 @@ fn partition_values_that_windows_forbids_in_names_round_trip() {
             lake.check_keys(copies * values.len());
         }
         lake.check("SELECT count(*) FROM '@/t' WHERE k IN ('a.', 'a|b')", "2");
+    }
+}
+
+#[test]
+fn the_hint_for_a_missing_directory_runs_in_the_system_shell() {
+    let lake = Lake::new();
+    for directory in ["plain/below", "two words/it''s & $more"] {
+        let copy = format!("COPY (SELECT 1 AS n) TO '@/{directory}/a.csv'");
+        let error = lake.query(&copy).expect_err("no directory");
+        let line = error.hints()[0].strip_prefix("to create it: ").expect("a command");
+        let mut shell = Command::new(if cfg!(windows) { "cmd" } else { "sh" });
+        #[cfg(unix)]
+        shell.args(["-c", line]);
+        #[cfg(windows)]
+        std::os::windows::process::CommandExt::raw_arg(&mut shell, format!("/C {line}"));
+        assert!(shell.current_dir(lake.dir.path()).status().expect("a shell").success(), "{line}");
+        lake.check(&copy, "1");
     }
 }
 

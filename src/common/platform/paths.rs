@@ -39,6 +39,18 @@ pub(crate) fn canonicalize(path: impl AsRef<Path>) -> io::Result<PathBuf> {
     Ok(path)
 }
 
+/// The shell command that creates a directory and its parents, for hints.
+pub(crate) fn mkdir_command(directory: &Path) -> String {
+    let path = directory.to_string_lossy();
+    if cfg!(windows) {
+        format!("mkdir \"{path}\"")
+    } else if path.chars().all(|c| c.is_alphanumeric() || "/._-=".contains(c)) {
+        format!("mkdir -p {path}")
+    } else {
+        format!("mkdir -p '{}'", path.replace('\'', r"'\''"))
+    }
+}
+
 /// Splits a path with slashes into its root, which is empty if it is relative, and the rest.
 pub(crate) fn split_root(path: &str) -> (&str, &str) {
     path.split_at(if cfg!(windows) {

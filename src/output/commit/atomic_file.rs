@@ -21,7 +21,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::files::{
     default_permissions, is_device, open_device, sync_directory, sync_file,
 };
-use crate::common::platform::paths::canonicalize;
+use crate::common::platform::paths::{canonicalize, mkdir_command};
 use crate::common::platform::rename::persist;
 use crate::common::platform::root::Pinned;
 use crate::output::format::OutputFormat;
@@ -183,12 +183,13 @@ impl OutputFile {
         }
         let folder = folder_of(&target);
         if !folder.is_dir() {
+            let command = mkdir_command(folder);
             let (target, folder) = (target.display(), folder.display());
             return Err(Error::data(format!(
                 "cannot write {target}: directory {folder} does not exist"
             ))
             .with_code(ErrorCode::UndefinedFile)
-            .hint(format!("to create it: mkdir -p {folder}")));
+            .hint(format!("to create it: {command}")));
         }
         Disk(roots.clone()).sweep(folder, STAGE_PREFIX);
         let place = roots.pin(&target).map_err(fail)?;

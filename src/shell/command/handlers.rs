@@ -9,7 +9,7 @@ use rustyline::EditMode;
 use super::help::describe_functions;
 use super::{Done, Outcome, STAY, tells_format};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::platform::paths::strip_home;
+use crate::common::platform::paths::{mkdir_command, strip_home};
 use crate::common::terminal::escape_control;
 use crate::common::units::quote_literal;
 use crate::console::chart::{Chart, ImageFormat, Request};
@@ -411,7 +411,7 @@ impl Shell<'_> {
         if let Some(folder) = folder.filter(|folder| !is_url(to) && !folder.is_dir()) {
             return Err(Error::usage(format!("directory {} does not exist", folder.display()))
                 .with_code(ErrorCode::UndefinedFile)
-                .hint(format!("to create it: .shell mkdir -p {}", folder.display())));
+                .hint(format!("to create it: .shell {}", mkdir_command(folder))));
         }
         Ok(Output::File(path))
     }
