@@ -313,7 +313,13 @@ fn killed_writers_leave_whole_commits_only() {
     assert!(last > COMMIT_ROWS, "no writer got anything in before it was killed");
     // The next writer mends what they left, and nothing else than data stays.
     let dead = [dir.path().join(".t.swath-dead"), target.join(".swath/stage-dead")];
-    dead.iter().for_each(|stage| std::fs::create_dir(stage).expect("made"));
+    for stage in &dead {
+        fs::create_dir(stage).expect("made");
+        // Windows cannot lock a directory, so a stage without a lock file is kept for a minute.
+        if cfg!(windows) {
+            fs::write(stage.join(".swath.lock"), "").expect("written");
+        }
+    }
     rows(&copy);
     assert!(!dead.iter().any(|stage| stage.exists()));
     assert!(!files(dir.path()).keys().any(|name| name.contains("stage-")));
@@ -647,6 +653,7 @@ fn an_overwritten_file_is_reported_even_if_it_cannot_be_counted() {
     fs::write(dir.path().join("damaged.parquet"), "PAR1").expect("written");
     let long = fs::File::create(dir.path().join("long.csv")).expect("created");
     long.set_len(65_000_000).expect("a sparse file");
+    drop(long);
     for (name, options, expected) in [
         ("a.csv", "(OVERWRITE)", ""),
         ("a.csv", "(OVERWRITE)", "replaced 2 rows in 1 file with 2 rows"),
