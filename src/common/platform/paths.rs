@@ -43,7 +43,8 @@ pub(crate) fn canonicalize(path: impl AsRef<Path>) -> io::Result<PathBuf> {
 pub(crate) fn mkdir_command(directory: &Path) -> String {
     let path = directory.to_string_lossy();
     if cfg!(windows) {
-        format!("mkdir \"{path}\"")
+        // `cmd` creates missing parents only if the path has backslashes.
+        format!("mkdir \"{}\"", path.replace('/', "\\"))
     } else if path.chars().all(|c| c.is_alphanumeric() || "/._-=".contains(c)) {
         format!("mkdir -p {path}")
     } else {
