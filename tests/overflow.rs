@@ -194,7 +194,7 @@ fn check_sums(session: &Session, rows: &str, values: &[Number], context: &str) -
 }
 
 #[test]
-#[expect(clippy::print_stdout, reason = "docs/testing.md has these counts")]
+#[expect(clippy::print_stdout, reason = "long runs report these counts")]
 fn arithmetic_and_sums_are_exact_or_an_error() {
     let mut random = Random(seed(5));
     let dir = tempfile::tempdir().expect("dir");
