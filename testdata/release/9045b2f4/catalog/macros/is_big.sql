@@ -1,0 +1,1 @@
+CREATE MACRO is_big(s) AS s > 'small'::size;

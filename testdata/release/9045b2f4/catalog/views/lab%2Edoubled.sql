@@ -1,0 +1,1 @@
+CREATE VIEW lab.doubled AS SELECT 2 * value AS value FROM lab.readings;
