@@ -49,6 +49,18 @@ impl Lake {
 }
 
 #[test]
+fn a_qualifier_of_an_assigned_column_must_be_the_target() {
+    for format in FORMATS {
+        let lake = Lake::new("n, {'n': 5} AS s", &format!("FORMAT {format}"));
+        lake.check_refused("UPDATE '$/t' SET s.n = 9", "struct field `s.n`");
+        lake.check_refused("UPDATE '$/t' SET other.n = 9", "is not a column");
+        lake.check("UPDATE '$/t' SET t.n = n + 1", "4");
+        lake.check("UPDATE '$/t' AS u SET t.n = n + 1, u.s = struct_update(u.s, n := 6)", "4");
+        lake.check("SELECT min(n), min(s.n) FROM '$/t'", "2 6");
+    }
+}
+
+#[test]
 fn each_statement_changes_its_rows() {
     let merge = "MERGE INTO '$/t' t USING (VALUES (0, 'm'), (3, NULL), (9, 'i')) s(n, v) ON t.n = s.n \
         WHEN MATCHED AND s.v IS NULL THEN DELETE WHEN MATCHED THEN UPDATE SET v = s.v \

@@ -31,8 +31,8 @@ pub(crate) enum Rows {
     TargetOnly,
 }
 
-/// Columns with their new values; `None` stands for DEFAULT.
-pub(crate) type Assignments = Vec<(String, Option<Expr>)>;
+/// Columns as they are written, with their new values; `None` stands for DEFAULT.
+pub(crate) type Assignments = Vec<(ObjectName, Option<Expr>)>;
 
 /// A WHEN clause of a MERGE, or all of an UPDATE or a DELETE.
 #[derive(Debug, Clone)]
@@ -199,14 +199,9 @@ pub(super) fn lower_assignments(assignments: &[Assignment]) -> Result<Assignment
             ))
             .hint("example: SET (a, b) = (1, 2); to take them from a query, use UPDATE ... FROM"));
         }
-        lowered.extend(columns.iter().map(column_name).zip(values.iter().map(unless_default)));
+        lowered.extend(columns.iter().cloned().zip(values.iter().map(unless_default)));
     }
     Ok(lowered)
-}
-
-pub(crate) fn column_name(name: &ObjectName) -> String {
-    let last = name.0.last().and_then(|part| part.as_ident());
-    last.map_or_else(|| name.to_string(), |ident| ident.value.clone())
 }
 
 pub(super) fn unless_default(value: &Expr) -> Option<Expr> {

@@ -5,11 +5,10 @@ use datafusion::sql::sqlparser::ast::{
     MergeClauseKind, MergeInsertKind, ObjectName, OutputClause, TableFactor,
 };
 
-use super::dml::{
-    Action, Assignments, Clause, Rows, column_name, lower_assignments, unless_default,
-};
+use super::dml::{Action, Assignments, Clause, Rows, lower_assignments, unless_default};
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
+use crate::sql::binder::identifiers::written_name;
 use crate::sql::parser::token_rewrite::BY_NAME;
 
 /// Stands for the columns of an action with `*` or without columns.
@@ -35,6 +34,10 @@ pub(crate) struct Side {
 impl Side {
     pub(crate) fn column(&self, name: Ident) -> Expr {
         Expr::CompoundIdentifier(vec![self.alias.clone(), name])
+    }
+
+    fn column_names(&self) -> Vec<ObjectName> {
+        self.columns.iter().map(build::object_name).collect()
     }
 }
 
@@ -129,7 +132,7 @@ fn lower_clause(
         MergeClauseKind::NotMatchedBySource => Rows::TargetOnly,
     };
     let (mut action, mut assignments) = written_action(&clause.action, target)?;
-    match assignments.first().map(|(column, _)| column.as_str()) {
+    match assignments.first().map(|(column, _)| written_name(column)).as_deref() {
         Some(DO_NOTHING) => (action, assignments) = (Action::Nothing, Vec::new()),
         Some(DEFAULT_VALUES) => assignments.clear(),
         Some(ALL_COLUMNS | BY_NAME | BY_POSITION) if rows == Rows::TargetOnly => {
@@ -138,16 +141,16 @@ fn lower_clause(
         }
         Some(marker @ (ALL_COLUMNS | BY_NAME | BY_POSITION)) => {
             let is_by_name = marker == BY_NAME || marker == ALL_COLUMNS && is_star_by_name;
-            let columns = if is_by_name { &source.columns } else { &target.columns };
+            let columns = if is_by_name { source.column_names() } else { target.column_names() };
             let values = source.columns.iter().map(|name| source.column(build::name(name)));
-            assignments = assign(columns.clone(), &values.collect::<Vec<_>>())?;
+            assignments = assign(columns, &values.collect::<Vec<_>>())?;
         }
         _ => {}
     }
     Ok(Clause { rows, condition: clause.predicate.clone(), action, assignments })
 }
 
-fn assign(columns: Vec<String>, values: &[Expr]) -> Result<Assignments> {
+fn assign(columns: Vec<ObjectName>, values: &[Expr]) -> Result<Assignments> {
     if columns.len() != values.len() {
         let (expected, found) = (columns.len(), values.len());
         return Err(Error::sql(format!("MERGE expects {expected} values, got {found}"))
@@ -173,8 +176,8 @@ fn written_action(action: &MergeAction, target: &Side) -> Result<(Action, Assign
             let MergeInsertKind::Values(values) = &insert.kind else { return Err(unsupported()) };
             let [row] = &values.rows[..] else { return Err(unsupported()) };
             let columns = match insert.columns.is_empty() {
-                true => target.columns.clone(),
-                false => insert.columns.iter().map(column_name).collect(),
+                true => target.column_names(),
+                false => insert.columns.clone(),
             };
             Ok((Action::Insert, assign(columns, &row.content)?))
         }

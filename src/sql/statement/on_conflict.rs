@@ -85,7 +85,8 @@ pub(crate) fn lower_conflict_clause(
 ) -> Result<LoweredMerge> {
     let source = excluded_side(target);
     let column = |side: &Side, idx: usize| side.column(build::name(&side.columns[idx]));
-    let assign = |idx: usize| (target.columns[idx].clone(), Some(column(&source, idx)));
+    let assign =
+        |idx: usize| (build::object_name(&target.columns[idx]), Some(column(&source, idx)));
     let matches_key = |key: &Vec<usize>| {
         let equal = |idx: &usize| build::eq(column(target, *idx), column(&source, *idx));
         build::nested(build::conjunction(key.iter().map(equal)))

@@ -19,6 +19,7 @@ use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast::{self, Query};
 use futures::TryStreamExt;
 
+use super::assigned_column::resolve_assigned_column;
 use super::merge::Matches;
 use super::{Change, new_spool};
 use crate::common::error::{Error, Result};
@@ -69,11 +70,14 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    fn new(change: &Change<'_>, clauses: Vec<Clause>) -> Result<Self> {
+    fn new(planner: &Planner<'_>, change: &Change<'_>, clauses: Vec<Clause>) -> Result<Self> {
         let table = &change.table;
         let assigned = clauses.iter().map(|clause| {
-            let names: Vec<_> = clause.assignments.iter().map(|(name, _)| name.clone()).collect();
-            positions(&names, &table.schema)
+            let names = clause
+                .assignments
+                .iter()
+                .map(|(name, _)| resolve_assigned_column(planner, change, name, clause.action));
+            positions(&names.collect::<Result<Vec<_>>>()?, &table.schema)
         });
         let assigned = assigned.collect::<Result<Vec<_>>>()?;
         let updates = clauses.iter().zip(&assigned).filter(|(it, _)| it.action == Action::Update);
@@ -210,7 +214,7 @@ impl Changes {
         clauses: Vec<Clause>,
     ) -> Result<Self> {
         Ok(Changes {
-            layout: Layout::new(change, clauses)?,
+            layout: Layout::new(planner, change, clauses)?,
             edits: new_spool(planner),
             are_sorted: true,
             last_row_id: 0,

@@ -15,6 +15,7 @@ use datafusion::sql::sqlparser::ast::{ConflictTarget, Insert, Statement, TableOb
 use futures::TryStreamExt;
 
 use super::Change;
+use super::assigned_column::names_target;
 use super::collect::Changes;
 use super::merge::{Source, merge_source};
 use crate::common::error::{Error, Result};
@@ -24,7 +25,7 @@ use crate::engine::session_catalog::SessionCatalog;
 use crate::engine::statements::dml::{as_mem_table, conform, not_a_table, positions};
 use crate::engine::stored::rows::plan_stored_rows;
 use crate::sql::ast::build;
-use crate::sql::statement::dml::column_name;
+use crate::sql::binder::identifiers::name_parts;
 use crate::sql::statement::on_conflict::{
     Resolution, excluded_side, lower_conflict_clause, take_conflict_clause,
 };
@@ -85,7 +86,7 @@ pub(super) async fn collect_insert(
         return Ok(changes);
     };
     let ignores = matches!(resolution, Resolution::Ignore);
-    let keys = choose_keys(change, named.as_ref(), ignores)?;
+    let keys = choose_keys(planner, change, named.as_ref(), ignores)?;
     let merge = lower_conflict_clause(resolution, &keys, &listed, &change.side)?;
     let source = Source { plan, side: excluded_side(&change.side), types: change.types.clone() };
     let mut changes = merge_source(planner, change, merge, source).await?;
@@ -97,6 +98,7 @@ pub(super) async fn collect_insert(
 
 /// The columns of the keys whose conflicts a statement resolves.
 fn choose_keys(
+    planner: &Planner<'_>,
     change: &Change<'_>,
     named: Option<&ConflictTarget>,
     allows_several: bool,
@@ -110,8 +112,12 @@ fn choose_keys(
             keys.retain(|key| wanted == key.columns.iter().copied().collect());
         }
         Some(ConflictTarget::OnConstraint(name)) => {
-            let wanted = column_name(name);
-            keys.retain(|key| key.name.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(&wanted)));
+            let mut qualifier = name_parts(name);
+            let wanted = qualifier.pop().map(|last| last.value).unwrap_or_default();
+            let is_own = qualifier.is_empty() || names_target(planner, change, &qualifier);
+            keys.retain(|key| {
+                is_own && key.name.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(&wanted))
+            });
         }
         None if keys.len() > 1 && !allows_several => {
             return Err(Error::sql(format!("table {} has more than one unique key", change.name))

@@ -11,6 +11,7 @@
 //! because of the data comes after the commit.
 
 mod apply;
+mod assigned_column;
 mod collect;
 mod files;
 mod insert;
