@@ -166,7 +166,6 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         datetime::try_strptime(),
     ];
     operators::functions()
-        .chain(conditional::string_literals::functions())
         .chain(datetime::parts::functions())
         .chain(math::special::functions())
         .chain(utility::functions())
@@ -212,6 +211,7 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         math::decimal_product::NAME => Some(math::decimal_product::function()),
         string::re2::NAME => Some(string::re2::function()),
         sort_key::NAME => Some(sort_key::function()),
+        cast::epoch_check::NAME => Some(cast::epoch_check::function()),
         lossless::NAME => Some(lossless::function()),
         canonical_nan::NAME => Some(canonical_nan::function().as_ref().clone()),
         name => range_check::by_name(name)

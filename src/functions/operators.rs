@@ -244,44 +244,11 @@ pub(crate) fn compares(op: &BinaryOperator) -> bool {
     )
 }
 
-/// A literal as a value of the type that it is compared with, where DataFusion has no such comparison, or one of other
-/// types: a REAL is the nearest to 0.7, and no other number is.
-pub(crate) fn as_met(expr: &Expr, met: &DataType) -> Option<Expr> {
-    let Expr::Literal(value, _) = expr else { return None };
-    let given = value.data_type();
-    let wanted = match met {
-        DataType::Boolean if given.is_string() => DataType::Boolean,
-        DataType::Boolean if matches!(value, ScalarValue::Int64(Some(0 | 1))) => DataType::Boolean,
-        DataType::Float32 if given.is_decimal() => DataType::Float32,
-        // `n > '7.5'`
-        met if met.is_integer() && given.is_string() => {
-            let text = value.try_as_str().flatten()?.trim();
-            let is_broken =
-                text.parse::<i128>().is_err() && text.parse::<f64>().is_ok_and(f64::is_finite);
-            is_broken.then_some(DataType::Float64)?
-        }
-        _ => return None,
-    };
-    value.cast_to(&wanted).ok().filter(|value| !value.is_null()).map(lit)
-}
-
-/// Compares intervals by their length, and literals as what they are compared with.
+/// Compares intervals by their length.
 fn compared(mut expr: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<RawBinaryExpr>> {
     let (Ok(left), Ok(right)) = (expr.left.get_type(schema), expr.right.get_type(schema)) else {
         return Ok(PlannerResult::Original(expr));
     };
-    if let Some(literal) = as_met(&expr.right, &left) {
-        return Ok(PlannerResult::Original(RawBinaryExpr { right: literal, ..expr }));
-    }
-    if let Some(literal) = as_met(&expr.left, &right) {
-        return Ok(PlannerResult::Original(RawBinaryExpr { left: literal, ..expr }));
-    }
-    // DataFusion has no common type for times of day in different units.
-    if is_time(&left) && is_time(&right) && left != right {
-        let nanoseconds = |side: Expr| cast(side, DataType::Time64(TimeUnit::Nanosecond));
-        (expr.left, expr.right) = (nanoseconds(expr.left), nanoseconds(expr.right));
-        return Ok(PlannerResult::Original(expr));
-    }
     let may_be = |given: &DataType| is_span(given) || given.is_string() || given.is_null();
     if !(is_interval(&left) && may_be(&right) || may_be(&left) && is_interval(&right)) {
         return Ok(PlannerResult::Original(expr));

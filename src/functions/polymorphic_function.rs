@@ -16,6 +16,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
+use super::bounds::Bounds;
 use super::errors::wrong_argument_type;
 
 /// Checks the argument types of the named function, and returns its result type.
@@ -84,7 +85,8 @@ impl ScalarUDFImpl for PolymorphicFunction {
         if return_type.is_null() {
             return Ok(ColumnarValue::Array(new_null_array(return_type, row_count)));
         }
-        let call = Call { name: self.name(), args: &args.args, row_count, return_type };
+        let bounds = Bounds::from_options(&args.config_options);
+        let call = Call { name: self.name(), args: &args.args, row_count, return_type, bounds };
         (self.kernel)(&call).map(ColumnarValue::Array)
     }
 }
@@ -95,6 +97,7 @@ pub(super) struct Call<'a> {
     pub(super) args: &'a [ColumnarValue],
     pub(super) row_count: usize,
     pub(super) return_type: &'a DataType,
+    pub(super) bounds: &'a Bounds,
 }
 
 impl Call<'_> {

@@ -105,6 +105,14 @@ pub(crate) enum Property {
     Replaceable,
 }
 
+/// The role of a parameter in a function that is generic over the type of the items of lists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Parameter {
+    List,
+    Item,
+    Other,
+}
+
 /// One built-in function. Create it with [`function`] or [`unlisted`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry {
@@ -114,6 +122,7 @@ pub(crate) struct Entry {
     aliases: &'static [&'static str],
     properties: &'static [Property],
     macros: &'static [&'static str],
+    generic: &'static [Parameter],
 }
 
 /// The entry of a documented function.
@@ -126,7 +135,7 @@ pub(crate) const fn function(
     description: &'static str,
     example: &'static str,
 ) -> Entry {
-    Entry { syntax, description, example, aliases: &[], properties: &[], macros: &[] }
+    Entry { syntax, description, example, aliases: &[], properties: &[], macros: &[], generic: &[] }
 }
 
 /// An entry that only gives properties to a name. Users do not see it.
@@ -149,6 +158,11 @@ impl Entry {
     /// is neither the function's nor an alias is a helper, and is not documented.
     pub(crate) const fn macros(self, macros: &'static [&'static str]) -> Self {
         Entry { macros, ..self }
+    }
+
+    /// The binder gives the items of these parameters one type. The last parameter may be repeated.
+    pub(crate) const fn generic(self, generic: &'static [Parameter]) -> Self {
+        Entry { generic, ..self }
     }
 
     fn name(&self) -> &'static str {
@@ -202,6 +216,12 @@ pub(crate) fn is_built_in(name: &str) -> bool {
 pub(crate) fn has_property(name: &str, property: Property) -> bool {
     let name = name.strip_prefix(window::general::PREFIX).unwrap_or(name);
     find_entry(name).is_some_and(|entry| entry.properties.contains(&property))
+}
+
+/// The roles of the arguments of a generic function, without end. Nothing for another function.
+pub(crate) fn generic_parameters(name: &str) -> impl Iterator<Item = Parameter> {
+    let parameters = find_entry(name).map_or(&[][..], |entry| entry.generic);
+    parameters.iter().chain(parameters.last().into_iter().cycle()).copied()
 }
 
 /// Whether results of this scalar function may be stored in the aggregate cache: it is built in, so

@@ -28,9 +28,9 @@ use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::ExecutionPlan;
 
 use analyzer::{
-    checked_arithmetic, checked_casts, clamp_timestamps, coercion, decorrelate, interval_extract,
-    literal_precision, nested_comparison, normalize_intervals, normalize_nan, normalize_zero,
-    range_frames, string_casts, time_zones, volatile_calls,
+    checked_arithmetic, checked_casts, clamp_timestamps, decorrelate, interval_extract,
+    nested_comparison, normalize_intervals, normalize_nan, normalize_zero, range_frames,
+    string_casts, time_zones, volatile_calls,
 };
 use logical::{
     case_to_filter, distinct_to_group_by, eliminate_group_keys, empty_scan, join_reorder,
@@ -70,11 +70,9 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     let mut rules = Analyzer::new().rules;
     rules.insert(0, Arc::new(volatile_calls::VolatileCalls));
     let position = rules.iter().position(|rule| rule.name() == "type_coercion").unwrap_or(0);
-    rules.insert(position, Arc::new(time_zones::SessionZone));
-    rules.insert(position + 1, Arc::new(normalize_intervals::NormalizeIntervals));
-    rules.insert(position + 2, Arc::new(coercion::CoerceTypes));
-    rules.insert(position + 3, Arc::new(literal_precision::RULE));
-    rules.insert(position + 4, Arc::new(range_frames::RangeFrames));
+    rules.insert(position, Arc::new(normalize_intervals::NormalizeIntervals));
+    rules.insert(position + 1, Arc::new(workarounds::grouping_set_names::GroupingSetNames));
+    rules.insert(position + 2, Arc::new(range_frames::RangeFrames));
     rules.insert(position, Arc::new(string_casts::EXPLICIT_RULE));
     rules.insert(position, Arc::new(regex_match_all::RULE));
     rules.push(Arc::new(workarounds::map_key_type::RULE));
@@ -261,8 +259,8 @@ mod tests {
         let at = |names: &[&str], name: &str| {
             names.iter().rposition(|known| *known == name).unwrap_or_else(|| panic!("no {name}"))
         };
-        assert!(at(&names, "coercion") < at(&names, "type_coercion"));
-        assert!(at(&names, "literal_precision") < at(&names, "type_coercion"));
+        assert!(at(&names, "grouping_set_names") < at(&names, "type_coercion"));
+        assert!(at(&names, "string_casts_explicit") < at(&names, "type_coercion"));
         assert!(at(&names, "type_coercion") < at(&names, "checked_arithmetic"));
         let logical = logical(PlanTarget::Local);
         let names: Vec<&str> = logical.iter().map(|rule| rule.name()).collect();

@@ -64,6 +64,8 @@ pub enum NoteKind {
     Trace,
     /// How many rows OVERWRITE or REPLACE_PARTITIONS has replaced.
     Replaced,
+    /// The result of a cast suggests that another conversion was meant.
+    Cast,
 }
 
 impl NoteKind {
@@ -90,6 +92,7 @@ impl NoteKind {
             NoteKind::NotKept => "not_kept",
             NoteKind::Trace => "trace",
             NoteKind::Replaced => "replaced",
+            NoteKind::Cast => "cast",
         }
     }
 

@@ -58,9 +58,9 @@ impl Runner {
                 notes.add_file_note(note);
             }
             let executor = Executor {
+                bounds: cancellation.attach(self.session.runtime.bounds()).with_notes(&notes),
                 notes,
                 cancellation: cancellation.clone(),
-                bounds: cancellation.attach(self.session.runtime.bounds()),
                 timer: timer.clone(),
                 started,
                 remote: self.session.runtime.remote(),

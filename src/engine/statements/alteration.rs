@@ -17,6 +17,7 @@ use crate::sql::ast::build;
 use crate::sql::ast::inspect::as_identifier;
 use crate::sql::ast::visit::{has, visit_expressions_mut};
 use crate::sql::binder::identifiers::{is_same_name, normalize};
+use crate::sql::parser::markers::ASSIGNED;
 
 /// A table that is being altered.
 pub(super) struct Alteration {
@@ -52,8 +53,12 @@ impl Alteration {
                 self.check_unused(&column_def.name)?;
                 self.declared.add_column(column_def, notes)?;
                 let default = self.declared.columns.last().and_then(|it| it.default.clone());
-                let value =
-                    build::cast(default.unwrap_or_else(build::null), column_def.data_type.clone());
+                let typed = |value| build::cast(value, column_def.data_type.clone());
+                let (default, name) = (default.unwrap_or_else(build::null), &column_def.name.value);
+                let value = typed(build::call(
+                    ASSIGNED,
+                    [default, typed(build::null()), build::text(name)],
+                ));
                 self.items =
                     Some(vec![build::wildcard(), build::item(value, column_def.name.clone())]);
             }

@@ -31,6 +31,7 @@ use crate::formats::text::parse::{DateOrder, Notation};
 use crate::functions::cast::lossless;
 use crate::output::{OutputFormat, StoreDirectory, has_nanoseconds};
 use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::types::assignment::check_assignment;
 use crate::sql::types::postgres_literals::read_bytea;
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
@@ -73,7 +74,9 @@ impl DirectoryColumn {
                 _ => {}
             }
         }
-        let fitted = value.clone().cast_to(wanted, schema)?;
+        check_assignment(&given, &self.field)?;
+        let fitted =
+            if given == *wanted { value.clone() } else { cast(value.clone(), wanted.clone()) };
         let may_cut = wanted.is_integer() && !given.is_integer()
             || *wanted == DataType::Date32
             || self.is_key && (wanted.is_decimal() || *wanted == DataType::Boolean);

@@ -1,5 +1,5 @@
 //! The bounds of a statement as its kernels see them: the size of the largest result that they may
-//! build, and whether the statement has stopped.
+//! build, whether the statement has stopped, and where its notes go.
 //!
 //! A kernel never yields, and a failed allocation ends the process, so kernels must ask. The bounds
 //! are an extension of the configuration, which DataFusion passes to every call, also in lambdas
@@ -22,6 +22,7 @@ use datafusion::execution::SessionState;
 
 use crate::common::commit_gate::{CommitGate, interrupted};
 use crate::common::error::{Error, ErrorCode, ErrorKind};
+use crate::common::notes::Notes;
 use crate::common::units::format_bytes;
 use size::Views;
 
@@ -35,11 +36,21 @@ pub(crate) struct Bounds {
     limit_bytes: usize,
     result_max_bytes: usize,
     statement: Option<(CommitGate, Weak<()>)>,
+    notes: Option<Notes>,
 }
 
 impl Bounds {
     pub(crate) const fn new(limit_bytes: usize, result_max_bytes: usize) -> Self {
-        Bounds { limit_bytes, result_max_bytes, statement: None }
+        Bounds { limit_bytes, result_max_bytes, statement: None, notes: None }
+    }
+
+    /// Kernels add their warnings to these notes.
+    pub(crate) fn with_notes(self, notes: &Notes) -> Self {
+        Bounds { notes: Some(notes.clone()), ..self }
+    }
+
+    pub(crate) fn notes(&self) -> Option<&Notes> {
+        self.notes.as_ref()
     }
 
     /// Kernels stop once the gate is closed, or all clones of `alive` are dropped.

@@ -37,7 +37,12 @@ pub(crate) fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr>
 
 /// [`call`] for a type that is written as `bytea` or an array of it.
 pub(crate) fn bytea_call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
-    call_with(Caster { is_try, is_bytea: true }, value, target)
+    call_with(Caster { is_try, notation: Notation::Bytea }, value, target)
+}
+
+/// [`call`] for an implicit cast, which fails instead of rounding the number in a string.
+pub(crate) fn exact_call(value: Expr, target: &DataType) -> Result<Expr> {
+    call_with(Caster { is_try: false, notation: Notation::Exact }, value, target)
 }
 
 fn call_with(caster: Caster, value: Expr, target: &DataType) -> Result<Expr> {
@@ -61,13 +66,13 @@ pub(crate) fn cast_array(values: ArrayRef, target: &DataType, is_try: bool) -> R
 /// # Errors
 /// When one is not a value of the type.
 pub fn cast_input(values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
-    Caster { is_try: false, is_bytea: true }.cast(values, target)
+    Caster { is_try: false, notation: Notation::Bytea }.cast(values, target)
 }
 
 /// The function of a name that [`call`] uses.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
-    let casters =
-        [false, true].map(|is_try| [false, true].map(|is_bytea| Caster { is_try, is_bytea }));
+    let casters = [Notation::Sql, Notation::Bytea, Notation::Exact]
+        .map(|notation| [false, true].map(|is_try| Caster { is_try, notation }));
     casters.into_iter().flatten().map(function).find(|function| function.name() == name)
 }
 
@@ -84,11 +89,12 @@ struct StringCast {
 
 impl ScalarUDFImpl for StringCast {
     fn name(&self) -> &str {
-        match (self.caster.is_try, self.caster.is_bytea) {
-            (false, false) => "swath_cast",
-            (true, false) => "swath_try_cast",
-            (false, true) => "swath_bytea_cast",
-            (true, true) => "swath_try_bytea_cast",
+        match (self.caster.is_try, self.caster.notation) {
+            (false, Notation::Sql) => "swath_cast",
+            (true, Notation::Sql) => "swath_try_cast",
+            (false, Notation::Bytea) => "swath_bytea_cast",
+            (true, Notation::Bytea) => "swath_try_bytea_cast",
+            (_, Notation::Exact) => "swath_exact_cast",
         }
     }
 
@@ -121,13 +127,22 @@ impl ScalarUDFImpl for StringCast {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Caster {
     pub(super) is_try: bool,
-    /// Whether BLOB values are in the notation of PostgreSQL.
-    is_bytea: bool,
+    notation: Notation,
+}
+
+/// How strings are read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum Notation {
+    Sql,
+    /// BLOB values are written as in PostgreSQL.
+    Bytea,
+    /// A number must have no more decimal places than its type.
+    Exact,
 }
 
 impl Caster {
     pub(super) fn new(is_try: bool) -> Self {
-        Caster { is_try, is_bytea: false }
+        Caster { is_try, notation: Notation::Sql }
     }
 
     /// Casts strings, or values by way of their strings.
@@ -136,6 +151,12 @@ impl Caster {
             return self.cast(&cast(values, &DataType::Utf8View)?, target);
         }
         match target {
+            _ if self.notation == Notation::Exact
+                && (target.is_integer() || target.is_decimal()) =>
+            {
+                let numbers = Caster::new(false).cast(values, target)?;
+                number_text::check_not_rounded(&views(values)?, target).map(|()| numbers)
+            }
             _ if target.is_integer() => {
                 self.retry_rejected(values, target, number_text::as_integer)
             }
@@ -151,7 +172,7 @@ impl Caster {
             DataType::Date32 => self.normalize_all(values, target, date_of),
             DataType::Time64(_) => self.normalize_all(values, target, time_of),
             DataType::Interval(IntervalUnit::MonthDayNano) => self.parse_intervals(&views(values)?),
-            _ if self.is_bytea && target.is_binary() => {
+            _ if self.notation == Notation::Bytea && target.is_binary() => {
                 self.arrow_cast(&self.parse_byteas(&views(values)?)?, target)
             }
             DataType::Binary | DataType::LargeBinary | DataType::BinaryView => {

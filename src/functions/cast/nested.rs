@@ -20,11 +20,13 @@ use datafusion::arrow::datatypes::{
 use datafusion::common::{DataFusionError, Result};
 
 use super::from_string::Caster;
+use super::table::intermediate_type;
 use super::{nested_to_string, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone_offsets::ZoneOffsets;
-use crate::formats::text::nested::{build_maps, entry_types, find_field};
+use crate::formats::convert::find_field;
+use crate::formats::text::nested::{build_maps, entry_types};
 
 impl Caster {
     /// Casts values of any type.
@@ -112,6 +114,9 @@ impl Caster {
 
     fn cast_scalars(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
         let source = values.data_type();
+        if let Some(step) = intermediate_type(source, target) {
+            return self.arrow_cast(&self.arrow_cast(values, &step)?, target);
+        }
         if source.is_decimal() && target.is_integer() {
             let whole =
                 self.arrow_cast(values, &DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0))?;
@@ -140,14 +145,8 @@ impl Caster {
         to: &Fields,
         target: &DataType,
     ) -> Result<ArrayRef> {
-        let from = structs.fields();
-        let mut positions: Vec<_> = to.iter().map(|field| find_field(from, field.name())).collect();
-        if positions.iter().all(Option::is_none) {
-            if from.len() != to.len() || !(is_unnamed(from) || is_unnamed(to)) {
-                return Err(mismatch(structs.data_type(), target));
-            }
-            positions = (0..to.len()).map(Some).collect();
-        }
+        let positions = match_fields(structs.fields(), to)
+            .ok_or_else(|| mismatch(structs.data_type(), target))?;
         let columns =
             positions.into_iter().zip(to.iter()).map(|(position, field)| match position {
                 Some(position) => {
@@ -197,8 +196,18 @@ fn visible_column(structs: &StructArray, position: usize) -> Result<ArrayRef> {
     }
 }
 
+/// For each field of the target, the position of its source. `None` if the structs are unrelated.
+pub(super) fn match_fields(from: &Fields, to: &Fields) -> Option<Vec<Option<usize>>> {
+    let positions: Vec<_> = to.iter().map(|field| find_field(from, field.name(), to)).collect();
+    if from.is_empty() || positions.iter().any(Option::is_some) {
+        return Some(positions);
+    }
+    let is_positional = from.len() == to.len() && (is_unnamed(from) || is_unnamed(to));
+    is_positional.then(|| (0..to.len()).map(Some).collect())
+}
+
 /// Whether fields have the names that stand in for missing ones.
-fn is_unnamed(fields: &Fields) -> bool {
+pub(super) fn is_unnamed(fields: &Fields) -> bool {
     let is_default =
         |(position, field): (usize, &Arc<Field>)| *field.name() == format!("c{position}");
     fields.iter().enumerate().all(is_default)

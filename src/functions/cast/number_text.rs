@@ -1,6 +1,14 @@
 //! Number notations that a cast accepts and Arrow does not: `2.5` as an integer, exponents, `0x1F`,
 //! `0b11` and `1_000`. Each is rewritten as plain digits, which Arrow then checks against the type.
 
+use datafusion::arrow::array::StringViewArray;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::Result;
+
+use crate::common::error::{Error, ErrorCode};
+use crate::common::sql_type::sql_type_name;
+use crate::functions::errors::quote_value;
+
 /// More digits than any integer or DECIMAL type holds.
 const DIGITS_MAX: i64 = 80;
 
@@ -69,6 +77,33 @@ pub(super) fn as_float(text: &str) -> Option<String> {
 fn plain_digits(text: &str, radix: u32) -> Option<String> {
     let is_group = |group: &str| !group.is_empty() && group.chars().all(|c| c.is_digit(radix));
     (text.is_empty() || text.split('_').all(is_group)).then(|| text.replace('_', ""))
+}
+
+/// Fails if a string has more decimal places than an integer or decimal type.
+pub(super) fn check_not_rounded(texts: &StringViewArray, target: &DataType) -> Result<()> {
+    let scale = match target {
+        DataType::Decimal128(_, scale) | DataType::Decimal256(_, scale) => i64::from(*scale),
+        _ => 0,
+    };
+    let is_rounded = |text: &&str| {
+        let (number, exponent) = text.trim().split_once(['e', 'E']).unwrap_or((text.trim(), "0"));
+        let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let digits = || integer.bytes().chain(fraction.bytes()).filter(u8::is_ascii_digit);
+        let zero_count = digits().rev().take_while(|digit| *digit == b'0').count();
+        let places = fraction.len() as i64 - zero_count as i64;
+        zero_count < digits().count()
+            && exponent.parse().is_ok_and(|exponent| places.saturating_sub(exponent) > scale)
+    };
+    let Some(text) = texts.iter().flatten().find(is_rounded) else { return Ok(()) };
+    let message = format!(
+        "cannot convert {} to {} without rounding",
+        quote_value(text),
+        sql_type_name(target)
+    );
+    Err(Error::data(message)
+        .with_code(ErrorCode::InvalidTextRepresentation)
+        .hint("cast the string to the type that it needs, such as x::DOUBLE")
+        .into())
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["ifnull(a, b) AS coalesce(a, b)"]),
     function("nvl2(value, a, b)", "Returns a if the value is not NULL, and otherwise b.",
         "SELECT nvl2(NULL, 'set', 'missing')")
-        .properties(&[UnifiesArguments]),
+        .macros(&["nvl2(tested, a, b) AS CASE WHEN tested IS NOT NULL THEN a ELSE b END"]),
     function("switch([key, ] MAP {case: value, ...} [, default])",
         "Returns the value of the first case that equals the key or, without a key, is true.",
         "SELECT switch(2, MAP {1: 'one', 2: 'two'}, 'many')"),

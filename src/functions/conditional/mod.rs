@@ -1,4 +1,3 @@
 //! Conditional functions such as `coalesce` and `if`. They are DataFusion's, macros or rewrites.
 
 pub(crate) mod catalog;
-pub(crate) mod string_literals;

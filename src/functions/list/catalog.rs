@@ -1,5 +1,6 @@
 //! Registry entries for the list (array) functions, in alphabetical order.
 
+use crate::functions::registry::Parameter::{Item, List, Other};
 use crate::functions::registry::Property::{
     CombinesLists, ComparesArguments, ComparesListItems, Constructor, ListsArguments, PicksItem,
     PicksValue, SearchesList, SortsItems, TakesLambda, UnifiesArguments,
@@ -22,6 +23,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["list_any_value(x) AS array_element(array_filter(x, v -> v IS NOT NULL), 1)"]).properties(&[PicksItem]),
     function("array_append(list, element)", "Adds an element at the end.",
         "SELECT array_append([1, 2], 3)")
+        .generic(&[List, Item])
         .aliases(&["array_push_back", "list_append", "list_push_back"]),
     function("array_avg(list)", "Returns the mean of the elements.", "SELECT array_avg([1, 2, 6])")
         .aliases(&["list_avg"]),
@@ -45,6 +47,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_compact"]).properties(&[PicksValue]),
     function("array_concat(list, ...)", "Joins lists into one.",
         "SELECT array_concat([1], [2, 3])")
+        .generic(&[List])
         .aliases(&["array_cat", "list_cat", "list_concat"])
         .properties(&[CombinesLists]),
     function("array_cross_product(a, b)", "Returns the cross product of two vectors of length 3.",
@@ -74,6 +77,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ComparesListItems]),
     function("array_except(a, b)", "Returns the distinct elements of a that are not in b.",
         "SELECT array_except([1, 1, 2, 3], [2])")
+        .generic(&[List])
         .aliases(&["list_except"])
         .properties(&[PicksValue, ComparesListItems]),
     function("array_filter(list, x -> condition)", "Keeps the elements that satisfy a condition.",
@@ -90,14 +94,17 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[PicksItem, TakesLambda]),
     function("array_has(list, element)", "Tests whether a list contains an element.",
         "SELECT array_has([1, 2], 2)")
+        .generic(&[List, Item])
         .aliases(&["array_contains", "list_contains", "list_has"])
         .properties(&[SearchesList]),
     function("array_has_all(a, b)", "Tests whether a contains every non-NULL element of b.",
         "SELECT array_has_all([1, 2, 3], [3, 1])")
+        .generic(&[List])
         .aliases(&["list_has_all"])
         .properties(&[SearchesList]),
     function("array_has_any(a, b)", "Tests whether two lists have a non-NULL element in common.",
         "SELECT array_has_any([1, 2], [2, 5])")
+        .generic(&[List])
         .aliases(&["arrays_overlap", "list_has_any"])
         .properties(&[SearchesList]),
     function("array_histogram(list)", "Returns a map from each distinct element to its count.",
@@ -106,6 +113,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ComparesListItems]),
     function("array_intersect(a, b)", "Returns the distinct non-NULL elements of a that are in b.",
         "SELECT array_intersect([1, 2, 2], [2, 3])")
+        .generic(&[List])
         .aliases(&["list_intersect"])
         .properties(&[PicksValue, ComparesListItems]),
     function("array_kurtosis(list)", "Returns the sample excess kurtosis of the elements.",
@@ -152,14 +160,17 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_position(list, element [, start])",
         "Returns the 1-based index of the first occurrence, or NULL if there is none.",
         "SELECT array_position([5, 6, 6], 6), array_position([5], 7)")
+        .generic(&[List, Item, Other])
         .aliases(&["array_indexof", "list_indexof", "list_position"])
         .properties(&[SearchesList]),
     function("array_positions(list, element)", "Returns the 1-based indexes of all occurrences.",
         "SELECT array_positions([5, 6, 6], 6)")
+        .generic(&[List, Item])
         .aliases(&["list_positions"])
         .properties(&[SearchesList]),
     function("array_prepend(element, list)", "Adds an element at the start.",
         "SELECT array_prepend(0, [1, 2])")
+        .generic(&[Item, List])
         .aliases(&["list_prepend", "list_push_front"]),
     function("array_product(list)", "Multiplies the elements.", "SELECT array_product([2, 3, 4])")
         .aliases(&["list_product"]),
@@ -173,14 +184,17 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[TakesLambda]),
     function("array_remove(list, element)", "Removes the first occurrence of an element.",
         "SELECT array_remove([1, 2, 1], 1)")
+        .generic(&[List, Item])
         .aliases(&["list_remove"])
         .properties(&[PicksValue, ComparesListItems]),
     function("array_remove_all(list, element)", "Removes every occurrence of an element.",
         "SELECT array_remove_all([1, 2, 1], 1)")
+        .generic(&[List, Item])
         .aliases(&["list_remove_all"])
         .properties(&[PicksValue, ComparesListItems]),
     function("array_remove_n(list, element, n)", "Removes the first n occurrences of an element.",
         "SELECT array_remove_n([1, 1, 2, 1], 1, 2)")
+        .generic(&[List, Item, Other])
         .aliases(&["list_remove_n"])
         .properties(&[PicksValue, ComparesListItems]),
     function("array_repeat(element, n)", "Builds a list of n copies of an element.",
@@ -188,20 +202,24 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_repeat"]),
     function("array_replace(list, old, new)", "Replaces the first occurrence of an element.",
         "SELECT array_replace([1, 2, 1], 1, 9)")
+        .generic(&[List, Item])
         .aliases(&["list_replace"])
         .properties(&[ComparesListItems]),
     function("array_replace_all(list, old, new)", "Replaces every occurrence of an element.",
         "SELECT array_replace_all([1, 2, 1], 1, 9)")
+        .generic(&[List, Item])
         .aliases(&["list_replace_all"])
         .properties(&[ComparesListItems]),
     function("array_replace_n(list, old, new, n)",
         "Replaces the first n occurrences of an element.",
         "SELECT array_replace_n([1, 1, 1], 1, 9, 2)")
+        .generic(&[List, Item, Item, Other])
         .aliases(&["list_replace_n"])
         .properties(&[ComparesListItems]),
     function("array_resize(list, length [, fill])",
         "Truncates a list to a length, or pads it with fill (default NULL).",
         "SELECT array_resize([1], 3, 0)")
+        .generic(&[List, Other, Item])
         .aliases(&["list_resize"]),
     function("array_reverse(list)", "Reverses the order of the elements.",
         "SELECT array_reverse([1, 2, 3])")
@@ -267,6 +285,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("array_union(a, b)", "Returns the distinct elements that are in either list.",
         "SELECT array_union([1, 2], [2, 3])")
+        .generic(&[List])
         .aliases(&["list_union"])
         .properties(&[CombinesLists, ComparesListItems]),
     function("array_var_pop(list)", "Returns the population variance of the elements.",

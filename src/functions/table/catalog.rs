@@ -1,5 +1,6 @@
 //! Registry entries for the table functions, in alphabetical order.
 
+use crate::functions::registry::Parameter::{Item, Other};
 use crate::functions::registry::Property::Series;
 use crate::functions::registry::{Entry, function};
 
@@ -16,6 +17,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Generates numbers or timestamps up to and including stop: as rows in FROM, and elsewhere \
          as a list.",
         "SELECT * FROM generate_series(1, 3)")
+        .generic(&[Item, Item, Other])
         .properties(&[Series]),
     function("glob(pattern)",
         "Lists the paths of all files that match a pattern or a list of patterns, without \
@@ -57,6 +59,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Generates numbers or timestamps up to but excluding stop: as rows in FROM, and elsewhere \
          as a list.",
         "SELECT * FROM range(0, 10, 5)")
+        .generic(&[Item, Item, Other])
         .properties(&[Series]),
     function("read_arrow(location [, option => value, ...])",
         "Reads Arrow IPC files from a path, directory, glob, URL or list of these.",

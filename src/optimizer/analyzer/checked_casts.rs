@@ -7,9 +7,10 @@
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::expr::{Cast, TryCast};
+use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
 
+use crate::functions::cast::table::intermediate_type;
 use crate::functions::math::range_check;
 use crate::optimizer::rule::ExprRule;
 use crate::optimizer::tree::has_right_operand;
@@ -23,13 +24,7 @@ fn needs_check(expr: &Expr) -> bool {
         Expr::BinaryExpr(both) => {
             matches!(both.op, Operator::Plus | Operator::Minus | Operator::Multiply)
         }
-        Expr::Cast(Cast { field, .. }) | Expr::TryCast(TryCast { field, .. }) => {
-            let into = field.data_type();
-            into.is_integer()
-                || *into == DataType::Float32
-                || is_list_of(into, DataType::is_integer)
-        }
-        _ => false,
+        other => crate::optimizer::is_cast(other),
     }
 }
 
@@ -38,6 +33,12 @@ fn is_list_of(list: &DataType, is_it: fn(&DataType) -> bool) -> bool {
 }
 
 fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+        && let Some(step) = intermediate_type(&inner.get_type(schema)?, into)
+    {
+        *inner = cast(std::mem::take(inner), step);
+        return Ok(Transformed::yes(expr));
+    }
     if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
         && is_list_of(into, DataType::is_integer)
     {

@@ -6,10 +6,8 @@
 //! | `checked_arithmetic` | Integer overflow is an error |
 //! | `checked_casts` | Overflow of decimal sums and of casts to REAL is an error |
 //! | `clamp_timestamps` | Values outside the nanosecond range can be compared |
-//! | `coercion` | DOUBLE wins over DECIMAL, and TIMESTAMP over DATE |
 //! | `decorrelate` | Correlated subqueries become joins; IN and EXISTS work anywhere |
 //! | `interval_extract` | Fields of intervals and timestamp differences are those of SQL |
-//! | `literal_precision` | An integer literal does not widen a DECIMAL needlessly |
 //! | `nested_comparison` | Lists and structs compare as in ORDER BY |
 //! | `normalize_intervals` | Intervals are compared, sorted and grouped by length |
 //! | `normalize_nan` | All NaNs are one value (also has a physical rule) |
@@ -23,10 +21,8 @@ pub(crate) mod bounded_calls;
 pub(crate) mod checked_arithmetic;
 pub(crate) mod checked_casts;
 pub(crate) mod clamp_timestamps;
-pub(crate) mod coercion;
 pub(crate) mod decorrelate;
 pub(crate) mod interval_extract;
-pub(crate) mod literal_precision;
 pub(crate) mod nested_comparison;
 pub(crate) mod normalize_intervals;
 pub(crate) mod normalize_nan;

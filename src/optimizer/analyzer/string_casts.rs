@@ -7,32 +7,47 @@
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::{Expr, ExprSchemable, lit};
+use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 
-use crate::functions::cast::from_string;
 use crate::functions::cast::nested_to_string::{self, has_own_format};
+use crate::functions::cast::{from_string, implicit};
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
 use crate::optimizer::{cast_parts, is_cast};
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
-/// The rule for casts that round or unescape. It runs before type coercion, so that it sees only
-/// explicit casts: in the comparison `s > 2`, the string `2.4` must not be rounded.
+/// The rule for casts that round, unescape or match fields. It also removes the mark of implicit
+/// casts, which do not round: in the comparison `s > 2`, the string `2.4` must not become 2.
 pub(crate) const EXPLICIT_RULE: ExprRule =
     ExprRule { name: "string_casts_explicit", is_wanted: is_cast, change: rewrite_explicit_cast };
 
-/// The rule for the other casts. It runs after type coercion, so that the implicit casts of
-/// comparisons and `||` are present.
+/// The rule for the other casts. It runs after type coercion, so that the casts of arguments and of
+/// `||` are present.
 pub(crate) const RULE: ExprRule =
     ExprRule { name: "string_casts", is_wanted: is_cast, change: rewrite_cast };
 
 fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    let is_implicit = implicit::is_cast(&expr);
     let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
-    match inner.get_type(schema).is_ok_and(|source| needs_parsing(&source, target)) {
-        true => parse(expr),
-        false => Ok(Transformed::no(expr)),
+    let source = inner.get_type(schema).ok().filter(|source| needs_parsing(source, target));
+    if !is_implicit {
+        return if source.is_some() { parse(expr) } else { Ok(Transformed::no(expr)) };
     }
+    let value = std::mem::take(inner);
+    Ok(Transformed::yes(match source {
+        // The binder has chosen a type that holds the literal.
+        Some(_) if value.as_literal().is_some() => parse(cast(value, target.clone()))?.data,
+        // Arrow's casts to these types round no string to fewer places.
+        Some(_) if !target.is_integer() && !target.is_floating() => {
+            from_string::exact_call(value, target)?
+        }
+        // Within a subquery, the cast runs once for each of its rows instead of each outer row.
+        None if matches!(value, Expr::ScalarSubquery(_)) => {
+            value.clone().cast_to(target, schema).unwrap_or_else(|_| cast(value, target.clone()))
+        }
+        _ => cast(value, target.clone()),
+    }))
 }
 
 fn needs_parsing(source: &DataType, target: &DataType) -> bool {

@@ -3,66 +3,32 @@
 //! DataFusion simplifies `CAST(x AS TIMESTAMPTZ) = literal` to `x = literal`, which loses the
 //! offset. It also casts a TIMESTAMPTZ to the wall-clock time in UTC, although it extracts the date
 //! and hour in the value's zone. This rule turns such casts, and those of lists, into calls of our
-//! own cast function. It runs after type coercion, which inserts most of them.
+//! own cast function. It runs after type coercion, which inserts those of arguments.
 //!
-//! A TIMESTAMPTZ is displayed in the session time zone, whichever zone it was written in, and its
-//! epoch seconds are the same in every zone. DataFusion computes them from the wall-clock time of
-//! the zone, as it does the difference between a TIMESTAMPTZ and a TIMESTAMP.
+//! The epoch seconds of a TIMESTAMPTZ are the same in every zone. DataFusion computes them from the
+//! wall-clock time of the zone.
 //!
 //! In TRY_CAST and TRY, our own functions are used in UTC too. Unlike Arrow's, they distinguish an
 //! invalid value, which becomes NULL, from a valid timestamp that TIMESTAMPTZ cannot hold.
 
-use std::iter::once;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
-use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::ScalarFunction;
-use datafusion::logical_expr::{
-    Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Operator, cast, lit,
-};
-use datafusion::optimizer::AnalyzerRule;
+use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 
-use crate::common::time_zone::skips_midnight;
 use crate::common::traverse::Traverse;
 use crate::functions::cast::from_string;
 use crate::functions::datetime;
 use crate::functions::list::higher_order::CAUGHT;
-use crate::optimizer::compares;
 use crate::optimizer::rule::ExprRule;
 use crate::optimizer::tree::has_right_operand;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =
     ExprRule { name: "time_zones", is_wanted: may_involve_time_zone, change: rewrite_expr };
-
-/// Gives the instants that functions create the session time zone. Runs before type coercion, which
-/// depends on their types.
-#[derive(Debug, Default)]
-pub(crate) struct SessionZone;
-
-impl AnalyzerRule for SessionZone {
-    fn name(&self) -> &str {
-        "time_zones_session"
-    }
-
-    fn analyze(&self, plan: LogicalPlan, config: &ConfigOptions) -> Result<LogicalPlan> {
-        let zone = config.execution.time_zone.as_deref().unwrap_or("+00:00");
-        crate::optimizer::tree::rewrite_exprs(plan, makes_instants, |expr, schema| {
-            Ok(match makes_instants(&expr) {
-                true => in_session(expr, schema, zone),
-                false => Transformed::no(expr),
-            })
-        })
-    }
-}
-
-fn makes_instants(expr: &Expr) -> bool {
-    const FUNCTIONS: [&str; 4] = ["at_time_zone", "date_bin", "strptime", "try_strptime"];
-    matches!(expr, Expr::ScalarFunction(call) if FUNCTIONS.contains(&call.name()))
-}
 
 fn may_involve_time_zone(expr: &Expr) -> bool {
     match expr {
@@ -90,7 +56,7 @@ fn rewrite_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
             (Ok(DataType::Interval(_)), _) | (_, Ok(DataType::Interval(_))) => {
                 later(expr, |operand| zone_of(operand, schema).is_some())
             }
-            _ => between(expr, schema),
+            _ => Transformed::no(expr),
         },
         _ => convert_local_times(expr, schema)?,
     })
@@ -102,46 +68,6 @@ fn zone_of(expr: &Expr, schema: &DFSchema) -> Option<Arc<str>> {
         Ok(DataType::Timestamp(_, Some(zone))) if !is_utc(&zone) => Some(zone),
         _ => None,
     }
-}
-
-/// `TIMESTAMP '2024-07-01 12:00' AT TIME ZONE 'Europe/Berlin'`
-fn in_session(expr: Expr, schema: &DFSchema, zone: &str) -> Transformed<Expr> {
-    let (expr, is_changed) = match expr {
-        Expr::ScalarFunction(call) if call.name() == "date_bin" => {
-            return keep_zone_of_origin(call, schema).update_data(Expr::ScalarFunction);
-        }
-        Expr::ScalarFunction(call)
-            if call.name() == "at_time_zone"
-                && !matches!(call.args[..], [_, Expr::Literal(..)]) =>
-        {
-            (datetime::at_row_zone().call(call.args), true)
-        }
-        other => (other, false),
-    };
-    match expr.get_type(schema) {
-        Ok(DataType::Timestamp(unit, Some(own)))
-            if *own != *zone && !(is_utc(&own) && is_utc(zone)) =>
-        {
-            Transformed::yes(cast(expr, DataType::Timestamp(unit, Some(zone.into()))))
-        }
-        _ => Transformed::new_transformed(expr, is_changed),
-    }
-}
-
-/// `time_bucket` casts its origin to TIMESTAMP, which `date_bin` takes for UTC. Next to an instant,
-/// an origin that is an instant must stay one.
-fn keep_zone_of_origin(mut call: ScalarFunction, schema: &DFSchema) -> Transformed<ScalarFunction> {
-    let is_instant =
-        |expr: &Expr| matches!(expr.get_type(schema), Ok(DataType::Timestamp(_, Some(_))));
-    if let [_, time, Expr::Cast(origin)] = &call.args[..]
-        && is_instant(time)
-        && is_instant(&origin.expr)
-        && let Ok(time_type) = time.get_type(schema)
-    {
-        call.args[2] = cast(origin.expr.as_ref().clone(), time_type);
-        return Transformed::yes(call);
-    }
-    Transformed::no(call)
 }
 
 /// `date_part('epoch', t)`
@@ -184,22 +110,6 @@ fn later(expr: Expr, is_instant: impl Fn(&Expr) -> bool) -> Transformed<Expr> {
         _ => return Transformed::no(expr),
     };
     Transformed::yes(datetime::later().call(args))
-}
-
-/// An instant less a time without a zone, or the other way round.
-fn between(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
-    let Expr::BinaryExpr(both) = &mut expr else { return Transformed::no(expr) };
-    let (left, right) = (both.left.as_mut(), both.right.as_mut());
-    let (zone, clock) = match (zone_of(left, schema), zone_of(right, schema)) {
-        (Some(zone), None) => (zone, right),
-        (None, Some(zone)) => (zone, left),
-        _ => return Transformed::no(expr),
-    };
-    if !matches!(clock.get_type(schema), Ok(DataType::Timestamp(_, None))) {
-        return Transformed::no(expr);
-    }
-    *clock = datetime::at_time_zone().call(vec![std::mem::take(clock), lit(zone.to_string())]);
-    Transformed::yes(expr)
 }
 
 fn convert_local_times(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
@@ -254,41 +164,6 @@ fn may_overflow(source: &DataType, target: &DataType) -> bool {
         (DataType::Date32 | DataType::Date64, _) => is_narrow(target),
         _ => source.is_string() && is_narrow(target),
     }
-}
-
-/// Casts the dates that are compared with a TIMESTAMPTZ, and returns whether there were any.
-/// DataFusion would compare local times, which differ on a day whose midnight a clock change skips.
-pub(super) fn compare_dates_as_instants(expr: &mut Expr, schema: &DFSchema) -> Result<bool> {
-    let (mut operands, subquery): (Vec<&mut Expr>, _) = match expr {
-        Expr::BinaryExpr(it) if compares(it.op) => (vec![&mut it.left, &mut it.right], None),
-        Expr::Between(it) => (vec![&mut it.expr, &mut it.low, &mut it.high], None),
-        Expr::InList(it) => (once(&mut *it.expr).chain(&mut it.list).collect(), None),
-        Expr::InSubquery(it) => (vec![&mut it.expr], Some(&mut it.subquery.subquery)),
-        _ => return Ok(false),
-    };
-    let type_of = |operand: &Expr| operand.get_type(schema).unwrap_or(DataType::Null);
-    if !type_of(operands[0]).is_temporal() {
-        return Ok(false);
-    }
-    let mut types: Vec<DataType> = operands.iter().map(|operand| type_of(operand)).collect();
-    types.extend(subquery.iter().map(|rows| rows.schema().field(0).data_type().clone()));
-    let zoned =
-        types.iter().find(|it| matches!(it, DataType::Timestamp(_, Some(zone)) if !is_utc(zone)));
-    let Some(zoned @ DataType::Timestamp(_, Some(zone))) = zoned else { return Ok(false) };
-    // Elsewhere the dates stay as they are, so that the statistics of files still apply to them.
-    if !types.contains(&DataType::Date32) || !skips_midnight(zone) {
-        return Ok(false);
-    }
-    for (operand, own) in operands.iter_mut().zip(&types) {
-        if *own == DataType::Date32 {
-            **operand = cast(std::mem::take(*operand), zoned.clone());
-        }
-    }
-    if let Some(rows) = subquery.filter(|_| types[1] == DataType::Date32) {
-        let instant = cast(Expr::Column(rows.schema().qualified_field(0).into()), zoned.clone());
-        *rows = Arc::new(LogicalPlanBuilder::from(Arc::clone(rows)).project([instant])?.build()?);
-    }
-    Ok(true)
 }
 
 /// Whether a cast is between local times and instants in a zone other than UTC.

@@ -7,18 +7,14 @@
 //! ```
 //!
 //! Each row of `u` is then valid for an interval, which the range join finds by binary search. The
-//! window must see the values that the join compares, so implicit casts are applied first.
+//! window sees the values that the join compares, because the operands include their implicit casts.
 //!
 //! The partner is the nearest row among those that meet all conditions. With a condition such as
 //! `t.v <> u.v` the candidates differ for each row of `t`, so there are no such intervals, and a
 //! lateral subquery takes the nearest candidate.
 
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
-use datafusion::common::DFSchema;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
-use datafusion::logical_expr::{
-    BinaryExpr, Expr, ExprSchemable, JoinType, Operator, binary_expr, cast, lit,
-};
+use datafusion::logical_expr::{BinaryExpr, Expr, JoinType, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::join::Sides;
@@ -70,16 +66,11 @@ impl Conditions {
                 },
                 _ => None,
             };
-            let schema = sides.both.plan.schema();
             match comparison {
-                Some((left, Eq | IsNotDistinctFrom, right)) => {
-                    roles.keys.push(as_compared(left, right, schema)?)
+                Some((_, Eq | IsNotDistinctFrom, right)) => roles.keys.push(right.as_ref().clone()),
+                Some((left, op, right)) => {
+                    roles.inequalities.push((left.as_ref().clone(), op, right.as_ref().clone()))
                 }
-                Some((left, op, right)) => roles.inequalities.push((
-                    left.as_ref().clone(),
-                    op,
-                    as_compared(left, right, schema)?,
-                )),
                 None if uses_left => roles.has_residual = true,
                 None => roles.filters.push(condition.clone()),
             }
@@ -165,28 +156,4 @@ impl Binder<'_> {
             add_window(filter_rows(sides.right, conjunction(roles.filters))?, next, &end)?;
         sides.join(kind, conjunction(conditions))
     }
-}
-
-/// The right operand of a comparison, with the implicit cast that could change the order of its
-/// values or make two of them equal.
-fn as_compared(left: &Expr, right: &Expr, schema: &DFSchema) -> Result<Expr> {
-    use DataType::{Date32, Decimal128, Float64, Int64, Timestamp, UInt64};
-    let own = right.get_type(schema)?;
-    let target = match left.get_type(schema)? {
-        Timestamp(_, Some(zone)) if own.is_string() || matches!(own, Timestamp(_, None)) => {
-            Timestamp(TimeUnit::Nanosecond, Some(zone))
-        }
-        float
-            if float.is_floating() && (own.is_string() || own.is_integer() || own.is_decimal()) =>
-        {
-            Float64
-        }
-        _ if !own.is_string() => return Ok(right.clone()),
-        Timestamp(..) => Timestamp(TimeUnit::Microsecond, None),
-        exact @ (Date32 | Decimal128(..)) => exact,
-        UInt64 => Decimal128(20, 0),
-        integer if integer.is_integer() => Int64,
-        _ => return Ok(right.clone()),
-    };
-    Ok(cast(right.clone(), target))
 }

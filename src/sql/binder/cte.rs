@@ -5,26 +5,26 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::{DFSchema, ScalarValue, TableReference};
 use datafusion::datasource::provider_as_source;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 
 use super::identifiers::{is_same_name, normalize, written_name};
-use super::plans::{limit_rows, project};
+use super::plans::{limit_rows, plan_columns};
 use super::relation::Relation;
 use super::scope::Outer;
-use super::set_operation::{cast_and_rename, check_same_width, field_names};
+use super::set_operation::{cast_and_rename, check_same_width, field_names, project_as};
 use super::using_key::{self, KeyItem};
 use super::{Binder, Result, error_at};
 use crate::common::error::Error;
 use crate::exec::recursive_cte::{Iterations, WorkTable};
 use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
-use crate::optimizer::analyzer::normalize_intervals::holds;
 use crate::optimizer::cte_marker;
 use crate::sql::ast::inspect::is_by_name;
 use crate::sql::ast::visit::visit_relations;
+use crate::sql::types::assignment::assignment_cast;
 
 /// In the step of a recursion `t`, `recurring.t` is its result so far.
 const RECURRING: &str = "recurring";
@@ -224,8 +224,15 @@ impl Binder<'_> {
                 let marked = using_key::operator_names(key, &relation(anchor.clone()))?;
                 anchor = cast_and_rename(anchor, &[], &marked)?;
             }
-            let plan = LogicalPlanBuilder::from(fix_decimal_types(anchor)?)
-                .to_recursive_query(table, fix_decimal_types(term_rows(step, key)?)?, is_distinct)?
+            // The rows of the step are stored in the columns of the anchor.
+            let step = term_rows(step, key)?;
+            let columns = plan_columns(&step).into_iter().zip(anchor.schema().fields().iter());
+            let values = columns.map(|(value, column)| {
+                Ok(assignment_cast(value, column, step.schema(), self.state.config())?)
+            });
+            let (values, step_names) = (values.collect::<Result<_>>()?, field_names(&step));
+            let plan = LogicalPlanBuilder::from(anchor)
+                .to_recursive_query(table, project_as(step, values, &step_names)?, is_distinct)?
                 .build()?;
             let plan = if key.is_empty() { plan } else { cast_and_rename(plan, &[], &names)? };
             return Ok(relation(plan));
@@ -240,22 +247,6 @@ fn term_rows(term: Relation, key: &[KeyItem]) -> Result<LogicalPlan> {
     }
     // The optimizer would remove a sort without a limit.
     Ok(limit_rows(term.into_result()?, None, Some(lit(i64::MAX))))
-}
-
-/// The analyzer may change the precision of a decimal, but the work table has its types already.
-fn fix_decimal_types(term: LogicalPlan) -> Result<LogicalPlan> {
-    let has_decimal = |field: &FieldRef| holds(field.data_type(), DataType::is_decimal);
-    if !term.schema().fields().iter().any(has_decimal) {
-        return Ok(term);
-    }
-    let columns = term.schema().iter().map(|(table, field)| match Expr::from((table, field)) {
-        value if has_decimal(field) => {
-            cast(value, field.data_type().clone()).alias_qualified(table.cloned(), field.name())
-        }
-        value => value,
-    });
-    let columns = columns.collect();
-    project(term, columns)
 }
 
 fn mentions_table(body: &ast::SetExpr, name: &str) -> bool {

@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast;
 
 use super::identifiers::{name_parts, table_reference, written_name};
 use super::relation::{Relation, UNNAMED};
-use super::scope::{Input, Outer, ScopeColumn, Visibility, unique_qualifier};
+use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility, unique_qualifier};
 use super::spelling::respell;
 use super::{Binder, FoundTable, Result, error_at, recurse};
 use crate::common::error::{Detail, Error, ErrorCode};
@@ -231,8 +231,12 @@ impl<'a> Binder<'a> {
         for arg in args {
             let syntax = positional(arg)
                 .ok_or_else(|| Error::sql(format!("invalid argument to {name}: {arg}")))?;
-            let value = bound_calls(self.bind_constant(syntax, outer)?)?.data;
-            values.push(simplifier.simplify(simplifier.coerce(value, &DFSchema::empty())?)?);
+            values.push(self.bind_constant(syntax, outer)?);
+        }
+        self.unify_with_items(&name, &mut values, &Scope::new(&Input::empty(), outer))?;
+        for value in &mut values {
+            let bounded = bound_calls(std::mem::take(value))?.data;
+            *value = simplifier.simplify(simplifier.coerce(bounded, &DFSchema::empty())?)?;
         }
         let provider = function
             .create_table_provider_with_args(TableFunctionArgs::new(&values, self.state))?;

@@ -7,12 +7,14 @@ use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan, lit};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 
+use super::expr::unify::Operand;
 use super::identifiers::name_parts;
 use super::lateral::{as_lateral_subquery, inline_lateral};
 use super::plans::{add_columns, filter_rows, join_plans, last_column};
 use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility};
 use super::{Binder, Interrupt, Result, error_at};
 use crate::common::error::{Error, ErrorCode};
+use crate::functions::cast::common_type::Context;
 use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
@@ -217,7 +219,12 @@ impl Binder<'_> {
                 | JoinType::RightAnti => continue,
                 JoinType::Right => Some(other),
                 JoinType::Full => {
-                    Some(self.call_builtin("coalesce", vec![own.expr.clone(), other])?)
+                    let mut operands = [
+                        Operand::new(own.expr.clone(), &Scope::new(left, None)),
+                        Operand::new(other, &Scope::new(right, None)),
+                    ];
+                    self.unify_operands(&mut operands, Context::Arguments, "`USING`")?;
+                    Some(self.call_builtin("coalesce", operands.map(|side| side.value).into())?)
                 }
                 _ => None,
             };

@@ -4,13 +4,13 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
-use datafusion::common::{DFSchema, NullEquality, ScalarValue, TableReference};
-use datafusion::logical_expr::binary::type_union_coercion;
+use datafusion::common::{NullEquality, ScalarValue, TableReference};
 use datafusion::logical_expr::{
     Distinct, Expr, Join, JoinConstraint, JoinType, LogicalPlan, Union, cast, lit,
 };
 use datafusion::sql::sqlparser::ast;
 
+use super::expr::unify::Operand;
 use super::identifiers::is_same_name;
 use super::plans::{HelperNames, column_at, plan_columns, project, qualify, with_name};
 use super::relation::{Relation, ResultColumn, unique_name};
@@ -19,10 +19,10 @@ use super::unnest::is_unnest_call;
 use super::{Binder, Result, has_columns, recurse};
 use crate::common::error::Error;
 use crate::formats::text::nested::find_field;
+use crate::functions::cast::common_type::Context;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{expr_of, is_by_name};
 use crate::sql::ast::visit::has;
-use crate::sql::types::implicit_casts;
 use crate::sql::types::logical::LogicalType;
 
 impl Binder<'_> {
@@ -46,10 +46,12 @@ impl Binder<'_> {
             false => (left, right),
         };
         check_same_width(operator, left.columns.len(), right.columns.len())?;
-        let columns =
-            (0..left.columns.len()).map(|position| merge_column(&left, &right, position)).collect();
+        let (left, right) = if is_union { (left.sorted(), right.sorted()) } else { (left, right) };
+        let (left, right) = self.unify_columns(left, operator, right)?;
+        let columns = left.columns.clone();
         let plan = if is_union {
-            let union = union_all(self, left.into_result()?, right.into_result()?)?;
+            let inputs = vec![Arc::new(left.plan), Arc::new(right.plan)];
+            let union = LogicalPlan::Union(Union::try_new_with_loose_types(inputs)?);
             if is_all { union } else { LogicalPlan::Distinct(Distinct::All(Arc::new(union))) }
         } else {
             let kind = if operator == ast::SetOperator::Intersect {
@@ -57,20 +59,82 @@ impl Binder<'_> {
             } else {
                 JoinType::LeftAnti
             };
-            self.compare_rows(left.into_rows()?, right.into_rows()?, kind, is_all, outer)?
+            self.compare_rows(left, right, kind, is_all, outer)?
         };
         Ok(Relation { columns, ..Relation::new(plan) })
     }
 
-    /// INTERSECT or EXCEPT as a semi or anti join. With ALL, equal rows are numbered first.
+    /// Gives both sides the names of the left one, and common types.
+    fn unify_columns(
+        &self,
+        left: Relation,
+        operator: ast::SetOperator,
+        right: Relation,
+    ) -> Result<(Relation, Relation)> {
+        let mut columns = [left.columns.clone(), right.columns.clone()];
+        let plans = [left.into_rows()?, right.into_rows()?];
+        let (mut values, purpose) = ([Vec::new(), Vec::new()], format!("`{operator}`"));
+        for position in 0..columns[0].len() {
+            let mut operands = [0, 1].map(|side| {
+                Operand::column(
+                    &plans[side],
+                    position,
+                    columns[side][position].logical_type.clone(),
+                )
+            });
+            // Beside any other type, a literal in a select list is a VARCHAR.
+            if operands.iter().any(|operand| operand.data_type.is_temporal()) {
+                for (operand, plan) in operands.iter_mut().zip(&plans) {
+                    operand.find_definition(plan, position);
+                }
+            }
+            let is_typed = operands.each_ref().map(|operand| !operand.data_type.is_null());
+            let is_word = |side: usize| {
+                operands[side].data_type == DataType::Boolean
+                    && operands[1 - side].data_type.is_integer()
+                    && self.can_be_string(&plans[side], position)
+            };
+            let is_compared = operator != ast::SetOperator::Union
+                && operands.iter().any(Operand::is_string)
+                && is_typed == [true; 2];
+            if is_word(0) || is_word(1) {
+                // Beside an integer, the `t` and `f` of a file are read as strings.
+                for Operand { value, .. } in &mut operands {
+                    *value = cast(std::mem::take(value), DataType::Utf8View);
+                }
+            } else if !is_compared {
+                self.unify_operands(&mut operands, Context::Branches, &purpose)?;
+            }
+            let typed = operands.iter().zip(is_typed).filter(|(_, is_typed)| *is_typed);
+            let common = LogicalType::common(typed.map(|(own, _)| own.logical_type.clone()));
+            for (side, operand) in operands.into_iter().enumerate() {
+                if !is_compared {
+                    columns[side][position].logical_type.clone_from(&common);
+                }
+                values[side].push(operand.value);
+            }
+        }
+        let names = field_names(&plans[0]);
+        let ([left, right], [left_values, right_values]) = (plans, values);
+        let [left_columns, right_columns] = columns;
+        let side = |plan, values, columns| -> Result<Relation> {
+            Ok(Relation { columns, ..Relation::new(project_as(plan, values, &names)?) })
+        };
+        Ok((side(left, left_values, left_columns)?, side(right, right_values, right_columns)?))
+    }
+
+    /// INTERSECT or EXCEPT as a semi or anti join. With ALL, equal rows are numbered first. Strings are
+    /// compared with other types as `=` compares them.
     fn compare_rows(
         &self,
-        left: LogicalPlan,
-        right: LogicalPlan,
+        left: Relation,
+        right: Relation,
         kind: JoinType,
         is_all: bool,
         outer: Outer<'_>,
     ) -> Result<LogicalPlan> {
+        let logical_types = [left.logical_types(), right.logical_types()];
+        let (left, right) = (left.plan, right.plan);
         let side = |mut plan: LogicalPlan, name: &str| {
             if is_all {
                 let (keys, number) = (plan_columns(&plan), HelperNames::new(&plan, "row").take());
@@ -88,7 +152,18 @@ impl Binder<'_> {
         if !is_all {
             left = LogicalPlan::Distinct(Distinct::All(Arc::new(left)));
         }
-        let keys = plan_columns(&left).into_iter().zip(plan_columns(&right)).collect();
+        let mut keys = Vec::new();
+        for position in 0..left.schema().fields().len() {
+            let mut operands = [(&left, 0), (&right, 1)].map(|(rows, side)| {
+                Operand::column(
+                    rows,
+                    position,
+                    logical_types[side].get(position).cloned().flatten(),
+                )
+            });
+            self.unify_operands(&mut operands, Context::Comparison, "")?;
+            keys.push(operands.map(|operand| operand.value).into());
+        }
         let (left, right, nulls) = (Arc::new(left), Arc::new(right), NullEquality::NullEqualsNull);
         Ok(LogicalPlan::Join(Join::try_new(
             left,
@@ -116,70 +191,6 @@ pub(super) fn check_same_width(
     Err(Error::sql(message).into())
 }
 
-/// A column keeps a logical type that both sides have, or that meets NULL.
-fn merge_column(left: &Relation, right: &Relation, position: usize) -> ResultColumn {
-    let typed =
-        [left, right].into_iter().filter(|side| !side.fields()[position].data_type().is_null());
-    let logical_type =
-        LogicalType::common(typed.map(|side| side.columns[position].logical_type.clone()));
-    ResultColumn { logical_type, ..left.columns[position].clone() }
-}
-
-/// Both sides get the same names and, for numbers and NULL, the same types. The expressions
-/// above are bound for these types.
-fn union_all(binder: &Binder<'_>, left: LogicalPlan, right: LogicalPlan) -> Result<LogicalPlan> {
-    let pairs = left.schema().fields().iter().zip(right.schema().fields().iter());
-    let types: Vec<_> = pairs
-        .enumerate()
-        .map(|(position, (own, other))| {
-            // Beside an integer, the `t` and `f` of a file are read as strings.
-            let is_word = |side: &LogicalPlan, own: &DataType, other: &DataType| {
-                *own == DataType::Boolean
-                    && other.is_integer()
-                    && binder.can_be_string(side, position)
-            };
-            if is_word(&left, own.data_type(), other.data_type())
-                || is_word(&right, other.data_type(), own.data_type())
-            {
-                return Some(DataType::Utf8View);
-            }
-            let has_label = is_label(&left, position, other.data_type())
-                || is_label(&right, position, own.data_type());
-            implicit_casts::common_type(own.data_type(), other.data_type())
-                .or(has_label.then_some(DataType::Utf8View))
-        })
-        .collect();
-    let names = field_names(&left);
-    let inputs = vec![
-        Arc::new(cast_and_rename(left, &types, &names)?),
-        Arc::new(cast_and_rename(right, &types, &names)?),
-    ];
-    let mut union = Union::try_new_with_loose_types(inputs)?;
-    // The analyzer casts the remaining columns, but the schema must already say so.
-    let fields =
-        union.schema.iter().zip(union.inputs[1].schema().fields()).map(|((table, own), other)| {
-            let (left, right) = (own.data_type(), other.data_type());
-            let is_mixed = left != right && !(left.is_string() && right.is_string());
-            let common = is_mixed.then(|| type_union_coercion(left, right)).flatten();
-            (
-                table.cloned(),
-                Arc::new(
-                    own.as_ref().clone().with_data_type(common.unwrap_or_else(|| left.clone())),
-                ),
-            )
-        });
-    union.schema =
-        Arc::new(DFSchema::new_with_metadata(fields.collect(), union.schema.metadata().clone())?);
-    Ok(LogicalPlan::Union(union))
-}
-
-/// Whether a column is a word such as 'Total' beside dates or times, which then become strings.
-fn is_label(rows: &LogicalPlan, position: usize, other: &DataType) -> bool {
-    other.is_temporal()
-        && matches!(rows, LogicalPlan::Projection(select)
-            if implicit_casts::string_literal(&select.expr[position].clone().unalias()).is_some_and(|text| !text.contains(char::is_numeric)))
-}
-
 /// The column names of a plan, made distinct.
 pub(super) fn field_names(plan: &LogicalPlan) -> Vec<String> {
     let mut taken = HashSet::new();
@@ -192,15 +203,24 @@ pub(super) fn cast_and_rename(
     types: &[Option<DataType>],
     names: &[String],
 ) -> Result<LogicalPlan> {
-    let column =
-        |(position, (field, name)): (usize, (&FieldRef, &String))| match types.get(position) {
-            Some(Some(wanted)) if wanted != field.data_type() => {
-                cast(column_at(&plan, position), wanted.clone()).alias(name)
-            }
-            _ => with_name(column_at(&plan, position), name),
-        };
+    let column = |(position, field): (usize, &FieldRef)| match types.get(position) {
+        Some(Some(wanted)) if wanted != field.data_type() => {
+            cast(column_at(&plan, position), wanted.clone())
+        }
+        _ => column_at(&plan, position),
+    };
+    let values = plan.schema().fields().iter().enumerate().map(column).collect();
+    project_as(plan, values, names)
+}
+
+/// Replaces each column of a plan by a value with a name. The plan stays if nothing changes.
+pub(super) fn project_as(
+    plan: LogicalPlan,
+    values: Vec<Expr>,
+    names: &[String],
+) -> Result<LogicalPlan> {
     let exprs: Vec<Expr> =
-        plan.schema().fields().iter().zip(names).enumerate().map(column).collect();
+        values.into_iter().zip(names).map(|(value, name)| with_name(value, name)).collect();
     if exprs.iter().all(|expr| expr.try_as_col().is_some()) {
         Ok(plan)
     } else {

@@ -8,8 +8,8 @@ use datafusion::common::{Column, DFSchema};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::dml::InsertOp;
 use datafusion::logical_expr::{
-    DdlStatement, DescribeTable, DmlStatement, Expr, ExprSchemable, LogicalPlan, PlanType,
-    ToStringifiedPlan, WriteOp, cast,
+    DdlStatement, DescribeTable, DmlStatement, Expr, LogicalPlan, PlanType, ToStringifiedPlan,
+    WriteOp, cast,
 };
 use datafusion::sql::parser::{ExplainStatement, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast;
@@ -24,8 +24,8 @@ use crate::common::error::{Error, ErrorCode};
 use crate::formats::text::nested::find_field;
 use crate::sql::ast::build;
 use crate::sql::parser::token_rewrite::BY_NAME;
+use crate::sql::types::assignment::assignment_cast;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
-use crate::sql::types::postgres_literals::read_bytea;
 
 /// Defaults become part of later statements, whose volatile calls must have other ids.
 const DEFAULT_IDS_START: usize = 1 << 30;
@@ -77,8 +77,7 @@ impl Binder<'_> {
         logical_type: Option<&LogicalType>,
         schema: &DFSchema,
     ) -> Result<Expr> {
-        let value = read_bytea(value, field.data_type(), schema, self.state.config())?;
-        let mut value = value.cast_to(field.data_type(), schema)?;
+        let mut value = assignment_cast(value, field, schema, self.state.config())?;
         if let Some(own) = logical_type {
             value = cast(own.convert(value, false, self.state)?, field.data_type().clone());
         }
@@ -163,12 +162,7 @@ impl Binder<'_> {
                 let exprs = exprs
                     .zip(&types)
                     .map(|((value, field), own)| {
-                        self.assign(
-                            cast(value, field.data_type().clone()),
-                            field,
-                            own.as_ref(),
-                            rows.schema(),
-                        )
+                        self.assign(value, field, own.as_ref(), rows.schema())
                     })
                     .collect::<Result<_>>()?;
                 project(rows, exprs)?

@@ -1,7 +1,7 @@
 //! VALUES lists.
 
 use datafusion::arrow::datatypes::FieldRef;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::expr::searched_case;
@@ -14,8 +14,9 @@ use super::statement::check_width;
 use super::{Binder, Result};
 use crate::common::error::Error;
 use crate::common::units::HIDDEN;
-use crate::sql::types::postgres_literals::read_bytea;
-use crate::sql::types::{implicit_casts, propagation};
+use crate::functions::cast::common_type::Context;
+use crate::sql::types::assignment::assignment_cast;
+use crate::sql::types::propagation;
 
 impl Binder<'_> {
     /// With `targets`, each value is cast to its target directly, so a column needs no common type.
@@ -41,24 +42,21 @@ impl Binder<'_> {
         let mut columns = Vec::new();
         for position in 0..width {
             let mut cells: Vec<&mut Expr> = rows.iter_mut().map(|row| &mut row[position]).collect();
+            let target = targets.get(position);
+            if target.is_none() {
+                let cells = cells.iter_mut().map(|cell| &mut **cell);
+                self.unify(cells, Context::Arguments, "a column of `VALUES`", &scope)?;
+            }
             let logical_type = propagation::unify(cells.iter().map(|cell| &**cell), &|cell| {
                 scope.logical_type_of(cell)
             });
             let synonym =
                 Some(format!("col{position}")).filter(|name| self.mentioned.contains(name));
             columns.push(ResultColumn { logical_type, is_quoted: false, synonym });
-            let Some(target) = targets.get(position) else {
-                implicit_casts::unify_values(&mut cells, scope.schema())?;
-                continue;
-            };
+            let Some(target) = target else { continue };
             for cell in cells {
-                let value = read_bytea(
-                    std::mem::take(cell),
-                    target.data_type(),
-                    scope.schema(),
-                    self.state.config(),
-                )?;
-                *cell = value.cast_to(target.data_type(), scope.schema())?;
+                let value = std::mem::take(cell);
+                *cell = assignment_cast(value, target, scope.schema(), self.state.config())?;
             }
         }
         let plan = match rows.iter().flatten().any(|value| contains(value, is_subquery)) {

@@ -12,9 +12,9 @@ use super::scope::{Input, Outer};
 use super::set_operation::field_names;
 use super::unnest::unnest_lists;
 use super::{Binder, Result};
+use crate::functions::cast::common_type::{Context, common_type};
 use crate::optimizer::physical::unpivot::LIST_NAME;
 use crate::sql::ast::build;
-use crate::sql::types::implicit_casts::common_type;
 
 /// Up to this many columns remain a union, which returns the rows of one column after another.
 const UNION_COLUMNS_MAX: usize = 16;
@@ -94,8 +94,8 @@ fn unified_values(rows: &Relation, first: usize) -> Option<Vec<Expr>> {
             return None;
         }
         if *own != common {
-            let wider =
-                common_type(&common, own).filter(|_| common.is_numeric() && own.is_numeric())?;
+            let wider = common_type(&common, own, Context::Branches)
+                .filter(|_| common.is_numeric() && own.is_numeric())?;
             if wider != common {
                 values = values.into_iter().map(|value| cast(value, wider.clone())).collect();
                 common = wider;

@@ -15,6 +15,8 @@ use crate::sql::ast::inspect::args_of_call;
 pub(crate) const PREFIX: &str = "__swath_";
 /// Stands around the list of a desugared `x IN list`, in which a NULL matches nothing.
 pub(crate) const LISTED: &str = "__swath_listed";
+/// Stands around a value, a NULL with the type of the column that it is assigned to, and its name.
+pub(crate) const ASSIGNED: &str = "__swath_assigned";
 
 /// An operator that selects the columns of a wildcard by name. It is carried as
 /// `* EXCEPT (marker, 'pattern')`.

@@ -1,35 +1,36 @@
-//! Implicit casts beyond those of DataFusion's coercion.
+//! The implicit casts of single operands: those that a signature, a condition or arithmetic needs.
+//! Values that need one type among them are unified instead (`binder/expr/unify.rs`).
 //!
 //! | From | To | Where |
 //! |---|---|---|
-//! | A string literal | The type that its use needs | Arguments, operands, conditions, CASE, VALUES |
+//! | A dictionary | The type of its values | Arguments, operands |
+//! | A string literal | The type that its use needs | Arguments, operands, conditions |
 //! | A number | BOOLEAN | Conditions |
-//! | BOOLEAN | BIGINT | Arguments of aggregates; beside an integer |
-//! | A row without field names | The struct beside it | Comparisons, CASE, lists, VALUES |
-//! | DECIMAL | DOUBLE | Beside a DOUBLE, also within lists and structs; arguments |
+//! | BOOLEAN | BIGINT | Arguments of aggregates |
+//! | DECIMAL | DOUBLE | Arguments |
 //! | An unsigned integer, a DECIMAL without a fraction | BIGINT | Arguments |
-//! | A difference of timestamps or dates | INTERVAL | Arguments, comparisons |
+//! | A difference of timestamps or dates | INTERVAL | Arguments |
 //! | DATE | TIMESTAMP | Arguments |
 //!
-//! An argument is cast only if the function accepts the call in no other way.
+//! Dictionaries aside, an argument is cast only if the function accepts the call in no other way.
 
-use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, IntervalUnit, TimeUnit};
+use datafusion::arrow::datatypes::{
+    DataType, Decimal128Type, Decimal256Type, DecimalType, Field, FieldRef, IntervalUnit, TimeUnit,
+};
 use datafusion::common::{DFSchema, Result, ScalarValue};
-use datafusion::logical_expr::binary::type_union_coercion;
 use datafusion::logical_expr::type_coercion::functions::{UDFCoercionExt, fields_with_udf};
 use datafusion::logical_expr::{
-    AggregateUDF, BinaryExpr, Case, Expr, ExprSchemable, Operator, TypeSignature, cast, lit,
+    AggregateUDF, BinaryExpr, Expr, ExprSchemable, Operator, TypeSignature, cast, lit,
 };
 
-use crate::functions::datetime::instant_in_zone;
-use crate::functions::registry::{Property, has_property};
-use crate::optimizer::analyzer::coercion;
+use super::string_literals::number_type;
+use crate::functions::cast::implicit;
+use crate::functions::cast::table::decoded;
+use crate::functions::registry::is_built_in;
 
-pub(crate) const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
+const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 /// How many combinations of argument types are tried.
 const CANDIDATES_MAX: usize = 256;
@@ -39,7 +40,45 @@ pub(crate) fn string_literal(expr: &Expr) -> Option<&str> {
 }
 
 pub(crate) fn is_null_literal(expr: &Expr) -> bool {
-    expr.as_literal() == Some(&ScalarValue::Null)
+    implicit::as_written(expr).as_literal() == Some(&ScalarValue::Null)
+}
+
+pub(crate) fn cast_implicitly(value: Expr, target: DataType) -> Expr {
+    nearest_double(&value, &target).unwrap_or_else(|| implicit::cast(value, target))
+}
+
+/// The cast of a decimal literal to DOUBLE. Arrow's divides, and so rounds twice.
+pub(crate) fn nearest_double(value: &Expr, target: &DataType) -> Option<Expr> {
+    let text = match value.as_literal().filter(|_| *target == DataType::Float64)? {
+        ScalarValue::Decimal128(Some(value), precision, scale) => {
+            Decimal128Type::format_decimal(*value, *precision, *scale)
+        }
+        ScalarValue::Decimal256(Some(value), precision, scale) => {
+            Decimal256Type::format_decimal(*value, *precision, *scale)
+        }
+        _ => return None,
+    };
+    text.parse::<f64>().ok().map(lit)
+}
+
+/// Casts a dictionary to its values, so that no operation has to know the encoding.
+pub(crate) fn decode(value: &mut Expr, schema: &DFSchema) {
+    // An operator returns no dictionary, and the type of a long chain is slow to find.
+    if !matches!(value, Expr::BinaryExpr(_) | Expr::Literal(..))
+        && let Ok(own @ (DataType::Dictionary(..) | DataType::RunEndEncoded(..))) =
+            value.get_type(schema)
+    {
+        let values = decoded(&own);
+        let target = if values.is_string() { DataType::Utf8View } else { values.clone() };
+        *value = implicit::cast(std::mem::take(value), target);
+    }
+}
+
+/// The functions of a program, and those that are about Arrow types, see the encoding.
+pub(crate) fn decode_arguments(function: &str, args: &mut [Expr], schema: &DFSchema) {
+    if is_built_in(function) && !function.starts_with("arrow_") {
+        args.iter_mut().for_each(|arg| decode(arg, schema));
+    }
 }
 
 /// The types to which a value can be cast implicitly, the nearest first.
@@ -91,19 +130,10 @@ pub(crate) fn match_signature(
     ) {
         return Ok(());
     }
-    // The type of an argument may be known only after the analyzer has cast its operands.
-    let Ok(mut given) = args.iter().map(|arg| arg.get_type(schema)).collect::<Result<Vec<_>>>()
-    else {
+    // An argument that is invalid is reported later.
+    let Ok(given) = args.iter().map(|arg| arg.get_type(schema)).collect::<Result<Vec<_>>>() else {
         return Ok(());
     };
-    if let [DataType::List(item), value, ..] = &given[..]
-        && has_property(function.name(), Property::SearchesList)
-    {
-        let (items, value) =
-            (with_doubles(item.data_type(), value), with_doubles(value, item.data_type()));
-        (given[0], given[1]) = (DataType::List(retyped(item, items)), value);
-        cast_all(args, &given, schema)?;
-    }
     if accepts(function, &given) {
         return Ok(());
     }
@@ -149,7 +179,8 @@ fn cast_all(values: &mut [Expr], types: &[DataType], schema: &DFSchema) -> Resul
     for (value, target) in values.iter_mut().zip(types) {
         if value.get_type(schema)? != *target {
             let elapsed = elapsed_time(value, schema).filter(|_| target.is_temporal());
-            *value = elapsed.unwrap_or_else(|| cast(std::mem::take(value), target.clone()));
+            let known = elapsed.or_else(|| nearest_double(value, target));
+            *value = known.unwrap_or_else(|| cast(std::mem::take(value), target.clone()));
         }
     }
     Ok(())
@@ -172,29 +203,6 @@ pub(crate) fn to_condition(value: Expr, schema: &DFSchema) -> Expr {
     }
 }
 
-/// Turns the string literals among the results of a CASE into numbers, if all the other results are
-/// numbers. One literal such as `'n/a'` or `'007'` makes all results strings instead.
-pub(crate) fn type_number_literals(results: &mut [Expr], schema: &DFSchema) -> Result<()> {
-    let types: Option<Vec<DataType>> =
-        results.iter().filter_map(string_literal).map(number_type).collect();
-    let Some(types) = types.filter(|types| !types.is_empty()) else { return Ok(()) };
-    let mut others = results
-        .iter()
-        .filter(|result| string_literal(result).is_none() && !is_null_literal(result))
-        .peekable();
-    if others.peek().is_none()
-        || !others.all(|result| result.get_type(schema).is_ok_and(|own| own.is_numeric()))
-    {
-        return Ok(());
-    }
-    for (result, target) in
-        results.iter_mut().filter(|result| string_literal(result).is_some()).zip(types)
-    {
-        *result = lit(ScalarValue::from(string_literal(result)).cast_to(&target)?);
-    }
-    Ok(())
-}
-
 /// Gives a type to a string literal in arithmetic: an interval beside a time, a number beside a number.
 pub(crate) fn type_operand(literal: &mut Expr, other: &Expr, schema: &DFSchema) {
     let Some(text) = string_literal(literal) else { return };
@@ -207,180 +215,4 @@ pub(crate) fn type_operand(literal: &mut Expr, other: &Expr, schema: &DFSchema) 
     if let Some(value) = target.and_then(|target| ScalarValue::from(text).cast_to(&target).ok()) {
         *literal = lit(value);
     }
-}
-
-/// Casts values that need one type, where DataFusion finds none: a BOOLEAN beside an integer, a row
-/// beside a struct, and NULL beside a BLOB.
-pub(crate) fn unify_booleans_and_rows(values: &mut [&mut Expr], schema: &DFSchema) {
-    let types: Vec<DataType> =
-        values.iter().map(|value| value.get_type(schema).unwrap_or(DataType::Null)).collect();
-    let is_row = |fields: &Fields| {
-        fields.iter().enumerate().all(|(position, field)| *field.name() == format!("c{position}"))
-    };
-    let integer = types.iter().find(|own| own.is_integer());
-    let blob = types.iter().find(|own| own.is_binary());
-    let named = types.iter().find(|own| matches!(own, DataType::Struct(fields) if !is_row(fields)));
-    for (value, own) in values.iter_mut().zip(&types) {
-        let target = match (own, integer, named) {
-            _ if let Some(blob) = blob.filter(|_| is_null_literal(value)) => blob.clone(),
-            (DataType::Boolean, Some(integer), _) => integer.clone(),
-            (DataType::Struct(row), _, Some(DataType::Struct(named)))
-                if is_row(row)
-                    && row.len() == named.len()
-                    && row.iter().all(|field| named.find(field.name()).is_none()) =>
-            {
-                let fields = row
-                    .iter()
-                    .zip(named)
-                    .map(|(own, other)| own.as_ref().clone().with_name(other.name()));
-                DataType::Struct(fields.collect())
-            }
-            _ => continue,
-        };
-        **value = cast(std::mem::take(*value), target);
-    }
-}
-
-/// The type of a number that prints exactly as this string.
-fn number_type(text: &str) -> Option<DataType> {
-    let digit_count = u8::try_from(text.bytes().filter(u8::is_ascii_digit).count())
-        .ok()
-        .filter(|count| *count > 0)?;
-    let target = match text.split_once('.') {
-        Some((_, fraction)) => {
-            DataType::Decimal128(digit_count, i8::try_from(fraction.len()).ok()?)
-        }
-        None => DataType::Int64,
-    };
-    let printed = ScalarValue::from(text).cast_to(&target).ok()?.cast_to(&DataType::Utf8).ok()?;
-    (printed.try_as_str()? == Some(text)).then_some(target)
-}
-
-/// Makes an expression report the type that it will have after the analyzer, because operators and
-/// casts around it are chosen by that type. DataFusion reports the type of the first result for CASE,
-/// and may report DECIMAL where a DOUBLE is involved.
-pub(crate) fn with_final_type(mut expr: Expr, schema: &DFSchema) -> Expr {
-    match &mut expr {
-        Expr::ScalarFunction(call) if has_property(call.name(), Property::UnifiesArguments) => {
-            // The first argument of `nvl2` is only tested.
-            let skipped = usize::from(call.name() == "nvl2");
-            let mut values = Vec::from_iter(call.args.iter_mut().skip(skipped));
-            unify_booleans_and_rows(&mut values, schema);
-            coercion::agree(&mut values, schema);
-            widen_timestamps(&mut values, schema);
-        }
-        Expr::Case(Case { when_then_expr, else_expr, .. }) => {
-            let results = when_then_expr.iter_mut().map(|(_, result)| result).chain(else_expr);
-            let mut results: Vec<&mut Expr> = results.map(Box::as_mut).collect();
-            unify_booleans_and_rows(&mut results, schema);
-            coercion::agree(&mut results, schema);
-            widen_timestamps(&mut results, schema);
-            let mut types = results
-                .iter()
-                .map(|result| result.get_type(schema).ok())
-                .skip_while(|own| *own == Some(DataType::Null));
-            let Some(first) =
-                types.next().flatten().filter(|own| own.is_numeric() || own.is_temporal())
-            else {
-                return expr;
-            };
-            match types.try_fold(first.clone(), |common, own| type_union_coercion(&common, &own?)) {
-                // A branch that never applies. A cast would make the scan read the numbers as they are written.
-                Some(text) if text.is_string() => when_then_expr
-                    .insert(0, (Box::default(), Box::new(cast(Expr::default(), text)))),
-                Some(common) if common != first => return cast(expr, common),
-                _ => {}
-            }
-        }
-        _ => {}
-    }
-    expr
-}
-
-/// The type of a literal such as `'9999-12-31'` that a TIMESTAMPTZ in nanoseconds cannot hold.
-pub(crate) fn far_timestamp_type(value: &Expr, target: &DataType) -> Option<DataType> {
-    let DataType::Timestamp(TimeUnit::Nanosecond, zone @ Some(_)) = target else { return None };
-    let literal = if let Expr::Cast(typed) = value { &typed.expr } else { value };
-    let parse = |text: &str| string_to_datetime(&chrono::Utc, text).ok();
-    let text = string_literal(literal)?;
-    let time = parse(text).or_else(|| parse(&instant_in_zone(text, zone.as_deref()?)?))?;
-    time.timestamp_nanos_opt()
-        .is_none()
-        .then(|| DataType::Timestamp(TimeUnit::Microsecond, zone.clone()))
-}
-
-/// Casts values to microseconds if one is a literal that the TIMESTAMPTZ of another cannot hold.
-fn widen_timestamps(values: &mut [&mut Expr], schema: &DFSchema) {
-    let mut types = values.iter().filter_map(|value| value.get_type(schema).ok());
-    let Some(narrow) =
-        types.find(|own| matches!(own, DataType::Timestamp(TimeUnit::Nanosecond, Some(_))))
-    else {
-        return;
-    };
-    if let Some(wide) = values.iter().find_map(|value| far_timestamp_type(value, &narrow)) {
-        values.iter_mut().for_each(|value| **value = cast(std::mem::take(*value), wide.clone()));
-    }
-}
-
-/// The type of a column of a UNION, if its sides are numbers or one is NULL.
-pub(crate) fn common_type(left: &DataType, right: &DataType) -> Option<DataType> {
-    match (left, right) {
-        (DataType::Null, other) | (other, DataType::Null) => Some(other.clone()),
-        _ if left.is_numeric() && right.is_numeric() => {
-            type_union_coercion(&with_doubles(left, right), &with_doubles(right, left))
-        }
-        (DataType::Boolean, other) | (other, DataType::Boolean) if other.is_integer() => {
-            Some(other.clone())
-        }
-        _ => None,
-    }
-}
-
-/// Prepares a column of VALUES. Decimals become doubles wherever another row has one, because DataFusion
-/// would choose DECIMAL(30, 15), which holds neither 1e-20 nor 1e30.
-pub(crate) fn unify_values(cells: &mut [&mut Expr], schema: &DFSchema) -> Result<()> {
-    unify_booleans_and_rows(cells, schema);
-    let needs_literals =
-        |own: &DataType| own.is_temporal() || own.is_nested() || *own == DataType::Boolean;
-    if let Some(target) =
-        cells.iter().filter_map(|cell| cell.get_type(schema).ok()).find(needs_literals)
-    {
-        for cell in cells.iter_mut().filter(|cell| string_literal(cell).is_some()) {
-            **cell = cast(std::mem::take(*cell), target.clone());
-        }
-    }
-    let types = cells.iter().map(|cell| cell.get_type(schema)).collect::<Result<Vec<_>>>()?;
-    let distinct: BTreeSet<&DataType> = types.iter().collect();
-    let widen =
-        |own: &DataType| distinct.iter().fold(own.clone(), |own, other| with_doubles(&own, other));
-    let targets: HashMap<&DataType, DataType> =
-        distinct.iter().map(|own| (*own, widen(own))).collect();
-    for (cell, own) in cells.iter_mut().zip(&types).filter(|(_, own)| targets[own] != **own) {
-        **cell = cast(std::mem::take(*cell), targets[own].clone());
-    }
-    Ok(())
-}
-
-/// A type with DOUBLE in place of each DECIMAL where the other type has a floating-point number.
-fn with_doubles(own: &DataType, other: &DataType) -> DataType {
-    let widen = |field: &FieldRef, other: &FieldRef| {
-        retyped(field, with_doubles(field.data_type(), other.data_type()))
-    };
-    match (own, other) {
-        (DataType::List(item), DataType::List(other)) => DataType::List(widen(item, other)),
-        (DataType::Struct(fields), DataType::Struct(others)) => DataType::Struct(
-            fields
-                .iter()
-                .map(|field| {
-                    widen(field, others.find(field.name()).map_or(field, |(_, other)| other))
-                })
-                .collect(),
-        ),
-        _ if own.is_decimal() && other.is_floating() => DataType::Float64,
-        _ => own.clone(),
-    }
-}
-
-fn retyped(field: &FieldRef, data_type: DataType) -> FieldRef {
-    Arc::new(field.as_ref().clone().with_data_type(data_type))
 }

@@ -1,7 +1,11 @@
-//! SQL types: their names, the logical types over Arrow's, and implicit casts.
+//! SQL types: their names, the logical types over Arrow's, and the casts that the binder adds.
 
+pub(crate) mod assignment;
+pub(crate) mod explicit_casts;
 pub(crate) mod implicit_casts;
+pub(crate) mod literal_precision;
 pub(crate) mod logical;
 pub(crate) mod postgres_literals;
 pub(crate) mod propagation;
+pub(crate) mod string_literals;
 pub(crate) mod type_names;

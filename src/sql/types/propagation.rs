@@ -7,6 +7,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable};
 use super::implicit_casts::{is_null_literal, string_literal};
 use super::logical::{KEY, LogicalType, VALUE};
 use crate::functions::annotation;
+use crate::functions::cast::implicit;
 use crate::functions::list::higher_order::{NAMED, NUMBERED};
 use crate::functions::registry::{Property, has_property};
 use crate::functions::struct_map::lookup;
@@ -24,6 +25,11 @@ impl ColumnTypes<'_> {
                 return (self.logical_type)(column);
             }
             Expr::Alias(named) => return self.of(&named.expr),
+            // A cast that only changes the layout of strings, or the other elements of a nested value.
+            Expr::Cast(cast) if implicit::is_cast(expr) => {
+                let target = cast.field.data_type();
+                return self.of(&cast.expr).filter(|_| target.is_string() || target.is_nested());
+            }
             Expr::Lambda(lambda) => return self.of(&lambda.body),
             Expr::Case(case) => {
                 let results =
@@ -187,13 +193,14 @@ pub(crate) fn unify<'e>(
     values: impl Iterator<Item = &'e Expr> + Clone,
     type_of: &dyn Fn(&Expr) -> Option<LogicalType>,
 ) -> Option<LogicalType> {
-    let is_empty_list = |value: &Expr| matches!(value, Expr::ScalarFunction(call) if call.name() == "make_array" && call.args.iter().all(is_null_literal));
+    let is_empty_list = |value: &Expr| matches!(implicit::as_written(value), Expr::ScalarFunction(call) if call.name() == "make_array" && call.args.iter().all(is_null_literal));
     let typed = values.clone().filter(|value| {
         !is_null_literal(value) && !is_empty_list(value) && string_literal(value).is_none()
     });
     let common = LogicalType::common(typed.map(type_of))?;
     let is_valid = |text: &str| match &common {
         LogicalType::Json => serde_json::from_str::<serde_json::Value>(text).is_ok(),
+        LogicalType::Uuid => uuid::Uuid::try_parse(text).is_ok_and(|uuid| uuid.to_string() == text),
         LogicalType::Enum(labels) => labels.iter().any(|label| label == text),
         _ => false,
     };

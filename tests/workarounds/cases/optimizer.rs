@@ -685,7 +685,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "coerced_grouping_set_key",
-        files: &["src/optimizer/analyzer/coercion.rs"],
+        files: &["src/optimizer/workarounds/grouping_set_names.rs"],
         defect: "When type coercion renames a key of grouping sets, the alias that restores the \
                  name goes on the sets as a whole.",
         sql: "SELECT d + 30 FROM (VALUES (DATE '2024-01-01')) t(d) GROUP BY ROLLUP (d + 30) \

@@ -20,7 +20,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "string_literal_in_coalesce",
-        files: &["src/functions/conditional/string_literals.rs"],
+        files: &["src/sql/types/string_literals.rs"],
         defect: "`coalesce` and similar functions reject a string literal next to a date.",
         sql: "SELECT coalesce(d, '1900-01-01') FROM (VALUES (DATE '2024-05-06'), (NULL)) t(d) \
               ORDER BY 1",

@@ -15,8 +15,9 @@ use datafusion::logical_expr::{
 };
 
 use super::template::prints_as_string;
-use super::{Flow, Origin, Scope, StringOperand, Tracer, Use};
+use super::{Flow, Origin, Scope, StringOperand, Tracer, Use, column_type};
 use crate::common::traverse::Traverse;
+use crate::functions::cast::implicit::as_written;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::binder::inferred_types::item_type;
 
@@ -55,7 +56,7 @@ struct Node<'a> {
 
 impl Node<'_> {
     fn type_of(&self, expr: &Expr) -> DataType {
-        expr.get_type(&self.scope.schema).unwrap_or(DataType::Null)
+        as_written(expr).get_type(&self.scope.schema).unwrap_or(DataType::Null)
     }
 
     fn operand(&self, child: &Expr) -> Operand {
@@ -85,6 +86,7 @@ impl Node<'_> {
 
 impl Tracer<'_> {
     pub(super) fn trace_expr(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Flow {
+        let expr = as_written(expr);
         match expr {
             Expr::Column(column) => scope.find(column).cloned().unwrap_or_default(),
             Expr::OuterReferenceColumn(_, column) => {
@@ -114,15 +116,14 @@ impl Tracer<'_> {
     }
 
     pub(super) fn trace_operand(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Operand {
-        let data_type = expr.get_type(&scope.schema).unwrap_or(DataType::Null);
+        let data_type = as_written(expr).get_type(&scope.schema).unwrap_or(DataType::Null);
         Operand::new(self.trace_expr(expr, scope), &data_type)
     }
 
     /// The first column of a subquery.
     fn trace_result(&mut self, subquery: &Subquery, scope: &Rc<Scope>) -> Operand {
         let flow = self.trace_subquery(&subquery.subquery, scope).into_iter().next();
-        let field = subquery.subquery.schema().fields().first();
-        let data_type = field.map_or(DataType::Null, |field| field.data_type().clone());
+        let data_type = column_type(&subquery.subquery, 0).unwrap_or(DataType::Null);
         Operand::new(flow.unwrap_or_default(), &data_type)
     }
 
@@ -248,10 +249,7 @@ impl Tracer<'_> {
     ) -> BTreeSet<Origin> {
         let name = function.name();
         if has_property(name, Property::UnifiesArguments) {
-            // The first argument of nvl2 is only tested for NULL.
-            let operands = node.operands();
-            let start = usize::from(name == "nvl2").min(operands.len());
-            return self.meet(&operands[start..], Meeting::Choice).values;
+            return self.meet(&node.operands(), Meeting::Choice).values;
         }
         if has_property(name, Property::SearchesList) {
             let operands = node.operands();

@@ -1,8 +1,8 @@
 //! Column lineage: follows the columns of datasets through a logical plan, and records how the
 //! statement uses them.
 //!
-//! It runs before the analyzer, so the only casts in the plan are those of the statement and of
-//! desugaring. This file handles plan nodes; `expr` decides what an expression does with a value.
+//! It runs before the analyzer, and looks through the implicit casts that the binder has marked.
+//! This file handles plan nodes; `expr` decides what an expression does with a value.
 
 mod expr;
 mod template;
@@ -20,6 +20,7 @@ use datafusion::logical_expr::{
 
 use self::expr::{Meeting, Operand};
 use crate::dataset::provider::DatasetTable;
+use crate::functions::cast::implicit::as_written;
 use crate::sql::binder::inferred_types::Context;
 
 /// A column of a dataset.
@@ -353,12 +354,13 @@ impl Tracer<'_> {
     }
 }
 
-/// The type of a column of a plan. UNION BY NAME declares the types of its first input for the
-/// projections of all inputs, so the schema of a projection is not trusted.
+/// The type of a column of a plan, before its implicit cast.
 fn column_type(plan: &LogicalPlan, idx: usize) -> Option<DataType> {
     match plan {
         LogicalPlan::Projection(projection) => {
-            projection.expr.get(idx)?.get_type(projection.input.schema().as_ref()).ok()
+            let item = projection.expr.get(idx)?;
+            let value = if let Expr::Alias(named) = item { &named.expr } else { item };
+            as_written(value).get_type(projection.input.schema().as_ref()).ok()
         }
         _ => Some(plan.schema().fields().get(idx)?.data_type().clone()),
     }

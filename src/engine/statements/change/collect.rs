@@ -30,7 +30,7 @@ use crate::engine::statements::dml::{conform, positions};
 use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::build;
 use crate::sql::statement::dml::{Action, Clause, Rows};
-use crate::sql::types::postgres_literals::read_bytea;
+use crate::sql::types::assignment::assignment_cast;
 
 /// The column with the index of the clause that a row has chosen.
 const CHOICE: &str = "__swath_choice";
@@ -110,6 +110,8 @@ struct SelectList {
     choice: Option<usize>,
     /// The items that are computed only for the rows of one clause, each with that clause.
     guarded: Vec<(usize, u32)>,
+    /// The items that are new values, each with its column.
+    assigned: Vec<(usize, Field)>,
     /// The items that stand for a default.
     defaults: Vec<(usize, Expr)>,
 }
@@ -165,6 +167,7 @@ impl SelectList {
                 }
             };
             self.guarded.push((self.values.len(), idx as u32));
+            self.assigned.push((self.values.len(), field.clone()));
             Some(self.push(value, field.data_type()))
         };
         columns.into_iter().enumerate().map(item).collect()
@@ -179,8 +182,9 @@ impl SelectList {
         for (item, default) in &self.defaults {
             values[*item].clone_from(default);
         }
-        for (value, to) in values.iter_mut().zip(&self.types) {
-            *value = read_bytea(std::mem::take(value), to, plan.schema(), config)?;
+        for (item, column) in &self.assigned {
+            let value = std::mem::take(&mut values[*item]);
+            values[*item] = assignment_cast(value, column, plan.schema(), config)?;
         }
         if let Some(choice) = self.choice {
             // As a column, the choice is computed once, even if it is volatile.

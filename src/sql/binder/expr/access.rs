@@ -10,10 +10,11 @@ use datafusion::sql::sqlparser::ast;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode};
 use crate::formats::text::nested::find_field;
+use crate::functions::cast::common_type::Context;
 use crate::sql::ast::inspect::{as_identifier, text_in};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts::string_literal;
+use crate::sql::types::implicit_casts::{decode, string_literal};
 use crate::sql::types::logical::LogicalType;
 
 impl Binder<'_> {
@@ -25,14 +26,14 @@ impl Binder<'_> {
         match syntax {
             ast::Expr::Array(list) => {
                 let items = self.bind_exprs(&list.elem, scope)?;
-                self.call_builtin("make_array", items)
+                self.with_casts(self.call_builtin("make_array", items)?, scope)
             }
             ast::Expr::Map(map) => {
                 let pairs = self.bind_exprs(
                     map.entries.iter().flat_map(|entry| [&*entry.key, &*entry.value]),
                     scope,
                 )?;
-                self.plan_with(pairs, |planner, pairs| planner.plan_make_map(pairs))
+                self.build_map(pairs, scope)
             }
             ast::Expr::Dictionary(fields) => self.bind_struct(
                 fields.iter().map(|field| (field.key.value.clone(), &*field.value)),
@@ -50,6 +51,15 @@ impl Binder<'_> {
             }
             other => Err(unsupported_syntax(other)),
         }
+    }
+
+    /// A map from alternating keys and values.
+    pub(super) fn build_map(&self, mut pairs: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr> {
+        for first in [0, 1] {
+            let column = pairs.iter_mut().skip(first).step_by(2);
+            self.unify(column, Context::Arguments, "`MAP`", scope)?;
+        }
+        self.plan_with(pairs, |planner, pairs| planner.plan_make_map(pairs))
     }
 
     fn bind_struct<'q>(
@@ -93,7 +103,7 @@ impl Binder<'_> {
                 self.bind_field(value, name.ok_or_else(|| unsupported_syntax(access))?, scope)
             }
             ast::AccessExpr::Subscript(ast::Subscript::Index { index }) => {
-                let index = self.bind_expr(index, scope)?;
+                let index = self.bind_decoded(index, scope)?;
                 self.bind_subscript(value, index, scope)
             }
             ast::AccessExpr::Subscript(ast::Subscript::Slice {
@@ -181,10 +191,11 @@ impl Binder<'_> {
 
     pub(super) fn plan_access(
         &self,
-        expr: Expr,
+        mut expr: Expr,
         field_access: GetFieldAccess,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
+        decode(&mut expr, scope.schema());
         let planned = self
             .plan_with(RawFieldAccessExpr { expr, field_access }, |planner, raw| {
                 planner.plan_field_access(raw, scope.schema())

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::arguments::{ArgumentName, resolve_function_arguments};
 use datafusion::logical_expr::expr::{NullTreatment, ScalarFunction};
@@ -14,7 +14,6 @@ use super::access::round_slice_bound;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
 use crate::functions::list::push_front;
-use crate::functions::registry::{Property, has_property};
 use crate::functions::{adapt_arguments, annotation};
 use crate::sql::ast::build;
 use crate::sql::ast::call_sites::{call_site, needs_site};
@@ -25,6 +24,8 @@ use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
 use crate::sql::desugar::BY_ROW_SHAPE;
 use crate::sql::macros::MacroPart;
+use crate::sql::parser::markers::ASSIGNED;
+use crate::sql::types::assignment::check_assignment;
 use crate::sql::types::implicit_casts;
 
 /// The clauses of a call other than OVER.
@@ -161,13 +162,22 @@ impl Binder<'_> {
             {
                 self.bind_enum_call(name, call, scope)?
             }
+            ASSIGNED
+                if let [value, column, name] =
+                    &self.bind_exprs(positional_arguments(call)?, scope)?[..] =>
+            {
+                let name = implicit_casts::string_literal(name).unwrap_or_default();
+                let column = Field::new(name, scope.type_of(column)?, true);
+                check_assignment(&scope.type_of(value)?, &column)?;
+                value.clone()
+            }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
             "map" | "make_map" => {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
                 let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|own| own.is_list());
                 match name == "map" && args.len() == 2 && args.iter().all(is_list) {
                     true => self.call_builtin("map", args)?,
-                    false => self.plan_with(args, |planner, pairs| planner.plan_make_map(pairs))?,
+                    false => self.build_map(args, scope)?,
                 }
             }
             _ => return self.bind_json_call(name, call, scope),
@@ -197,7 +207,7 @@ impl Binder<'_> {
                 if is_a(first, DataType::is_list)
                     && args.iter().all(|arg| is_a(arg, |own| own.is_list() || own.is_null())) =>
             {
-                return self.call_builtin("array_concat", args);
+                return self.call_with_casts(self.state.udf("array_concat")?, args, scope);
             }
             ("array_slice", [text, start, stop]) if is_a(text, DataType::is_string) => {
                 let [start, stop, stride] = [start.clone(), stop.clone(), lit(1_i64)].map(Box::new);
@@ -265,6 +275,8 @@ impl Binder<'_> {
             }));
             values.push(self.bind_expr(value, scope)?);
         }
+        let function = call.name.to_string().to_lowercase();
+        implicit_casts::decode_arguments(&function, &mut values, scope.schema());
         match (names.iter().position(Option::is_some), &signature.parameter_names) {
             (None, _) => Ok(values),
             (Some(_), Some(parameters)) => {
@@ -344,31 +356,6 @@ impl Binder<'_> {
 
     pub(in crate::sql::binder) fn call_builtin(&self, name: &str, args: Vec<Expr>) -> Result<Expr> {
         Ok(Expr::ScalarFunction(ScalarFunction::new_udf(self.state.udf(name)?, args)))
-    }
-
-    /// A call, with the implicit casts that its signature needs.
-    pub(super) fn call_with_casts(
-        &self,
-        function: Arc<ScalarUDF>,
-        mut args: Vec<Expr>,
-        scope: &Scope<'_>,
-    ) -> Result<Expr> {
-        if has_property(function.name(), Property::UnifiesArguments) {
-            // The first argument of `nvl2` is only tested.
-            let skipped = usize::from(function.name() == "nvl2").min(args.len());
-            self.cast_among(&mut args[skipped..], scope)?;
-        }
-        implicit_casts::match_signature(function.as_ref(), &mut args, scope.schema())?;
-        Ok(Expr::ScalarFunction(ScalarFunction::new_udf(function, args)))
-    }
-
-    pub(super) fn with_casts(&self, planned: Expr, scope: &Scope<'_>) -> Result<Expr> {
-        match planned {
-            Expr::ScalarFunction(ScalarFunction { func, args }) => {
-                self.call_with_casts(func, args, scope)
-            }
-            other => Ok(other),
-        }
     }
 
     pub(super) fn undefined_function(&self, name: &str, call: &ast::Function) -> Interrupt {

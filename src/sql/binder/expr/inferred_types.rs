@@ -6,11 +6,14 @@
 use std::collections::VecDeque;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::logical_expr::{Expr, LogicalPlan, cast};
+use datafusion::common::DFSchema;
+use datafusion::common::tree_node::TreeNodeRewriter;
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, cast};
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 use datafusion::sql::sqlparser::ast;
 
 use crate::common::error::{Error, ErrorCode};
-use crate::optimizer::analyzer::coercion::check_operands;
+use crate::common::traverse::Traverse;
 use crate::sql::binder::plans::{column_at, contains};
 use crate::sql::binder::scope::{Input, Scope};
 use crate::sql::binder::{Binder, Interrupt, Result};
@@ -238,6 +241,19 @@ impl Binder<'_> {
             anchors: &self.anchors,
         }
     }
+}
+
+/// Checks that an operation accepts the types of its operands, after the casts that the analyzer adds.
+fn check_operands(operation: &Expr, schema: &DFSchema) -> datafusion::common::Result<()> {
+    let mut rewriter = TypeCoercionRewriter::new(schema);
+    let coerced = match operation {
+        // The operands reach the body of a lambda as its parameters.
+        Expr::HigherOrderFunction(_) => operation.clone().transform_up(|part| rewriter.f_up(part)),
+        _ => rewriter.f_up(operation.clone()),
+    };
+    // Asking for the type gives the clearer of the two errors.
+    let coerced = coerced.map_err(|error| operation.get_type(schema).err().unwrap_or(error))?;
+    coerced.data.get_type(schema).map(drop)
 }
 
 /// New types for some operands.

@@ -1,10 +1,12 @@
 //! Expressions. Each kind of syntax is dispatched to the module for its topic.
 //!
 //! A bound expression contains aggregates, window calls and `unnest` in place; the SELECT moves them
-//! into plan nodes. The casts that DataFusion's own coercion finds are left to the analyzer.
+//! into plan nodes. It has its final type: only the casts that a signature or an arithmetic operator
+//! declares are left to DataFusion's analyzer.
 
 mod access;
 mod aggregate;
+mod arguments;
 mod call;
 mod enums;
 pub(crate) mod inferred_types;
@@ -15,9 +17,10 @@ mod numbered_columns;
 mod operators;
 mod string_literals;
 mod subquery;
+pub(super) mod unify;
 mod window;
 
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::expr::SetQuantifier;
@@ -29,9 +32,12 @@ use super::scope::{Input, Outer, Scope};
 use super::{Binder, Interrupt, Result, recurse};
 use crate::common::error::Error;
 use crate::common::traverse::Traverse;
+use crate::functions::cast::common_type::Context;
 use crate::functions::cast::from_string::bytea_call;
+use crate::sql::types::explicit_casts::explicit_cast;
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
+use crate::sql::types::string_literals::far_timestamp_type;
 use crate::sql::types::{implicit_casts, type_names};
 
 pub(super) use self::aggregate::{OuterAggregate, is_count_of_rows};
@@ -74,9 +80,7 @@ impl Binder<'_> {
                 let (left, right) = (self.bind_expr(left, scope)?, self.bind_expr(right, scope)?);
                 self.apply_operator(left, op, right, scope)
             }
-            other => {
-                Ok(implicit_casts::with_final_type(self.bind_node(other, scope)?, scope.schema()))
-            }
+            other => self.bind_node(other, scope),
         })?;
         let mut has_parameter = false;
         expr.apply_children(|operand| {
@@ -92,6 +96,13 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> Result<Vec<Expr>> {
         exprs.into_iter().map(|expr| self.bind_expr(expr, scope)).collect()
+    }
+
+    /// Binds an operand whose operation does not accept dictionaries.
+    fn bind_decoded(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
+        let mut value = self.bind_expr(syntax, scope)?;
+        implicit_casts::decode(&mut value, scope.schema());
+        Ok(value)
     }
 
     /// Binds an expression that has no table of its own.
@@ -112,7 +123,7 @@ impl Binder<'_> {
 
     /// The condition of WHEN or FILTER, where the analyzer casts strings.
     fn bind_test(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
-        Ok(implicit_casts::to_condition(self.bind_expr(syntax, scope)?, scope.schema()))
+        Ok(implicit_casts::to_condition(self.bind_decoded(syntax, scope)?, scope.schema()))
     }
 
     fn bind_node(&mut self, syntax: &ast::Expr, scope: &Scope<'_>) -> Result<Expr> {
@@ -196,7 +207,8 @@ impl Binder<'_> {
         let target = type_names::plan_type(sql_type.clone(), self.state)?;
         let value = self.bind_expr(value, scope)?;
         let mut value = self.quote_json_leaves(value, sql_type, scope)?;
-        let target = implicit_casts::far_timestamp_type(&value, &target).unwrap_or(target);
+        let is_instant = matches!(target, DataType::Timestamp(_, Some(_)));
+        let target = far_timestamp_type(&value, &target).filter(|_| is_instant).unwrap_or(target);
         if !target.is_string()
             && !target.is_nested()
             && !target.is_binary()
@@ -214,15 +226,7 @@ impl Binder<'_> {
             let strings = if is_try { try_cast(value, target) } else { cast(value, target) };
             return Ok(logical.annotate(logical.convert(strings, is_try, self.state)?));
         }
-        if is_try {
-            return Ok(try_cast(value, target));
-        }
-        if let DataType::Timestamp(TimeUnit::Nanosecond, zone) = &target
-            && scope.type_of(&value)? == DataType::Int64
-        {
-            value = cast(value, DataType::Timestamp(TimeUnit::Second, zone.clone()));
-        }
-        Ok(cast(value, target))
+        Ok(explicit_cast(value, target, is_try, scope.schema())?)
     }
 
     fn bind_case(
@@ -236,20 +240,16 @@ impl Binder<'_> {
         let mut conditions = Vec::new();
         for ast::CaseWhen { condition, .. } in branches {
             conditions.push(match &operand {
-                Some(operand) => self.bind_compared(condition, operand, scope)?,
+                Some(_) => self.bind_expr(condition, scope)?,
                 None => self.bind_test(condition, scope)?,
             });
         }
         if let Some(operand) = &mut operand {
-            implicit_casts::unify_booleans_and_rows(
-                &mut Vec::from_iter(conditions.iter_mut().chain([operand])),
-                scope.schema(),
-            );
+            self.unify_compared([operand].into_iter().chain(&mut conditions), scope)?;
         }
         let mut results =
             self.bind_exprs(branches.iter().map(|branch| &branch.result).chain(otherwise), scope)?;
-        self.cast_among(&mut results, scope)?;
-        implicit_casts::type_number_literals(&mut results, scope.schema())?;
+        self.unify(&mut results, Context::Branches, "`CASE`", scope)?;
         let otherwise = results.pop_if(|_| otherwise.is_some()).map(Box::new);
         let branches = conditions.into_iter().map(Box::new).zip(results.into_iter().map(Box::new));
         Ok(Expr::Case(Case::new(operand.map(Box::new), branches.collect(), otherwise)))

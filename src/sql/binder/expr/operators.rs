@@ -1,23 +1,23 @@
 //! Operators and predicates.
 
-use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use chrono::NaiveDate;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::planner::{PlannerResult, RawBinaryExpr};
-use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, cast, lit};
+use datafusion::logical_expr::{Expr, Like, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::enums::comparable;
 use super::unsupported_syntax;
 use crate::common::error::Error;
-use crate::functions::annotation;
+use crate::functions::cast::common_type::Context;
+use crate::functions::cast::table::TypeClass;
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::operators::compares;
-use crate::optimizer::analyzer::coercion;
 use crate::sql::ast::build;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::types::implicit_casts::{self, string_literal};
-use crate::sql::types::logical::LogicalType;
-use crate::sql::types::type_names;
+use crate::sql::types::literal_precision::narrow_literal;
 
 impl Binder<'_> {
     pub(in crate::sql::binder) fn apply_operator(
@@ -27,19 +27,11 @@ impl Binder<'_> {
         mut right: Expr,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        if compares(op) {
-            left = self.cast_compared(left, &right, scope)?;
-            right = self.cast_compared(right, &left, scope)?;
-            // `flag = 1` has a form that scans can prune by.
-            if [&left, &right]
-                .iter()
-                .all(|side| side.as_literal().is_none_or(|own| !own.data_type().is_integer()))
-            {
-                implicit_casts::unify_booleans_and_rows(
-                    &mut [&mut left, &mut right],
-                    scope.schema(),
-                );
-            }
+        if compares(op) || *op == ast::BinaryOperator::Spaceship {
+            self.unify_compared([&mut left, &mut right], scope)?;
+        } else {
+            implicit_casts::decode(&mut left, scope.schema());
+            implicit_casts::decode(&mut right, scope.schema());
         }
         if compares(op) && !matches!(op, ast::BinaryOperator::Eq | ast::BinaryOperator::NotEq) {
             [left, right] = comparable([left, right], scope);
@@ -53,101 +45,58 @@ impl Binder<'_> {
         }
         let is_list = |operand: &Expr| scope.type_of(operand).is_ok_and(|own| own.is_list());
         if *op == ast::BinaryOperator::Plus && is_list(&right) && is_list(&left) {
-            return self.call_builtin("array_concat", vec![left, right]);
+            return self.with_casts(self.call_builtin("array_concat", vec![left, right])?, scope);
         }
         let is_arithmetic = plan_operator(op).is_ok_and(|op| op.is_numerical_operators());
         if is_arithmetic {
             implicit_casts::type_operand(&mut left, &right, scope.schema());
             implicit_casts::type_operand(&mut right, &left, scope.schema());
+            self.unify_arithmetic([&mut left, &mut right], op, scope)?;
         }
-        if *op == ast::BinaryOperator::Minus {
-            left = self.cast_subtracted(left, &right, scope);
-            right = self.cast_subtracted(right, &left, scope);
-        }
-        // The right operand is tested first, because the left one may be a long chain.
-        if is_arithmetic
-            && scope.type_of(&right).is_ok_and(|own| own.is_decimal() || own == DataType::Float32)
-            && [&right, &left]
-                .iter()
-                .any(|side| scope.type_of(side).is_ok_and(|own| own == DataType::Float32))
-        {
-            coercion::as_doubles(&mut [&mut left, &mut right], scope.schema());
-        }
+        let is_list_operator = matches!(op, ArrowAt | AtArrow | StringConcat);
         let raw = RawBinaryExpr { left, op: op.clone(), right };
-        Ok(
-            match self
-                .ask_planners(raw, |planner, raw| planner.plan_binary_op(raw, scope.schema()))?
-            {
-                PlannerResult::Planned(expr) => expr,
-                PlannerResult::Original(raw) => {
-                    binary_expr(raw.left, plan_operator(&raw.op)?, raw.right)
-                }
-            },
-        )
-    }
-
-    /// In a difference with a timestamp, a string literal that starts with a date is a timestamp.
-    fn cast_subtracted(&self, value: Expr, other: &Expr, scope: &Scope<'_>) -> Expr {
-        let has_date =
-            |text: &str| chrono::NaiveDate::parse_and_remainder(text, "%Y-%m-%d").is_ok();
-        if !string_literal(&value).is_some_and(has_date) {
-            return value;
-        }
-        let target = match scope.type_of(other) {
-            Ok(DataType::Timestamp(unit, None)) => {
-                Some(DataType::Timestamp(unit.max(TimeUnit::Microsecond), None))
+        match self.ask_planners(raw, |planner, raw| planner.plan_binary_op(raw, scope.schema()))? {
+            PlannerResult::Planned(Expr::ScalarFunction(mut call)) if is_list_operator => {
+                self.unify_with_items(call.func.name(), &mut call.args, scope)?;
+                Ok(Expr::ScalarFunction(call))
             }
-            // The literal is in the time zone of the session.
-            Ok(DataType::Timestamp(..)) => type_names::parse_type("TIMESTAMPTZ", self.state),
-            _ => None,
-        };
-        match target {
-            Some(target) => cast(value, target),
-            None => value,
+            PlannerResult::Planned(expr) => Ok(expr),
+            PlannerResult::Original(raw) => {
+                let mut operation = binary_expr(raw.left, plan_operator(&raw.op)?, raw.right);
+                narrow_literal(&mut operation, scope.schema());
+                Ok(operation)
+            }
         }
     }
 
-    /// Binds a value that is compared with `other`.
-    pub(super) fn bind_compared(
-        &mut self,
-        syntax: &ast::Expr,
-        other: &Expr,
-        scope: &Scope<'_>,
-    ) -> Result<Expr> {
-        let value = self.bind_expr(syntax, scope)?;
-        self.cast_compared(value, other, scope)
-    }
-
-    /// Gives a value the type of what it is compared with, where DataFusion would not.
-    pub(super) fn cast_compared(
+    /// The operations whose operands have one type: those of a decimal and a floating-point number,
+    /// and the difference of two points in time.
+    fn unify_arithmetic(
         &self,
-        value: Expr,
-        other: &Expr,
+        [left, right]: [&mut Expr; 2],
+        op: &ast::BinaryOperator,
         scope: &Scope<'_>,
-    ) -> Result<Expr> {
-        if let Some((_, [guess, _, _, text])) = annotation::parts(&value, annotation::GUESS) {
-            let is_string = scope.type_of(other).is_ok_and(|own| match own {
-                DataType::Dictionary(_, values) => values.is_string(),
-                own => own.is_string(),
-            });
-            let chosen = if is_string { text } else { guess };
-            return self.cast_compared(chosen.clone(), other, scope);
+    ) -> Result<()> {
+        use TypeClass::{Date, Decimal, Float, Timestamp, TimestampTz};
+        let class = |operand: &Expr| match string_literal(operand) {
+            Some(text) => NaiveDate::parse_and_remainder(text, "%Y-%m-%d").ok().map(|_| Date),
+            None => TypeClass::of(&scope.type_of(operand).ok()?),
+        };
+        // The right operand is tested first, because the left one may be a long chain.
+        let is_unified = match class(right) {
+            Some(Decimal) => class(left) == Some(Float),
+            Some(Float) => class(left) == Some(Decimal),
+            _ if *op != ast::BinaryOperator::Minus => false,
+            Some(Date) => matches!(class(left), Some(Timestamp | TimestampTz)),
+            Some(Timestamp | TimestampTz) => {
+                matches!(class(left), Some(Date | Timestamp | TimestampTz))
+            }
+            _ => false,
+        };
+        match is_unified {
+            true => self.unify([left, right], Context::Arguments, &format!("`{op}`"), scope),
+            false => Ok(()),
         }
-        if let Some(elapsed) = implicit_casts::elapsed_time(&value, scope.schema())
-            && matches!(scope.type_of(other), Ok(DataType::Interval(_)))
-        {
-            return Ok(elapsed);
-        }
-        if string_literal(&value).is_none() {
-            return Ok(value);
-        }
-        if scope.logical_type_of(other) == Some(LogicalType::Uuid) {
-            return Ok(LogicalType::Uuid.convert(value, false, self.state)?);
-        }
-        Ok(match scope.type_of(other) {
-            Ok(DataType::Duration(_)) => cast(value, implicit_casts::INTERVAL),
-            _ => self.cast_beside(value, other, true, scope)?,
-        })
     }
 
     pub(super) fn bind_unary(
@@ -160,7 +109,7 @@ impl Binder<'_> {
         let operand = if op == Not {
             self.bind_condition(operand, scope)?
         } else {
-            self.bind_expr(operand, scope)?
+            self.bind_decoded(operand, scope)?
         };
         let own = scope.type_of(&operand)?;
         let has_sign = own.is_numeric()
@@ -172,7 +121,7 @@ impl Binder<'_> {
                     | DataType::Timestamp(..)
             );
         match op {
-            Not if matches!(own, DataType::Boolean | DataType::Null | DataType::Dictionary(..)) => {
+            Not if matches!(own, DataType::Boolean | DataType::Null) => {
                 Ok(Expr::Not(Box::new(operand)))
             }
             Not => Err(wrong_argument_type("NOT", "a BOOLEAN", &own)
@@ -210,31 +159,25 @@ impl Binder<'_> {
                 } else {
                     Operator::IsNotDistinctFrom
                 };
-                let left = self.bind_expr(left, scope)?;
-                let right = self.bind_compared(right, &left, scope)?;
-                binary_expr(self.cast_compared(left, &right, scope)?, op, right)
+                let (mut left, mut right) =
+                    (self.bind_expr(left, scope)?, self.bind_expr(right, scope)?);
+                self.unify_compared([&mut left, &mut right], scope)?;
+                binary_expr(left, op, right)
             }
             Sql::Between { expr, negated, low, high } => {
-                let value = self.bind_expr(expr, scope)?;
-                let (low, high) = (
-                    self.bind_compared(low, &value, scope)?,
-                    self.bind_compared(high, &value, scope)?,
-                );
-                let [value, low, high] = comparable([value, low, high], scope);
+                let mut operands = [
+                    self.bind_expr(expr, scope)?,
+                    self.bind_expr(low, scope)?,
+                    self.bind_expr(high, scope)?,
+                ];
+                self.unify_compared(&mut operands, scope)?;
+                let [value, low, high] = comparable(operands, scope);
                 if *negated { value.not_between(low, high) } else { value.between(low, high) }
             }
             Sql::InList { expr, list, negated } => {
                 let mut value = self.bind_expr(expr, scope)?;
-                let mut list: Vec<Expr> = list
-                    .iter()
-                    .map(|item| self.bind_compared(item, &value, scope))
-                    .collect::<Result<_>>()?;
-                if scope.type_of(&value).is_ok_and(|own| own.is_nested()) {
-                    implicit_casts::unify_booleans_and_rows(
-                        &mut Vec::from_iter(list.iter_mut().chain([&mut value])),
-                        scope.schema(),
-                    );
-                }
+                let mut list = self.bind_exprs(list, scope)?;
+                self.unify_compared([&mut value].into_iter().chain(&mut list), scope)?;
                 value.in_list(list, *negated)
             }
             Sql::Like { negated, any: false, expr, pattern, escape_char }

@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::ast::BinaryOperator;
 use crate::common::error::Error;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
-use crate::sql::types::implicit_casts::{is_null_literal, string_literal, type_operand};
+use crate::sql::types::implicit_casts::string_literal;
 use crate::sql::types::postgres_literals::{array_elements, read_bytea};
 
 impl Binder<'_> {
@@ -29,22 +29,11 @@ impl Binder<'_> {
         })
     }
 
-    /// [`Self::cast_beside`] for the literals among values that need one type.
-    pub(super) fn cast_among(&self, values: &mut [Expr], scope: &Scope<'_>) -> Result<()> {
-        let has_type = |value: &Expr| string_literal(value).is_none() && !is_null_literal(value);
-        let Some(typed) = values.iter().position(has_type) else { return Ok(()) };
-        for idx in (0..values.len()).filter(|idx| *idx != typed) {
-            let value = std::mem::take(&mut values[idx]);
-            values[idx] = self.cast_beside(value, &values[typed], true, scope)?;
-        }
-        Ok(())
-    }
-
     /// `value op ANY ('{..}')`, or ALL. Each element is compared as a literal of its own, because a
     /// cast to the type of the value could round it.
     pub(super) fn compare_with_elements(
         &self,
-        value: Expr,
+        mut value: Expr,
         op: &BinaryOperator,
         is_all: bool,
         array: &str,
@@ -58,17 +47,10 @@ impl Binder<'_> {
             let test = value.is_null();
             return Ok(if is_all { test.or(lit(true)) } else { test.and(lit(false)) });
         }
-        let is_decimal = scope.type_of(&value).is_ok_and(|own| own.is_decimal());
-        let elements = elements.into_iter().map(|text| {
-            let mut element = text.map_or(lit(ScalarValue::Null), lit);
-            if is_decimal {
-                type_operand(&mut element, &value, scope.schema());
-            }
-            element
-        });
+        let elements = elements.into_iter().map(|text| text.map_or(lit(ScalarValue::Null), lit));
         if matches!((op, is_all), (BinaryOperator::Eq, false) | (BinaryOperator::NotEq, true)) {
-            let list = elements.map(|element| self.cast_compared(element, &value, scope));
-            let list = list.collect::<Result<_>>()?;
+            let mut list: Vec<Expr> = elements.collect();
+            self.unify_compared([&mut value].into_iter().chain(&mut list), scope)?;
             return Ok(value.in_list(list, is_all));
         }
         // `true IN (..)` and `false NOT IN (..)` are OR and AND without a deep tree.

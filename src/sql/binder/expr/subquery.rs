@@ -2,26 +2,28 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::Subquery;
 use datafusion::logical_expr::expr::{
     AggregateFunction, Exists, InSubquery, SetComparison, SetQuantifier,
 };
-use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_expr, cast, lit};
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::enums::comparable;
 use super::operators::plan_operator;
+use super::unify::Operand;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
+use crate::functions::cast::common_type::Context;
 use crate::functions::operators::compares;
 use crate::sql::ast::inspect::{arguments, positional};
 use crate::sql::binder::plans::{as_subquery, column_at, project};
 use crate::sql::binder::relation::Relation;
 use crate::sql::binder::scope::Scope;
+use crate::sql::binder::set_operation::{field_names, project_as};
 use crate::sql::binder::{Binder, Result};
 use crate::sql::parser::markers::{LISTED, marker_args};
 use crate::sql::types::implicit_casts::string_literal;
@@ -34,11 +36,23 @@ impl Binder<'_> {
         Ok(rows)
     }
 
-    /// The subquery of IN, ANY or ALL. It is read again to tell false from NULL, so a volatile one is
-    /// computed once.
-    fn bind_members(&mut self, query: &ast::Query, scope: &Scope<'_>) -> Result<Subquery> {
-        let rows = self.bind_column_subquery(query, scope)?.into_rows()?;
-        Ok(as_subquery(self.mark_if_volatile(rows)?))
+    /// The subquery of IN, ANY or ALL, and the value, with one type. The subquery is read again to
+    /// tell false from NULL, so a volatile one is computed once.
+    fn bind_members(
+        &mut self,
+        value: Expr,
+        query: &ast::Query,
+        scope: &Scope<'_>,
+    ) -> Result<(Box<Expr>, Subquery)> {
+        let rows = self.bind_column_subquery(query, scope)?;
+        let logical_type = rows.columns[0].logical_type.clone();
+        let rows = rows.into_rows()?;
+        let mut operands = [Operand::new(value, scope), Operand::column(&rows, 0, logical_type)];
+        self.unify_operands(&mut operands, Context::Comparison, "")?;
+        let [value, member] = operands.map(|operand| operand.value);
+        let names = field_names(&rows);
+        let rows = project_as(rows, vec![member], &names)?;
+        Ok((Box::new(value), as_subquery(self.mark_if_volatile(rows)?)))
     }
 
     pub(super) fn bind_scalar_subquery(
@@ -69,8 +83,8 @@ impl Binder<'_> {
         negated: bool,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let expr = Box::new(self.bind_expr(value, scope)?);
-        let subquery = self.bind_members(query, scope)?;
+        let value = self.bind_expr(value, scope)?;
+        let (expr, subquery) = self.bind_members(value, query, scope)?;
         Ok(Expr::InSubquery(InSubquery { expr, subquery, negated }))
     }
 
@@ -130,13 +144,8 @@ impl Binder<'_> {
             .ok_or_else(|| Error::unsupported(format!("`{op}` with ANY or ALL")))?;
         let value = self.bind_expr(value, scope)?;
         if let ast::Expr::Subquery(query) = set {
-            let rows = self.bind_members(query, scope)?;
-            return Ok(Expr::SetComparison(SetComparison::new(
-                Box::new(value),
-                rows,
-                operator,
-                quantifier,
-            )));
+            let (value, rows) = self.bind_members(value, query, scope)?;
+            return Ok(Expr::SetComparison(SetComparison::new(value, rows, operator, quantifier)));
         }
         // ALL holds if the opposite comparison holds for no element.
         let is_all = quantifier == SetQuantifier::All;
@@ -165,19 +174,11 @@ impl Binder<'_> {
         list: Expr,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let [value, list] = if matches!(op, Operator::Eq | Operator::NotEq) {
-            [value, list]
-        } else {
-            comparable([value, list], scope)
-        };
-        // A list and a column can hold BLOB values in different layouts.
-        let value = match (scope.type_of(&value), scope.type_of(&list)) {
-            (Ok(DataType::BinaryView), Ok(DataType::List(item)))
-                if *item.data_type() == DataType::Binary =>
-            {
-                cast(value, DataType::Binary)
-            }
-            _ => value,
+        let mut operands = [list, value];
+        self.unify_with_items("array_has", &mut operands, scope)?;
+        let [list, value] = match op {
+            Operator::Eq | Operator::NotEq => operands,
+            _ => comparable(operands, scope),
         };
         let of_list = |function: &str| self.call_builtin(function, vec![list.clone()]);
         let compare = |extreme: &str| -> Result<Expr> {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::{
@@ -20,6 +20,7 @@ use crate::sql::binder::plans::{contains, is_unnest, is_window};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::windows::default_frame;
 use crate::sql::binder::{Binder, Result};
+use crate::sql::types::assignment::check_assignment;
 use crate::sql::types::implicit_casts;
 
 impl Binder<'_> {
@@ -55,13 +56,15 @@ impl Binder<'_> {
             }
             (None, Some(function)) => {
                 let mut args = self.bind_arguments(call, function.signature(), scope)?;
-                // DataFusion would truncate a default with a fraction.
                 if let ("lag" | "lead" | non_reversible::LAG, [value, _, default]) =
                     (name, &mut args[..])
-                    && scope.type_of(default)?.is_decimal()
-                    && scope.type_of(value)?.is_integer()
                 {
-                    *default = cast(default.clone(), scope.type_of(value)?);
+                    let (own, target) = (scope.type_of(default)?, scope.type_of(value)?);
+                    check_assignment(&own, &Field::new(name, target.clone(), true))?;
+                    // DataFusion would truncate a fraction, and ignore the time zone.
+                    if own != target && !own.is_null() && !target.is_null() {
+                        *default = cast(default.clone(), target);
+                    }
                 }
                 WindowFunction::new(Arc::clone(function), args)
             }

@@ -2,49 +2,26 @@
 //! that it is written with.
 //!
 //! DataFusion coerces every BIGINT to DECIMAL(20,0). Then `price * (1 - discount)` could exceed 38
-//! digits, and every row would need an overflow check. Runs before type coercion.
+//! digits, and every row would need an overflow check.
 
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
-use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, lit};
 
-use crate::optimizer::rule::ExprRule;
-
-/// The rule.
-pub(crate) const RULE: ExprRule = ExprRule {
-    name: "literal_precision",
-    is_wanted: is_sum_with_literal,
-    change: |expr, schema| Ok(narrow_literal(expr, schema)),
-};
-
-fn is_sum_with_literal(expr: &Expr) -> bool {
-    let is_literal = |expr: &Expr| matches!(expr, Expr::Literal(ScalarValue::Int64(Some(_)), _));
-    matches!(expr, Expr::BinaryExpr(BinaryExpr { left, right, op })
-        if matches!(op, Operator::Plus | Operator::Minus | Operator::Multiply)
-            && (is_literal(left) || is_literal(right)))
-}
-
-fn narrow_literal(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
-    if let Expr::BinaryExpr(BinaryExpr { left, op, right }) = &mut expr {
-        let other = match (left.as_ref(), right.as_ref()) {
-            (Expr::Literal(ScalarValue::Int64(Some(value)), _), other) => {
-                Some((true, *value, other))
-            }
-            (other, Expr::Literal(ScalarValue::Int64(Some(value)), _)) => {
-                Some((false, *value, other))
-            }
-            _ => None,
-        };
-        let decimal = other.and_then(|(is_left, value, other)| {
-            Some((is_left, decimal(value, *op, &other.get_type(schema).ok()?)?))
-        });
-        if let Some((is_left, decimal)) = decimal {
-            **(if is_left { left } else { right }) = lit(decimal);
-            return Transformed::yes(expr);
-        }
+/// Narrows the literal in a sum, a difference or a product.
+pub(crate) fn narrow_literal(operation: &mut Expr, schema: &DFSchema) {
+    let Expr::BinaryExpr(BinaryExpr { left, op, right }) = operation else { return };
+    let (literal, other) = match left.as_literal() {
+        Some(ScalarValue::Int64(_)) => (left, right),
+        _ => (right, left),
+    };
+    if let Some(ScalarValue::Int64(Some(value))) = literal.as_literal()
+        && matches!(op, Operator::Plus | Operator::Minus | Operator::Multiply)
+        && let Ok(beside) = other.get_type(schema)
+        && let Some(narrow) = decimal(*value, *op, &beside)
+    {
+        **literal = lit(narrow);
     }
-    Transformed::no(expr)
 }
 
 /// The number as a decimal that fits beside another one. Sums want the same scale: then nothing is multiplied first.

@@ -1,0 +1,159 @@
+//! The common type of two types: the one that values get when they are compared, or end up in one
+//! column or list. The [table of casts](super::table) chooses its class, and this file its width,
+//! unit, zone and fields.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{
+    DECIMAL128_MAX_PRECISION, DataType, FieldRef, Fields, IntervalUnit, TimeUnit,
+};
+use datafusion::logical_expr::binary::binary_numeric_coercion;
+
+use super::nested::is_unnamed;
+use super::table::{CastLevel, TypeClass, decoded};
+use crate::formats::convert::{find_field, list_item};
+
+/// Why values need one type. It matters only where a string meets another type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Context {
+    /// They are compared. A string is read as the other type, with room for its digits.
+    Comparison,
+    /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A string
+    /// is read as the other type.
+    Arguments,
+    /// They are branches of CASE or of a set operation. Numbers and booleans become strings.
+    Branches,
+}
+
+/// A DOUBLE tells apart all decimals with this many digits.
+const DOUBLE_DIGITS: u8 = 15;
+
+pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -> Option<DataType> {
+    if left == right || right.is_null() {
+        return Some(left.clone());
+    } else if left.is_null() {
+        return Some(right.clone());
+    }
+    let (left, right) = (decoded(left), decoded(right));
+    let (own, other) = (TypeClass::of(left)?, TypeClass::of(right)?);
+    let is_implicit = |from: TypeClass, to| from.cast_to(to) == Some(CastLevel::Implicit);
+    // From here on, the common type has the class of `left`.
+    let (class, left, right) = match (is_implicit(other, own), is_implicit(own, other)) {
+        (true, _) => (own, left, right),
+        (_, true) => (other, right, left),
+        _ => return None,
+    };
+    Some(match class {
+        _ if left == right => left.clone(),
+        TypeClass::String => DataType::Utf8View,
+        _ if right.is_string() => beside_string(left, context),
+        _ if *right == DataType::Boolean => left.clone(),
+        // DataFusion would choose DECIMAL(30,15), which holds neither 1e-20 nor 1e30.
+        TypeClass::Float if right.is_decimal() => DataType::Float64,
+        TypeClass::Boolean | TypeClass::Integer | TypeClass::Decimal | TypeClass::Float => {
+            binary_numeric_coercion(&with_128_bits(left), &with_128_bits(right))?
+        }
+        TypeClass::Blob => DataType::BinaryView,
+        TypeClass::Date => DataType::Date64,
+        TypeClass::Time => DataType::Time64(TimeUnit::Nanosecond),
+        TypeClass::Interval => DataType::Interval(IntervalUnit::MonthDayNano),
+        TypeClass::Timestamp | TypeClass::TimestampTz => match (left, right) {
+            (DataType::Timestamp(unit, zone), DataType::Timestamp(other, _)) => {
+                DataType::Timestamp(*unit.max(other), zone.clone())
+            }
+            _ => left.clone(),
+        },
+        TypeClass::List => common_list(left, right, context)?,
+        TypeClass::Struct | TypeClass::Map => match (left, right) {
+            (DataType::Struct(left), DataType::Struct(right)) => {
+                DataType::Struct(merge_fields(left, right, context)?)
+            }
+            // Writers give different names to the keys and the values.
+            (DataType::Map(entries, _), DataType::Map(others, _))
+                if let (DataType::Struct(left), DataType::Struct(right)) =
+                    (entries.data_type(), others.data_type()) =>
+            {
+                let fields = DataType::Struct(merge_by_position(left, right, context)?);
+                DataType::Map(Arc::new(entries.as_ref().clone().with_data_type(fields)), false)
+            }
+            _ => return None,
+        },
+    })
+}
+
+/// The common type of a string and another type.
+fn beside_string(other: &DataType, context: Context) -> DataType {
+    match (with_128_bits(other), context) {
+        (own, Context::Branches) if own.is_numeric() || own == DataType::Boolean => {
+            DataType::Utf8View
+        }
+        (DataType::Decimal128(..=DOUBLE_DIGITS, _), Context::Comparison) => DataType::Float64,
+        (DataType::Decimal128(precision, scale), Context::Comparison) => {
+            let spare = (DECIMAL128_MAX_PRECISION - precision).cast_signed();
+            DataType::Decimal128(DECIMAL128_MAX_PRECISION, scale + spare / 2)
+        }
+        (DataType::Timestamp(unit, zone), _) => {
+            DataType::Timestamp(unit.max(TimeUnit::Microsecond), zone)
+        }
+        (DataType::Time32(_), _) => DataType::Time64(TimeUnit::Nanosecond),
+        (DataType::Interval(_) | DataType::Duration(_), _) => {
+            DataType::Interval(IntervalUnit::MonthDayNano)
+        }
+        (DataType::FixedSizeBinary(_), _) => DataType::BinaryView,
+        (own, _) => own,
+    }
+}
+
+/// DataFusion has no common type for a narrow decimal and a wide integer.
+fn with_128_bits(number: &DataType) -> DataType {
+    match number {
+        DataType::Decimal32(precision, scale) | DataType::Decimal64(precision, scale) => {
+            DataType::Decimal128(*precision, *scale)
+        }
+        other => other.clone(),
+    }
+}
+
+fn common_list(left: &DataType, right: &DataType, context: Context) -> Option<DataType> {
+    let item = common_field(list_item(left)?, list_item(right)?, context)?;
+    Some(match (left, right) {
+        (DataType::FixedSizeList(_, len), DataType::FixedSizeList(_, other)) if len == other => {
+            DataType::FixedSizeList(item, *len)
+        }
+        (DataType::LargeList(_), _) | (_, DataType::LargeList(_)) => DataType::LargeList(item),
+        _ => DataType::List(item),
+    })
+}
+
+/// The fields of the left struct, followed by those that only the right one has. A row without field
+/// names takes the names of the other struct.
+fn merge_fields(left: &Fields, right: &Fields, context: Context) -> Option<Fields> {
+    let partners: Vec<_> = left.iter().map(|own| find_field(right, own.name(), left)).collect();
+    match (is_unnamed(left), is_unnamed(right)) {
+        (true, false) if partners.iter().all(Option::is_none) => {
+            return merge_by_position(right, left, context);
+        }
+        (is_row, true) if is_row || partners.iter().all(Option::is_none) => {
+            return merge_by_position(left, right, context);
+        }
+        _ => {}
+    }
+    let optional = |field: &FieldRef| Arc::new(field.as_ref().clone().with_nullable(true));
+    let shared = left.iter().zip(&partners).map(|(own, partner)| match partner {
+        Some(position) => common_field(own, &right[*position], context),
+        None => Some(optional(own)),
+    });
+    let added = (0..right.len()).filter(|position| !partners.contains(&Some(*position)));
+    shared.chain(added.map(|position| Some(optional(&right[position])))).collect()
+}
+
+fn merge_by_position(named: &Fields, other: &Fields, context: Context) -> Option<Fields> {
+    let pairs = (named.len() == other.len()).then(|| named.iter().zip(other.iter()))?;
+    pairs.map(|(named, other)| common_field(named, other, context)).collect()
+}
+
+fn common_field(named: &FieldRef, other: &FieldRef, context: Context) -> Option<FieldRef> {
+    let data_type = common_type(named.data_type(), other.data_type(), context)?;
+    let is_nullable = named.is_nullable() || other.is_nullable();
+    Some(Arc::new(named.as_ref().clone().with_data_type(data_type).with_nullable(is_nullable)))
+}

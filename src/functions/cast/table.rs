@@ -1,0 +1,209 @@
+//! The table of casts: whether a value of one type may become another implicitly, in an assignment,
+//! or only by CAST. The common type of several values is one to which all of them cast implicitly.
+//!
+//! The table is about SQL types, so dictionaries, views, widths and units do not appear in it.
+
+use datafusion::arrow::compute::can_cast_types;
+use datafusion::arrow::datatypes::DataType;
+
+use crate::formats::convert::list_item;
+use crate::formats::text::nested::entry_types;
+
+/// Where a cast may happen. Each level includes the places of the following ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum CastLevel {
+    Implicit,
+    Assignment,
+    Explicit,
+}
+
+/// A SQL type without its parameters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TypeClass {
+    Boolean,
+    Integer,
+    Decimal,
+    Float,
+    String,
+    Blob,
+    Date,
+    Time,
+    Timestamp,
+    TimestampTz,
+    Interval,
+    List,
+    Struct,
+    Map,
+}
+
+impl TypeClass {
+    /// `None` for NULL and for Arrow's unions.
+    pub(crate) fn of(data_type: &DataType) -> Option<Self> {
+        Some(match decoded(data_type) {
+            DataType::Boolean => Self::Boolean,
+            own if own.is_integer() => Self::Integer,
+            own if own.is_decimal() => Self::Decimal,
+            own if own.is_floating() => Self::Float,
+            own if own.is_string() => Self::String,
+            own if own.is_binary() => Self::Blob,
+            DataType::Date32 | DataType::Date64 => Self::Date,
+            DataType::Time32(_) | DataType::Time64(_) => Self::Time,
+            DataType::Timestamp(_, None) => Self::Timestamp,
+            DataType::Timestamp(_, Some(_)) => Self::TimestampTz,
+            DataType::Interval(_) | DataType::Duration(_) => Self::Interval,
+            DataType::Struct(_) => Self::Struct,
+            DataType::Map(..) => Self::Map,
+            own => return list_item(own).map(|_| Self::List),
+        })
+    }
+
+    pub(crate) fn is_number(self) -> bool {
+        matches!(self, Self::Integer | Self::Decimal | Self::Float)
+    }
+
+    pub(crate) fn is_temporal(self) -> bool {
+        use TypeClass::{Date, Interval, Time, Timestamp, TimestampTz};
+        matches!(self, Date | Time | Timestamp | TimestampTz | Interval)
+    }
+
+    pub(crate) fn is_nested(self) -> bool {
+        matches!(self, Self::List | Self::Struct | Self::Map)
+    }
+
+    /// The table itself. Between nested types, the casts of their elements count too.
+    pub(crate) fn cast_to(self, target: Self) -> Option<CastLevel> {
+        use CastLevel::{Assignment, Explicit, Implicit};
+        use TypeClass::{
+            Blob, Boolean, Date, Decimal, Float, Integer, Interval, List, Map, String, Struct,
+            Time, Timestamp, TimestampTz,
+        };
+        Some(match (self, target) {
+            _ if self == target => Implicit,
+            (Boolean, Integer) | (Integer, Decimal | Float) | (Decimal, Float) => Implicit,
+            (Date, Timestamp | TimestampTz) | (Timestamp, TimestampTz) => Implicit,
+            (String, _) if !target.is_nested() => Implicit,
+            (String, _) | (_, String) => Assignment,
+            (Boolean | Integer | Decimal | Float, Boolean | Integer | Decimal | Float) => {
+                Assignment
+            }
+            (Timestamp | TimestampTz, Date | Time | Timestamp) | (Time, Interval) => Assignment,
+            (Struct, Map) => Assignment,
+            // A list with one item.
+            (_, List) if !self.is_nested() => Assignment,
+            // These expose how values are stored: days, microseconds or bytes.
+            (Integer, Date | Time | Blob) | (Date | Time, Integer) => Explicit,
+            (Integer | Decimal | Float, Timestamp | TimestampTz) => Explicit,
+            (Timestamp | TimestampTz, Integer | Decimal | Float) => Explicit,
+            _ => return None,
+        })
+    }
+}
+
+/// The type of the values of a dictionary or of a run-end encoded array.
+pub(crate) fn decoded(data_type: &DataType) -> &DataType {
+    match data_type {
+        DataType::Dictionary(_, values) => decoded(values),
+        DataType::RunEndEncoded(_, values) => decoded(values.data_type()),
+        plain => plain,
+    }
+}
+
+/// Where a cast may happen, or `None` if there is no such cast. A narrower type of the same class,
+/// which may reject or round a value, is not told from a wider one.
+pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLevel> {
+    let (source, target) = (decoded(source), decoded(target));
+    let (Some(from), Some(to)) = (TypeClass::of(source), TypeClass::of(target)) else {
+        return Some(CastLevel::Implicit);
+    };
+    let Some(level) = from.cast_to(to) else {
+        // Arrow has more casts for some layouts, such as from a duration to a number.
+        return can_cast_types(source, target).then_some(CastLevel::Explicit);
+    };
+    let mut elements = element_pairs(source, target).into_iter();
+    elements.try_fold(level, |level, (from, to)| Some(level.max(cast_level(from, to)?)))
+}
+
+/// The type by way of which a cast of the table goes if Arrow has no direct one.
+pub(crate) fn intermediate_type(source: &DataType, target: &DataType) -> Option<DataType> {
+    use TypeClass::{Boolean, Date, Decimal, Integer, Time};
+    let step = match (TypeClass::of(source)?, TypeClass::of(target)?) {
+        (Decimal, Boolean) => DataType::Float64,
+        (Boolean, Decimal) | (Integer, Date | Time) | (Date | Time, Integer) => DataType::Int64,
+        _ => return None,
+    };
+    (step != *source && step != *target && !can_cast_types(source, target)).then_some(step)
+}
+
+/// The types that a cast to a nested type converts, each with its target.
+pub(crate) fn element_pairs<'a>(
+    source: &'a DataType,
+    target: &'a DataType,
+) -> Vec<(&'a DataType, &'a DataType)> {
+    match (source, target) {
+        (DataType::Struct(from), DataType::Struct(to)) => {
+            let positions = super::nested::match_fields(from, to).unwrap_or_default();
+            let pairs = positions.into_iter().zip(to.iter());
+            pairs.filter_map(|(at, to)| Some((from[at?].data_type(), to.data_type()))).collect()
+        }
+        (DataType::Struct(fields), _) if let Ok((_, value)) = entry_types(target) => {
+            fields.iter().map(|field| (field.data_type(), value)).collect()
+        }
+        (DataType::Map(..), DataType::Map(..))
+            if let (Ok(from), Ok(to)) = (entry_types(source), entry_types(target)) =>
+        {
+            vec![(from.0, to.0), (from.1, to.1)]
+        }
+        _ if source.is_string() => Vec::new(),
+        _ => {
+            let from = list_item(source).map_or(source, |item| item.data_type());
+            Vec::from_iter(list_item(target).map(|item| (from, item.data_type())))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::generated_docs::{check_section, table};
+
+    const CLASSES: [(TypeClass, &str); 14] = [
+        (TypeClass::Boolean, "`BOOLEAN`"),
+        (TypeClass::Integer, "Integers"),
+        (TypeClass::Decimal, "`DECIMAL`"),
+        (TypeClass::Float, "`REAL` and `DOUBLE`"),
+        (TypeClass::String, "`VARCHAR`"),
+        (TypeClass::Blob, "`BLOB`"),
+        (TypeClass::Date, "`DATE`"),
+        (TypeClass::Time, "`TIME`"),
+        (TypeClass::Timestamp, "`TIMESTAMP`"),
+        (TypeClass::TimestampTz, "`TIMESTAMPTZ`"),
+        (TypeClass::Interval, "`INTERVAL`"),
+        (TypeClass::List, "Lists"),
+        (TypeClass::Struct, "Structs"),
+        (TypeClass::Map, "Maps"),
+    ];
+
+    #[test]
+    fn the_manual_is_current() {
+        let targets = |source: TypeClass, level: CastLevel| {
+            let found = CLASSES
+                .iter()
+                .filter(|(target, _)| *target != source && source.cast_to(*target) == Some(level));
+            let name = |(_, name): &(TypeClass, &str)| match name.starts_with('`') {
+                true => name.to_string(),
+                false => name.to_lowercase(),
+            };
+            found.map(name).collect::<Vec<_>>().join(", ")
+        };
+        let rows = CLASSES.map(|(source, name)| {
+            [
+                name.to_string(),
+                targets(source, CastLevel::Implicit),
+                targets(source, CastLevel::Assignment),
+                targets(source, CastLevel::Explicit),
+            ]
+        });
+        let header = ["From", "Implicitly", "Also in an assignment", "Only with `CAST`"];
+        check_section("docs/types.md", "casts", &table(header, rows));
+    }
+}

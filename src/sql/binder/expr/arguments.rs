@@ -1,0 +1,115 @@
+//! The implicit casts of the arguments of a function.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::execution::FunctionRegistry;
+use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::{Expr, ScalarUDF, cast};
+
+use super::unify::Operand;
+use crate::common::time_zone::is_utc;
+use crate::functions::cast::common_type::Context;
+use crate::functions::datetime;
+use crate::functions::registry::{Parameter, Property, generic_parameters, has_property};
+use crate::sql::binder::scope::Scope;
+use crate::sql::binder::{Binder, Result};
+use crate::sql::types::implicit_casts;
+
+impl Binder<'_> {
+    /// A call, with the implicit casts that its signature needs.
+    pub(in crate::sql::binder) fn call_with_casts(
+        &self,
+        mut function: Arc<ScalarUDF>,
+        mut args: Vec<Expr>,
+        scope: &Scope<'_>,
+    ) -> Result<Expr> {
+        let name = function.name();
+        if name == "nvl" && args.len() == 2 {
+            // Unlike `coalesce`, it accepts a label beside numbers.
+            self.unify(&mut args, Context::Branches, "`nvl`", scope)?;
+            function = self.state.udf("coalesce")?;
+        } else if name == "make_array" {
+            self.unify(&mut args, Context::Arguments, "the list", scope)?;
+        } else if has_property(name, Property::UnifiesArguments) {
+            self.unify(&mut args, Context::Arguments, &format!("`{name}`"), scope)?;
+        } else {
+            self.unify_with_items(name, &mut args, scope)?;
+        }
+        implicit_casts::match_signature(function.as_ref(), &mut args, scope.schema())?;
+        Ok(self.in_session_zone(ScalarFunction::new_udf(function, args), scope))
+    }
+
+    pub(super) fn with_casts(&self, planned: Expr, scope: &Scope<'_>) -> Result<Expr> {
+        match planned {
+            Expr::ScalarFunction(ScalarFunction { func, mut args }) => {
+                implicit_casts::decode_arguments(func.name(), &mut args, scope.schema());
+                self.call_with_casts(func, args, scope)
+            }
+            other => Ok(other),
+        }
+    }
+
+    /// Gives one type to the items of the lists of a call and to the arguments that stand for items.
+    pub(in crate::sql::binder) fn unify_with_items(
+        &self,
+        name: &str,
+        args: &mut [Expr],
+        scope: &Scope<'_>,
+    ) -> Result<()> {
+        let parameters = generic_parameters(name).zip(args.iter()).enumerate();
+        let (positions, mut operands): (Vec<usize>, Vec<Operand>) = parameters
+            .filter_map(|(position, (parameter, arg))| match parameter {
+                Parameter::List => Some((position, Operand::items(arg.clone(), scope))),
+                Parameter::Item => Some((position, Operand::new(arg.clone(), scope))),
+                Parameter::Other => None,
+            })
+            .unzip();
+        // Lists of different depths can be concatenated.
+        let is_list = |operand: &Operand| operand.data_type.is_list();
+        if name == "array_concat" && operands.iter().any(is_list) && !operands.iter().all(is_list) {
+            return Ok(());
+        }
+        let context = match has_property(name, Property::SearchesList) {
+            true => Context::Comparison,
+            false => Context::Arguments,
+        };
+        if operands.len() > 1 {
+            self.unify_operands(&mut operands, context, &format!("`{name}`"))?;
+            positions.into_iter().zip(operands).for_each(|(at, operand)| args[at] = operand.value);
+        }
+        Ok(())
+    }
+
+    /// The functions that make an instant in a given zone. Like any TIMESTAMPTZ, their result is seen
+    /// in the session time zone.
+    fn in_session_zone(&self, mut call: ScalarFunction, scope: &Scope<'_>) -> Expr {
+        let is_instant =
+            |expr: &Expr| matches!(scope.type_of(expr), Ok(DataType::Timestamp(_, Some(_))));
+        let call = match (call.func.name(), &call.args[..]) {
+            // `time_bucket` casts its origin to TIMESTAMP, which `date_bin` takes for UTC.
+            ("date_bin", [_, time, Expr::Cast(origin)])
+                if is_instant(time)
+                    && is_instant(&origin.expr)
+                    && let Ok(time_type) = scope.type_of(time) =>
+            {
+                call.args[2] = cast(origin.expr.as_ref().clone(), time_type);
+                return Expr::ScalarFunction(call);
+            }
+            ("at_time_zone", [_, zone]) if zone.as_literal().is_none() => {
+                datetime::at_row_zone().call(call.args)
+            }
+            ("at_time_zone" | "strptime" | "try_strptime", _) => Expr::ScalarFunction(call),
+            _ => return Expr::ScalarFunction(call),
+        };
+        let zone = self.time_zone();
+        match scope.type_of(&call) {
+            Ok(DataType::Timestamp(unit, Some(own)))
+                if *own != *zone && !(is_utc(&own) && is_utc(zone)) =>
+            {
+                cast(call, DataType::Timestamp(unit, Some(zone.into())))
+            }
+            _ => call,
+        }
+    }
+}

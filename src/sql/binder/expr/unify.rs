@@ -1,0 +1,360 @@
+//! Unification: casts values to their common type. Comparisons, CASE, `coalesce`, lists, VALUES and
+//! set operations all come here, so that a pair of types means the same in each of them.
+//!
+//! [`common_type`] knows only Arrow types. This file adds literals and logical types.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{Expr, LogicalPlan, lit};
+
+use crate::common::error::{Error, ErrorCode};
+use crate::common::nested_types::map_scalar_types;
+use crate::common::sql_type::sql_type_name;
+use crate::common::time_zone::{UTC, is_utc, skips_midnight};
+use crate::formats::convert::list_item;
+use crate::functions::annotation;
+use crate::functions::cast::common_type::{Context, common_type};
+use crate::functions::cast::from_string::cast_constant;
+use crate::functions::cast::implicit;
+use crate::functions::cast::table::{TypeClass, decoded};
+use crate::sql::binder::plans::column_at;
+use crate::sql::binder::scope::Scope;
+use crate::sql::binder::{Binder, Result};
+use crate::sql::types::assignment::number_as_time_hint;
+use crate::sql::types::implicit_casts::{
+    cast_implicitly, elapsed_time, is_null_literal, string_literal,
+};
+use crate::sql::types::logical::LogicalType;
+use crate::sql::types::postgres_literals::read_bytea;
+use crate::sql::types::string_literals::{far_timestamp_type, literal_type};
+
+/// One of the values that need a common type.
+pub(in crate::sql::binder) struct Operand {
+    pub(in crate::sql::binder) value: Expr,
+    pub(in crate::sql::binder) data_type: DataType,
+    pub(in crate::sql::binder) logical_type: Option<LogicalType>,
+    /// The type of the value if it is a list whose items are unified. The other types are theirs.
+    list_type: Option<DataType>,
+    /// The constant that defines the value, if that is a column of a select list.
+    definition: Option<Expr>,
+}
+
+impl Operand {
+    /// A value whose type is invalid is taken for NULL and left alone. Its error is reported later,
+    /// unless another type for a column of a text file resolves it.
+    pub(in crate::sql::binder) fn new(value: Expr, scope: &Scope<'_>) -> Self {
+        let data_type = scope.type_of(&value).unwrap_or(DataType::Null);
+        let logical_type = scope.logical_type_of(&value);
+        Operand { value, data_type, logical_type, list_type: None, definition: None }
+    }
+
+    /// The items of a list. Any other value is left alone.
+    pub(super) fn items(list: Expr, scope: &Scope<'_>) -> Self {
+        let Operand { value, data_type, logical_type, .. } = Operand::new(list, scope);
+        Operand {
+            value,
+            data_type: list_item(&data_type).map_or(DataType::Null, |it| it.data_type().clone()),
+            logical_type: logical_type.and_then(LogicalType::into_item),
+            list_type: Some(data_type),
+            definition: None,
+        }
+    }
+
+    pub(in crate::sql::binder) fn column(
+        rows: &LogicalPlan,
+        position: usize,
+        logical_type: Option<LogicalType>,
+    ) -> Self {
+        let data_type = rows.schema().field(position).data_type().clone();
+        let value = column_at(rows, position);
+        Operand { value, data_type, logical_type, list_type: None, definition: None }
+    }
+
+    /// Lets a column that is defined by a literal count as that literal.
+    pub(in crate::sql::binder) fn find_definition(&mut self, rows: &LogicalPlan, position: usize) {
+        if let LogicalPlan::Projection(select) = rows {
+            let item = &select.expr[position];
+            let item = if let Expr::Alias(named) = item { &named.expr } else { item };
+            self.definition =
+                matches!(item, Expr::Literal(..) | Expr::Cast(_)).then(|| item.clone());
+        }
+    }
+
+    fn source(&self) -> &Expr {
+        self.definition.as_ref().unwrap_or(&self.value)
+    }
+
+    fn class(&self) -> Option<TypeClass> {
+        TypeClass::of(&self.data_type)
+    }
+
+    pub(in crate::sql::binder) fn is_string(&self) -> bool {
+        self.class() == Some(TypeClass::String)
+    }
+
+    fn replace(&mut self, data_type: DataType, change: impl FnOnce(Expr) -> Expr) {
+        (self.value, self.data_type) = (change(std::mem::take(&mut self.value)), data_type);
+    }
+}
+
+impl Binder<'_> {
+    /// Casts values to their common type. `purpose` names them in an error, as "`CASE`" does.
+    pub(in crate::sql::binder) fn unify<'e>(
+        &self,
+        values: impl IntoIterator<Item = &'e mut Expr>,
+        context: Context,
+        purpose: &str,
+        scope: &Scope<'_>,
+    ) -> Result<()> {
+        let mut values = Vec::from_iter(values);
+        let operands = values.iter_mut().map(|value| Operand::new(std::mem::take(*value), scope));
+        let mut operands = Vec::from_iter(operands);
+        if context == Context::Comparison {
+            choose_readings(&mut operands, scope);
+        }
+        self.unify_operands(&mut operands, context, purpose)?;
+        values.into_iter().zip(operands).for_each(|(value, operand)| *value = operand.value);
+        Ok(())
+    }
+
+    /// [`Self::unify`] for values of which the first is compared with the others.
+    pub(in crate::sql::binder) fn unify_compared<'e>(
+        &self,
+        values: impl IntoIterator<Item = &'e mut Expr>,
+        scope: &Scope<'_>,
+    ) -> Result<()> {
+        self.unify(values, Context::Comparison, "", scope)
+    }
+
+    pub(in crate::sql::binder) fn unify_operands(
+        &self,
+        operands: &mut [Operand],
+        context: Context,
+        purpose: &str,
+    ) -> Result<()> {
+        self.convert_logical_types(operands, context)?;
+        let is_compared = context == Context::Comparison;
+        // DataFusion compares strings of any layouts, and the unions that `json_get` returns.
+        if operands.windows(2).all(|pair| pair[0].data_type == pair[1].data_type)
+            || is_compared && operands.iter().all(Operand::is_string)
+            || operands.iter().any(|own| matches!(own.data_type, DataType::Union(..)))
+        {
+            return Ok(());
+        }
+        if is_compared {
+            narrow_literals(operands);
+        }
+        let common = find_common_type(operands, context)
+            .map_err(|types| mismatch_error(types, operands, context, purpose))?;
+        let common = map_scalar_types(&common, &|scalar| match scalar {
+            DataType::Timestamp(unit, Some(_)) => {
+                DataType::Timestamp(*unit, Some(self.time_zone().into()))
+            }
+            other => other.clone(),
+        });
+        let common = match common {
+            DataType::Timestamp(unit, Some(zone))
+                if is_compared && can_compare_local_times(operands, &zone) =>
+            {
+                DataType::Timestamp(unit, None)
+            }
+            other => other,
+        };
+        let mut others = operands.iter_mut().filter(|operand| operand.data_type != common);
+        others.try_for_each(|operand| self.cast_operand(operand, &common, context))
+    }
+
+    pub(super) fn time_zone(&self) -> &str {
+        self.state.config_options().execution.time_zone.as_deref().unwrap_or(UTC)
+    }
+
+    /// A string that is compared with a UUID is normalized. Other types become JSON beside JSON.
+    fn convert_logical_types(&self, operands: &mut [Operand], context: Context) -> Result<()> {
+        let has = |wanted: LogicalType| {
+            operands.iter().any(|operand| operand.logical_type.as_ref() == Some(&wanted))
+        };
+        let (has_uuid, has_json) = (has(LogicalType::Uuid), has(LogicalType::Json));
+        if !has_uuid && !has_json {
+            return Ok(());
+        }
+        let is_compared = context == Context::Comparison;
+        let has_time = operands.iter().any(|own| own.class().is_some_and(TypeClass::is_temporal));
+        for operand in operands.iter_mut().filter(|operand| operand.list_type.is_none()) {
+            let call = |name: &str| self.call_builtin(name, vec![operand.value.clone()]);
+            let (value, logical_type) = match &operand.logical_type {
+                Some(LogicalType::Json) if is_compared && has_time => (call("json_as_text")?, None),
+                None if has_uuid && let Some(text) = string_literal(&operand.value) => {
+                    let Ok(uuid) = uuid::Uuid::try_parse(text.trim()) else { continue };
+                    operand.value = lit(uuid.to_string());
+                    continue;
+                }
+                None if has_uuid && is_compared && operand.is_string() => {
+                    (LogicalType::Uuid.convert(operand.value.clone(), false, self.state)?, None)
+                }
+                _ if has_json
+                    && !is_compared
+                    && operand.class().is_some_and(|class| class != TypeClass::String) =>
+                {
+                    (call("swath_json")?, Some(LogicalType::Json))
+                }
+                _ => continue,
+            };
+            operand.replace(DataType::Utf8View, |_| implicit::cast(value, DataType::Utf8View));
+            operand.logical_type = logical_type;
+        }
+        Ok(())
+    }
+
+    fn cast_operand(
+        &self,
+        operand: &mut Operand,
+        common: &DataType,
+        context: Context,
+    ) -> Result<()> {
+        let target = match &operand.list_type {
+            Some(list) => match with_items(list, common) {
+                Some(target) => target,
+                None => return Ok(()),
+            },
+            // DataFusion gives a type to NULL, except beside a BLOB, and to a parameter.
+            None if operand.data_type.is_null()
+                && operand.value.try_as_col().is_none()
+                && !(is_null_literal(&operand.value) && common.is_binary()) =>
+            {
+                return Ok(());
+            }
+            None => common.clone(),
+        };
+        if let Some(text) = string_literal(&operand.value) {
+            // Any other literal stays, because a column of a text file may be meant as a string.
+            let is_value = match context {
+                _ if target.is_string() => true,
+                Context::Comparison => target == DataType::Boolean,
+                Context::Arguments => false,
+                Context::Branches => target.is_numeric(),
+            };
+            if is_value && let Some(value) = cast_constant(&ScalarValue::from(text), &target) {
+                operand.replace(target, |_| lit(value));
+                return Ok(());
+            } else if text.contains('\\') {
+                let (value, schema) =
+                    (operand.value.clone(), datafusion::common::DFSchema::empty());
+                operand.value = read_bytea(value, &target, &schema, self.state.config())?;
+            }
+        }
+        operand.replace(common.clone(), |value| cast_implicitly(value, target));
+        Ok(())
+    }
+}
+
+/// The type of a list with other items.
+fn with_items(list: &DataType, items: &DataType) -> Option<DataType> {
+    let item = list_item(list)?.as_ref().clone().with_data_type(items.clone());
+    Some(match list {
+        DataType::LargeList(_) => DataType::LargeList(Arc::new(item)),
+        _ => DataType::List(Arc::new(item)),
+    })
+}
+
+/// Resolves the operands that have two readings. A parameter whose type was guessed is its text beside
+/// a string, and a difference of dates is an interval beside one.
+fn choose_readings(operands: &mut [Operand], scope: &Scope<'_>) {
+    for position in 0..operands.len() {
+        let Some(other) = operands.get(usize::from(position == 0)) else { return };
+        let value = &operands[position].value;
+        let chosen = match annotation::parts(value, annotation::GUESS) {
+            Some((_, [_, _, _, text])) if other.is_string() => Some(text.clone()),
+            Some((_, [guess, ..])) => Some(guess.clone()),
+            _ if other.class() == Some(TypeClass::Interval) => elapsed_time(value, scope.schema()),
+            _ => None,
+        };
+        if let Some(chosen) = chosen {
+            operands[position] = Operand::new(chosen, scope);
+        }
+    }
+}
+
+/// Gives a compared number the type of the columns: only the nearest REAL can equal `0.7`, and
+/// `flag = 1` gets a form that scans can prune by.
+fn narrow_literals(operands: &mut [Operand]) {
+    let mut columns = operands.iter().filter(|operand| operand.value.as_literal().is_none());
+    let Some(target) = columns.next().map(|first| decoded(&first.data_type).clone()) else {
+        return;
+    };
+    if !matches!(target, DataType::Float32 | DataType::Boolean)
+        || !columns.all(|other| *decoded(&other.data_type) == target)
+    {
+        return;
+    }
+    for operand in operands {
+        let is_narrowed = |value: &&ScalarValue| match target {
+            DataType::Float32 => value.data_type().is_decimal(),
+            _ => matches!(value, ScalarValue::Int64(Some(0 | 1))),
+        };
+        let literal = operand.value.as_literal().filter(is_narrowed);
+        if let Some(Ok(value)) = literal.map(|value| value.cast_to(&target)) {
+            operand.replace(target.clone(), |_| lit(value));
+        }
+    }
+}
+
+/// The common type, or two types that have none.
+fn find_common_type(
+    operands: &[Operand],
+    context: Context,
+) -> std::result::Result<DataType, [DataType; 2]> {
+    let merge = |common: DataType, own: &DataType| {
+        common_type(&common, own, context).ok_or_else(|| [common, own.clone()])
+    };
+    // Strings come last, because their type depends on all the others.
+    let others = operands.iter().filter(|operand| !operand.is_string());
+    let typed = others.map(|operand| &operand.data_type).try_fold(DataType::Null, merge)?;
+    let strings = operands.iter().filter(|operand| operand.is_string());
+    let mut common = typed.clone();
+    for operand in strings {
+        common = match string_literal(operand.source()) {
+            Some(text) if !typed.is_null() && !common.is_string() => {
+                match literal_type(text, decoded(&typed), context) {
+                    Some(own) => merge(common, &own)?,
+                    None => return Ok(DataType::Utf8View),
+                }
+            }
+            _ => merge(common, &operand.data_type)?,
+        };
+    }
+    // A comparison clamps such a literal instead, and keeps the nanoseconds of the others.
+    let mut kept = operands.iter().filter(|_| context != Context::Comparison);
+    Ok(kept.find_map(|operand| far_timestamp_type(operand.source(), &common)).unwrap_or(common))
+}
+
+/// Whether dates are compared with constant instants, in a zone in which every day has a midnight.
+/// Converting the constants to local times then gives the same result, and lets scans prune by date.
+fn can_compare_local_times(operands: &[Operand], zone: &str) -> bool {
+    let mut columns = operands.iter().filter(|own| own.value.any_column_refs()).peekable();
+    columns.peek().is_some()
+        && columns.all(|operand| operand.class() == Some(TypeClass::Date))
+        && !operands.iter().any(Operand::is_string)
+        && (is_utc(zone) || !skips_midnight(zone))
+}
+
+fn mismatch_error(
+    types: [DataType; 2],
+    operands: &[Operand],
+    context: Context,
+    purpose: &str,
+) -> Error {
+    let [left, right] = types.each_ref().map(sql_type_name);
+    let error = match context {
+        Context::Comparison => Error::sql(format!("cannot compare {left} with {right}"))
+            .with_code(ErrorCode::UndefinedFunction),
+        _ => Error::sql(format!("{purpose} has no common type for {left} and {right}"))
+            .with_code(ErrorCode::DatatypeMismatch),
+    };
+    let columns = operands.iter().filter_map(|operand| operand.value.try_as_col());
+    let hint = number_as_time_hint(types.each_ref());
+    columns
+        .fold(error, |error, column| error.subject(&column.name))
+        .hint(hint.unwrap_or("cast the values to one type, such as x::VARCHAR"))
+}

@@ -1,0 +1,89 @@
+//! The type of a string literal beside values of another type. It takes that type, or a wider one if
+//! it would lose digits or its time of day.
+
+use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, TimeUnit};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::Expr;
+
+use super::implicit_casts::string_literal;
+use crate::functions::cast::common_type::{Context, common_type};
+use crate::functions::cast::from_string::cast_constant;
+
+const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
+
+/// `None` if the literal is a label among the branches, such as `'n/a'` or `'007'`, so that the other
+/// values become strings.
+pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Option<DataType> {
+    let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
+    let is_label = match context {
+        Context::Branches if other.is_numeric() => number_type(text).is_none(),
+        Context::Branches if other.is_temporal() || *other == DataType::Boolean => {
+            !text.contains(char::is_numeric)
+                && !text.to_lowercase().ends_with("infinity")
+                && parse(other).is_none()
+        }
+        _ => false,
+    };
+    Some(match other {
+        _ if is_label => return None,
+        _ if other.is_integer() || other.is_decimal() => exact_type(text, other),
+        // A comparison with a DATE ignores the time, as in DuckDB and PostgreSQL.
+        DataType::Date32 | DataType::Date64
+            if context != Context::Comparison
+                && text.contains(':')
+                && parse(other).and_then(|day| day.cast_to(&TIMESTAMP).ok())
+                    != parse(&TIMESTAMP) =>
+        {
+            TIMESTAMP
+        }
+        _ => common_type(other, &DataType::Utf8, Context::Arguments).unwrap_or(other.clone()),
+    })
+}
+
+/// A type that holds the number in a literal without rounding it: `other`, if that does.
+fn exact_type(text: &str, other: &DataType) -> DataType {
+    let text = text.trim();
+    let number = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let (integer, fraction) = (integer.trim_start_matches('0'), fraction.trim_end_matches('0'));
+    let digit_count = (integer.len() + fraction.len()).max(1);
+    let is_plain = integer.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+    match u8::try_from(digit_count) {
+        _ if !text.parse().is_ok_and(f64::is_finite) => other.clone(),
+        Ok(precision @ ..=DECIMAL128_MAX_PRECISION) if is_plain => {
+            let fits = other.is_integer()
+                && fraction.is_empty()
+                && cast_constant(&ScalarValue::from(text), other).is_some();
+            if fits { other.clone() } else { DataType::Decimal128(precision, fraction.len() as i8) }
+        }
+        _ => DataType::Float64,
+    }
+}
+
+/// The type of a number that prints exactly as this string.
+pub(super) fn number_type(text: &str) -> Option<DataType> {
+    let digit_count = u8::try_from(text.bytes().filter(u8::is_ascii_digit).count())
+        .ok()
+        .filter(|count| *count > 0)?;
+    let target = match text.split_once('.') {
+        Some((_, fraction)) => {
+            DataType::Decimal128(digit_count, i8::try_from(fraction.len()).ok()?)
+        }
+        None => DataType::Int64,
+    };
+    let printed = ScalarValue::from(text).cast_to(&target).ok()?.cast_to(&DataType::Utf8).ok()?;
+    (printed.try_as_str()? == Some(text)).then_some(target)
+}
+
+/// The type of a literal such as `'9999-12-31'` that a target in nanoseconds cannot hold.
+pub(crate) fn far_timestamp_type(value: &Expr, target: &DataType) -> Option<DataType> {
+    let DataType::Timestamp(TimeUnit::Nanosecond, zone) = target else { return None };
+    let literal = if let Expr::Cast(typed) = value { &typed.expr } else { value };
+    let wide = DataType::Timestamp(TimeUnit::Microsecond, zone.clone());
+    match cast_constant(&ScalarValue::from(string_literal(literal)?), &wide)? {
+        ScalarValue::TimestampMicrosecond(Some(time), _) => {
+            time.checked_mul(1_000).is_none().then_some(wide)
+        }
+        _ => None,
+    }
+}
