@@ -90,6 +90,7 @@ mod plans;
 mod queries;
 /// Range joins and ASOF joins give the same rows as joins that filter all pairs.
 mod range_joins;
+mod regexp;
 mod release;
 /// The bytes that CSV and JSON scans fetch from an object store.
 mod remote_scans;

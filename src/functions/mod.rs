@@ -209,7 +209,6 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         datetime::WITHIN_REACH => Some(datetime::within_reach()),
         shift_right::NAME => Some(shift_right::function()),
         math::decimal_product::NAME => Some(math::decimal_product::function()),
-        string::re2::NAME => Some(string::re2::function()),
         sort_key::NAME => Some(sort_key::function()),
         cast::epoch_check::NAME => Some(cast::epoch_check::function()),
         lossless::NAME => Some(lossless::function()),

@@ -40,8 +40,7 @@ fn translate(pattern: &str) -> Option<String> {
 
 fn translate_set(set: &str, is_negated: bool) -> String {
     let members: Vec<char> = set.chars().collect();
-    // This keeps the class valid if it has only empty ranges.
-    let mut class = String::from(NO_CHARACTER);
+    let mut class = String::new();
     let mut rest = &members[..];
     loop {
         rest = match rest {
@@ -55,6 +54,8 @@ fn translate_set(set: &str, is_negated: bool) -> String {
                 class.push_str(&escape(*member));
                 rest
             }
+            // The set has only empty ranges.
+            [] if class.is_empty() => return if is_negated { "." } else { NO_CHARACTER }.into(),
             [] => return format!("[{}{class}]", if is_negated { "^" } else { "" }),
         };
     }

@@ -53,6 +53,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
         split_part::split_part(),
     ];
     all.push(glob::function());
+    all.push(re2::function());
     all.push(regexp_extract::function());
     all.push(similar_to::function());
     all.push(substring::function());

@@ -1,13 +1,19 @@
-//! Translation of regular expressions that RE2 accepts and the `regex` crate does not: literal
-//! braces, brackets and hyphens, `\Q..\E`, octal escapes and `\p{^Name}`.
+//! Translation of regular expressions from the syntax of RE2, which DuckDB uses, to that of the
+//! `regex` crate. Every pattern of a statement passes through [`translate`].
 //!
-//! Invariant: a pattern that the `regex` crate accepts is never changed.
+//! A pattern that RE2 accepts gets its meaning there: `\<` is a literal, classes have no nesting or
+//! set operators, and a brace that starts no repetition is a literal. Any other pattern that the
+//! crate accepts is not changed. In both, `\w`, `\d`, `\s` and `\b` follow Unicode.
+//!
+//! Invariant: translating a translation changes nothing, so it can be embedded in another pattern.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, AsArray, StringViewArray};
 use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::hash_utils::RandomState;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{ColumnarValue, Expr, ExprSchemable, ScalarUDF, lit};
@@ -17,13 +23,20 @@ use crate::functions::polymorphic_function::{Call, polymorphic_udf};
 
 pub(crate) const NAME: &str = "swath_from_re2";
 
+/// The largest count that RE2 accepts in a repetition.
+const COUNT_MAX: u32 = 1000;
+
 /// Translates a literal pattern, and wraps any other in a call that translates its values.
 pub(crate) fn adapt_pattern(pattern: &mut Expr, schema: &DFSchema) {
+    let has_strings = |own: DataType| match own {
+        DataType::Dictionary(_, values) => values.is_string(),
+        own => own.is_string(),
+    };
     if let Some(value) = pattern.as_literal() {
-        if let Some(translated) = value.try_as_str().flatten().and_then(translate) {
+        if let Some(translated) = value.try_as_str().flatten().and_then(translate_if_needed) {
             *pattern = lit(translated);
         }
-    } else if pattern.get_type(schema).is_ok_and(|own| own.is_string()) {
+    } else if pattern.get_type(schema).is_ok_and(has_strings) {
         *pattern = function().call(vec![std::mem::take(pattern)]);
     }
 }
@@ -39,7 +52,7 @@ fn translate_batch(call: &Call<'_>) -> Result<ArrayRef> {
     let patterns = patterns.as_string_view();
     let mut known: HashMap<&str, Option<String>, RandomState> = HashMap::default();
     for pattern in patterns.iter().flatten() {
-        known.entry(pattern).or_insert_with(|| translate(pattern));
+        known.entry(pattern).or_insert_with(|| translate_if_needed(pattern));
     }
     if known.values().all(Option::is_none) {
         return Ok(Arc::clone(&arrays[0]));
@@ -49,21 +62,27 @@ fn translate_batch(call: &Call<'_>) -> Result<ArrayRef> {
     Ok(cast(&translated, call.return_type)?)
 }
 
-/// The translation of a pattern, if it needs one and has one.
-fn translate(pattern: &str) -> Option<String> {
-    let mut translator = Translator { rest: pattern, output: String::new() };
+/// A pattern in the syntax of the `regex` crate. An invalid one stays, for the compiler to report.
+pub(crate) fn translate(pattern: &str) -> Cow<'_, str> {
+    translate_if_needed(pattern).map_or(Cow::Borrowed(pattern), Cow::Owned)
+}
+
+fn translate_if_needed(pattern: &str) -> Option<String> {
+    let mut translator = Translator { rest: pattern, output: String::new(), is_re2: true };
     while !translator.rest.is_empty() {
         translator.translate_item()?;
     }
     let is_valid = |pattern: &str| regex_syntax::parse(pattern).is_ok();
-    let output = translator.output;
-    (output != pattern && !is_valid(pattern) && is_valid(&output)).then_some(output)
+    let Translator { output, is_re2, .. } = translator;
+    (output != pattern && (is_re2 || !is_valid(pattern)) && is_valid(&output)).then_some(output)
 }
 
 /// Its methods return `None` if the pattern ends too early.
 struct Translator<'a> {
     rest: &'a str,
     output: String,
+    /// False once there is something that only the `regex` crate accepts.
+    is_re2: bool,
 }
 
 impl Translator<'_> {
@@ -90,9 +109,48 @@ impl Translator<'_> {
             }
             '\\' => self.translate_escape()?,
             '[' => self.translate_class()?,
-            '{' if !starts_with_counts(self.rest) => self.output.push_str(r"\{"),
+            '(' if self.rest.starts_with('?') => self.translate_group()?,
+            operator @ ('*' | '+' | '?') => {
+                self.output.push(operator);
+                self.end_repetition();
+            }
+            '{' => match largest_count(self.rest) {
+                Some(count) => {
+                    self.is_re2 &= count <= COUNT_MAX;
+                    self.output.push('{');
+                    self.copy_through('}')?;
+                    self.end_repetition();
+                }
+                None => self.output.push_str(r"\{"),
+            },
             other => self.output.push(other),
         }
+        Some(())
+    }
+
+    /// Copies the `?` of a lazy repetition. RE2 cannot repeat a repetition.
+    fn end_repetition(&mut self) {
+        if let Some(rest) = self.rest.strip_prefix('?') {
+            self.output.push('?');
+            self.rest = rest;
+        }
+        self.is_re2 &= !self.rest.starts_with(['*', '+', '?'])
+            && self.rest.strip_prefix('{').and_then(largest_count).is_none();
+    }
+
+    /// Translates the `?` after an opening parenthesis, and a name that follows it.
+    fn translate_group(&mut self) -> Option<()> {
+        self.output.push('(');
+        // The crate rejects such a name, and SQL refers to groups only by number.
+        if let Some(name) = self.rest.strip_prefix("?P<")
+            && name.starts_with(|first: char| first.is_ascii_digit())
+        {
+            self.rest = name.split_once('>')?.1;
+            return Some(());
+        }
+        self.copy_through('?')?;
+        let mut flags = self.rest.chars().take_while(|flag| "imsUuxR-".contains(*flag));
+        self.is_re2 &= !flags.any(|flag| "uxR".contains(flag));
         Some(())
     }
 
@@ -102,18 +160,22 @@ impl Translator<'_> {
         // A single digit other than 0 is a backreference, which neither syntax supports.
         if octal_len > 1 || self.rest.starts_with('0') {
             let (digits, rest) = self.rest.split_at(octal_len);
-            self.output.push_str(&format!(r"\u{:04x}", u32::from_str_radix(digits, 8).ok()?));
+            self.output.push_str(&format!(r"\x{{{:x}}}", u32::from_str_radix(digits, 8).ok()?));
             self.rest = rest;
             return Some(());
         }
         match self.take_char()? {
             literal @ ('<' | '>') => self.output.push(literal),
-            kind @ ('p' | 'P') if self.rest.starts_with("{^") => {
-                self.output.push_str(if kind == 'p' { r"\P{" } else { r"\p{" });
-                self.rest = &self.rest[2..];
-                self.copy_through('}')?;
+            kind @ ('p' | 'P') if self.rest.starts_with('{') => {
+                let (name, rest) = self.rest[1..].split_once('}')?;
+                let is_negated = (kind == 'P') != name.starts_with('^');
+                let name = name.strip_prefix('^').unwrap_or(name);
+                self.is_re2 &= is_re2_property(name);
+                self.output.extend([if is_negated { r"\P{" } else { r"\p{" }, name, "}"]);
+                self.rest = rest;
             }
-            kind @ ('p' | 'P' | 'x') if self.rest.starts_with('{') => {
+            kind @ ('x' | 'u' | 'U') if self.rest.starts_with('{') => {
+                self.is_re2 &= kind == 'x';
                 self.output.extend(['\\', kind]);
                 self.copy_through('}')?;
             }
@@ -125,7 +187,10 @@ impl Translator<'_> {
                 let name = self.take_char()?;
                 self.output.extend(['\\', kind, name]);
             }
-            other => self.output.extend(['\\', other]),
+            other => {
+                self.is_re2 &= !matches!(other, 'u' | 'U');
+                self.output.extend(['\\', other]);
+            }
         }
         Some(())
     }
@@ -165,12 +230,25 @@ impl Translator<'_> {
     }
 }
 
-/// Whether a string starts with `n}`, `n,}` or `n,m}`.
-fn starts_with_counts(text: &str) -> bool {
-    let is_digit = |character: char| character.is_ascii_digit();
-    let rest = text.trim_start_matches(is_digit);
-    rest.len() < text.len()
-        && rest.strip_prefix(',').unwrap_or(rest).trim_start_matches(is_digit).starts_with('}')
+/// The last number of the `n}`, `n,}` or `n,m}` that a string starts with.
+fn largest_count(text: &str) -> Option<u32> {
+    let len = text.find(|character: char| !character.is_ascii_digit() && character != ',')?;
+    let counts = text[len..].starts_with('}').then(|| &text[..len])?;
+    let parse = |digits: &str| -> Option<u32> {
+        digits.parse().ok().filter(|_| digits == "0" || !digits.starts_with('0'))
+    };
+    match counts.split_once(',') {
+        None => parse(counts),
+        Some((least, "")) => parse(least),
+        Some((least, most)) => parse(least).and(parse(most)),
+    }
+}
+
+/// Whether RE2 knows `\p{name}`: it has only the general categories and the scripts.
+fn is_re2_property(name: &str) -> bool {
+    let is_script = || regex_syntax::parse(&format!(r"\p{{Script={name}}}")).is_ok();
+    name.starts_with(|first: char| first.is_ascii_uppercase())
+        && (name.len() <= 2 || name == "Any" || is_script())
 }
 
 /// Whether a string starts with a class such as `[:alpha:]`.

@@ -26,7 +26,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT regexp_full_match('a1', '[a-z]')")
         .properties(&[Expensive, TakesRegex])
         .macros(&[
-            "regexp_full_match(x, pattern) AS regexp_like(x, '^(?:' || (pattern) || ')$')",
+            "regexp_full_match(x, pattern) AS regexp_like(x, '^(?:' || swath_from_re2(pattern) \
+             || ')$')",
         ]),
     function("regexp_instr(string, pattern [, start [, n [, flags [, group]]]])",
         "Returns the 1-based position of the first or nth match, or 0 if there is none.",

@@ -9,7 +9,7 @@ use datafusion::arrow::array::StringViewArray;
 use datafusion::common::cast::as_string_view_array;
 use datafusion::logical_expr::ScalarUDF;
 
-use super::TEXT;
+use super::{TEXT, re2};
 use crate::common::error::{Error, Result};
 use crate::functions::array_udf;
 
@@ -26,7 +26,7 @@ pub(super) fn function() -> ScalarUDF {
 
 pub(crate) fn translate(pattern: &str, escape: Option<&str>) -> Result<String> {
     if escape.is_none() && !pattern.contains('%') {
-        return Ok(format!("^(?:{pattern})$"));
+        return Ok(format!("^(?:{})$", re2::translate(pattern)));
     }
     let escape = escape.unwrap_or("\\").chars().next();
     let mut regex = String::from("(?s)^(?:");

@@ -20,6 +20,7 @@ use super::scope::{Input, Scope, ScopeColumn};
 use super::select_list::{filter_wildcard, find_listed, no_column_matches};
 use super::{Binder, Result};
 use crate::common::error::{Error, ErrorCode};
+use crate::functions::string::re2;
 use crate::sql::ast::build;
 use crate::sql::ast::call_sites::forget_call_sites;
 use crate::sql::ast::inspect::{
@@ -312,8 +313,9 @@ impl Binder<'_> {
 }
 
 fn match_pattern(pattern: &str, columns: &[&ScopeColumn]) -> Result<Vec<Option<Vec<String>>>> {
+    let pattern = re2::translate(pattern);
     let regex =
-        regex::RegexBuilder::new(pattern).case_insensitive(true).size_limit(1 << 20).build();
+        regex::RegexBuilder::new(&pattern).case_insensitive(true).size_limit(1 << 20).build();
     let regex = regex
         .map_err(|error| Error::sql(format!("invalid regular expression in COLUMNS: {error}")))?;
     let text =

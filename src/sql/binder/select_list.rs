@@ -17,6 +17,7 @@ use super::scope::{Input, Key, Scope, ScopeColumn, Visibility, prefer};
 use super::unnest::is_unnest_call;
 use super::{Binder, Result, error_at};
 use crate::common::error::{Error, ErrorCode};
+use crate::functions::string::re2;
 use crate::sql::ast::inspect::unparenthesized;
 use crate::sql::parser::markers::NameFilter;
 
@@ -303,8 +304,10 @@ fn match_names(columns: &[&ScopeColumn], filter: NameFilter, pattern: &str) -> R
     let kept = match filter {
         NameFilter::NotLike => nlike(&names, &escaped),
         NameFilter::NotIlike => nilike(&names, &escaped),
-        NameFilter::SimilarTo => return search(pattern, true),
-        NameFilter::NotSimilarTo => return search(&format!("^(?:{pattern})$"), false),
+        NameFilter::SimilarTo => return search(&re2::translate(pattern), true),
+        NameFilter::NotSimilarTo => {
+            return search(&format!("^(?:{})$", re2::translate(pattern)), false);
+        }
     };
     Ok(kept.map_err(DataFusionError::from)?.values().iter().collect())
 }

@@ -1,0 +1,111 @@
+//! Every pattern means the same in every function and operator, however it is given.
+
+use swath::{Engine, Session};
+
+use crate::slt::rows;
+
+/// A pattern, a string that it matches as a whole, and one in which it matches nowhere.
+const PATTERNS: &[(&str, &str, &str)] = &[
+    // Both syntaxes accept these, with different meanings.
+    (r"\<a\>", "<a>", "a"),
+    (r"[\<-\>]", "=", "a"),
+    (r"[a&&b]", "&", "c"),
+    (r"[a~~b]", "~", "c"),
+    (r"[+--0]", ",", "."),
+    (r"[a[b]]", "[]", "ab"),
+    (r"a{1, 2}", "a{1, 2}", "aa"),
+    (r"a{02}", "a{02}", "aa"),
+    (r"a\b{end}", "a{end}", "a"),
+    (r"(?i)\<\p{Greek}+?\>", "<α>", "α"),
+    // Only RE2 accepts these.
+    (r"a{,2}", "a{,2}", "aa"),
+    (r"{a{2}}", "{aa}", "aa"),
+    (r"[[\]]", "[", "a"),
+    (r"[\w-.]", "-", ","),
+    (r"[[:digit:][]", "[", "a"),
+    (r"\Qa.\E+", "a..", "ab"),
+    (r"\Q(a", "(a", "a"),
+    (r"\101[\60-\62]", "A1", "A3"),
+    (r"\p{^L}\P{^L}", "1a", "a1"),
+    (r"(?P<1st>a)", "a", "b"),
+    // Only the `regex` crate accepts these.
+    (r"(?x) \< a \>", "a", "ab"),
+    (r"\<\u0061\u{62}", "ab", "cab"),
+    (r"[\p{Alphabetic}&&\p{ASCII}]", "a", "é"),
+    (r"[\w--\d]", "a", "1"),
+    (r"\<a++", "aa", "ba"),
+    // These mean the same in both, and DataFusion simplifies them.
+    (r"a\\b", r"a\b", "ab"),
+    (r"^a\\$", r"a\", "a"),
+    (r"x|\x5c", r"\", "y"),
+    (r"a\.b", "a.b", "a-b"),
+];
+
+/// Conditions that hold for the first string of a pattern, and not for the second.
+const CONDITIONS: &[&str] = &[
+    "s ~ {p}",
+    "s ~* {p}",
+    "NOT (s !~ {p})",
+    "NOT (s !~* {p})",
+    "s SIMILAR TO {p}",
+    "regexp_count(s, {p}) = 1",
+    "regexp_extract(s, {p}) = s",
+    "regexp_extract_all(s, {p}) = [s]",
+    "regexp_full_match(s, {p})",
+    "regexp_instr(s, {p}) = 1",
+    "regexp_like(s, {p})",
+    "regexp_like(s, {p}, 'i')",
+    "regexp_match(s, {p}) IS NOT NULL",
+    "regexp_matches(s, {p})",
+    "regexp_replace(s, {p}, '') = ''",
+    "regexp_replace(s, {p}, '', 'g') = ''",
+    "regexp_split_to_array(s, {p}) = ['', '']",
+    "(SELECT count(*) FROM (SELECT regexp_split_to_table(s, {p}))) = 2",
+    "str_split_regex(s, {p}) = ['', '']",
+    "string_split_regex(s, {p}) = ['', '']",
+];
+
+fn query(session: &Session, sql: &str) -> Vec<Vec<String>> {
+    rows(&session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")))
+}
+
+#[test]
+fn every_function_has_a_condition() {
+    for (name, _) in Engine::open().expect("an engine").session().function_signatures() {
+        let is_tested = CONDITIONS.iter().any(|condition| condition.contains(&format!("{name}(")));
+        assert!(is_tested || !name.contains("regex") || name == "regexp_escape", "{name}");
+    }
+}
+
+#[test]
+fn patterns_mean_the_same_in_every_function() {
+    let session = Engine::open().expect("an engine").session();
+    for (pattern, matching, other) in PATTERNS {
+        let values = format!("('{matching}', '{pattern}', 1), ('{other}', '{pattern}', 2)");
+        query(&session, &format!("CREATE OR REPLACE TABLE t AS FROM (VALUES {values}) v(s, p, n)"));
+        let (literal, constant) = (format!("'{pattern}'"), format!("('{pattern}' || '')"));
+        for given in [&literal, &constant, "p", "arrow_cast(p, 'Dictionary(Int32, Utf8)')"] {
+            let items = CONDITIONS.join(", ").replace("{p}", given);
+            let found = query(&session, &format!("SELECT {items} FROM t ORDER BY n"));
+            for (at, condition) in CONDITIONS.iter().enumerate() {
+                let found = [&found[0][at], &found[1][at]];
+                assert_eq!(found, ["true", "false"], "{condition} with {pattern} as {given}");
+            }
+        }
+    }
+}
+
+#[test]
+fn patterns_mean_the_same_for_column_names() {
+    let session = Engine::open().expect("an engine").session();
+    for (pattern, matching, other) in PATTERNS {
+        for (item, expected) in [
+            (format!("COLUMNS('{pattern}')"), "1"),
+            (format!("* SIMILAR TO '{pattern}'"), "1"),
+            (format!("* NOT SIMILAR TO '{pattern}'"), "2"),
+        ] {
+            let sql = format!(r#"SELECT {item} FROM (SELECT 1 AS "{matching}", 2 AS "{other}")"#);
+            assert_eq!(query(&session, &sql), [[expected]], "{sql}");
+        }
+    }
+}
