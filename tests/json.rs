@@ -120,3 +120,47 @@ fn the_dates_of_a_stream_are_dates_and_can_be_used_as_strings() {
     assert_contains(&query("SELECT typeof(day) FROM stdin"), "DATE");
     assert_contains(&query("SELECT day LIKE '2024%' FROM stdin"), "true");
 }
+
+/// Calls that find their value at the start of a document. `k` is the column of a path.
+const EXTRACTIONS: &[&str] = &[
+    "j -> 'a'",
+    "j ->> 'a'",
+    "j -> 'b' ->> 0",
+    "j ->> '$.b[0]'",
+    "j ->> '$.b[#-1]'",
+    "j -> '$.*'",
+    "j ->> k",
+    "j ->> replace(k, '$.', '')",
+    "j #>> '{b,0}'",
+    "json_extract(j, ['a', 'b'])",
+    "json_array_length(j)",
+    "json_array_length(j, 'b')",
+    "json_exists(j, 'a')",
+    "json_get(j, 'a')::BIGINT",
+    "json_get_array(j, 'b')",
+    "json_get_float(j, 'a')",
+    "json_get_int(j, 'a')",
+    "json_keys(j)",
+    "json_length(j, 'b')",
+    "json_type(j, 'a')",
+    "json_value(j, 'a')",
+    "from_json(j, '{\"a\": \"BIGINT\"}')",
+];
+
+#[test]
+fn a_truncated_document_is_an_error_in_every_function() {
+    let session = Engine::open().expect("an engine").session();
+    let whole = format!(r#"{{"a":12,"b":[3],"s":"{}\"}}\\","c":{{"d":1}}}}"#, "x".repeat(60));
+    let prefixes = format!("SELECT left('{whole}', n) AS j, '$.a' AS k FROM range(1, 200) t(n)");
+    session.query(&format!("CREATE TABLE t AS SELECT DISTINCT * FROM ({prefixes})")).expect("rows");
+    for call in EXTRACTIONS {
+        let sql = format!("SELECT j, json_valid(j) FROM t WHERE TRY({call}) IS NOT NULL");
+        let found = session.query(&sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
+        assert_eq!(crate::slt::rows(&found), [[whole.as_str(), "true"]], "{call}");
+        for source in ["t WHERE j LIKE '%1}'", r#"(SELECT '{"a":1,"b":[3]' AS j, '$.a' AS k)"#] {
+            let error = session.query(&format!("SELECT {call} FROM {source}")).expect_err(call);
+            assert!(error.message().contains("invalid JSON"), "{call}: {error}");
+        }
+    }
+    assert!(session.query("SELECT j -> 0 FROM (VALUES ('[[1]'), ('[2]')) t(j)").is_err());
+}

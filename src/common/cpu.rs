@@ -3,6 +3,9 @@
 
 use wide::u8x16;
 
+/// The bytes that one `u64` has a bit for.
+pub(crate) const BLOCK_LEN: usize = 64;
+
 /// Runs `work` compiled for AVX2 and the bit manipulation instructions, if the processor has them.
 /// This applies only to code that is inlined into the closure.
 #[inline(always)]
@@ -71,6 +74,71 @@ pub(crate) fn byte_mask(bytes: u8x16) -> ByteMask {
     bytes.to_bitmask()
 }
 
+/// One bit for each byte of the block that equals those of `wanted`.
+#[cfg(not(target_arch = "aarch64"))]
+#[inline(always)]
+pub(crate) fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
+    block.as_chunks::<16>().0.iter().rev().fold(0, |bits, part| {
+        (bits << 16) | u64::from(u8x16::new(*part).simd_eq(wanted).to_bitmask())
+    })
+}
+
+/// NEON has no instruction for a bitmask, and `to_bitmask` would sum across each of four vectors.
+/// Here each byte keeps only its own bit, and pairwise additions merge the whole block.
+#[cfg(target_arch = "aarch64")]
+#[inline(always)]
+pub(crate) fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
+    use std::arch::aarch64::{uint8x16_t, vgetq_lane_u64, vpaddq_u8, vreinterpretq_u64_u8};
+
+    let own_bits = u8x16::new([1, 2, 4, 8, 16, 32, 64, 128, 1, 2, 4, 8, 16, 32, 64, 128]);
+    let (parts, _) = block.as_chunks::<16>();
+    let bits = |part: usize| uint8x16_t::from(u8x16::new(parts[part]).simd_eq(wanted) & own_bits);
+    #[expect(unsafe_code, reason = "intrinsics")]
+    // SAFETY: every AArch64 processor has NEON.
+    unsafe {
+        let nibbles = vpaddq_u8(vpaddq_u8(bits(0), bits(1)), vpaddq_u8(bits(2), bits(3)));
+        vgetq_lane_u64::<0>(vreinterpretq_u64_u8(vpaddq_u8(nibbles, nibbles)))
+    }
+}
+
+/// [`equal_bytes`] for each of several bytes, with AVX2 if the processor has it.
+#[inline(always)]
+pub(crate) fn find_bytes<const N: usize>(block: &[u8; BLOCK_LEN], wanted: [u8; N]) -> [u64; N] {
+    #[cfg(target_arch = "x86_64")]
+    if std::arch::is_x86_feature_detected!("avx2") {
+        #[expect(unsafe_code, reason = "the compiler does not know the processor")]
+        // SAFETY: the processor has these instructions.
+        return unsafe { find_bytes_with_avx2(block, wanted) };
+    }
+    wanted.map(|byte| equal_bytes(block, u8x16::splat(byte)))
+}
+
+#[cfg(target_arch = "x86_64")]
+#[target_feature(enable = "avx2")]
+#[inline]
+fn find_bytes_with_avx2<const N: usize>(block: &[u8; BLOCK_LEN], wanted: [u8; N]) -> [u64; N] {
+    use std::arch::x86_64::{__m256i, _mm256_cmpeq_epi8, _mm256_movemask_epi8, _mm256_set1_epi8};
+
+    let [low, high]: [__m256i; 2] = wide::bytemuck::cast(*block);
+    let mut masks = [0; N];
+    for (mask, byte) in masks.iter_mut().zip(&wanted) {
+        let byte = _mm256_set1_epi8(byte.cast_signed());
+        let low = _mm256_movemask_epi8(_mm256_cmpeq_epi8(low, byte)).cast_unsigned();
+        let high = _mm256_movemask_epi8(_mm256_cmpeq_epi8(high, byte)).cast_unsigned();
+        *mask = u64::from(low) | (u64::from(high) << 32);
+    }
+    masks
+}
+
+/// Bit `i` becomes the XOR of the bits up to and with `i`.
+#[inline(always)]
+pub(crate) fn prefix_xor_by_steps(mut bits: u64) -> u64 {
+    for shift in [1, 2, 4, 8, 16, 32] {
+        bits ^= bits << shift;
+    }
+    bits
+}
+
 /// Whether the processor has AVX2 and the instructions that were introduced with it.
 #[cfg(target_arch = "x86_64")]
 #[inline]
@@ -91,6 +159,17 @@ mod tests {
             let expected =
                 (0..16 * MASK_BITS).map(|at| ByteMask::from((bits >> (at / MASK_BITS)) & 1) << at);
             assert_eq!(byte_mask(u8x16::new(bytes)), expected.sum::<ByteMask>());
+        }
+    }
+
+    #[test]
+    fn every_byte_is_found_at_every_position() {
+        for shift in 0..=u8::MAX {
+            let block = std::array::from_fn(|at| shift.wrapping_add(at as u8));
+            for (at, byte) in block.iter().enumerate() {
+                assert_eq!(find_bytes(&block, [*byte, byte ^ 0x80]), [1 << at, 0]);
+                assert_eq!(equal_bytes(&block, u8x16::splat(*byte)), 1 << at);
+            }
         }
     }
 

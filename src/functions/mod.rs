@@ -193,6 +193,8 @@ pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) 
         && let Some(pattern) = args.get_mut(1)
     {
         string::re2::adapt_pattern(pattern, schema);
+    } else if let ("json_get" | "json_get_array", [document, ..]) = (name, &mut *args) {
+        strict::reject_truncated(document, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {
         *index = cast_to_bigint_if(std::mem::take(index), schema, is_integer_decimal);
     }
@@ -209,6 +211,7 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         datetime::WITHIN_REACH => Some(datetime::within_reach()),
         shift_right::NAME => Some(shift_right::function()),
         math::decimal_product::NAME => Some(math::decimal_product::function()),
+        strict::COMPLETE => Some(strict::complete()),
         sort_key::NAME => Some(sort_key::function()),
         cast::epoch_check::NAME => Some(cast::epoch_check::function()),
         lossless::NAME => Some(lossless::function()),

@@ -28,6 +28,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[Expensive])
         .macros(&[
             "json_array_length(x) AS CASE WHEN ltrim(CAST(x AS VARCHAR)) LIKE '[%' THEN \
+             CAST(json_length(CAST(x AS VARCHAR)) AS BIGINT) WHEN json_type(x) = 'ARRAY' THEN \
              CAST(json_length(CAST(x AS VARCHAR)) AS BIGINT) WHEN x IS NOT NULL THEN 0 END",
             "json_array_length(x, p) AS json_array_length(swath_json_extract(swath_json_of(x), p))",
         ]),
@@ -88,15 +89,15 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT json_group_array(x) FROM (VALUES (1), (2)) t(x)")
         .properties(&[Expensive])
         .macros(&[
-            "json_group_array(x) AS swath_json(concat('[', coalesce(string_agg(coalesce( \
-             to_json(x), 'null'), ','), ''), ']'))",
+            "json_group_array(x) AS swath_json('[' || string_agg(coalesce(to_json(x), 'null'), \
+             ',') || ']')",
         ]),
     function("json_group_object(key, value)", "Aggregates keys and values into a JSON object.",
         "SELECT json_group_object(k, v) FROM (VALUES ('a', 1), ('b', 2)) t(k, v)")
         .properties(&[Expensive])
         .macros(&[
-            "json_group_object(k, v) AS swath_json(concat('{', coalesce(string_agg(concat(to_json( \
-             CAST(k AS VARCHAR)), ':', coalesce(to_json(v), 'null')), ','), ''), '}'))",
+            "json_group_object(k, v) AS swath_json('{' || string_agg(concat(to_json(CAST(k AS \
+             VARCHAR)), ':', coalesce(to_json(v), 'null')), ',') || '}')",
         ]),
     function("json_group_structure(json)",
         "Aggregates JSON values into the structure that fits all of them.",
@@ -182,6 +183,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "row_to_json(x) AS to_json(x)",
         ])
         .properties(&[ReturnsJson]),
+    unlisted("swath_complete_json").properties(&[HiddenInExplain]),
     unlisted("swath_json").properties(&[ReturnsJson]),
     unlisted("swath_json_array").properties(&[ReturnsJson]),
     unlisted("swath_json_at").properties(&[Expensive, ReturnsJson]),

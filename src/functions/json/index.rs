@@ -2,7 +2,8 @@
 //!
 //! A document is scanned only as far as a path requires, and the positions of the values on the way
 //! are recorded. Each thread keeps the indexes of its last arrays, so further paths into the same
-//! array continue from there, whichever expression or operator evaluates them.
+//! array continue from there, whichever expression or operator evaluates them. The rest of a
+//! document is only checked for [`truncation`], once.
 //!
 //! As in [`super::scan`], `None` leaves the batch to the general parser.
 
@@ -16,6 +17,7 @@ use datafusion::logical_expr::ColumnarValue;
 
 use super::arguments::plain_strings;
 use super::scan::{self, LEVELS_MAX, Next};
+use super::truncation;
 
 /// One for a column, and one for the intermediate result of `j -> 'a' ->> 'b'`.
 const INDEXES_MAX: usize = 2;
@@ -43,6 +45,7 @@ struct Node {
     start: u32,
     end: u32,
     first_child: u32,
+    /// For a root, [`ABSENT`] once the document is known not to be truncated.
     sibling: u32,
 }
 
@@ -127,14 +130,30 @@ impl<'a> Document<'a, '_> {
             if unquotes && *bytes.get(start)? == b'"' {
                 let (contents, end) = scan::read_string(text, start)?;
                 self.nodes[node].end = end as u32;
-                return Some(Some(contents));
+                return self.is_complete(root, path, end).then_some(Some(contents));
             }
-            let json = text.get(start..self.find_end(node)?)?;
+            let end = self.find_end(node)?;
+            let json = text.get(start..end)?;
             if !unquotes || json != "null" {
-                return Some(Some(Cow::Borrowed(json)));
+                return self.is_complete(root, path, end).then_some(Some(Cow::Borrowed(json)));
             }
         }
         (scan::skip_spaces(bytes, self.find_end(root)?) == bytes.len()).then_some(None)
+    }
+
+    /// Whether the document is not truncated after `end`, the end of the value at `path`.
+    #[inline(always)]
+    fn is_complete(&mut self, root: usize, path: &[Step<'_>], end: usize) -> bool {
+        let (bytes, root) = (self.text.as_bytes(), &mut self.nodes[root]);
+        if root.sibling == UNKNOWN && !path.is_empty() {
+            let open = bytes[root.start as usize];
+            let depth = path.iter().filter(|step| matches!(step, Step::Key(_)) == (open == b'{'));
+            if !truncation::closes(bytes, open, end, depth.count()) {
+                return false;
+            }
+            root.sibling = ABSENT;
+        }
+        true
     }
 
     #[inline(always)]

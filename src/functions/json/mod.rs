@@ -20,6 +20,7 @@ mod select;
 pub(crate) mod strict;
 pub(crate) mod structure;
 pub(crate) mod transform;
+mod truncation;
 mod value;
 
 use datafusion::logical_expr::ScalarUDF;

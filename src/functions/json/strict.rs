@@ -1,21 +1,28 @@
 //! Strict JSON extraction: extracting from a string that is not valid JSON is an error.
 //!
 //! The functions of `datafusion-functions-json` return NULL in that case, as they do for a missing
-//! key. Only the strings whose result is NULL therefore need to be validated.
+//! key, so the strings whose result is NULL are validated. They also stop at the value that they
+//! find, so the other strings are checked for truncation.
 
-use datafusion::arrow::array::{Array, AsArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::Result;
+use datafusion::common::{DFSchema, Result};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{
-    ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    ColumnarValue, Documentation, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF,
+    ScalarUDFImpl, Signature,
 };
 use datafusion::prelude::SessionContext;
 use serde::de::IgnoredAny;
 
+use super::truncation::is_truncated;
 use super::{children, index};
 use crate::functions::errors::invalid_json;
+use crate::functions::polymorphic_function::polymorphic_udf;
+
+/// Returns its argument, unless that is a truncated document.
+pub(crate) const COMPLETE: &str = "swath_complete_json";
 
 /// So many characters of a text are shown.
 const SHOWN_LEN_MAX: usize = 60;
@@ -66,31 +73,58 @@ impl ScalarUDFImpl for StrictJsonFunction {
         if let Some(found) = scanned {
             return Ok(ColumnarValue::Array(found));
         }
-        let text = args.args.first().cloned();
+        let (texts, row_count) = (args.args.first().cloned(), args.number_rows);
         let found = self.inner.invoke_with_args(args)?;
-        let (Some(text), Some(missing)) = (text, missing(&found)?) else { return Ok(found) };
-        let text = cast(&text.to_array(missing.len())?, &DataType::Utf8View)?;
-        let text = text.as_string_view();
-        for row in (0..text.len()).filter(|row| missing[*row] && text.is_valid(*row)) {
-            let value = text.value(row);
-            if let Err(error) = serde_json::from_str::<IgnoredAny>(value) {
-                let start: String = value.chars().take(SHOWN_LEN_MAX).collect();
-                return Err(invalid_json(&start, &error)
-                    .hint("to get NULL for such values: CASE WHEN json_valid(x) THEN x -> 'a' END")
-                    .into());
-            }
+        if let Some(texts) = texts.filter(|texts| has_strings(&texts.data_type())) {
+            let nulls = found.to_array(row_count)?.logical_nulls();
+            let is_missing = |row| nulls.as_ref().is_some_and(|nulls| nulls.is_null(row));
+            check_documents(&texts.to_array(row_count)?, is_missing)?;
         }
         Ok(found)
     }
 }
 
-/// For which rows nothing was found; None if there is something for each.
-fn missing(found: &ColumnarValue) -> Result<Option<Vec<bool>>> {
-    Ok(match found {
-        ColumnarValue::Scalar(value) => value.is_null().then(|| vec![true]),
-        ColumnarValue::Array(found) => {
-            let nulls = found.logical_nulls().filter(|nulls| nulls.null_count() > 0);
-            nulls.map(|nulls| nulls.iter().map(|is_valid| !is_valid).collect())
+/// Makes `json_get` or `json_get_array` reject a truncated document. Other invalid JSON gives NULL
+/// there, and the rewrites of their crate would not recognize a wrapper.
+pub(crate) fn reject_truncated(document: &mut Expr, schema: &DFSchema) {
+    if document.get_type(schema).is_ok_and(|own| has_strings(&own)) {
+        *document = complete().call(vec![std::mem::take(document)]);
+    }
+}
+
+pub(crate) fn complete() -> ScalarUDF {
+    polymorphic_udf(
+        &[COMPLETE],
+        &[1],
+        |_, types| Ok(types[0].clone()),
+        |call| {
+            let texts = call.array(0)?;
+            check_documents(&texts, |_| false)?;
+            Ok(texts)
+        },
+    )
+}
+
+/// The other kind of argument is a result of `json_get`, whose document has been checked.
+fn has_strings(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Dictionary(_, values) => values.is_string(),
+        other => other.is_string(),
+    }
+}
+
+/// Fails if a document is truncated, or is invalid in a row that `needs_validation`.
+fn check_documents(texts: &ArrayRef, needs_validation: impl Fn(usize) -> bool) -> Result<()> {
+    let texts = cast(texts, &DataType::Utf8View)?;
+    for (row, text) in texts.as_string_view().iter().enumerate() {
+        if let Some(text) = text.filter(|text| needs_validation(row) || is_truncated(text))
+            && let Err(error) = serde_json::from_str::<IgnoredAny>(text)
+        {
+            let start: String = text.chars().take(SHOWN_LEN_MAX).collect();
+            return Err(invalid_json(&start, &error)
+                .hint("to get NULL for such values: CASE WHEN json_valid(x) THEN x -> 'a' END")
+                .into());
         }
-    })
+    }
+    Ok(())
 }

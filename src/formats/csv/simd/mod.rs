@@ -19,9 +19,9 @@ pub(crate) mod strings;
 use wide::{u8x16, u32x8};
 
 use super::dialect::Dialect;
+use crate::common::cpu::{BLOCK_LEN, equal_bytes, prefix_xor_by_steps};
 use fields::Span;
 
-const BLOCK_LEN: usize = 64;
 /// Blocks that are classified before their bits are used: few enough for the first-level cache.
 const BLOCKS_MAX: usize = 32;
 
@@ -276,15 +276,6 @@ impl Walk {
     }
 }
 
-/// Bit `i` becomes the XOR of the bits up to and with `i`.
-#[inline(always)]
-fn prefix_xor_by_steps(mut bits: u64) -> u64 {
-    for shift in [1, 2, 4, 8, 16, 32] {
-        bits ^= bits << shift;
-    }
-    bits
-}
-
 fn best_scan() -> Scan {
     #[cfg(target_arch = "x86_64")]
     if std::arch::is_x86_feature_detected!("avx2")
@@ -314,33 +305,6 @@ fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
     };
     let add = |one, other| (u32x8::new(one) + u32x8::new(other)).to_array();
     scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
-}
-
-/// One bit for each byte of the block that equals those of `wanted`.
-#[cfg(not(target_arch = "aarch64"))]
-#[inline(always)]
-fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
-    block.as_chunks::<16>().0.iter().rev().fold(0, |bits, part| {
-        (bits << 16) | u64::from(u8x16::new(*part).simd_eq(wanted).to_bitmask())
-    })
-}
-
-/// NEON has no instruction for a bitmask, and `to_bitmask` would sum across each of four vectors.
-/// Here each byte keeps only its own bit, and pairwise additions merge the whole block.
-#[cfg(target_arch = "aarch64")]
-#[inline(always)]
-fn equal_bytes(block: &[u8; BLOCK_LEN], wanted: u8x16) -> u64 {
-    use std::arch::aarch64::{uint8x16_t, vgetq_lane_u64, vpaddq_u8, vreinterpretq_u64_u8};
-
-    let own_bits = u8x16::new([1, 2, 4, 8, 16, 32, 64, 128, 1, 2, 4, 8, 16, 32, 64, 128]);
-    let (parts, _) = block.as_chunks::<16>();
-    let bits = |part: usize| uint8x16_t::from(u8x16::new(parts[part]).simd_eq(wanted) & own_bits);
-    #[expect(unsafe_code, reason = "intrinsics")]
-    // SAFETY: every AArch64 processor has NEON.
-    unsafe {
-        let nibbles = vpaddq_u8(vpaddq_u8(bits(0), bits(1)), vpaddq_u8(bits(2), bits(3)));
-        vgetq_lane_u64::<0>(vreinterpretq_u64_u8(vpaddq_u8(nibbles, nibbles)))
-    }
 }
 
 /// The twin without vector instructions: the oracle of the others.
