@@ -45,7 +45,7 @@ impl SessionCatalog {
         let location = self.directory_entry(name)?.into_os_string().into_string().ok()?;
         let location = ObjectName::from(vec![Ident::with_quote('\'', location)]);
         let query = build::select_all(build::table(location, None, None));
-        Some(View { query, is_materialized: false, source: None })
+        Some(View { query, is_materialized: false, source: None, unexpanded: None })
     }
 
     /// Refuses to drop an entry of the directory.

@@ -46,6 +46,16 @@ pub(super) struct View {
     pub(super) is_materialized: bool,
     /// Its statement as written, if its query would print with markers.
     pub(super) source: Option<Arc<str>>,
+    /// What a view in memory is expanded from again, if it calls macros of the session.
+    pub(super) unexpanded: Option<Arc<UnexpandedView>>,
+}
+
+/// A CREATE VIEW statement before macro expansion.
+#[derive(Debug)]
+pub(super) struct UnexpandedView {
+    pub(super) statement: DfStatement,
+    /// The macros and variables that it used, as they were then.
+    pub(super) macros: Macros,
 }
 
 impl SessionCatalog {

@@ -145,6 +145,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         quantile_disc::function(),
         quantile_disc::lower_quantile(),
         aggregate::lttb::function(),
+        aggregate::ordered_mode::function(),
         top_count::function(),
         table::summary::function(),
         range::generate_series(),

@@ -23,6 +23,7 @@ use crate::functions::bounds::Bounds;
 use crate::sql::binder::identifiers;
 use crate::sql::binder::tables::{self, Source};
 use crate::sql::error_span::StatementCasts;
+use crate::sql::macros::Macros;
 use crate::sql::statement::copy_from;
 use crate::sql::types::type_names;
 use crate::sql::{complexity_limits, desugar, macros};
@@ -52,21 +53,52 @@ impl<'a> Resolver<'a> {
         self.view_definition(name).map(|view| view.query)
     }
 
+    /// A view whose macros cannot be expanded any more has its first definition here.
     pub(in crate::engine) fn view_definition(&self, name: &str) -> Option<View> {
-        let own = self.catalog.temporary_view(name);
-        let mut view = own
-            .or_else(|| stored_view(*self, name))
-            .or_else(|| self.catalog.directory_table(name))?;
-        self.catalog.pin_references(&mut view.query);
-        Some(view)
+        self.find_view(name).unwrap_or_else(|_| self.catalog.temporary_view(name))
     }
 
-    /// The part of resolution that also applies to the definitions of views and macros.
+    fn find_view(&self, name: &str) -> Result<Option<View>> {
+        let own = self.catalog.temporary_view(name);
+        let Some(mut view) =
+            own.or_else(|| stored_view(*self, name)).or_else(|| self.catalog.directory_table(name))
+        else {
+            return Ok(None);
+        };
+        if let Some(unexpanded) = &view.unexpanded
+            && let Some(macros) = macros::updated(&unexpanded.macros, self.catalog.macros())
+        {
+            let statement = unexpanded.statement.clone();
+            view.query = self.expand_view(statement, &macros).map_err(Error::without_place)?;
+        }
+        self.catalog.pin_references(&mut view.query);
+        Ok(Some(view))
+    }
+
+    /// The query of a CREATE VIEW statement, expanded with these macros.
+    fn expand_view(&self, mut statement: DfStatement, macros: &Macros) -> Result<Query> {
+        if let Some(sql) = identifiers::sql_of_mut(&mut statement) {
+            desugar::name_parts(sql);
+            // Only the tables that the macros add are looked up in the current search path.
+            if let SqlStatement::CreateView(view) = sql {
+                self.catalog.pin_references(&mut view.query);
+            }
+        }
+        self.expand_macros(&mut statement, macros)?;
+        self.catalog.resolve_references(&mut statement)?;
+        match identifiers::sql_of(&statement) {
+            Some(SqlStatement::CreateView(view)) => Ok(desugar::view_query(view)),
+            _ => Err(Error::internal("expected CREATE VIEW")),
+        }
+    }
+
+    /// The part of resolution that also applies to the definitions of views and macros. Returns the
+    /// macros and variables of the session that it used.
     pub(in crate::engine) fn expand(
         &self,
         statement: &mut DfStatement,
         notes: &Notes,
-    ) -> Result<()> {
+    ) -> Result<Macros> {
         if let Some(sql) = identifiers::sql_of_mut(statement) {
             if let Some(limited) = type_names::find_length_limited_type(sql) {
                 let message =
@@ -76,7 +108,7 @@ impl<'a> Resolver<'a> {
             // Columns are named after their expressions before macros and desugaring change those.
             desugar::name_parts(sql);
         }
-        self.expand_macros(statement)
+        self.expand_macros(statement, &self.catalog.macros())
     }
 
     /// The locations that a statement reads.
@@ -88,18 +120,17 @@ impl<'a> Resolver<'a> {
         let mut parsed = statement.parsed.clone();
         self.bind_locations(&mut parsed, params)?;
         self.bind_params(&mut parsed, params, false)?;
-        self.expand_macros(&mut parsed)?;
+        self.expand_macros(&mut parsed, &self.catalog.macros())?;
         self.catalog.resolve_references(&mut parsed)?;
         self.bind(&mut parsed)
     }
 
-    fn expand_macros(&self, parsed: &mut DfStatement) -> Result<()> {
-        let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(()) };
+    fn expand_macros(&self, parsed: &mut DfStatement, macros: &Macros) -> Result<Macros> {
+        let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(Macros::new()) };
         // The body of a macro is expanded when the macro is called.
         if matches!(sql, SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) {
-            return Ok(());
+            return Ok(Macros::new());
         }
-        let macros = self.catalog.macros();
         let state = self.catalog.context().state();
         let is_aggregate = |name: &str| {
             state.aggregate_functions().contains_key(name)
@@ -112,7 +143,7 @@ impl<'a> Resolver<'a> {
                 || state.scalar_functions().contains_key(name)
                 || state.table_functions().contains_key(name)
         };
-        macros::expand(sql, &macros, &is_aggregate, &is_registered, &evaluate)
+        macros::expand(sql, macros, &is_aggregate, &is_registered, &evaluate)
     }
 
     /// Replaces parameters by their values. One that has none may name a variable.
@@ -147,7 +178,7 @@ impl<'a> Resolver<'a> {
                     self.catalog.context().table_exist(TableReference::bare(name)).unwrap_or(false)
                         || self.catalog.relation_kind(&name.to_lowercase()).is_some()
                 },
-                view: &|name| self.view(name),
+                view: &|name| Ok(self.find_view(name)?.map(|view| view.query)),
                 is_materialized: &|name| {
                     reads_materialized
                         && self.view_definition(name).is_some_and(|view| view.is_materialized)

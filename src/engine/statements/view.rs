@@ -17,7 +17,7 @@ use crate::engine::executor::Executor;
 use crate::engine::materialized_view::{discard_view_store, populate_view};
 use crate::engine::params::Params;
 use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::session_catalog::{SessionCatalog, View};
+use crate::engine::session_catalog::{SessionCatalog, UnexpandedView, View};
 use crate::engine::session_options::check_room_for_definition;
 use crate::engine::statement::Statement;
 use crate::engine::stored::IfExists;
@@ -42,7 +42,8 @@ pub(super) async fn create_view(
         DfStatement::CreateExternalTable(_) => statement.clone(),
         written => written.clone(),
     };
-    planner.resolver().expand(&mut statement, &planner.executor.notes)?;
+    let written = statement.clone();
+    let macros = planner.resolver().expand(&mut statement, &planner.executor.notes)?;
     let expanded = statement.clone();
     planner.catalog.resolve_references(&mut statement)?;
     let Some(SqlStatement::CreateView(view)) = identifiers::sql_of(&statement) else {
@@ -90,7 +91,10 @@ pub(super) async fn create_view(
         let printed = query.to_string();
         let source =
             request.statement.source.clone().filter(|_| without_markers(&printed) != printed);
-        planner.catalog.add_view(name, View { query, is_materialized: view.materialized, source });
+        let unexpanded =
+            (!macros.is_empty()).then(|| Arc::new(UnexpandedView { statement: written, macros }));
+        let view = View { query, is_materialized: view.materialized, source, unexpanded };
+        planner.catalog.add_view(name, view);
     }
     Ok(Planned::done())
 }

@@ -331,5 +331,6 @@ pub(super) fn stored_view(resolver: Resolver<'_>, key: &str) -> Option<View> {
         query: desugar::view_query(view),
         is_materialized: view.materialized,
         source: None,
+        unexpanded: None,
     })
 }

@@ -257,10 +257,14 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "min(x, n) AS array_slice(array_agg(x ORDER BY x) FILTER (WHERE x IS NOT NULL), 1, \
              swath_top_count(n))",
         ]),
-    function("mode(x)", "Returns the most frequent value.",
+    function("mode(x [ORDER BY key])",
+        "Returns the most frequent value; of several, the first in the order, or else the smallest.",
         "SELECT mode(x) FROM (VALUES (1), (2), (2)) t(x)")
         .properties(&[PicksValue, Holistic, KeepsCanonicalNan])
-        .macros(&["mode_from_above(x) AS array_element(approx_top_k(x, 1), 1)"]),
+        .macros(&[
+            "mode_from_above(x) AS array_element(approx_top_k(x, 1), 1)",
+            "mode_in_order(x) AS swath_first_mode(array_agg(x) FILTER (WHERE x IS NOT NULL))",
+        ]),
     function("percentile_cont(fraction) WITHIN GROUP (ORDER BY x)",
         "Returns an exact percentile, interpolating between adjacent values.",
         "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY x) FROM range(1, 5) t(x)")
@@ -366,6 +370,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "weighted_avg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
             "wavg(x, w) AS sum(x * w) / sum(w) FILTER (WHERE x IS NOT NULL)",
         ]),
+    unlisted("swath_first_mode").properties(&[PicksItem]),
     unlisted("swath_frame_quantile"),
     unlisted("swath_list_head").properties(&[OrderSensitive]),
     unlisted("swath_quantile_disc").properties(&[PicksItem, SortsItems]),

@@ -21,6 +21,7 @@ pub(crate) mod mode_histogram;
 mod moment_runs;
 pub(crate) mod moving;
 pub(crate) mod order_statistics;
+pub(crate) mod ordered_mode;
 pub(crate) mod partial_state;
 pub(crate) mod percentile;
 pub(crate) mod percentile_external;

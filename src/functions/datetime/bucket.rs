@@ -11,7 +11,7 @@ use chrono::{DateTime, Datelike, NaiveDate, Weekday};
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{Array, ArrayRef, Int64Array, UInt64Array, new_null_array};
 use datafusion::arrow::compute::{cast, interleave, take};
-use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
 use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions::datetime;
@@ -21,6 +21,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
+use super::interval_trunc::truncate_intervals;
 use super::parts::unit_of_date_part;
 use super::time_zone::{local_to_utc, utc_to_local};
 use super::{TIMESTAMP, nanos_per};
@@ -104,6 +105,8 @@ impl ScalarUDFImpl for DateTrunc {
         match &arguments[1] {
             time @ DataType::Timestamp(..) => Ok(time.clone()),
             time @ (DataType::Time32(_) | DataType::Time64(_)) => Ok(time.clone()),
+            difference @ DataType::Duration(_) => Ok(difference.clone()),
+            DataType::Interval(_) => Ok(DataType::Interval(IntervalUnit::MonthDayNano)),
             other if other.is_string() || other.is_null() => Ok(TIMESTAMP),
             DataType::Date32 | DataType::Date64 => Ok(TIMESTAMP),
             other => {
@@ -131,6 +134,10 @@ impl DateTrunc {
     /// Truncates the second argument, which has the return type, to one part.
     fn truncate_all(&self, part: &str, args: &ScalarFunctionArgs) -> Result<ColumnarValue> {
         let unit = unit_of_date_part(part);
+        if matches!(args.return_type(), DataType::Duration(_) | DataType::Interval(_)) {
+            let intervals = args.args[1].to_array(args.number_rows)?;
+            return truncate_intervals(&intervals, &unit).map(ColumnarValue::Array);
+        }
         let mut inner_args = args.clone();
         inner_args.args[0] = ColumnarValue::Scalar(ScalarValue::from(unit.as_str()));
         let result = self.inner.invoke_with_args(inner_args);

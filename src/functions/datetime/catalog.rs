@@ -117,7 +117,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              AS BIGINT)",
         ]),
     function("date_trunc(part, timestamp)",
-        "Rounds down to the start of a date part such as 'month' or 'hour'.",
+        "Rounds down to the start of a date part such as 'month' or 'hour'; an interval is rounded \
+         towards zero.",
         "SELECT date_trunc('hour', TIMESTAMP '2024-03-15 10:47:30')")
         .aliases(&["datetrunc"])
         .properties(&[TakesDatePart]),

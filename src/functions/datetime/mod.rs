@@ -7,6 +7,7 @@ pub(crate) mod catalog;
 mod date_part;
 mod fast_parse;
 mod format;
+mod interval_trunc;
 mod make_time;
 mod normalize;
 mod parse;

@@ -89,19 +89,35 @@ fn split_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     Ok(Some(LogicalPlan::Projection(Projection::try_new(given, outer)?)))
 }
 
-/// Applies DataFusion's form of the rule, unless that would change the type of a decimal sum.
+/// Applies DataFusion's form of the rule, unless that would change the type of a decimal sum, or
+/// split a sum into parts that can overflow.
 pub(crate) fn keep_types(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
-    if !matches!(plan, LogicalPlan::Aggregate(_)) {
+    let LogicalPlan::Aggregate(aggregate) = &plan else { return Ok(Transformed::no(plan)) };
+    let can_overflow = |expr: &Expr| {
+        matches!(expr, Expr::AggregateFunction(call)
+            if call.func.name() == "sum" && !call.params.distinct)
+            && expr
+                .get_type(aggregate.input.schema())
+                .is_ok_and(|total| total == DataType::Int64 || total.is_temporal())
+    };
+    if aggregate.aggr_expr.iter().any(can_overflow) {
         return Ok(Transformed::no(plan));
     }
     let rewritten = rule.rewrite(plan.clone(), config)?;
     let mut fields = plan.schema().fields().iter().zip(rewritten.data.schema().fields());
     let has_same_types = fields.all(|(old, new)| old.data_type() == new.data_type());
     Ok(if has_same_types { rewritten } else { Transformed::no(plan) })
+}
+
+/// Whether a BIGINT is a cast of a value with at most 32 bits.
+fn is_widened(number: &Expr, input: &DFSchema) -> Result<bool> {
+    let Expr::Cast(cast) = number else { return Ok(false) };
+    let from = cast.expr.get_type(input)?;
+    Ok(from == DataType::Boolean || from.is_integer() && from.primitive_width() <= Some(4))
 }
 
 fn column(name: impl Into<String>) -> Expr {
@@ -141,8 +157,15 @@ impl Steps {
                 self.total(Expr::AggregateFunction(total))
             }
             "count" => self.count(part()),
-            // The parts of a DOUBLE would be rounded.
-            "sum" if !given.get_type(input)?.is_floating() => self.sum(part()),
+            "sum" => match given.get_type(input)? {
+                // The parts of a DOUBLE would be rounded, and those of a duration could overflow.
+                found if found.is_floating() || found.is_temporal() => return Ok(None),
+                // A part can be out of range although the total is not.
+                DataType::Int64 if !is_widened(given, input)? => {
+                    self.sum(sum_of(cast(given.clone(), DataType::Decimal128(19, 0))))
+                }
+                _ => self.sum(part()),
+            },
             "avg" => {
                 let Expr::Cast(number) = given else { return Ok(None) };
                 let wide = match number.expr.get_type(input)? {

@@ -62,12 +62,13 @@ impl Sides {
 impl Binder<'_> {
     pub(super) fn bind_join(
         &mut self,
-        left: Input,
+        mut left: Input,
         join: &ast::Join,
         outer: Outer<'_>,
     ) -> Result<Input> {
         use ast::JoinOperator as Kind;
-        let right = self.bind_right_side(&left, &join.relation, &[], outer)?;
+        let mut right = self.bind_right_side(&left, &join.relation, &[], outer)?;
+        self.mark_padded_sides(&mut left, &mut right.input, &join.join_operator)?;
         let (kind, constraint) = match &join.join_operator {
             Kind::Join(by) | Kind::Inner(by) | Kind::CrossJoin(by) => (JoinType::Inner, by),
             Kind::Left(by) | Kind::LeftOuter(by) => (JoinType::Left, by),

@@ -22,6 +22,7 @@ mod plans;
 mod query;
 pub(crate) mod references;
 mod relation;
+mod row_count;
 mod sample;
 mod scope;
 mod select;
@@ -117,6 +118,8 @@ pub(crate) fn bind(
         mentioned: identifiers::mentioned(statement),
         expands_columns: identifiers::sql_of(statement)
             .is_some_and(|sql| has(sql, columns::is_columns)),
+        counts_table_rows: identifiers::sql_of(statement)
+            .is_some_and(|sql| has(sql, row_count::has_table_argument)),
         spellings: common_spellings(statement, environment),
         ctes: Vec::new(),
         anchors: Vec::new(),
@@ -171,6 +174,8 @@ struct Binder<'a> {
     mentioned: HashSet<String>,
     /// Whether the statement contains `COLUMNS(..)`.
     expands_columns: bool,
+    /// Whether the statement may contain `count(t.*)`.
+    counts_table_rows: bool,
     /// New names for columns of tables.
     spellings: HashMap<String, String>,
     /// The visible common table expressions, innermost last.

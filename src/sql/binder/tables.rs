@@ -141,7 +141,7 @@ pub(crate) struct Context<'a> {
     /// Whether a table or view of that name exists.
     pub table_exists: &'a dyn Fn(&str) -> bool,
     /// The query of a view, by lower-case name.
-    pub view: &'a dyn Fn(&str) -> Option<Query>,
+    pub view: &'a dyn Fn(&str) -> Result<Option<Query>>,
     /// Whether a view is read from its stored rows instead of being replaced by its query.
     pub is_materialized: &'a dyn Fn(&str) -> bool,
     /// Whether USE or `SET search_path` is in effect.
@@ -227,7 +227,7 @@ impl Binder<'_> {
         if ident.quote_style == Some('\'') || name.0.len() == 1 && self.ctes.contains(ident) {
             return Ok(false);
         }
-        let Some(mut query) = (self.context.view)(&lower) else { return Ok(false) };
+        let Some(mut query) = (self.context.view)(&lower)? else { return Ok(false) };
         self.views += 1;
         if self.views > VIEWS_MAX {
             return Err(Error::sql(format!("view `{lower}` is defined in terms of itself")));
@@ -264,7 +264,7 @@ impl Binder<'_> {
         super::view_location::inline_location(table, &|name| {
             let is_other =
                 self.ctes.contains(&Ident::new(name)) || (self.context.is_materialized)(name);
-            (self.context.view)(name).filter(|_| !is_other)
+            (self.context.view)(name).ok()?.filter(|_| !is_other)
         })?;
         if self.expand_view(table)? || derived_tables::expand(table)? {
             return Ok(());
@@ -574,7 +574,7 @@ mod tests {
             has_search_path: false,
             rejecting: &|_| None,
             table_exists: &|name| name == "known",
-            view: &|_| None,
+            view: &|_| Ok(None),
             defaults: &[],
             parse_type: &|_| Ok(DataType::Int64),
             next_id: &mut || {

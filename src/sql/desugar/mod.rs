@@ -40,6 +40,7 @@ use crate::sql::ast::visit::{flow, has, result, walk_mut};
 use crate::sql::binder::has_packed_operands;
 use crate::sql::parser::token_rewrite::POSITIONAL;
 
+pub(crate) use self::expr::COUNTED_ROW;
 pub(crate) use self::item_names::{name_described, name_parts};
 pub(crate) use self::literals::{double, literal};
 pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS};
@@ -171,7 +172,6 @@ impl ast::VisitorMut for Rewriter<'_> {
             *expr = comparison;
         }
         expr::negate_base(expr);
-        expr::hoist_null_treatment(expr);
         ControlFlow::Continue(())
     }
 

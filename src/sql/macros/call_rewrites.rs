@@ -14,6 +14,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::datetime::clock_of;
 use crate::functions::list::aggregate::AGGREGATES;
 use crate::functions::registry::{Property, has_property};
+use crate::functions::window::general::Positional;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
 
@@ -67,6 +68,48 @@ pub(super) fn rewrite_method_chain(expr: &mut Expr) {
     }
 }
 
+/// Moves the IGNORE NULLS of `lead(1 + abs(x) IGNORE NULLS)` to `lead`: the parser gives it to the
+/// call that it follows. An aggregate keeps it, unless a window function picks one of its results.
+pub(super) fn hoist_null_treatment(
+    function: &mut Function,
+    is_aggregate: impl Fn(&Function) -> bool,
+) {
+    let FunctionArguments::List(list) = &mut function.args else { return };
+    let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(last))) = list.args.last_mut() else {
+        return;
+    };
+    let Some(inner) = last_call(last).filter(|inner| inner.over.is_none()) else { return };
+    let Some(treatment) = inner.null_treatment else { return };
+    let name = function.name.to_string().to_lowercase();
+    if function.over.is_some() && Positional::from_name(&name).is_some() || !is_aggregate(inner) {
+        inner.null_treatment = None;
+        list.clauses.insert(0, FunctionArgumentClause::IgnoreOrRespectNulls(treatment));
+    }
+}
+
+/// The call that the text of an expression ends with.
+fn last_call(mut expr: &mut Expr) -> Option<&mut Function> {
+    loop {
+        expr = match expr {
+            Expr::Function(call) => return Some(call),
+            Expr::BinaryOp { right: last, .. }
+            | Expr::UnaryOp { expr: last, .. }
+            | Expr::IsDistinctFrom(_, last)
+            | Expr::IsNotDistinctFrom(_, last)
+            | Expr::Between { high: last, .. }
+            | Expr::Like { pattern: last, .. }
+            | Expr::ILike { pattern: last, .. }
+            | Expr::SimilarTo { pattern: last, .. }
+            | Expr::AtTimeZone { time_zone: last, .. } => last.as_mut(),
+            Expr::CompoundFieldAccess { access_chain, .. } => match access_chain.last_mut()? {
+                AccessExpr::Dot(last) => last,
+                AccessExpr::Subscript(_) => return None,
+            },
+            _ => return None,
+        };
+    }
+}
+
 /// Resolves the aliases of variadic functions, which cannot be macros.
 pub(super) fn resolve_variadic_alias(function: &mut Function) {
     let name = match function.name.to_string().to_lowercase().as_str() {
@@ -82,7 +125,8 @@ pub(super) fn resolve_variadic_alias(function: &mut Function) {
 
 /// Rewrites the ordered-set aggregates that DataFusion accepts only in another form:
 /// `percentile_disc(q) WITHIN GROUP (ORDER BY x)`, `listagg(x, ', ') WITHIN GROUP (ORDER BY y)`,
-/// `mode() WITHIN GROUP (ORDER BY x)`, and `percentile_cont` as a window function.
+/// `mode() WITHIN GROUP (ORDER BY x)`, `mode(x ORDER BY y)`, and `percentile_cont` as a window
+/// function.
 pub(super) fn rewrite_ordered_set(function: &mut Function) {
     let name = function.name.to_string().to_lowercase();
     if let ("mode", [ordered], FunctionArguments::List(list)) =
@@ -95,6 +139,12 @@ pub(super) fn rewrite_ordered_set(function: &mut Function) {
             function.name = build::object_name("mode_from_above");
         }
         function.within_group.clear();
+        return;
+    }
+    if let ("mode", FunctionArguments::List(list)) = (name.as_str(), &function.args)
+        && let ([_], [FunctionArgumentClause::OrderBy(_)]) = (&list.args[..], &list.clauses[..])
+    {
+        function.name = build::object_name("mode_in_order");
         return;
     }
     if has_property(name.as_str(), Property::CollectsValues)

@@ -16,14 +16,15 @@ use datafusion::sql::sqlparser::ast::{
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
 use super::builtin::find_builtin;
 use super::call_rewrites::{
-    cast_series_bounds, check_binned_histogram, extract_named_groups, resolve_variadic_alias,
-    rewrite_list_aggregate, rewrite_method_chain, rewrite_ordered_set, split_quantile_list,
+    cast_series_bounds, check_binned_histogram, extract_named_groups, hoist_null_treatment,
+    resolve_variadic_alias, rewrite_list_aggregate, rewrite_method_chain, rewrite_ordered_set,
+    split_quantile_list,
 };
 use super::date_parts::{self, extraction_macro, rewrite_extract};
 use super::hygiene;
 use super::query_function::{constant_text, fold_argument, parse_query};
 use super::switch::rewrite_switch;
-use super::variables::variable_value;
+use super::variables::{variable_key, variable_value};
 use super::{Macro, Macros};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::registry::{Property, has_property};
@@ -33,6 +34,7 @@ use crate::sql::ast::visit::{
     flow, has, result, visit_expressions, visit_expressions_mut, walk_mut,
 };
 use crate::sql::binder::has_columns;
+use crate::sql::binder::identifiers::written_name;
 use crate::sql::parser::token_rewrite::UNPACK;
 use crate::sql::statement::table_names::{MAIN_SCHEMA, is_in_main};
 
@@ -43,7 +45,8 @@ const NESTING_MAX: usize = 8;
 
 /// Expands the macros in a statement. `is_aggregate` tells by lower-case name whether a function is
 /// an aggregate or a window function, and `is_registered` whether it exists at all.
-/// `evaluate` turns a constant expression into a literal.
+/// `evaluate` turns a constant expression into a literal. Returns the macros and variables of `own`
+/// that were used.
 ///
 /// # Errors
 /// When a macro is recursive or is called incorrectly.
@@ -53,11 +56,13 @@ pub(crate) fn expand(
     is_aggregate: &dyn Fn(&str) -> bool,
     is_registered: &dyn Fn(&str) -> bool,
     evaluate: &dyn Fn(&Expr) -> Result<Expr>,
-) -> Result<()> {
-    let mut expander = Expander { own, is_aggregate, is_registered, evaluate, expansion_count: 0 };
+) -> Result<Macros> {
+    let used = Macros::new();
+    let mut expander =
+        Expander { own, is_aggregate, is_registered, evaluate, expansion_count: 0, used };
     result(walk_mut(statement, &mut expander))?;
     super::named_types::expand_types(statement, own);
-    Ok(())
+    Ok(expander.used)
 }
 
 struct Expander<'a> {
@@ -66,6 +71,7 @@ struct Expander<'a> {
     is_registered: &'a dyn Fn(&str) -> bool,
     evaluate: &'a dyn Fn(&Expr) -> Result<Expr>,
     expansion_count: usize,
+    used: Macros,
 }
 
 impl Expander<'_> {
@@ -120,7 +126,17 @@ impl Expander<'_> {
         }
     }
 
+    /// Records the use of a variable, or of all macros of a lower-case name.
+    fn record_use(&mut self, name: String) {
+        for (key, defined) in self.own.range((name.clone(), 0)..=(name, usize::MAX)) {
+            self.used.entry(key.clone()).or_insert_with(|| defined.clone());
+        }
+    }
+
     fn count(&mut self, name: &ObjectName) -> Result<()> {
+        if !self.own.is_empty() {
+            self.record_use(written_name(name).to_lowercase());
+        }
         self.expansion_count += 1;
         if self.expansion_count > EXPANSIONS_MAX {
             return Err(Error::sql(format!(
@@ -137,6 +153,7 @@ impl Expander<'_> {
         if is_called(function, UNPACK) && only_arg(&function.args).is_some_and(has_columns) {
             return Ok(());
         }
+        hoist_null_treatment(function, |inner| self.calls_aggregate(inner, 0));
         if let Some(list) = split_quantile_list(function) {
             *expr = list;
             return Ok(());
@@ -169,6 +186,7 @@ impl Expander<'_> {
                 // Otherwise the call stays, because a view may be read after the variable is set.
                 if let Some(value) = variable_value(self.own, &name) {
                     *expr = value;
+                    self.record_use(variable_key(&name));
                 }
                 return Ok(());
             }
@@ -262,21 +280,14 @@ impl Expander<'_> {
             return Ok(());
         }
         let mut count = 0;
-        let mut give = |part: &mut Expr| -> Result<()> {
-            let Expr::Function(inner) = part else { return Ok(()) };
+        let mut give = |part: &mut Expr| {
+            let Expr::Function(inner) = part else { return };
             if inner.over.is_some() || given.contains(inner) || !self.calls_aggregate(inner, 0) {
-                return Ok(());
+                return;
             }
             count += 1;
             if let FunctionArguments::List(list) = &mut inner.args {
-                if !order.is_empty() && !list.clauses.is_empty() {
-                    let message = format!(
-                        "`{}` does not accept ORDER BY: it defines its own order",
-                        call.name
-                    );
-                    return Err(Error::sql(message).with_code(ErrorCode::GroupingError));
-                }
-                list.clauses.extend(order.iter().cloned());
+                order.iter().for_each(|clause| add_clause(&mut list.clauses, clause));
                 list.duplicate_treatment = list.duplicate_treatment.or(distinct);
             }
             inner.over.clone_from(&call.over);
@@ -295,9 +306,11 @@ impl Expander<'_> {
                 });
             }
             move_order_into_window(inner);
-            Ok(())
         };
-        result(visit_expressions_mut(body, |part| flow(give(part))))?;
+        let _: ControlFlow<()> = visit_expressions_mut(body, |part| {
+            give(part);
+            ControlFlow::Continue(())
+        });
         if count == 0 {
             return Err(Error::sql(format!("`{}` is not an aggregate function", call.name))
                 .with_code(ErrorCode::GroupingError)
@@ -398,6 +411,16 @@ impl VisitorMut for Expander<'_> {
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<Error> {
         flow(self.expand_table(table))
+    }
+}
+
+/// Adds a clause of a macro's call to an aggregate in its body. If that has an order, as the one of
+/// `arg_max` does, the keys of the call break its ties.
+fn add_clause(clauses: &mut Vec<FunctionArgumentClause>, clause: &FunctionArgumentClause) {
+    use FunctionArgumentClause::OrderBy;
+    match (clauses.iter_mut().find(|own| matches!(own, OrderBy(_))), clause) {
+        (Some(OrderBy(own)), OrderBy(keys)) => own.extend(keys.iter().cloned()),
+        _ => clauses.push(clause.clone()),
     }
 }
 

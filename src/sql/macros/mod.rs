@@ -33,7 +33,7 @@ pub(crate) use named_types::{label_query, parse_type_statement, set_labels, type
 pub(crate) use variables::{computed_value, is_variable, variable, variable_value};
 
 /// The parameters and the body of a macro.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Macro {
     args: Vec<MacroArg>,
     definition: MacroDefinition,
@@ -48,6 +48,19 @@ impl Macro {
 
 /// Macros by lower-case name and number of parameters.
 pub(crate) type Macros = BTreeMap<(String, usize), Macro>;
+
+/// The macros to expand a view with, if any that it has `used` was replaced since. A variable keeps
+/// the value that the view saw, and so does a macro that was dropped.
+pub(crate) fn updated(used: &Macros, mut current: Macros) -> Option<Macros> {
+    let mut has_changed = false;
+    for (key, old) in used {
+        match current.get(key).filter(|_| !is_variable(&key.0)) {
+            Some(new) => has_changed |= new != old,
+            None => _ = current.insert(key.clone(), old.clone()),
+        }
+    }
+    has_changed.then_some(current)
+}
 
 /// The name and syntax of each of a session's own macros, sorted by name. The forms of an
 /// overloaded macro are joined with " or ".
@@ -113,7 +126,7 @@ mod tests {
             last = match expand(&mut statement, &own, &is_aggregate, &is_aggregate, &|value| {
                 Ok(value.clone())
             }) {
-                Ok(()) => statement.to_string(),
+                Ok(_) => statement.to_string(),
                 Err(error) => error.message().to_string(),
             };
         }

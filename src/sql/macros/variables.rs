@@ -60,6 +60,6 @@ pub(crate) fn is_variable(macro_name: &str) -> bool {
     macro_name.starts_with(PREFIX)
 }
 
-fn variable_key(name: &str) -> String {
+pub(super) fn variable_key(name: &str) -> String {
     format!("{PREFIX}{}", name.to_lowercase())
 }

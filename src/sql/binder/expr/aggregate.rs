@@ -17,12 +17,10 @@ use super::enums::in_enum_order;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
 use crate::sql::ast::inspect::arguments;
-use crate::sql::binder::identifiers::{name_parts, written_name};
 use crate::sql::binder::plans::{
     contains, find_parts, is_aggregate, is_subquery, is_window, to_local_references,
 };
 use crate::sql::binder::scope::Scope;
-use crate::sql::binder::select_list::table_not_in_from;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::types::implicit_casts;
 
@@ -50,15 +48,16 @@ impl Binder<'_> {
             return Err(invalid("IGNORE NULLS or RESPECT NULLS").into());
         }
         let mut args = self.bind_aggregate_arguments(function, call, scope)?;
-        let order = self.bind_sort_keys(
+        let mut order = self.bind_sort_keys(
             if call.within_group.is_empty() { clauses.order_by } else { &call.within_group },
             scope,
         )?;
         // The first argument of an ordered-set aggregate is its sort key.
-        match (&order[..], function.supports_within_group_clause()) {
+        match (&mut order[..], function.supports_within_group_clause()) {
             ([], _) => {}
+            // Beside that argument, an ORDER BY only gives the direction.
             ([key], true) if call.within_group.is_empty() && args.len() > 1 => {
-                args[0] = key.expr.clone()
+                key.expr = args[0].clone()
             }
             ([key], true) => args.insert(0, key.expr.clone()),
             (_, true) => return Err(invalid("more than one sort key").into()),
@@ -97,7 +96,6 @@ impl Binder<'_> {
         })
     }
 
-    /// `count(*)` and `count()` count a constant.
     pub(super) fn bind_aggregate_arguments(
         &mut self,
         function: &AggregateUDF,
@@ -106,13 +104,8 @@ impl Binder<'_> {
     ) -> Result<Vec<Expr>> {
         use ast::FunctionArgExpr::{QualifiedWildcard, Wildcard};
         match (function.name(), arguments(call)) {
-            ("count", [ast::FunctionArg::Unnamed(QualifiedWildcard(table))])
-                if scope.input.columns_in(&name_parts(table)).is_empty() =>
-            {
-                Err(table_not_in_from(&written_name(table)).into())
-            }
             ("count", [] | [ast::FunctionArg::Unnamed(Wildcard | QualifiedWildcard(_))]) => {
-                Ok(vec![lit(COUNT_STAR_EXPANSION)])
+                Ok(vec![self.bind_counted_row(call, scope)?])
             }
             _ => self.bind_arguments(call, function.signature(), scope),
         }

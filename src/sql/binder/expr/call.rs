@@ -22,7 +22,7 @@ use crate::sql::binder::identifiers::{name_parts, normalize};
 use crate::sql::binder::plans::{contains, is_volatile};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
-use crate::sql::desugar::BY_ROW_SHAPE;
+use crate::sql::desugar::{BY_ROW_SHAPE, COUNTED_ROW};
 use crate::sql::macros::MacroPart;
 use crate::sql::parser::markers::ASSIGNED;
 use crate::sql::types::assignment::check_assignment;
@@ -172,6 +172,7 @@ impl Binder<'_> {
                 value.clone()
             }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
+            COUNTED_ROW => self.bind_counted_row(call, scope)?,
             "map" | "make_map" => {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
                 let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|own| own.is_list());

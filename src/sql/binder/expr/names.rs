@@ -75,16 +75,16 @@ impl Binder<'_> {
     ) -> Result<Option<Resolved>> {
         let Some(mut found) = self.resolve_start(parts, scope)? else { return Ok(None) };
         for field in &parts[found.qualifier_len + 1..] {
-            found.name = match scope.type_of(&found.expr)? {
-                DataType::Struct(fields) => find_field(&fields, &normalize(field))
+            let own = scope.type_of(&found.expr)?;
+            found.name = match &own {
+                DataType::Struct(fields) => find_field(fields, &normalize(field))
                     .map_or(&field.value, |at| fields[at].name())
                     .clone(),
-                DataType::Map(..) => normalize(field),
                 _ => field.value.clone(),
             };
             found.expr = self.bind_field(found.expr, &found.name, scope)?;
             // For compatibility, only the fields of datasets give their case to a result column.
-            if self.environment.virtual_columns.is_empty() {
+            if self.environment.virtual_columns.is_empty() || matches!(own, DataType::Map(..)) {
                 found.name = normalize(field);
             }
         }

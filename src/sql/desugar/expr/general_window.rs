@@ -1,10 +1,12 @@
 //! Window calls that DataFusion cannot express become calls of [`general`] window functions: ORDER
-//! BY among the arguments, EXCLUDE, offsets that are not constant, FILTER on a function that picks a
-//! row, and `fill`. Any other call keeps DataFusion's form, which has faster operators.
+//! BY among the arguments, EXCLUDE, offsets that are not constant, frames that start after their
+//! end, FILTER on a function that picks a row, and `fill`. Any other call keeps DataFusion's form,
+//! which has faster operators.
 
+use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DataType, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, OrderByExpr, WindowFrame, WindowFrameBound,
+    FunctionArgumentClause, FunctionArguments, OrderByExpr, Value, WindowFrame, WindowFrameBound,
     WindowFrameUnits, WindowSpec, WindowType,
 };
 
@@ -18,6 +20,9 @@ use crate::sql::ast::visit::has;
 use crate::sql::desugar::Functions;
 use crate::sql::parser::markers::is_marker;
 use crate::sql::parser::token_rewrite::window::EXCLUSION;
+
+/// Stands around the wildcard of a general `count`, with its DISTINCT.
+pub(crate) const COUNTED_ROW: &str = "__swath_counted_row";
 
 /// Rewrites a window call if it needs general evaluation.
 ///
@@ -45,9 +50,11 @@ pub(in crate::sql::desugar) fn rewrite_general_window(
         Some(positional) => positional.reads_frame() || !order.is_empty(),
         None => functions.is_aggregate(&name),
     };
-    let computed = |frame: &WindowFrame| bounds(frame).into_iter().any(has_computed_offset);
+    let is_unusual = |frame: &WindowFrame| {
+        bounds(frame).into_iter().any(has_computed_offset) || may_be_inverted(frame)
+    };
     let has_general_frame =
-        exclude != Exclude::NoOthers || window.window_frame.as_ref().is_some_and(computed);
+        exclude != Exclude::NoOthers || window.window_frame.as_ref().is_some_and(is_unusual);
     if has_general_frame && !reads_frame {
         window.window_frame = None;
     }
@@ -94,8 +101,8 @@ pub(in crate::sql::desugar) fn rewrite_general_window(
     let filter = function.filter.as_deref().cloned().unwrap_or_else(|| build::boolean(true));
     let keys = if spec.needs_keys() { pack(&window.order_by) } else { build::null() };
     let leading = [build::text(spec.encode()), filter, start_value, end_value, keys, pack(&order)];
-    // `count(*)` counts a constant.
-    let row = (args.is_empty() && name == "count").then(|| build::number(1));
+    let row = (args.is_empty() && name == "count")
+        .then(|| Expr::Function(build::function_with(COUNTED_ROW, wildcard_of(&function.args))));
     let args = leading.into_iter().chain(args).chain(row);
     let window = WindowSpec { window_frame: Some(whole_partition()), ..window };
     *function = Function {
@@ -105,14 +112,25 @@ pub(in crate::sql::desugar) fn rewrite_general_window(
     Ok(())
 }
 
-/// The arguments other than `*`, and their ORDER BY. `None` if the call has anything else.
+/// The arguments of `count(*)` without their ORDER BY.
+fn wildcard_of(args: &FunctionArguments) -> FunctionArguments {
+    let mut args = args.clone();
+    if let FunctionArguments::List(list) = &mut args {
+        list.clauses.clear();
+    }
+    args
+}
+
+/// The arguments other than a wildcard, and their ORDER BY. `None` if the call has anything else.
 fn split_arguments(args: &FunctionArguments) -> Option<(Vec<Expr>, Vec<OrderByExpr>)> {
     let FunctionArguments::List(list) = args else { return None };
     let (mut values, mut order) = (Vec::new(), Vec::new());
     for arg in &list.args {
         match arg {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => values.push(value.clone()),
-            FunctionArg::Unnamed(FunctionArgExpr::Wildcard) if list.args.len() == 1 => {}
+            FunctionArg::Unnamed(
+                FunctionArgExpr::Wildcard | FunctionArgExpr::QualifiedWildcard(_),
+            ) if list.args.len() == 1 => {}
             _ => return None,
         }
     }
@@ -176,6 +194,35 @@ fn has_computed_offset(bound: &WindowFrameBound) -> bool {
         Some(Expr::UnaryOp { expr, .. }) => !matches!(**expr, Expr::Value(_)),
         Some(_) => true,
     }
+}
+
+/// Whether literal offsets can put the start of a frame after its end, which makes it empty.
+fn may_be_inverted(frame: &WindowFrame) -> bool {
+    use WindowFrameBound::{Following, Preceding};
+    let ([Preceding(Some(far)), Preceding(Some(near))]
+    | [Following(Some(near)), Following(Some(far))]) = bounds(frame)
+    else {
+        return false;
+    };
+    let (Some(near), Some(far)) = (offset_parts(near), offset_parts(far)) else { return false };
+    near.into_iter().zip(far).any(|(near, far)| near > far)
+}
+
+/// The months, days and nanoseconds of a literal offset. A number counts days, as it does for dates.
+fn offset_parts(offset: &Expr) -> Option<[f64; 3]> {
+    let text = match offset {
+        Expr::Interval(interval) => match &interval.leading_field {
+            Some(unit) => format!("{} {unit}", text_in(&interval.value)?),
+            None => text_in(&interval.value)?.to_string(),
+        },
+        Expr::Value(literal) => match &literal.value {
+            Value::Number(digits, _) => return Some([0.0, digits.parse().ok()?, 0.0]),
+            other => build::text_of(other)?.to_string(),
+        },
+        _ => return None,
+    };
+    let interval = parse_interval_month_day_nano(&text).ok()?;
+    Some([interval.months.into(), interval.days.into(), interval.nanoseconds as f64])
 }
 
 /// Whether constant folding may leave something other than a literal.

@@ -23,9 +23,9 @@ use crate::functions::datetime::parts::canonical_date_part;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{only_arg, text_in};
 use crate::sql::parser::dialect::{GLOB, NOT_GLOB};
+pub(crate) use general_window::COUNTED_ROW;
 pub(super) use general_window::rewrite_general_window;
 pub(super) use operators::{negate_base, quantify_list_searches};
-pub(super) use window::hoist_null_treatment;
 pub(super) use workarounds::check_clauses;
 
 /// The replacement for an expression whose children are already rewritten, if it needs one.

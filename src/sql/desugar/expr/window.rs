@@ -1,6 +1,5 @@
-//! Window calls that DataFusion cannot evaluate as written: IGNORE NULLS after a nested call, `lag`
-//! and `lead` with a default that is not a literal, and `bool_or` and `bool_and` over a sliding
-//! frame.
+//! Window calls that DataFusion cannot evaluate as written: `lag` and `lead` with a default that is
+//! not a literal, and `bool_or` and `bool_and` over a sliding frame.
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments,
@@ -10,20 +9,6 @@ use datafusion::sql::sqlparser::ast::{
 use super::workarounds::{ignore_nulls_as_lag, ignores_nulls};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::only_arg;
-
-/// `last_value(coalesce(x, y) IGNORE NULLS)`: the parser gives the words to the inner call.
-pub(crate) fn hoist_null_treatment(expr: &mut Expr) {
-    let Expr::Function(function) = expr else { return };
-    let FunctionArguments::List(list) = &mut function.args else { return };
-    if function.over.is_some()
-        && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Function(inner)))) =
-            list.args.last_mut()
-        && inner.over.is_none()
-        && let Some(treatment) = inner.null_treatment.take()
-    {
-        function.null_treatment = Some(treatment);
-    }
-}
 
 /// `lag(x, 1, y)` where y is no literal: where there is no such row, `lag(true, 1)` is NULL.
 pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
