@@ -90,6 +90,7 @@ pub mod parts {
 
     /// The notations of PostgreSQL that casts and the server share.
     pub mod postgres {
+        pub use crate::engine::adapt_type_names;
         pub use crate::formats::text::postgres::{
             DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array,
         };

@@ -4,7 +4,16 @@ use std::fs::File;
 use std::sync::Arc;
 
 use super::session::Session;
+use super::statement::Statement;
+use crate::sql::parser::with_stack;
 use crate::sql::types::postgres_literals::ByteaStrings;
+use crate::sql::types::postgres_type_names;
+
+/// Gives the type names in a statement the meaning that they have in PostgreSQL. Returns notices
+/// about those that cannot have it.
+pub fn adapt_type_names(statement: &mut Statement) -> Vec<&'static str> {
+    with_stack(|| postgres_type_names::adapt(&mut statement.parsed))
+}
 
 impl Session {
     /// Reads a string that is assigned to a BLOB, or a literal that is compared with one, as

@@ -51,6 +51,7 @@ mod zoned_table;
 
 pub use self::answer::{Answer, AnswerKind, AnswerStream, Handle};
 pub use self::builder::EngineBuilder;
+pub use self::client_input::adapt_type_names;
 pub use self::compact::{CompactOptions, CompactReport};
 pub use self::description::{Description, Parameter};
 pub use self::effect::Effect;

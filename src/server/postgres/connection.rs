@@ -232,10 +232,14 @@ impl Connection {
         self.notify("WARNING", &ClientError::new(sqlstate::WARNING, message));
     }
 
+    pub(super) fn inform(&mut self, message: &str) {
+        self.notify("NOTICE", &ClientError::new(sqlstate::SUCCESS, message));
+    }
+
     /// Sends the new notes of a statement as notices.
     pub(super) fn send_notes(&mut self, execution: &mut Execution) {
         for note in execution.take_notes() {
-            self.notify("NOTICE", &ClientError::new(sqlstate::SUCCESS, note.message));
+            self.inform(&note.message);
         }
     }
 

@@ -8,6 +8,7 @@ use super::catalog::CatalogQuery;
 use super::command::Command;
 use super::tokens::Tokens;
 use super::values::types::Column;
+use crate::parts::postgres::adapt_type_names;
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::{Session, Statement};
 
@@ -32,6 +33,8 @@ pub(super) struct Query {
     offset: Option<usize>,
     /// The keys of `$1`, `$2` and so on, followed by named parameters in order of appearance.
     pub parameter_keys: Vec<String>,
+    /// Sent once it has started.
+    pub notices: Vec<&'static str>,
 }
 
 impl<'a> Script<'a> {
@@ -63,7 +66,7 @@ impl<'a> Script<'a> {
         let sql = catalog.as_ref().map_or(text, |catalog| &catalog.sql);
         let parsed = self.session.parse(sql);
         let parsed = parsed.map_err(|error| ClientError::from(error).within(sql, offset))?;
-        let Ok([statement]) = <[Statement; 1]>::try_from(parsed) else {
+        let Ok([mut statement]) = <[Statement; 1]>::try_from(parsed) else {
             return Err(ClientError::new(sqlstate::SYNTAX_ERROR, "expected one statement"));
         };
         let (numbers, mut names): (Vec<_>, Vec<_>) =
@@ -85,7 +88,8 @@ impl<'a> Script<'a> {
         }
         let keys = (1..=count.unwrap_or(0)).map(|number| number.to_string()).chain(names);
         let parameter_keys = keys.collect();
-        Ok(Query { statement, catalog, sql: text.to_string(), offset, parameter_keys })
+        let notices = adapt_type_names(&mut statement);
+        Ok(Query { statement, catalog, sql: text.to_string(), offset, parameter_keys, notices })
     }
 }
 

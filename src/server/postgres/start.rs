@@ -63,6 +63,7 @@ impl Connection {
         let stream = execution.start(&session, &query.statement, params);
         let stream =
             self.wire.while_connected(stream).await.map_err(|error| query.locate(error))?;
+        query.notices.iter().for_each(|notice| self.inform(notice));
         let (kind, gives_count, schema) =
             (stream.kind(), stream.gives_count(), stream.schema().clone());
         Ok((execution, Started { effect, kind, gives_count, schema }))

@@ -6,6 +6,7 @@ pub(crate) mod implicit_casts;
 pub(crate) mod literal_precision;
 pub(crate) mod logical;
 pub(crate) mod postgres_literals;
+pub(crate) mod postgres_type_names;
 pub(crate) mod propagation;
 pub(crate) mod string_literals;
 pub(crate) mod type_names;

@@ -13,8 +13,8 @@ use datafusion::logical_expr::planner::TypePlanner;
 use datafusion::prelude::SessionConfig;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
-    ArrayElemTypeDef, DataType as SqlType, EnumMember, Expr, ExprWithAlias, Statement, StructField,
-    TimezoneInfo,
+    ArrayElemTypeDef, DataType as SqlType, EnumMember, ExactNumberInfo, Expr, ExprWithAlias,
+    Statement, StructField, TimezoneInfo,
 };
 
 use crate::common::error::{Error, ErrorCode};
@@ -186,6 +186,12 @@ fn to_arrow_type(sql_type: &SqlType) -> Option<DataType> {
         SqlType::Int64 => DataType::Int64,
         SqlType::Float32 => DataType::Float32,
         SqlType::Float64 | SqlType::Double(_) => DataType::Float64,
+        // The precision counts bits, which DataFusion ignores.
+        SqlType::Float(ExactNumberInfo::Precision(bits))
+            if *bits > u64::from(f32::MANTISSA_DIGITS) =>
+        {
+            DataType::Float64
+        }
         SqlType::Blob(_) | SqlType::Binary(_) | SqlType::Varbinary(_) | SqlType::Bytes(_) => {
             DataType::Binary
         }

@@ -109,6 +109,18 @@ def test_notes_and_lost_digits_are_notices(serve, directory):
     assert notices[-1].startswith("column `t` has nanoseconds")
 
 
+def test_type_names_keep_their_digits_or_give_a_notice(writable):
+    with writable.connect() as connection:
+        notices = collect_notices(connection)
+        connection.execute("CREATE TABLE t (a float, b real, c numeric(20, 11))")
+        connection.execute("ALTER TABLE t ALTER b TYPE float; ALTER TABLE t ADD COLUMN d float[]")
+        connection.execute("INSERT INTO t VALUES (1234567.891, %s::float, 1::numeric, [1234567.891])", [1234567.891])
+        assert connection.execute("SELECT a, b, d[1] FROM t").fetchone() == (1234567.891,) * 3
+        assert notices == []
+        connection.execute("CREATE TABLE u (a numeric, b decimal); CREATE VIEW v AS SELECT a::float FROM u")
+    assert [notice.split()[0] for notice in notices] == ["NUMERIC", "FLOAT"]
+
+
 def test_a_cursor_streams_a_result_that_fits_no_memory(connection):
     with connection.transaction(), connection.cursor("numbers") as cursor:
         cursor.execute("SELECT i FROM range(1000000000000000) t(i) WHERE i >= %s", [5])
