@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, RecordBatch, TimestampMicrosecondArray};
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::ScalarValue;
-use swath::{Engine, Session};
+use swath::{Engine, OutputFormat, Session};
 
 /// A session with a directory, which statements call `$`.
 struct Fixture {
@@ -204,4 +204,57 @@ fn a_date_whose_midnight_is_skipped_starts_an_hour_later() {
          SELECT hour(d::TIMESTAMPTZ), d = z, d < z, z IN (SELECT d FROM t), z < DATE '9999-12-31' FROM t",
     );
     assert_eq!(found, "1, true, false, true, true");
+}
+
+/// Everything that applies a zone. `@t` is an instant, and `@s` a local time as a string.
+const ZONED_EXPRESSIONS: &[&str] = &[
+    "@t",
+    "[@t], {'a': @t}, MAP {1: @t}, to_json([@t])",
+    "@t::VARCHAR, @t::TIMESTAMP, @t::DATE, @t::TIME, [@t]::DATE[], TRY_CAST(@t AS DATE)",
+    "@t::DATE::TIMESTAMPTZ, @t::DATE = @t, @t = @s::TIMESTAMP, @t = @s",
+    "@s::TIMESTAMPTZ, @s::TIMESTAMPTZ(6), @s::TIMESTAMP::TIMESTAMPTZ, [@s]::TIMESTAMPTZ[]",
+    "(left(@s, 10) || ' 12:00:00 Europe/Paris')::TIMESTAMPTZ",
+    "@t AT TIME ZONE 'Europe/Paris', @s::TIMESTAMP AT TIME ZONE 'Europe/Paris'",
+    "hour(@t), day(@t), isodow(@t), extract(hour FROM @t), date_part('minute', @t), julian(@t) % 1",
+    "timezone(@t), timezone_hour(@t), dayname(@t), last_day(@t), date(@t)",
+    "date_trunc('hour', @t), date_trunc('day', @t), date_trunc('week', @t), date_trunc('month', @t)",
+    "strftime(@t, '%F %T'), strftime(@t, '%F %T %z'), to_char(@t, '%c')",
+    "to_date(@t), to_time(@t), to_local_time(@t), to_timestamp(to_unixtime(@s))",
+    "to_timestamp(@s), to_timestamp_millis(@s, '%F %T'), to_timestamp(@s || '+02:00')",
+    "to_timestamp_micros(@s::TIMESTAMP), make_timestamptz(year(@t), 7, 1, 0, 0, 0)",
+    "@t + INTERVAL 1 DAY, @t - INTERVAL 2 MONTH, age(@t, date_trunc('year', @t))",
+    "date_diff('day', date_trunc('year', @t), @t), time_bucket(INTERVAL 1 DAY, @t, 'Europe/Paris')",
+    "generate_series(@t - INTERVAL 2 DAY, @t + INTERVAL 2 DAY, INTERVAL 1 DAY)",
+];
+
+/// The tables of chrono-tz end with 2099, and 2101 has the calendar of 2095.
+#[test]
+fn daylight_saving_continues_after_2099() {
+    // Around midnight, and at the transitions of both zones.
+    let days = ["03-13 02:30", "04-03 02:30", "07-01 00:30", "07-01 23:30", "11-06 01:30"];
+    for zone in ["America/Chicago", "Australia/Sydney"] {
+        let fixture = Fixture::new();
+        fixture.run(&format!("SET TimeZone = '{zone}'"));
+        let outputs = |list: &str, year: &str| {
+            let strings = days.map(|day| format!("'{year}-{day}:00'"));
+            let select = |string: &str, instant: &str| {
+                format!("SELECT {}", list.replace("@s", string).replace("@t", instant))
+            };
+            let rows = strings.iter().map(|it| format!("({it}, TIMESTAMPTZ {it})"));
+            let rows = rows.collect::<Vec<_>>().join(", ");
+            let of_columns = format!("{} FROM (VALUES {rows}) v(s, t)", select("s", "t"));
+            let of_constants = select(&strings[2], &format!("(TIMESTAMPTZ {})", strings[2]));
+            let mut output = Vec::new();
+            for sql in [of_columns, of_constants] {
+                let answer = fixture.session.query(&sql).expect(&sql);
+                for format in [OutputFormat::Csv, OutputFormat::Jsonl] {
+                    answer.write_to(&mut output, format).expect(&sql);
+                }
+            }
+            String::from_utf8_lossy(&output).replace(year, "YEAR")
+        };
+        for list in ZONED_EXPRESSIONS {
+            assert_eq!(outputs(list, "2101"), outputs(list, "2095"), "{list} in {zone}");
+        }
+    }
 }

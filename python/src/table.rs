@@ -14,7 +14,7 @@ use swath::arrow::error::ArrowError;
 use swath::arrow::ffi_stream::{ArrowArrayStreamReader, FFI_ArrowArrayStream};
 use swath::arrow::ipc::reader::StreamReader;
 use swath::arrow::ipc::writer::StreamWriter;
-use swath::arrow::util::display::{ArrayFormatter, FormatOptions};
+use swath::arrow::util::display::FormatOptions;
 
 use crate::convert::{Conversions, convert};
 use crate::error::data_error;
@@ -154,7 +154,7 @@ impl Table {
         let mut strings = Vec::new();
         for array in self.column(index)? {
             let formatter =
-                ArrayFormatter::try_new(array.as_ref(), &options).map_err(data_error)?;
+                swath::parts::array_formatter(array.as_ref(), &options).map_err(data_error)?;
             for row in 0..array.len() {
                 strings.push(formatter.value(row).try_to_string().map_err(data_error)?);
             }

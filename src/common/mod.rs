@@ -27,4 +27,5 @@ pub(crate) mod time_zone;
 pub(crate) mod traverse;
 pub(crate) mod units;
 pub(crate) mod window;
+pub(crate) mod zone;
 pub(crate) mod zone_offsets;

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chrono::{DateTime, Datelike, LocalResult, NaiveDate, Offset, TimeDelta, TimeZone};
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef, TimeUnit};
 use parking_lot::Mutex;
 
 use super::nested_types::map_scalar_types;
+use super::zone::Zone;
 
 /// The default session time zone.
 pub(crate) const UTC: &str = "+00:00";
@@ -38,7 +38,7 @@ pub(crate) fn schema_in_time_zone(schema: &Schema, zone: &str) -> SchemaRef {
 }
 
 /// The local time at an instant. `None` if it is out of range.
-pub(crate) fn utc_to_local(time: i64, unit: TimeUnit, zone: &Tz) -> Option<i64> {
+pub(crate) fn utc_to_local(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64> {
     let per_second = ticks_per_second(unit);
     let utc = DateTime::from_timestamp(time.div_euclid(per_second), 0)?.naive_utc();
     let offset = zone.offset_from_utc_datetime(&utc);
@@ -47,7 +47,7 @@ pub(crate) fn utc_to_local(time: i64, unit: TimeUnit, zone: &Tz) -> Option<i64> 
 
 /// The instant of a local time. A repeated time is the later one, and a skipped time has the offset
 /// from before the transition. `None` if it is out of range.
-pub(crate) fn local_to_utc(time: i64, unit: TimeUnit, zone: &Tz) -> Option<i64> {
+pub(crate) fn local_to_utc(time: i64, unit: TimeUnit, zone: &Zone) -> Option<i64> {
     let per_second = ticks_per_second(unit);
     let local = DateTime::from_timestamp(time.div_euclid(per_second), 0)?.naive_utc();
     let offset = match zone.offset_from_local_datetime(&local) {
@@ -63,7 +63,7 @@ pub(crate) fn local_to_utc(time: i64, unit: TimeUnit, zone: &Tz) -> Option<i64> 
 /// Whether a day between 1900 and 2100 starts later than at midnight in a zone.
 pub(crate) fn skips_midnight(zone: &str) -> bool {
     static KNOWN: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
-    let Ok(parsed) = zone.parse::<Tz>() else { return false };
+    let Ok(parsed) = zone.parse::<Zone>() else { return false };
     *KNOWN.lock().entry(zone.to_string()).or_insert_with(|| {
         let first = NaiveDate::from_ymd_opt(1900, 1, 1).unwrap_or_default();
         let mut days = first.iter_days().take_while(|day| day.year() < 2100);

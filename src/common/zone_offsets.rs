@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use chrono::{DateTime, Offset, TimeZone};
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::datatypes::TimeUnit;
 use parking_lot::Mutex;
 
 use super::calendar::SECONDS_PER_DAY;
 use super::time_zone::{self, ticks_per_second};
+use super::zone::Zone;
 
 /// A period has two to this power of seconds.
 const PERIOD_BITS: u32 = 18;
@@ -24,13 +24,13 @@ const UNKNOWN: i32 = i32::MIN;
 const NEAR_TRANSITION: i32 = i32::MAX;
 
 pub(crate) struct ZoneOffsets {
-    zone: Tz,
+    zone: Zone,
     periods: Vec<AtomicI32>,
 }
 
 impl ZoneOffsets {
     /// The table of a zone, which all statements share. `name` is what `zone` was parsed from.
-    pub(crate) fn shared(name: &str, zone: Tz) -> Arc<Self> {
+    pub(crate) fn shared(name: &str, zone: Zone) -> Arc<Self> {
         static CACHE: Mutex<BTreeMap<String, Arc<ZoneOffsets>>> = Mutex::new(BTreeMap::new());
         let mut cache = CACHE.lock();
         if cache.len() > CACHED_ZONES_MAX {
@@ -60,9 +60,22 @@ impl ZoneOffsets {
         }
     }
 
+    /// The instant of `local`, which is the truncated local time of the instant `time`, in seconds.
+    /// A local time that occurs twice keeps the offset of `time`.
+    #[inline]
+    pub(crate) fn truncated_instant(&self, local: i64, time: i64) -> Option<i64> {
+        self.unique_instant(local).or_else(|| {
+            let instant = local - (self.utc_to_local(time, TimeUnit::Second)? - time);
+            match self.utc_to_local(instant, TimeUnit::Second)? == local {
+                true => Some(instant),
+                false => self.local_to_utc(local, TimeUnit::Second),
+            }
+        })
+    }
+
     /// The instant of a local time, in seconds, unless a transition skips or repeats it.
     #[inline]
-    pub(crate) fn unique_instant(&self, local: i64) -> Option<i64> {
+    fn unique_instant(&self, local: i64) -> Option<i64> {
         let offset = self.stable_offset(local, TimeUnit::Second).or_else(|| {
             let local = DateTime::from_timestamp(local, 0)?.naive_utc();
             Some(
@@ -121,7 +134,7 @@ mod tests {
         for name in
             ["America/Sao_Paulo", "Pacific/Apia", "Australia/Lord_Howe", "Africa/Cairo", "-03:30"]
         {
-            let zone: Tz = name.parse().expect("a zone");
+            let zone: Zone = name.parse().expect("a zone");
             let (table, unit) = (ZoneOffsets::shared(name, zone), TimeUnit::Second);
             assert!(table.stable_offset(1_600_000_000, unit).is_some());
             for time in

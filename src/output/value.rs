@@ -10,6 +10,8 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::arrow::util::display::{ArrayFormatter, DurationFormat, FormatOptions};
 
+use crate::common::zone::array_formatter;
+
 fn format_options() -> FormatOptions<'static> {
     FormatOptions::default()
         .with_display_error(false)
@@ -48,7 +50,7 @@ impl<'a> Values<'a> {
             }
             _ => {
                 let options = format_options();
-                let formatter = ArrayFormatter::try_new(array.as_ref(), &options);
+                let formatter = array_formatter(array.as_ref(), &options);
                 Shape::Plain(formatter.map_err(io::Error::other)?)
             }
         };

@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::hash::Hash;
 
 use chrono::DateTime;
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit};
@@ -13,6 +12,7 @@ use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::terminal::{escape_control, is_control};
+use crate::common::zone::{Zone, array_formatter};
 
 /// The range of an axis with larger values could overflow.
 const MAGNITUDE_MAX: f64 = 1e300;
@@ -49,7 +49,7 @@ pub(super) fn numbers(column: &ArrayRef) -> Result<Vec<Option<f64>>> {
     } else {
         (std::sync::Arc::clone(column), 1.0)
     };
-    let zone = zone.and_then(|zone| zone.parse::<Tz>().ok());
+    let zone = zone.and_then(|zone| zone.parse::<Zone>().ok());
     let offset = |seconds: f64| {
         let zone = zone.as_ref()?;
         let time = DateTime::from_timestamp(seconds as i64, 0)?.with_timezone(zone);
@@ -81,7 +81,7 @@ pub(super) fn row_label(rows: &RecordBatch, columns: &[usize], row: usize) -> Re
 
 fn formatter(column: &ArrayRef) -> Result<ArrayFormatter<'_>> {
     const OPTIONS: &FormatOptions<'static> = &FormatOptions::new().with_null("NULL");
-    ArrayFormatter::try_new(column, OPTIONS).map_err(failed)
+    array_formatter(column, OPTIONS).map_err(failed)
 }
 
 /// Replaces the characters that control a terminal or are invalid in XML.

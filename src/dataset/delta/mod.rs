@@ -17,7 +17,6 @@ use std::fmt;
 use std::hash::Hasher;
 use std::sync::{Arc, OnceLock};
 
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{RecordBatch, TimestampMillisecondArray};
 use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
@@ -35,6 +34,7 @@ use super::{Dataset, DatasetFile, LayoutCache, OpenRequest, REQUESTS_MAX, in_par
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{Counts, Notes};
 use crate::common::time_zone::UTC;
+use crate::common::zone::Zone;
 use crate::formats::column_cache::ColumnCache;
 use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
@@ -170,7 +170,7 @@ pub(crate) fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
         if moment.zoned {
             return Some(moment.in_unit(TimeUnit::Nanosecond)?.div_euclid(1_000_000));
         }
-        let local = string_to_datetime(&zone.parse::<Tz>().ok()?, &with_all_parts(text)?);
+        let local = string_to_datetime(&zone.parse::<Zone>().ok()?, &with_all_parts(text)?);
         Some(local.ok()?.timestamp_millis())
     };
     parse().ok_or_else(|| {

@@ -29,8 +29,6 @@ use crate::functions::datetime::LATER;
 
 /// The seconds that the kernels accept: about the years 1020 to 10,200.
 const SECONDS: Range<i64> = -30_000_000_000..260_000_000_000;
-/// Not far beyond these seconds, `date_trunc` of a TIMESTAMPTZ is an error.
-const ZONED_TRUNC_SECONDS: Range<i64> = -9_000_000_000..9_000_000_000;
 /// The longest intervals that keep every accepted time within the calendar.
 const MONTHS_MAX: u32 = 6_000;
 const DAYS_MAX: u32 = 150_000;
@@ -219,18 +217,10 @@ fn trunc_kernel(part: &str, result: DataType) -> Option<Kernel> {
     Some(Box::new(move |operands: &[ColumnarValue]| {
         let [_, ColumnarValue::Array(array)] = operands else { return None };
         let times = Times::new(array)?;
-        if is_zoned && !times.seconds.iter().all(|time| ZONED_TRUNC_SECONDS.contains(time)) {
-            return None;
-        }
         let mut starts = local_starts(&times)?;
         if let Some(zone) = &times.zone {
             for (start, &time) in starts.iter_mut().zip(&times.seconds) {
-                let local = *start;
-                // A local time that occurs twice keeps the offset of the operand.
-                *start = zone.unique_instant(local).or_else(|| {
-                    let instant = local - (zone.utc_to_local(time, Second)? - time);
-                    (zone.utc_to_local(instant, Second)? == local).then_some(instant)
-                })?;
+                *start = zone.truncated_instant(*start, time)?;
             }
         }
         let ticks = try_map_values(&starts, |start| start.checked_mul(per_second))?;

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
     Array, ArrayRef, ArrowPrimitiveType, AsArray, BooleanBuilder, Date32Builder, Decimal128Builder,
     Float64Builder, Int64Builder, IntervalMonthDayNanoArray, PrimitiveBuilder, StringArray,
@@ -20,6 +19,7 @@ use super::simd::strings::TextBuilder;
 use super::tokenizer::Field;
 use crate::common::time_zone::local_to_utc;
 use crate::common::units::quote_literal;
+use crate::common::zone::Zone;
 use crate::formats::text::parse::{self, Conversion, DUMP_NULL, DateOrder, Notation};
 
 /// How one column of a dataset is read from text.
@@ -136,7 +136,7 @@ pub(crate) struct ColumnBuilder {
     pub(crate) respelled_seen: Option<(u64, String)>,
     /// Whether values need more than being read as their type.
     has_rules: bool,
-    local_zone: Option<Tz>,
+    local_zone: Option<Zone>,
 }
 
 enum Values {

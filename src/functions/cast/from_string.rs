@@ -23,10 +23,13 @@ use super::decimal_text::cast_strings;
 use super::{number_text, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
+use crate::common::zone::{TABLES_END, has_time_outside};
 use crate::formats::text::nested::NestedParser;
 use crate::formats::text::parse::parse_interval;
 use crate::formats::text::postgres::parse_bytea;
-use crate::functions::datetime::{cast_iso_strings, clock_of, date_of, instant_in_zone, time_of};
+use crate::functions::datetime::{
+    cast_iso_strings, clock_of, date_of, instant_in_zone, time_of, with_late_offsets,
+};
 
 /// A call that casts `value`, a string, a timestamp or a nested value, to `target`.
 ///
@@ -59,6 +62,11 @@ pub(crate) fn cast_constant(value: &ScalarValue, target: &DataType) -> Option<Sc
 /// Casts strings as CAST or TRY_CAST does.
 pub(crate) fn cast_array(values: ArrayRef, target: &DataType, is_try: bool) -> Result<ArrayRef> {
     Caster::new(is_try).cast(&values, target)
+}
+
+/// Casts timestamps from or to the local time of a zone.
+pub(crate) fn cast_times(values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
+    Caster::new(false).cast_any(values, target)
 }
 
 /// Casts the strings that a PostgreSQL client has sent.
@@ -116,7 +124,9 @@ impl ScalarUDFImpl for StringCast {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
         let (caster, target) = (self.caster, args.return_type());
-        let result = match target.is_nested() || matches!(target, DataType::Timestamp(..)) {
+        let has_timestamp =
+            [values.data_type(), target].iter().any(|it| matches!(it, DataType::Timestamp(..)));
+        let result = match target.is_nested() || has_timestamp {
             true => caster.cast_any(&values, target),
             false => caster.cast(&values, target),
         };
@@ -165,7 +175,7 @@ impl Caster {
             }
             _ if target.is_floating() => self.retry_rejected(values, target, number_text::as_float),
             DataType::Timestamp(_, Some(zone)) => {
-                let times = self.retry_rejected(values, target, |text| instant_in_zone(text, zone));
+                let times = self.parse_instants(values, target, zone);
                 timestamp_range::check_cast(values, target, times)
             }
             DataType::Timestamp(_, None) => self.normalize_all(values, target, clock_of),
@@ -231,6 +241,17 @@ impl Caster {
             return Err(Error::invalid_cast(texts.value(row), &sql_type_name(target)).into());
         }
         Ok(result)
+    }
+
+    fn parse_instants(self, values: &ArrayRef, target: &DataType, zone: &str) -> Result<ArrayRef> {
+        let parse = |strings: &ArrayRef| {
+            self.retry_rejected(strings, target, |text| instant_in_zone(text, zone))
+        };
+        let times = parse(values)?;
+        match has_time_outside(&times, ..TABLES_END) {
+            true => parse(&with_late_offsets(values, zone)?),
+            false => Ok(times),
+        }
     }
 
     /// Rewrites every string before Arrow casts it, because Arrow would misread some.

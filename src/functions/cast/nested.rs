@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, Int64Array, ListArray, StringViewArray, StructArray, UInt64Array,
     new_null_array,
@@ -24,6 +23,7 @@ use super::table::intermediate_type;
 use super::{nested_to_string, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
+use crate::common::zone::Zone;
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::formats::convert::find_field;
 use crate::formats::text::nested::{build_maps, entry_types};
@@ -64,8 +64,11 @@ impl Caster {
             (source, _) if source.is_nested() || target.is_nested() => {
                 Err(mismatch(source, target))
             }
-            // Arrow would give the time in UTC instead of the local time.
-            (Timestamp(unit, Some(zone)), Timestamp(_, None)) => {
+            // Arrow would give a timestamp in UTC, and knows no daylight saving time after 2099.
+            (
+                Timestamp(unit, Some(zone)),
+                Timestamp(_, None) | DataType::Date32 | DataType::Time32(_) | DataType::Time64(_),
+            ) => {
                 let local = self.shift(values, *unit, zone, ZoneOffsets::utc_to_local)?;
                 self.arrow_cast(&cast(&local, &Timestamp(*unit, None))?, target)
             }
@@ -102,7 +105,7 @@ impl Caster {
         convert: impl Fn(&ZoneOffsets, i64, TimeUnit) -> Option<i64>,
     ) -> Result<Int64Array> {
         let ticks = cast(times, &DataType::Int64)?;
-        let zone = ZoneOffsets::shared(zone, zone.parse::<Tz>()?);
+        let zone = ZoneOffsets::shared(zone, zone.parse::<Zone>()?);
         let shifted: Int64Array =
             ticks.as_primitive::<Int64Type>().unary_opt(|time| convert(&zone, time, unit));
         if !self.is_try && shifted.null_count() > ticks.null_count() {

@@ -7,7 +7,6 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use chrono::{DateTime, Datelike, Months, NaiveDate, TimeDelta};
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
     Array, ArrayRef, Int64Array, IntervalMonthDayNanoArray, TimestampMicrosecondArray,
     TimestampNanosecondArray,
@@ -26,6 +25,7 @@ use datafusion::logical_expr::{
 use super::{TIMESTAMP, nanos_per};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::time_zone::{local_to_utc, utc_to_local};
+use crate::common::zone::Zone;
 use crate::functions::array_udf;
 
 /// `age(to, from)`: years, months, days and a time of day from one time to another.
@@ -196,7 +196,7 @@ impl ScalarUDFImpl for AddInterval {
         let times = cast(&args.args[0].to_array(args.number_rows)?, &DataType::Int64)?;
         let spans = args.args[1].cast_to(&interval, None)?.to_array(args.number_rows)?;
         let (times, spans) = (as_int64_array(&times)?, as_interval_mdn_array(&spans)?);
-        let own = Tz::from_str(&zone)?;
+        let own = Zone::from_str(&zone)?;
         let later = times.iter().zip(spans.iter()).map(|(time, span)| match (time, span) {
             (Some(time), Some(span)) => add_interval(time, unit, span, &own).map(Some),
             _ => Ok(None),
@@ -216,7 +216,7 @@ pub(crate) fn shift_saturating(
     let DataType::Timestamp(unit, zone) = times.data_type() else {
         return internal_err!("cannot add an interval to {}", times.data_type());
     };
-    let zone = Tz::from_str(zone.as_deref().unwrap_or("+00:00"))?;
+    let zone = Zone::from_str(zone.as_deref().unwrap_or("+00:00"))?;
     let (by, limit) = if is_later { (Some(by), i64::MAX) } else { (by.checked_neg(), i64::MIN) };
     let unit = nanos_per(*unit);
     let shift = |time: i64| {
@@ -227,7 +227,12 @@ pub(crate) fn shift_saturating(
     Ok(cast(&shifted, times.data_type())?)
 }
 
-fn add_interval(time: i64, unit: TimeUnit, span: IntervalMonthDayNano, zone: &Tz) -> Result<i64> {
+pub(super) fn add_interval(
+    time: i64,
+    unit: TimeUnit,
+    span: IntervalMonthDayNano,
+    zone: &Zone,
+) -> Result<i64> {
     let sum = add_interval_wide(i128::from(time) * nanos_per(unit), span, zone);
     sum.and_then(|sum| i64::try_from(sum / nanos_per(unit)).ok()).ok_or_else(|| {
         let error = match sum.is_some() && unit == TimeUnit::Nanosecond {
@@ -241,7 +246,7 @@ fn add_interval(time: i64, unit: TimeUnit, span: IntervalMonthDayNano, zone: &Tz
 }
 
 /// Nanoseconds since 1970.
-fn add_interval_wide(mut time: i128, span: IntervalMonthDayNano, zone: &Tz) -> Option<i128> {
+fn add_interval_wide(mut time: i128, span: IntervalMonthDayNano, zone: &Zone) -> Option<i128> {
     const SECOND: i128 = 1_000_000_000;
     if span.months != 0 || span.days != 0 {
         let seconds = i64::try_from(time.div_euclid(SECOND)).ok()?;
@@ -265,7 +270,7 @@ mod tests {
 
     #[test]
     fn days_are_those_of_clocks_and_hours_those_that_pass() {
-        let zone = Tz::from_str("America/New_York").expect("a zone");
+        let zone = Zone::from_str("America/New_York").expect("a zone");
         let check = |text: &str, span: (i32, i32, i64), expected: &str| {
             let time = |text| parse_timestamp(text, "%Y-%m-%d %H:%M").expect("a time") * 1_000;
             let span = IntervalMonthDayNano::new(span.0, span.1, span.2 * 3_600_000_000_000);

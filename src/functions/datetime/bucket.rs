@@ -2,13 +2,13 @@
 //!
 //! The DataFusion versions compute in nanoseconds, which cover the years 1678 to 2261. Outside that
 //! range `date_bin` returns an error instead of NULL, and `date_trunc` falls back to calendar
-//! arithmetic, as it does for the parts that DataFusion does not have.
+//! arithmetic, as it does for the parts that DataFusion does not have. In a named zone it also does
+//! so after 2099, and in the years with offsets that have seconds, which DataFusion ignores.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use chrono::{DateTime, Datelike, NaiveDate, Weekday};
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{Array, ArrayRef, Int64Array, UInt64Array, new_null_array};
 use datafusion::arrow::compute::{cast, interleave, take};
 use datafusion::arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
@@ -23,11 +23,15 @@ use datafusion::logical_expr::{
 
 use super::interval_trunc::truncate_intervals;
 use super::parts::unit_of_date_part;
-use super::time_zone::{local_to_utc, utc_to_local};
 use super::{TIMESTAMP, nanos_per};
 use crate::common::error::{Error, ErrorCode};
+use crate::common::zone::{TABLES_END, has_time_outside, is_named};
+use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::operators::length;
+
+/// The start of 1973 in seconds since 1970. Since then all offsets have been whole minutes.
+const WHOLE_MINUTES_START: i64 = 94_694_400;
 
 /// `date_bin(width, time)`: DataFusion's, with errors for a negative width and a time out of range.
 pub(crate) fn date_bin() -> ScalarUDF {
@@ -138,18 +142,25 @@ impl DateTrunc {
             let intervals = args.args[1].to_array(args.number_rows)?;
             return truncate_intervals(&intervals, &unit).map(ColumnarValue::Array);
         }
-        let mut inner_args = args.clone();
-        inner_args.args[0] = ColumnarValue::Scalar(ScalarValue::from(unit.as_str()));
-        let result = self.inner.invoke_with_args(inner_args);
-        match (result, args.return_type()) {
-            (Err(_), DataType::Timestamp(tick, zone)) if truncate(0, &unit).is_some() => {
-                let zone = zone.as_deref().map(str::parse::<Tz>).transpose()?;
-                let times = args.args[1].to_array(args.number_rows)?;
-                let starts = truncate_by_calendar(&times, *tick, zone.as_ref(), &unit)?;
-                Ok(ColumnarValue::Array(starts))
-            }
-            (result, _) => result,
+        let by_inner = || {
+            let mut inner_args = args.clone();
+            inner_args.args[0] = ColumnarValue::Scalar(ScalarValue::from(unit.as_str()));
+            self.inner.invoke_with_args(inner_args)
+        };
+        let (DataType::Timestamp(tick, zone), Some(_)) = (args.return_type(), truncate(0, &unit))
+        else {
+            return by_inner();
+        };
+        let by_calendar = || {
+            let times = args.args[1].to_array(args.number_rows)?;
+            truncate_by_calendar(&times, *tick, zone.as_deref(), &unit).map(ColumnarValue::Array)
+        };
+        if zone.as_deref().is_some_and(is_named)
+            && has_time_outside(&args.args[1].to_array(1)?, WHOLE_MINUTES_START..TABLES_END)
+        {
+            return by_calendar();
         }
+        by_inner().or_else(|_| by_calendar())
     }
 
     /// Truncates the rows of each part together, and restores their order.
@@ -183,9 +194,15 @@ impl DateTrunc {
 fn truncate_by_calendar(
     times: &ArrayRef,
     tick: TimeUnit,
-    zone: Option<&Tz>,
+    zone: Option<&str>,
     unit: &str,
 ) -> Result<ArrayRef> {
+    const SECOND: i128 = 1_000_000_000;
+    let zone = match zone {
+        // Offsets are whole seconds, so they do not affect the smaller parts.
+        Some(name) if !unit.ends_with("second") => Some(ZoneOffsets::shared(name, name.parse()?)),
+        _ => None,
+    };
     let nanos_per_tick = nanos_per(tick);
     let truncate_nanos = |nanos: i128| {
         let micros = i64::try_from(nanos.div_euclid(1_000)).ok()?;
@@ -193,11 +210,13 @@ fn truncate_by_calendar(
     };
     let start_of = |ticks: i64| {
         let nanos = i128::from(ticks) * nanos_per_tick;
-        let start = match zone {
+        let start = match &zone {
             None => truncate_nanos(nanos)?,
             Some(zone) => {
-                let local = utc_to_local(nanos.try_into().ok()?, zone)?;
-                local_to_utc(truncate_nanos(local.into())?.try_into().ok()?, zone)?.into()
+                let time = i64::try_from(nanos.div_euclid(SECOND)).ok()?;
+                let local = i128::from(zone.utc_to_local(time, TimeUnit::Second)?) * SECOND;
+                let start = i64::try_from(truncate_nanos(local)? / SECOND).ok()?;
+                i128::from(zone.truncated_instant(start, time)?) * SECOND
             }
         };
         i64::try_from(start / nanos_per_tick).ok()

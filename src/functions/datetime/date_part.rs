@@ -1,6 +1,6 @@
-//! A correction to `date_part`. DataFusion 55 rewrites `year(t) < 9999` to a comparison of `t` with
+//! Corrections to `date_part`. DataFusion 55 rewrites `year(t) < 9999` to a comparison of `t` with
 //! the start of that year. If the type of `t` has no such value, it compares with NULL, and a
-//! filter drops every row.
+//! filter drops every row. It also knows no daylight saving time after 2099.
 
 use std::sync::Arc;
 
@@ -12,6 +12,9 @@ use datafusion::logical_expr::{
     ColumnarValue, Documentation, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature,
 };
+
+use crate::common::zone::exceeds_tables;
+use crate::functions::cast::from_string::cast_times;
 
 pub(crate) fn date_part() -> ScalarUDF {
     ScalarUDF::new_from_impl(DatePart { inner: datafusion::functions::datetime::date_part() })
@@ -29,8 +32,18 @@ impl ScalarUDFImpl for DatePart {
         fn signature(&self) -> &Signature;
         fn return_type(&self, types: &[DataType]) -> Result<DataType>;
         fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef>;
-        fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue>;
         fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let [_, times] = &mut args.args[..]
+            && let DataType::Timestamp(unit, Some(_)) = times.data_type()
+            && exceeds_tables(&times.to_array(1)?)
+        {
+            let local = DataType::Timestamp(unit, None);
+            *times = ColumnarValue::Array(cast_times(&times.to_array(args.number_rows)?, &local)?);
+        }
+        self.inner.invoke_with_args(args)
     }
 
     fn preimage(

@@ -19,6 +19,8 @@ pub(super) struct Format {
     pub(super) has_offset: bool,
     pub(super) simple: Option<SimpleFormat>,
     items: Vec<Item<'static>>,
+    /// The positions of the items whose field a later item reads again.
+    repeated: Vec<usize>,
 }
 
 impl Format {
@@ -42,17 +44,27 @@ impl Format {
         });
         let (text, has_offset) = (text.to_string(), names_offset(&translated));
         let items: Vec<_> = items.collect();
-        Ok(Format { text, has_offset, simple: SimpleFormat::new(&items), items })
+        let is_repeated = |at: &usize| {
+            let field = field_of(&items[*at]);
+            field.is_some() && items[at + 1..].iter().any(|later| field_of(later) == field)
+        };
+        let repeated = (0..items.len()).filter(is_repeated).collect();
+        Ok(Format { text, has_offset, simple: SimpleFormat::new(&items), items, repeated })
     }
 
     /// Microseconds since 1970, or `None` if the string does not match.
     pub(super) fn parse(&self, text: &str) -> Option<i64> {
         let time = self.simple.as_ref().and_then(|simple| simple.parse(text.as_bytes()));
-        time.or_else(|| self.parse_with_chrono(text))
+        time.or_else(|| self.parse_with_chrono(text, &[])).or_else(|| {
+            // If the values of a field contradict each other, the last one counts, as in C.
+            (!self.repeated.is_empty()).then(|| self.parse_with_chrono(text, &self.repeated))?
+        })
     }
 
-    fn parse_with_chrono(&self, text: &str) -> Option<i64> {
-        let mut parts = self.parse_parts(text).or_else(|| self.parse_parts(text.trim_start()))?;
+    /// The items at the positions `ignored` must match, but their values are not used.
+    fn parse_with_chrono(&self, text: &str, ignored: &[usize]) -> Option<i64> {
+        let parse = |text: &str| self.parse_parts(text, ignored);
+        let mut parts = parse(text).or_else(|| parse(text.trim_start()))?;
         // chrono accepts a leap second in any minute.
         if parts.second() == Some(60) {
             return None;
@@ -66,19 +78,49 @@ impl Format {
         Some(utc.and_utc().timestamp_micros())
     }
 
-    fn parse_parts(&self, mut text: &str) -> Option<Parsed> {
-        let mut parts = Parsed::new();
-        for (index, items) in self.items.split(|item| *item == FRACTION).enumerate() {
-            if index > 0 {
-                let len = text.bytes().take(9).take_while(u8::is_ascii_digit).count();
-                let digits: i64 = text[..len].parse().ok()?;
-                parts.set_nanosecond(digits * 10_i64.pow(9 - len as u32)).ok()?;
-                text = &text[len..];
-            }
-            text = parse_and_remainder(&mut parts, text, items.iter()).ok()?;
+    fn parse_parts(&self, mut text: &str, ignored: &[usize]) -> Option<Parsed> {
+        let (mut parts, mut start) = (Parsed::new(), 0);
+        for &at in ignored {
+            text = parse_items(&mut parts, text, &self.items[start..at])?;
+            text = parse_items(&mut Parsed::new(), text, &self.items[at..=at])?;
+            start = at + 1;
         }
+        text = parse_items(&mut parts, text, &self.items[start..])?;
         text.trim_end().is_empty().then_some(parts)
     }
+}
+
+/// Reads the start of a string into `parts`, and returns the rest.
+fn parse_items<'a>(
+    parts: &mut Parsed,
+    mut text: &'a str,
+    items: &[Item<'static>],
+) -> Option<&'a str> {
+    for (index, items) in items.split(|item| *item == FRACTION).enumerate() {
+        if index > 0 {
+            let len = text.bytes().take(9).take_while(u8::is_ascii_digit).count();
+            let digits: i64 = text[..len].parse().ok()?;
+            parts.set_nanosecond(digits * 10_i64.pow(9 - len as u32)).ok()?;
+            text = &text[len..];
+        }
+        text = parse_and_remainder(parts, text, items.iter()).ok()?;
+    }
+    Some(text)
+}
+
+/// One item that stands for all those that read the same field. `None` for a separator.
+fn field_of(item: &Item<'static>) -> Option<Item<'static>> {
+    let number = |field: Numeric| Item::Numeric(field, Pad::Zero);
+    Some(match item {
+        Item::Numeric(Numeric::YearMod100, _) => number(Numeric::Year),
+        Item::Numeric(Numeric::Hour12, _) => number(Numeric::Hour),
+        Item::Numeric(field, _) => number(field.clone()),
+        Item::Fixed(Fixed::LongMonthName) => number(Numeric::Month),
+        Item::Fixed(Fixed::Nanosecond) => FRACTION,
+        Item::Fixed(Fixed::LowerAmPm) => Item::Fixed(Fixed::UpperAmPm),
+        Item::Fixed(_) => item.clone(),
+        _ => return None,
+    })
 }
 
 /// Fields that a format lacks are those of 1900-01-01 00:00, and a week starts on its first day.

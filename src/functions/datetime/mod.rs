@@ -15,6 +15,7 @@ pub(crate) mod parts;
 mod time_zone;
 mod to_char;
 pub(crate) mod to_timestamp;
+mod zoned_series;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
@@ -25,10 +26,11 @@ pub(crate) use bucket::{date_bin, date_trunc};
 pub(crate) use date_part::date_part;
 pub(crate) use fast_parse::cast_iso_strings;
 pub(crate) use make_time::make_time;
-pub(crate) use normalize::{clock_of, date_of, instant_in_zone, time_of};
+pub(crate) use normalize::{clock_of, date_of, instant_in_zone, time_of, with_late_offsets};
 pub(crate) use parse::{strptime, try_strptime};
 pub(crate) use time_zone::{AT_ROW_ZONE, at_row_zone, at_time_zone};
 pub(crate) use to_char::to_char;
+pub(crate) use zoned_series::zoned_series;
 
 /// The Arrow type of the SQL type TIMESTAMP.
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);

@@ -5,29 +5,74 @@
 //! UTC. A string that is not a date or time reaches the cast unchanged, which reports it.
 
 use std::borrow::Cow;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
-use chrono::{DateTime, Utc};
-use datafusion::arrow::array::timezone::Tz;
+use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, Utc};
+use datafusion::arrow::array::{ArrayRef, AsArray, StringViewBuilder};
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
-use datafusion::arrow::datatypes::TimeUnit;
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+use datafusion::common::Result;
 use regex::Regex;
 
 use crate::common::time_zone::local_to_utc;
+use crate::common::zone::{TABLES_END, Zone, is_named};
 use crate::formats::text::parse::with_all_parts;
 
 const DATE_LEN: usize = "2024-01-01".len();
 
-/// A string that Arrow can cast to a TIMESTAMPTZ in `zone`. Arrow rejects the local times that a
-/// daylight saving transition skips or repeats, so these get an offset.
+/// A string that Arrow casts to the right TIMESTAMPTZ in `zone`. Arrow rejects the local times that
+/// a daylight saving transition skips or repeats, and knows none after 2099, so these get an offset.
 pub(crate) fn instant_in_zone(text: &str, zone: &str) -> Option<String> {
-    let (padded, zone) = (instant_of(text)?, zone.parse::<Tz>().ok()?);
+    let padded = instant_of(text).or_else(|| next_midnight(text))?;
+    let clock = without_zone(&padded);
+    let zone: Zone = match padded[clock.len()..].trim() {
+        "" => zone.parse().ok()?,
+        "Z" | "z" => return Some(padded),
+        written => written.parse().ok()?,
+    };
+    let local = string_to_datetime(&Utc, clock).ok()?;
+    let seconds = local_to_utc(local.timestamp(), TimeUnit::Second, &zone)?;
+    if local.timestamp() >= TABLES_END {
+        // In UTC, the year could have five digits.
+        let offset = FixedOffset::east_opt((local.timestamp() - seconds).try_into().ok()?)?;
+        return Some(format!("{clock}{offset}"));
+    }
     if string_to_datetime(&zone, &padded).is_ok() {
         return Some(padded);
     }
-    let local = string_to_datetime(&Utc, &padded).ok()?;
-    let seconds = local_to_utc(local.timestamp(), TimeUnit::Second, &zone)?;
     Some(DateTime::from_timestamp(seconds, local.timestamp_subsec_nanos())?.to_rfc3339())
+}
+
+/// Adds the offset to those strings that are after 2099 in a named zone: their own, or else `zone`.
+pub(crate) fn with_late_offsets(strings: &ArrayRef, zone: &str) -> Result<ArrayRef> {
+    let needs_offset = |text: &str| {
+        let is_name = |letter: char| letter.is_ascii_alphabetic() && !matches!(letter, 'T' | 'Z');
+        text.trim_start() >= "2100" && (is_named(zone) || text.contains(is_name))
+    };
+    let strings = cast(strings, &DataType::Utf8View)?;
+    let mut rewritten = StringViewBuilder::with_capacity(strings.len());
+    for text in strings.as_string_view() {
+        let own = text.filter(|text| needs_offset(text)).and_then(|it| instant_in_zone(it, zone));
+        rewritten.append_option(own.as_deref().or(text));
+    }
+    Ok(Arc::new(rewritten.finish()))
+}
+
+/// `2024-01-05 24:00+02` as `2024-01-05 00:00:00+02`. `None` for any other time of day.
+fn start_of_ending_day(text: &str) -> Option<String> {
+    let (date, time) = text.split_once("24:0")?;
+    let start = instant_of(&format!("{date}00:0{time}")).filter(|_| date.ends_with([' ', 'T']))?;
+    let time = &without_zone(&start)[DATE_LEN + 1..];
+    time.bytes().all(|byte| matches!(byte, b'0' | b':' | b'.')).then_some(start)
+}
+
+/// `2024-01-05 24:00+02` as `2024-01-06 00:00:00+02`. `None` for any other time of day.
+fn next_midnight(text: &str) -> Option<String> {
+    let start = start_of_ending_day(text)?;
+    let (date, time) = start.split_at(DATE_LEN);
+    let next = date.parse::<NaiveDate>().ok()?.succ_opt().filter(|next| next.year() <= 9999)?;
+    Some(format!("{next}{time}"))
 }
 
 /// `2024/1/5 9:3+02` as `2024-01-05 09:03:00+02`, with its time zone if it has one.
@@ -84,11 +129,14 @@ fn local_time_of(text: &str) -> Option<String> {
 pub(crate) fn clock_of(text: &str) -> Cow<'_, str> {
     const WHOLE_LEN: usize = "2024-01-01 10:00:00".len();
     let clock = without_zone(text);
-    let is_whole = |text: &[u8]| text.len() >= WHOLE_LEN && text[4] == b'-' && text[16] == b':';
-    match is_whole(clock.as_bytes()) {
-        true => Cow::Borrowed(clock),
-        false => local_time_of(text).map_or(Cow::Borrowed(clock), Cow::Owned),
+    let bytes = clock.as_bytes();
+    if bytes.len() >= WHOLE_LEN && bytes[4] == b'-' && bytes[16] == b':' && bytes[11..13] != *b"24"
+    {
+        return Cow::Borrowed(clock);
     }
+    local_time_of(text)
+        .or_else(|| Some(without_zone(&next_midnight(text)?).to_string()))
+        .map_or(Cow::Borrowed(clock), Cow::Owned)
 }
 
 /// `2024/1/5 9:30` as `2024-01-05`.
@@ -97,7 +145,7 @@ pub(crate) fn date_of(text: &str) -> Cow<'_, str> {
     if date.len() == DATE_LEN && date.as_bytes()[4] == b'-' {
         return Cow::Borrowed(date);
     }
-    match local_time_of(text) {
+    match local_time_of(text).or_else(|| start_of_ending_day(text)) {
         Some(mut whole) => {
             whole.truncate(DATE_LEN);
             Cow::Owned(whole)

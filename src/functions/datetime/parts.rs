@@ -5,7 +5,6 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use chrono::{DateTime, Offset, TimeZone};
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::array::{
     Array, ArrayRef, Int64Array, IntervalMonthDayNanoArray, StringViewBuilder,
 };
@@ -20,6 +19,7 @@ use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Signature, Volatility};
 
 use super::TIMESTAMP;
 use crate::common::error::{Error, ErrorCode};
+use crate::common::zone::Zone;
 use crate::functions::array_function::{array_udf, udf_with_signature};
 use crate::functions::errors::{quote_value, wrong_argument_type};
 
@@ -92,7 +92,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
 fn utc_offsets(times: &ArrayRef) -> Result<ArrayRef> {
     let offsets: Int64Array = match times.data_type() {
         DataType::Timestamp(_, Some(zone)) => {
-            let zone = Tz::from_str(zone)?;
+            let zone = Zone::from_str(zone)?;
             as_timestamp_microsecond_array(&to_utc_micros(times)?)?
                 .unary_opt(|time| offset_seconds(time, &zone))
         }
@@ -110,7 +110,7 @@ fn utc_offsets(times: &ArrayRef) -> Result<ArrayRef> {
 /// Days and their fraction, by the local date and time.
 fn julian_days(times: &ArrayRef) -> Result<ArrayRef> {
     let zone = match times.data_type() {
-        DataType::Timestamp(_, zone) => zone.as_deref().map(Tz::from_str).transpose()?,
+        DataType::Timestamp(_, zone) => zone.as_deref().map(Zone::from_str).transpose()?,
         DataType::Date32 | DataType::Date64 | DataType::Null => None,
         other => {
             let error = wrong_argument_type("julian", "a date or timestamp", other);
@@ -135,7 +135,7 @@ fn to_utc_micros(times: &ArrayRef) -> Result<ArrayRef> {
     ColumnarValue::Array(Arc::clone(times)).cast_to(&wanted, None)?.into_array(times.len())
 }
 
-fn offset_seconds(micros: i64, zone: &Tz) -> Option<i64> {
+fn offset_seconds(micros: i64, zone: &Zone) -> Option<i64> {
     let utc = DateTime::from_timestamp_micros(micros)?.naive_utc();
     Some(zone.offset_from_utc_datetime(&utc).fix().local_minus_utc().into())
 }

@@ -7,7 +7,6 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use datafusion::arrow::array::TimestampNanosecondArray;
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
 use datafusion::common::cast::{as_string_view_array, as_timestamp_nanosecond_array};
 use datafusion::common::{Result, internal_err};
@@ -18,6 +17,7 @@ use datafusion::logical_expr::{
 
 use crate::common::error::{Error, ErrorCode};
 use crate::common::time_zone;
+use crate::common::zone::Zone;
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::cast::timestamp_range::find_far_timestamp;
 use crate::functions::errors::{quote_value, wrong_argument_type};
@@ -132,8 +132,8 @@ fn out_of_range(what: &str) -> Error {
         .hint("instead of AT TIME ZONE, use SET TimeZone and cast to TIMESTAMPTZ(6) or TIMESTAMP")
 }
 
-fn parse_zone(name: &str) -> Result<Tz, Error> {
-    Tz::from_str(name).or_else(|_| Tz::from_str(&name.to_uppercase())).map_err(|_| {
+fn parse_zone(name: &str) -> Result<Zone, Error> {
+    Zone::from_str(name).or_else(|_| Zone::from_str(&name.to_uppercase())).map_err(|_| {
         Error::sql(format!("unknown time zone {}", quote_value(name)))
             .with_code(ErrorCode::InvalidParameterValue)
             .hint(ZONE_HINT)
@@ -141,12 +141,12 @@ fn parse_zone(name: &str) -> Result<Tz, Error> {
 }
 
 /// [`time_zone::utc_to_local`] in nanoseconds.
-pub(super) fn utc_to_local(time: i64, zone: &Tz) -> Option<i64> {
+fn utc_to_local(time: i64, zone: &Zone) -> Option<i64> {
     time_zone::utc_to_local(time, TimeUnit::Nanosecond, zone)
 }
 
 /// [`time_zone::local_to_utc`] in nanoseconds.
-pub(super) fn local_to_utc(time: i64, zone: &Tz) -> Option<i64> {
+fn local_to_utc(time: i64, zone: &Zone) -> Option<i64> {
     time_zone::local_to_utc(time, TimeUnit::Nanosecond, zone)
 }
 
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn clocks_that_are_moved_leave_out_times_and_show_others_twice() {
-        let zone = Tz::from_str("Europe/Berlin").expect("a zone");
+        let zone = Zone::from_str("Europe/Berlin").expect("a zone");
         let check = |text: &str, expected: &str| {
             let time = |text| parse_timestamp(text, "%Y-%m-%d %H:%M").expect("a time") * 1_000;
             assert_eq!(local_to_utc(time(text), &zone), Some(time(expected)), "{text}");

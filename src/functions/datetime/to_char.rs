@@ -1,5 +1,6 @@
 //! `to_char`, which also serves `strftime`: DataFusion's function, with a fast path for a constant
-//! format. DataFusion parses the format again for every row.
+//! format. DataFusion parses the format again for every row, and knows no daylight saving time
+//! after 2099.
 
 use std::sync::Arc;
 
@@ -8,6 +9,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringArray};
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Int64Type};
+use datafusion::arrow::util::display::FormatOptions;
 use datafusion::common::Result;
 use datafusion::functions::datetime::to_char::ToCharFunc;
 use datafusion::logical_expr::{
@@ -16,6 +18,7 @@ use datafusion::logical_expr::{
 
 use crate::common::calendar::SECONDS_PER_DAY;
 use crate::common::time_zone::{is_utc, ticks_per_second};
+use crate::common::zone::{array_formatter, exceeds_tables};
 use crate::common::zone_offsets::ZoneOffsets;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
@@ -55,8 +58,30 @@ impl ScalarUDFImpl for ToChar {
         {
             return Ok(ColumnarValue::Array(Arc::new(strings)));
         }
+        if let [times, formats] = &args.args[..]
+            && matches!(times.data_type(), DataType::Timestamp(_, Some(_)))
+            && exceeds_tables(&times.to_array(1)?)
+        {
+            let formats = formats.cast_to(&DataType::Utf8, None)?.to_array(args.number_rows)?;
+            let strings = format_rows(&times.to_array(args.number_rows)?, formats.as_string())?;
+            return Ok(ColumnarValue::Array(Arc::new(strings)));
+        }
         self.inner.invoke_with_args(args)
     }
+}
+
+/// Formats timestamps with a zone, each in its own format.
+fn format_rows(times: &ArrayRef, formats: &StringArray) -> Result<StringArray> {
+    let format_row = |(row, format): (usize, Option<&str>)| -> Result<Option<String>> {
+        if format.is_none() || times.is_null(row) {
+            return Ok(None);
+        }
+        let time = times.slice(row, 1);
+        let options = FormatOptions::new().with_timestamp_tz_format(format);
+        let formatter = array_formatter(time.as_ref(), &options)?;
+        Ok(Some(formatter.value(0).try_to_string()?))
+    };
+    formats.iter().enumerate().map(format_row).collect()
 }
 
 /// A date and a time of day.

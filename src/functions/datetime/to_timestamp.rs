@@ -2,22 +2,30 @@
 //! that is too large and 1970 for NaN, and counts integer seconds from 1970 in local time.
 //!
 //! In this function and its variants for other units, a valid timestamp that nanoseconds cannot hold
-//! is an error that TRY does not turn into NULL.
+//! is an error that TRY does not turn into NULL, and daylight saving time continues after 2099.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use chrono::{NaiveDate, NaiveDateTime};
-use datafusion::arrow::array::AsArray;
+use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::compute::kernels::cmp::eq;
+use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit};
-use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;
+use datafusion::common::{Result, internal_err};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
 use datafusion::prelude::SessionContext;
 
+use super::with_late_offsets;
 use crate::common::error::{Detail, Error, ErrorCode};
+use crate::common::time_zone::UTC;
+use crate::common::zone::{TABLES_END, has_time_outside};
+use crate::functions::cast::from_string::cast_times;
 use crate::functions::cast::timestamp_range::find_far_timestamp;
 use crate::functions::errors::quote_value;
 
@@ -28,8 +36,10 @@ const CALENDAR_SECONDS: Range<f64> = -62_135_596_800.0..253_402_300_800.0;
 
 /// Replaces the functions in a context.
 pub(crate) fn register(context: &SessionContext) {
-    for suffix in ["", "_seconds", "_millis", "_micros", "_nanos"] {
-        let Ok(inner) = context.udf(&format!("to_timestamp{suffix}")) else { continue };
+    let names =
+        ["", "_seconds", "_millis", "_micros", "_nanos"].map(|it| format!("to_timestamp{it}"));
+    for name in names.iter().map(String::as_str).chain(["to_unixtime"]) {
+        let Ok(inner) = context.udf(name) else { continue };
         context.register_udf(ToTimestamp { inner: inner.as_ref().clone() }.into());
     }
 }
@@ -54,15 +64,19 @@ impl ScalarUDFImpl for ToTimestamp {
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let Some(count) = args.args.first_mut().filter(|given| given.data_type().is_numeric())
         else {
-            let given = args.args.clone();
-            return self.inner.invoke_with_args(args).map_err(|error| {
-                match find_far_value(&given) {
+            let times =
+                self.inner.invoke_with_args(args.clone()).map_err(|error| match find_far_value(
+                    &args.args,
+                ) {
                     Ok(Some(far)) => Error::far_timestamp(&far)
                         .hint("for other years, cast to TIMESTAMPTZ(6) or use strptime")
                         .into(),
                     _ => error,
-                }
-            });
+                })?;
+            return match has_time_outside(&as_instants(&times.to_array(1)?)?, ..TABLES_END) {
+                true => self.convert_late_times(args).map(ColumnarValue::Array),
+                false => Ok(times),
+            };
         };
         if self.name() == "to_timestamp" {
             check_range(count)?;
@@ -73,6 +87,45 @@ impl ScalarUDFImpl for ToTimestamp {
         }
         self.inner.invoke_with_args(args)
     }
+}
+
+impl ToTimestamp {
+    /// Converts values of which some are after 2099. Those whose instant depends on the session time
+    /// zone are read as local times in UTC, and then get the offset of that zone.
+    fn convert_late_times(&self, mut args: ScalarFunctionArgs) -> Result<ArrayRef> {
+        let zone = args.config_options.execution.time_zone.clone().unwrap_or_else(|| UTC.into());
+        if let [strings] = &mut args.args[..]
+            && strings.data_type().is_string()
+        {
+            let given = strings.to_array(args.number_rows)?;
+            *strings = ColumnarValue::Array(with_late_offsets(&given, &zone)?);
+        }
+        let ticks_at = |offset: &str| -> Result<(ArrayRef, DataType)> {
+            let mut args = args.clone();
+            Arc::make_mut(&mut args.config_options).execution.time_zone = Some(offset.into());
+            let function = self.inner.inner().with_updated_config(&args.config_options);
+            let row_count = args.number_rows;
+            let times = function.as_ref().unwrap_or(&self.inner).inner().invoke_with_args(args)?;
+            let times = as_instants(&times.into_array(row_count)?)?;
+            Ok((cast(&times, &DataType::Int64)?, times.data_type().clone()))
+        };
+        let (in_utc, DataType::Timestamp(unit, _)) = ticks_at(UTC)? else {
+            return internal_err!("{} must return timestamps", self.name());
+        };
+        let local = cast(&in_utc, &DataType::Timestamp(unit, None))?;
+        let in_zone = cast_times(&local, &DataType::Timestamp(unit, Some(zone.into())))?;
+        let has_offset = eq(&in_utc, &ticks_at("+01:00")?.0)?;
+        let ticks = zip(&has_offset, &in_utc, &cast(&in_zone, &DataType::Int64)?)?;
+        Ok(cast(&ticks, args.return_type())?)
+    }
+}
+
+/// The result of one of the functions as timestamps; `to_unixtime` returns seconds.
+fn as_instants(results: &ArrayRef) -> Result<ArrayRef> {
+    Ok(match results.data_type() {
+        DataType::Int64 => cast(results, &DataType::Timestamp(TimeUnit::Second, None))?,
+        _ => Arc::clone(results),
+    })
 }
 
 /// The first value that is a valid timestamp outside the range of nanoseconds, in quotes. The

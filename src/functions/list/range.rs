@@ -21,6 +21,7 @@ use datafusion::logical_expr::{
 
 use crate::common::error::{Error, ErrorCode};
 use crate::formats::text::parse::parse_interval;
+use crate::functions::datetime::zoned_series;
 use crate::functions::operators::{INTERVAL_TIMES, NANOS_PER_DAY};
 
 /// `range`, under the name of the one it replaces.
@@ -131,6 +132,12 @@ impl ScalarUDFImpl for Range {
 impl Range {
     /// The lists for three arguments, of which the step is never zero.
     fn generate(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let Some(lists) = zoned_series(&args, self.includes_stop)? {
+            return Ok(match args.args.iter().all(|arg| matches!(arg, ColumnarValue::Scalar(_))) {
+                true => ColumnarValue::Scalar(ScalarValue::try_from_array(&lists, 0)?),
+                false => ColumnarValue::Array(lists),
+            });
+        }
         let is_of_dates = matches!(args.args[0].data_type(), DataType::Date32 | DataType::Date64);
         if !is_of_dates {
             return self.inner.invoke_with_args(args);

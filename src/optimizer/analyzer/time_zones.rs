@@ -20,6 +20,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast, lit};
 
 use crate::common::traverse::Traverse;
+use crate::common::zone::has_daylight_saving;
 use crate::functions::cast::from_string;
 use crate::functions::datetime;
 use crate::functions::list::higher_order::CAUGHT;
@@ -33,7 +34,9 @@ pub(crate) const RULE: ExprRule =
 fn may_involve_time_zone(expr: &Expr) -> bool {
     match expr {
         Expr::ScalarFunction(call) => {
-            ["date_part", "age"].contains(&call.name()) || is_try_cast(call)
+            ["date_part", "age"].contains(&call.name())
+                || reads_local_time(call)
+                || is_try_cast(call)
         }
         Expr::BinaryExpr(both) => matches!(both.op, Operator::Plus | Operator::Minus),
         other => crate::optimizer::is_cast(other),
@@ -43,6 +46,7 @@ fn may_involve_time_zone(expr: &Expr) -> bool {
 fn rewrite_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     Ok(match &expr {
         Expr::ScalarFunction(call) if call.name() == "age" => by_clocks(expr, schema),
+        Expr::ScalarFunction(call) if reads_local_time(call) => pass_local_time(expr, schema)?,
         Expr::ScalarFunction(call) if is_try_cast(call) => check_range(expr, schema)?,
         Expr::ScalarFunction(_) => epoch(expr, schema),
         Expr::HigherOrderFunction(call) if call.func.name() == CAUGHT => {
@@ -97,6 +101,23 @@ fn by_clocks(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
         }
     }
     Transformed::new_transformed(expr, is_changed)
+}
+
+fn reads_local_time(call: &ScalarFunction) -> bool {
+    matches!(call.name(), "to_date" | "to_local_time" | "to_time")
+}
+
+/// Converts the argument of `to_date(t)` to local time, which DataFusion gets wrong after 2099.
+fn pass_local_time(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    if let Expr::ScalarFunction(call) = &mut expr
+        && let [time] = &mut call.args[..]
+        && let Ok(DataType::Timestamp(unit, Some(zone))) = time.get_type(schema)
+        && has_daylight_saving(&zone)
+    {
+        *time = from_string::call(std::mem::take(time), &DataType::Timestamp(unit, None), false)?;
+        return Ok(Transformed::yes(expr));
+    }
+    Ok(Transformed::no(expr))
 }
 
 /// An instant and an interval. DataFusion knows none a day later if clocks are moved then.
@@ -172,6 +193,10 @@ fn applies_offset(source: &DataType, target: &DataType) -> bool {
     match (source, target) {
         (DataType::Date32 | Timestamp(_, None), Timestamp(_, Some(zone)))
         | (Timestamp(_, Some(zone)), Timestamp(_, None)) => !is_utc(zone),
+        (
+            Timestamp(_, Some(zone)),
+            DataType::Date32 | DataType::Time32(_) | DataType::Time64(_),
+        ) => has_daylight_saving(zone),
         (
             List(source) | LargeList(source) | FixedSizeList(source, _),
             List(target) | LargeList(target) | FixedSizeList(target, _),

@@ -20,6 +20,7 @@ use super::parallel_encoder::ParallelEncoder;
 use super::scalar_text::{Scalars, TimestampStyle};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::unique_names;
+use crate::common::zone::{array_formatter, exceeds_tables};
 use crate::output::format::RowWriter;
 use crate::output::value::{span_at, span_text};
 
@@ -57,12 +58,12 @@ impl EncoderFactory for OwnTexts {
                 out.extend_from_slice(self.0.value(row).as_bytes());
             }
         }
-        /// The formatter is for years that `Scalars` does not write.
-        struct Dates<'a>(Scalars, ArrayFormatter<'a>);
+        /// The formatter is for the years and zones that `Scalars` does not write.
+        struct Dates<'a>(Option<Scalars>, ArrayFormatter<'a>);
         impl Encoder for Dates<'_> {
             fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
                 out.push(b'"');
-                if !self.0.write(row, out) {
+                if !self.0.as_ref().is_some_and(|scalars| scalars.write(row, out)) {
                     out.extend_from_slice(self.1.value(row).to_string().as_bytes());
                 }
                 out.push(b'"');
@@ -70,8 +71,9 @@ impl EncoderFactory for OwnTexts {
         }
         match array.data_type() {
             DataType::Date32 | DataType::Timestamp(..) => {
-                let formatter = ArrayFormatter::try_new(array, &FormatOptions::new())?;
-                Ok(Scalars::new(array, TimestampStyle::Iso).map(|scalars| {
+                let formatter = array_formatter(array, &FormatOptions::new())?;
+                let scalars = Scalars::new(array, TimestampStyle::Iso);
+                Ok((scalars.is_some() || exceeds_tables(array)).then(|| {
                     let dates = Box::new(Dates(scalars, formatter));
                     NullableEncoder::new(dates, array.nulls().cloned())
                 }))

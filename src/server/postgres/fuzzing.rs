@@ -13,7 +13,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use arrow::array::timezone::Tz;
 use arrow::datatypes::{DataType, Field, i256};
 use bytes::{Buf, Bytes, BytesMut};
 use datafusion::common::ScalarValue;
@@ -27,6 +26,7 @@ use super::values::reader::Reader;
 use super::values::types::{Column, array_of};
 use super::wire::Wire;
 use crate::Param;
+use crate::parts::Zone;
 
 const STARTUP: &[u8] = b"\0\0\0\x10\0\x03\0\0user\0a\0\0";
 
@@ -131,7 +131,7 @@ impl AsyncRead for Packets {
 }
 
 fn check_value(bytes: &[u8]) {
-    let zone: Tz = "America/New_York".parse().expect("a time zone");
+    let zone: Zone = "America/New_York".parse().expect("a time zone");
     for known in TYPES.iter().cloned().chain(TYPES.iter().filter_map(array_of)) {
         for is_binary in [false, true] {
             let parameter = Parameter { bytes: Some(bytes), is_binary };
@@ -144,7 +144,7 @@ fn check_value(bytes: &[u8]) {
 
 /// A value that is sent to a client and comes back as a parameter is the same. Some are refused as
 /// text, such as dates before the year 1.
-fn check_round_trip(value: &ScalarValue, zone: Tz) {
+fn check_round_trip(value: &ScalarValue, zone: Zone) {
     let column = Column::new(&Field::new("value", value.data_type(), true), false);
     let reader = Reader::new(&value.to_array().expect("an array")).expect("a supported type");
     for is_binary in [false, true] {

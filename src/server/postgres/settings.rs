@@ -5,10 +5,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use arrow::array::timezone::Tz;
-
 use super::time_zone;
 use super::values::encode::Encoder;
+use crate::parts::Zone;
 use crate::server::client::Client;
 use crate::server::error::{ClientError, Result, sqlstate};
 
@@ -210,7 +209,7 @@ impl Settings {
         self.local.clear();
     }
 
-    pub(super) fn time_zone(&self) -> Result<Tz> {
+    pub(super) fn time_zone(&self) -> Result<Zone> {
         Ok(self.time_zone_name().parse()?)
     }
 

@@ -1,12 +1,12 @@
 //! Parses the partition values of a log, in the same way for reads and writes.
 
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::arrow::datatypes::TimeUnit;
 use delta_kernel::expressions::Scalar;
 use delta_kernel::schema::{DataType, PrimitiveType};
 use delta_kernel::{KernelError, KernelResult};
 
 use crate::common::time_zone::local_to_utc;
+use crate::common::zone::Zone;
 
 /// An empty string is NULL. As in Spark, a time without an offset is in the session time zone.
 pub(super) fn parse(data_type: &DataType, text: &str, zone: &str) -> KernelResult<Scalar> {
@@ -14,7 +14,7 @@ pub(super) fn parse(data_type: &DataType, text: &str, zone: &str) -> KernelResul
         return Err(KernelError::generic("a partition column is nested"));
     };
     let Some(local) = local_time(data_type, text) else { return primitive.parse_scalar(text) };
-    let instant = local_to_utc(local, TimeUnit::Microsecond, &zone.parse::<Tz>()?);
+    let instant = local_to_utc(local, TimeUnit::Microsecond, &zone.parse::<Zone>()?);
     let out_of_range = || KernelError::generic(format!("partition value '{text}' is out of range"));
     instant.map(Scalar::Timestamp).ok_or_else(out_of_range)
 }

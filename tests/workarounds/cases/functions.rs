@@ -257,6 +257,36 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "daylight_saving_after_2099",
+        dependency: "chrono-tz",
+        files: &["src/common/zone.rs"],
+        defect: "Time zones have no daylight saving transitions after 2099.",
+        sql: "SELECT date_part('hour', arrow_cast(4149662400, 'Timestamp(s, \"America/Chicago\")'))",
+        plain: Gives(Rows("6")),
+        right: Rows("7"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "date_trunc_offset_seconds",
+        files: &["src/functions/datetime/bucket.rs"],
+        defect: "`date_trunc` to minutes ignores the seconds of a UTC offset.",
+        sql: "SELECT date_part('second', date_trunc('minute', \
+              arrow_cast(value, 'Timestamp(s, \"Africa/Monrovia\")'))) FROM range(1) t(value)",
+        plain: Gives(Rows("30")),
+        right: Rows("0"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "series_at_transition",
+        files: &["src/functions/datetime/zoned_series.rs"],
+        defect: "A series of instants ends at a local time that a clock change skips or repeats.",
+        sql: "SELECT cardinality(range(arrow_cast(1709883000, 'Timestamp(s, \"America/New_York\")'), \
+              arrow_cast(1710200000, 'Timestamp(s, \"America/New_York\")'), INTERVAL '1 day'))",
+        plain: Gives(Rows("1")),
+        right: Rows("4"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "regexp_replace_alternation",
         files: &["src/functions/string/regexp.rs"],
         defect: "The fast path of `regexp_replace` for anchored patterns misreads an alternation \

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{BufWriter, Read, Seek, SeekFrom};
 use std::sync::Arc;
 
-use arrow::array::timezone::Tz;
 use arrow::array::{ArrayRef, RecordBatch, StringViewBuilder};
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
@@ -20,6 +19,7 @@ use parking_lot::Mutex;
 
 use super::format::{CopyFormat, Kind};
 use super::records::{Record, malformed, read_binary_header};
+use crate::parts::Zone;
 use crate::parts::postgres::cast_input;
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::server::postgres::values::decode::{Parameter, decode};
@@ -32,7 +32,7 @@ const BATCH_ROWS: usize = 8192;
 
 pub(super) struct Spool<'a> {
     format: &'a CopyFormat,
-    zone: Tz,
+    zone: Zone,
     schema: SchemaRef,
     pub columns: Vec<Column>,
     force_null: Vec<bool>,
@@ -52,7 +52,7 @@ impl<'a> Spool<'a> {
         file: File,
         target: &Schema,
         format: &'a CopyFormat,
-        zone: Tz,
+        zone: Zone,
     ) -> Result<Self> {
         let fields = target.fields().iter();
         let fields = fields.map(|field| Field::new(field.name(), field.data_type().clone(), true));

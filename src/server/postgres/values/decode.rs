@@ -2,7 +2,6 @@
 
 use std::sync::LazyLock;
 
-use arrow::array::timezone::Tz;
 use arrow::compute::kernels::cast_utils::{
     parse_interval_month_day_nano, string_to_datetime, string_to_time_nanoseconds,
 };
@@ -17,6 +16,7 @@ use super::numeric;
 use super::temporal::{EPOCH_DAYS, EPOCH_MICROS};
 use super::types::{element_of, sql_name};
 use crate::Param;
+use crate::parts::Zone;
 use crate::parts::postgres::{self, DIMENSIONS_MAX, array_dimensions, parse_bytea};
 use crate::server::error::{ClientError, Result, sqlstate};
 
@@ -49,7 +49,7 @@ impl Parameter<'_> {
     }
 }
 
-pub(crate) fn decode(value: Parameter<'_>, known: Option<&Type>, zone: Tz) -> Result<Param> {
+pub(crate) fn decode(value: Parameter<'_>, known: Option<&Type>, zone: Zone) -> Result<Param> {
     let Some(bytes) = value.bytes else { return Ok(known.map_or(Param::Null, null)) };
     let known = known.unwrap_or(&Type::TEXT);
     if value.is_binary && !STRING_TYPES.contains(known) {
@@ -93,7 +93,7 @@ fn engine_type(known: &Type) -> Option<DataType> {
     })
 }
 
-pub(crate) fn from_text(text: &str, known: &Type, zone: Tz) -> Option<Param> {
+pub(crate) fn from_text(text: &str, known: &Type, zone: Zone) -> Option<Param> {
     if let Some(element) = element_of(known) {
         let inner = if array_dimensions(text) > 1 { known } else { &element };
         let item = |item: Option<String>| {

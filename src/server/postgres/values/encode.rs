@@ -2,7 +2,6 @@
 //!
 //! Invariant: a value that a client cannot receive whole causes an error or a warning.
 
-use arrow::array::timezone::Tz;
 use bytes::{BufMut, BytesMut};
 use pgwire::api::Type;
 
@@ -10,6 +9,7 @@ use super::numeric;
 use super::reader::Value;
 use super::temporal::{self, EPOCH_DAYS, EPOCH_MICROS};
 use super::types::{Column, element_of};
+use crate::parts::Zone;
 use crate::server::error::{ClientError, Result, sqlstate};
 
 const NANOSECONDS: &str = "has nanoseconds, which the PostgreSQL protocol cannot send; \
@@ -18,7 +18,7 @@ const NUL_CHARACTER: &str = "contains the character NUL, at which some clients c
                              to keep all of it, cast it to BLOB";
 
 pub(crate) struct Encoder {
-    zone: Tz,
+    zone: Zone,
     /// PostgreSQL's setting: unless it is positive, floating-point numbers are rounded in text.
     pub(crate) extra_float_digits: i32,
     /// What the current value has lost.
@@ -28,7 +28,7 @@ pub(crate) struct Encoder {
 }
 
 impl Encoder {
-    pub(crate) fn new(zone: Tz) -> Self {
+    pub(crate) fn new(zone: Zone) -> Self {
         Encoder { zone, extra_float_digits: 1, loss: None, losses: Vec::new() }
     }
 

@@ -1,8 +1,9 @@
 //! Dates, times and intervals as text, in the styles `ISO` and `postgres`.
 
-use arrow::array::timezone::Tz;
 use bytes::{BufMut, BytesMut};
 use chrono::{DateTime, Datelike, NaiveDate, Offset, TimeZone};
+
+use crate::parts::Zone;
 
 /// The binary format counts from the year 2000.
 pub(super) const EPOCH_DAYS: i32 = 10_957;
@@ -19,7 +20,11 @@ pub(super) fn write_date(days: i32, output: &mut BytesMut) -> Option<()> {
 }
 
 /// Returns `None` if the value is out of range.
-pub(super) fn write_timestamp(micros: i64, zone: Option<Tz>, output: &mut BytesMut) -> Option<()> {
+pub(super) fn write_timestamp(
+    micros: i64,
+    zone: Option<Zone>,
+    output: &mut BytesMut,
+) -> Option<()> {
     let utc = DateTime::from_timestamp_micros(micros)?.naive_utc();
     let offset = zone.map(|zone| zone.offset_from_utc_datetime(&utc).fix().local_minus_utc());
     let local = micros + i64::from(offset.unwrap_or(0)) * SECOND_MICROS;
