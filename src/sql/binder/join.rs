@@ -178,7 +178,7 @@ impl Binder<'_> {
     ) -> Result<Vec<(Expr, Expr)>> {
         let mut names: Vec<Ident> = match constraint {
             ast::JoinConstraint::Using(names) => {
-                names.iter().filter_map(|name| name_parts(name).pop()).collect()
+                names.iter().map(|name| using_column(name, left, right)).collect::<Result<_>>()?
             }
             ast::JoinConstraint::Natural => {
                 let is_shared = |name: &Ident| {
@@ -279,4 +279,18 @@ fn lateral_not_allowed() -> Interrupt {
     Error::sql("the right side of this join cannot refer to its left side")
         .hint("use an INNER or LEFT join")
         .into()
+}
+
+/// The column that a name in USING stands for. A qualifier must be a table of the join.
+fn using_column(name: &ast::ObjectName, left: &Input, right: &Input) -> Result<Ident> {
+    let mut qualifier = name_parts(name);
+    let column = qualifier.pop().ok_or_else(|| Error::sql("USING requires names of columns"))?;
+    let has_column = |side: &Input| !side.find(&qualifier, &column).is_empty();
+    if qualifier.is_empty() || has_column(left) || has_column(right) {
+        return Ok(column);
+    }
+    let error = Error::sql(format!("`{name}` in USING is not a column of the joined tables"))
+        .with_code(ErrorCode::UndefinedColumn)
+        .hint("to join on a field of a struct: ON a.s.x = b.s.x");
+    Err(error_at(error, &column))
 }

@@ -44,7 +44,7 @@ impl TokenRewriter<'_> {
         let mut item = using + 3;
         loop {
             let next = self.find(item, close, |own, at| own.token(at) == Some(&Token::Comma));
-            self.write_key_item(item, next);
+            self.write_key_item(item, next, at - 1);
             item = next + 1;
             if item >= close {
                 self.add(")");
@@ -54,11 +54,15 @@ impl TokenRewriter<'_> {
         }
     }
 
-    fn write_key_item(&mut self, start: usize, end: usize) {
+    /// `cte` is the position of the name of the CTE, which alone can qualify a column.
+    fn write_key_item(&mut self, start: usize, end: usize, cte: usize) {
         use Token::{LParen, Period, RParen, Word};
         let tokens: Vec<&Token> = self.tokens[start..end].iter().map(|(token, _)| *token).collect();
         let (marker, name) = match tokens[..] {
-            [Word(_)] | [Word(_), Period, Word(_)] => (KEY, end - 1),
+            [Word(_)] => (KEY, start),
+            [Word(table), Period, Word(_)] if matches!(self.token(cte), Some(Word(own)) if own.value.eq_ignore_ascii_case(&table.value)) => {
+                (KEY, end - 1)
+            }
             [_, LParen, Word(_), RParen] if self.is(start, "min") => (MIN, start + 2),
             [_, LParen, Word(_), RParen] if self.is(start, "max") => (MAX, start + 2),
             _ => {
