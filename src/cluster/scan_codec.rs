@@ -204,6 +204,8 @@ struct SentColumn {
     units: Vec<String>,
     date_format: Option<String>,
     timestamp_format: Option<String>,
+    /// As Arrow prints it.
+    assigned_type: Option<String>,
 }
 
 impl SentColumn {
@@ -220,6 +222,7 @@ impl SentColumn {
             units: spec.notation.units.clone(),
             date_format: text(&spec.notation.date_format),
             timestamp_format: text(&spec.notation.timestamp_format),
+            assigned_type: spec.assigned_type.as_ref().map(ToString::to_string),
         }
     }
 
@@ -231,6 +234,7 @@ impl SentColumn {
             order: self.order,
             guessed: self.guessed,
             null_words: self.null_words.clone().map(Into::into),
+            assigned_type: self.assigned_type.as_ref().and_then(|name| name.parse().ok()),
             notation: Notation {
                 decimal: self.decimal,
                 thousands: self.thousands,

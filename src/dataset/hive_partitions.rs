@@ -13,7 +13,7 @@ use datafusion::scalar::ScalarValue;
 use super::options::ReadOptions;
 use super::partition_types::{self, TypedKey};
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{NoteKind, Notes};
+use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::output::key_and_value;
@@ -30,6 +30,9 @@ pub(crate) struct Partitions {
     pub count: usize,
     /// The keys for which [`Partitions::is_converted`] holds.
     pub converted: Vec<String>,
+    /// The keys that the files record as VARCHAR although their values spell integers or dates, each
+    /// with that type. An operation that rejects strings can have it.
+    pub alternatives: Vec<Field>,
 }
 
 /// What decides the types of partition keys, besides their values.
@@ -66,8 +69,21 @@ impl Partitions {
             let distinct: HashSet<&str> = strings.iter().flatten().copied().collect();
             let mut distinct: Vec<&str> = distinct.into_iter().collect();
             distinct.sort_unstable();
-            let Some(key) = type_key(&name, &distinct, paths, typing, notes)? else { continue };
+            let (key, note) = type_key(&name, &distinct, paths, typing)?;
+            let Some(key) = key else {
+                note.iter().for_each(|note| notes.add_file_note(note));
+                continue;
+            };
             let data_type = key.values.data_type().clone();
+            if !typing.options.types.contains_key(&name.to_lowercase())
+                && !key.is_date_part(&name, &distinct)
+                && (typing.was_varchar)(&name)
+            {
+                self.alternatives
+                    .extend((!key.is_converted).then(|| Field::new(name, data_type, true)));
+                continue;
+            }
+            note.iter().for_each(|note| notes.add_file_note(note));
             let positions: HashMap<&str, usize> = distinct.iter().copied().zip(0..).collect();
             let typed = strings.iter().map(|string| match string {
                 Some(string) => ScalarValue::try_from_array(&key.values, positions[string]),
@@ -86,16 +102,16 @@ impl Partitions {
     }
 }
 
-/// Converts the distinct values of a key; `None` if it stays VARCHAR.
+/// Converts the distinct values of a key; `None` if it stays VARCHAR. Also returns the note on an
+/// inferred type.
 fn type_key(
     name: &str,
     values: &[&str],
     paths: &[&str],
     typing: &KeyTyping<'_>,
-    notes: &Notes,
-) -> Result<Option<TypedKey>> {
-    let KeyTyping { options, zone, was_varchar } = typing;
-    let csv = &options.format.csv;
+) -> Result<(Option<TypedKey>, Option<FileNote>)> {
+    let KeyTyping { options, zone, .. } = typing;
+    let (csv, mut note) = (&options.format.csv, None);
     let key = match options.types.get(&name.to_lowercase()) {
         Some(data_type) if data_type.is_string() => None,
         Some(data_type) => Some(
@@ -103,20 +119,13 @@ fn type_key(
                 .map_err(|value| invalid_value(name, value, data_type, paths))?,
         ),
         None if csv.all_varchar || options.string_partitions => None,
-        None => match partition_types::infer(values) {
-            Some(key)
-                if key.is_converted && !key.is_date_part(name, values) && was_varchar(name) =>
-            {
-                None
-            }
-            key => {
-                let note = partition_types::describe(name, values, key.as_ref());
-                note.iter().for_each(|note| notes.add_file_note(note));
-                key
-            }
-        },
+        None => {
+            let key = partition_types::infer(values);
+            note = partition_types::describe(name, values, key.as_ref());
+            key
+        }
     };
-    Ok(key.map(|key| key.in_zone(*zone)))
+    Ok((key.map(|key| key.in_zone(*zone)), note))
 }
 
 fn invalid_value(key: &str, value: &str, data_type: &DataType, paths: &[&str]) -> Error {
@@ -183,7 +192,7 @@ pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
     let values = found.iter().map(|ids| ids.iter().map(value).collect()).collect();
     let count = if keys.is_empty() { 0 } else { found.iter().collect::<HashSet<_>>().len() };
     let fields = keys.iter().map(|key| Field::new(key, DataType::Utf8View, true)).collect();
-    Partitions { fields, values, count, converted: Vec::new() }
+    Partitions { fields, values, count, ..Partitions::default() }
 }
 
 /// The decoded `key=value` directories of a path, without the file name.
@@ -295,6 +304,6 @@ mod tests {
         check(&["s=true/a"], "s VARCHAR: true; 0");
         check(&["state=01/a"], "state VARCHAR: 01; 0");
         check(&["sale_month=01/a"], "sale_month BIGINT*: 1; 0");
-        check(&["s=2024/a"], "s BIGINT: 2024; 0");
+        check(&["s=2024/a"], "s VARCHAR: 2024; 0");
     }
 }

@@ -103,7 +103,6 @@ impl Dataset {
         }
         let mut options = options.clone();
         options.name_types(&readable[0].1.columns)?;
-        options.apply_text_types(&readable, &partitions.fields);
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
         report_sampling(&seen, listed_count, notes);
         for (name, layout) in &readable {
@@ -242,9 +241,14 @@ fn merge_columns(
     Ok(columns)
 }
 
-/// Whether a file records that COPY wrote its partition key from a VARCHAR column.
+/// Whether a file records that its partition key is VARCHAR: in the metadata that COPY writes, or
+/// by storing the column too.
 fn records_varchar_key(layout: &FileLayout, key: &str) -> bool {
-    layout.parquet().is_some_and(|footer| partition::names::is_varchar_key(&footer.schema, key))
+    layout.parquet().is_some_and(|footer| {
+        let mut stored = footer.schema.fields().iter();
+        partition::names::is_varchar_key(&footer.schema, key)
+            || stored.any(|it| it.name().eq_ignore_ascii_case(key) && it.data_type().is_string())
+    })
 }
 
 fn no_columns_error(readable: &[(&str, &FileLayout)]) -> Error {

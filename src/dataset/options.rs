@@ -92,6 +92,14 @@ fn split_types(text: &str) -> Vec<String> {
     parts.map(str::to_string).collect()
 }
 
+/// A column of a table that a field of a text file must lose no digits to unnoticed.
+#[derive(Debug, Clone)]
+pub(crate) struct Counterpart {
+    pub data_type: DataType,
+    /// Whether the field is assigned to it, and not only compared with it.
+    pub is_assigned: bool,
+}
+
 /// Options of reading, whatever the format.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReadOptions {
@@ -103,8 +111,9 @@ pub(crate) struct ReadOptions {
     pub types_in_order: Vec<DataType>,
     /// Whether `types` may name columns that the files lack.
     pub allows_unused_types: bool,
-    /// Defaults for `types`, for the columns that exist and are parsed from text.
-    pub text_types: BTreeMap<String, DataType>,
+    /// The columns that the statement assigns fields to or compares them with, by the lower-case name
+    /// of the field.
+    pub counterparts: BTreeMap<String, Counterpart>,
     /// The files to read instead of all that the location has.
     pub subset: Option<Arc<FileSubset>>,
     /// Adds the column `filename`.

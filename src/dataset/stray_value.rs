@@ -17,7 +17,7 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::csv::reject::{OnError, Rejects};
+use crate::formats::csv::reject::{OnError, Reject, Rejects};
 use crate::formats::source_file::SourceFile;
 use crate::formats::{FORMATS, FileLayout, FilePart, FormatDetails, Found, ReadRequest, Wanted};
 use crate::storage::object_store::shown;
@@ -62,8 +62,26 @@ impl Dataset {
             let layout = file.layout.as_ref().ok()?;
             match file.source.is_stream() {
                 true => search_stream(&file.source, layout, &majority),
-                false => search_file(&file.source, layout, &majority),
+                false => search_file(&file.source, layout, &majority, &|_| true),
             }
+        })
+    }
+
+    /// The first value of a column that `is_wanted` and is not a `data_type` in the notation of SQL.
+    /// Streams are not searched. Blocks on I/O.
+    pub(crate) fn find_invalid_value(
+        &self,
+        column: &ColumnSpec,
+        data_type: &DataType,
+        is_wanted: &dyn Fn(&str) -> bool,
+    ) -> Option<StrayValue> {
+        let strict = ColumnSpec {
+            source_name: column.source_name.clone(),
+            null_words: Some([].into()),
+            ..ColumnSpec::new(&column.name, data_type.clone())
+        };
+        self.files_to_search(column).filter(|file| !file.source.is_stream()).find_map(|file| {
+            search_file(&file.source, file.layout.as_ref().ok()?, &strict, is_wanted)
         })
     }
 
@@ -93,8 +111,8 @@ impl Dataset {
             let batches = row_groups.into_iter().map_while(open).flatten().map_while(Result::ok);
             let mut batches = batches.take_while(|_| gate.check().is_ok());
             batches.any(has_text).then(|| {
-                let stray =
-                    majority_of(column).and_then(|it| search_file(&file.source, layout, &it));
+                let stray = majority_of(column)
+                    .and_then(|it| search_file(&file.source, layout, &it, &|_| true));
                 let in_file =
                     StrayValue { text: text.into(), place: Place::file(&file.source.name) };
                 stray.filter(|stray| stray.text == text).unwrap_or(in_file)
@@ -139,7 +157,6 @@ impl Dataset {
 /// How to read a column so that its stray values are mismatches.
 fn majority_of(column: &ColumnSpec) -> Option<ColumnSpec> {
     let majority = column.majority.as_deref()?.clone();
-    // Only a mismatch with an inferred type carries its value.
     let (name, source_name) = (column.name.clone(), column.source_name.clone());
     Some(ColumnSpec { name, source_name, guessed: true, ..majority })
 }
@@ -176,38 +193,36 @@ fn search_stream(
         if head.len() == len && layout.compression == Compression::None {
             head.truncate(head.iter().rposition(|byte| *byte == b'\n')? + 1);
         }
-        search_file(&SourceFile::from_bytes(stream.name.clone(), head.into()), layout, majority)
+        let head = SourceFile::from_bytes(stream.name.clone(), head.into());
+        search_file(&head, layout, majority, &|_| true)
     })
 }
 
+/// The first value that does not fit `spec` and `is_wanted`.
 fn search_file(
     file: &Arc<SourceFile>,
     layout: &FileLayout,
-    majority: &ColumnSpec,
+    spec: &ColumnSpec,
+    is_wanted: &dyn Fn(&str) -> bool,
 ) -> Option<StrayValue> {
-    layout.position_of_column(majority)?;
+    layout.position_of_column(spec)?;
     let mut layout = layout.clone();
-    if let FormatDetails::Csv(csv) = &mut layout.details
-        && csv.on_error == OnError::Null
-    {
-        // Values that are read as NULL are only counted.
-        csv.on_error = OnError::Reject;
+    match &mut layout.details {
+        FormatDetails::Csv(csv) => csv.on_error = OnError::Reject,
+        FormatDetails::Excel(sheet) => sheet.on_error = OnError::Reject,
+        FormatDetails::Json(json) => json.on_error = OnError::Reject,
+        FormatDetails::None | FormatDetails::Parquet(_) => return None,
     }
     let rejects = Arc::new(Rejects::listed());
-    let request = read_request(majority, Arc::clone(&rejects));
+    let request = read_request(spec, Arc::clone(&rejects));
     let rejected = || {
-        let reject = rejects.sorted().into_iter().find(|reject| reject.column.is_some())?;
-        let place = Place::File { path: reject.file, line: reject.line, column: reject.position };
-        Some(StrayValue { text: reject.text?, place })
+        let values = rejects.take_sorted().into_iter().filter(|reject| reject.column.is_some());
+        let mut values = values.filter_map(|Reject { file, line, position, text, .. }| {
+            let place = Place::File { path: file, line, column: position };
+            Some(StrayValue { text: text?, place })
+        });
+        values.find(|value| is_wanted(&value.text))
     };
-    for batch in layout.format.reader().open(file, &layout, FilePart::default(), &request).ok()? {
-        if let Some(found) = rejected() {
-            return Some(found);
-        }
-        if let Err(error) = batch {
-            let text = error.type_mismatch()?.text.clone();
-            return Some(StrayValue { text, place: error.place()?.clone() });
-        }
-    }
-    rejected()
+    let batches = layout.format.reader().open(file, &layout, FilePart::default(), &request).ok()?;
+    batches.map_while(Result::ok).find_map(|_| rejected()).or_else(rejected)
 }

@@ -325,6 +325,14 @@ impl Error {
         self.0.details.contains(detail)
     }
 
+    /// The string that a cast or a check has rejected.
+    pub(crate) fn invalid_value(&self) -> Option<&str> {
+        self.0.details.iter().find_map(|detail| match detail {
+            Detail::InvalidValue(text) => Some(text.as_str()),
+            _ => None,
+        })
+    }
+
     /// The tokens recorded by [`Error::subject`].
     pub(crate) fn subjects(&self) -> impl Iterator<Item = &str> {
         self.0.details.iter().filter_map(|detail| match detail {

@@ -137,6 +137,8 @@ pub(crate) enum NoteTag {
     OtherSheets,
     /// Rows seem to belong to the header or to another table, and make columns VARCHAR.
     OtherRange,
+    /// Typed values of a file lost digits when they were read, so they must not be written back.
+    LossyRead,
 }
 
 /// A note that inspecting a file produced. It is cached with the file's layout.

@@ -313,7 +313,7 @@ impl DeltaTable {
                 .map(|idx| self.0.files[*idx].partition_values.clone())
                 .collect(),
             count: count_partitions(&self.0.files),
-            converted: Vec::new(),
+            ..Partitions::default()
         };
         Ok(Dataset {
             id: self.0.id,

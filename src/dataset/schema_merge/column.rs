@@ -9,12 +9,13 @@ use super::{TypeMismatches, format_widening_note, widen};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::common::sql_type::sql_type_name;
-use crate::dataset::options::ReadOptions;
+use crate::dataset::options::{Counterpart, ReadOptions};
 use crate::formats::Found;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reject::OnError;
 use crate::formats::text::parse::{DateOrder, SpellingRule};
+use crate::formats::text::rounding::{exceeds_double, may_round};
 use crate::formats::text::type_inference::{Decision, Evidence};
 
 /// What all files together say of one column.
@@ -110,6 +111,9 @@ impl Column {
                 self.infer_spec(csv, notes)?
             }
         };
+        if let Some(counterpart) = options.counterparts.get(&lower) {
+            self.adapt_to(counterpart, &mut spec);
+        }
         self.notes(notes).report_thousands_periods(&spec);
         self.notes(notes).report_text_formulas(&spec);
         if csv.all_varchar && spec.data_type == DataType::Utf8View {
@@ -117,6 +121,24 @@ impl Column {
             spec.null_words.get_or_insert_default();
         }
         Ok(spec)
+    }
+
+    /// Keeps the digits that a DECIMAL counterpart has room for, and has rounded values reported.
+    fn adapt_to(&self, counterpart: &Counterpart, spec: &mut ColumnSpec) {
+        if let DataType::Decimal128(precision, scale) = counterpart.data_type
+            && spec.guessed
+            && spec.data_type == DataType::Float64
+            && exceeds_double(&counterpart.data_type)
+            && let Some(exact) = self.evidence.decimal_with(precision, scale)
+        {
+            spec.data_type = exact;
+        }
+        let is_declared_alike = !spec.guessed && spec.data_type == counterpart.data_type;
+        if counterpart.is_assigned
+            && (is_declared_alike || may_round(&spec.data_type, &counterpart.data_type))
+        {
+            spec.assigned_type = Some(counterpart.data_type.clone());
+        }
     }
 
     fn spec_from(&self, decision: &Decision, csv: &CsvOptions) -> ColumnSpec {

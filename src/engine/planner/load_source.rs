@@ -1,9 +1,7 @@
-//! The source of COPY INTO: binds one location of a query to its new files and the target's types.
+//! The source of COPY INTO: binds one location of a query to its new files.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
@@ -19,8 +17,6 @@ use crate::sql::binder::tables::{Purpose, Source};
 pub(in crate::engine) struct LoadSource {
     pub(in crate::engine) locations: Vec<String>,
     pub(in crate::engine) files: Arc<FileSubset>,
-    /// By the lower-case name in the files.
-    pub(in crate::engine) types: BTreeMap<String, DataType>,
     pub(in crate::engine) on_error: Option<OnError>,
 }
 
@@ -34,9 +30,6 @@ impl LoadSource {
         source.options.subset = Some(Arc::clone(&self.files));
         let csv = &mut source.options.format.csv;
         csv.on_error = self.on_error.unwrap_or(csv.on_error);
-        if !csv.all_varchar {
-            source.options.text_types.clone_from(&self.types);
-        }
     }
 
     /// Refuses a limit on the rows of the source.

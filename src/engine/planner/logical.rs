@@ -1,6 +1,6 @@
 //! Logical planning: runs the binder, and supplies the tables and values that it needs.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::{ScalarValue, TableReference};
@@ -9,9 +9,10 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast;
 
-use super::Planner;
+use super::assignment::Writes;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
+use super::{Planner, Request};
 use crate::common::error::{Error, Result};
 use crate::engine::session_catalog::SessionCatalog;
 use crate::sql::binder::identifiers::{self, is_same_name};
@@ -35,20 +36,56 @@ impl Planner<'_> {
         &self,
         statement: &DfStatement,
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
-        let BoundPlan { plan, logical_types: types, string_requests } =
-            self.bind_plan(statement).await?;
+        let bound = self.bind_plan(statement).await?;
+        self.review(bound, &Writes::default())
+    }
+
+    /// Checks a bound plan, and asks for the types that its uses of columns call for.
+    pub(in crate::engine) fn review(
+        &self,
+        bound: BoundPlan,
+        writes: &Writes,
+    ) -> Planning<(LogicalPlan, LogicalTypes)> {
+        let BoundPlan { plan, logical_types: types, string_requests } = bound;
         self.executor.timer.check()?;
         unsupported::check_plan(&plan)?;
         check_sample(&plan, self)?;
         if self.executor.files.has_provisional_layouts() {
             // The type of a column can matter although the optimized plan does not read it.
-            for origin in Usage::of(&plan, &BTreeSet::new(), false).used {
+            for origin in Usage::find_used(&plan) {
                 self.executor.files.require_confirmed(origin.dataset, origin.column);
             }
         }
         match &self.inputs.inferred {
-            Some(inputs) => Ok((inputs.review(plan, string_requests, self)?, types)),
+            Some(inputs) => Ok((inputs.review(plan, string_requests, writes, self)?, types)),
             None => Ok((plan, types)),
+        }
+    }
+
+    /// A planner for queries that contain the plan of this one, and are bound only to find out how
+    /// they use its columns. `None` if that does not matter.
+    pub(in crate::engine) fn for_enclosing_queries(&self) -> Option<Self> {
+        self.inputs.inferred.as_ref()?;
+        let mut quiet = Planner { pipes: self.pipes.clone(), ..self.detached() };
+        quiet.executor.timer = self.executor.timer.clone();
+        quiet.executor.files.select_all();
+        quiet.runner.read_set = None;
+        Some(quiet)
+    }
+
+    /// Binds such a query. `inner` is the planner of the plan that it contains.
+    pub(in crate::engine) async fn bind_enclosing_query(
+        &mut self,
+        query: DfStatement,
+        request: Request<'_>,
+        inner: &Planner<'_>,
+    ) -> Planning<LogicalPlan> {
+        let bound = Box::pin(self.bind_statement(query, request)).await?;
+        self.inputs.inferred.clone_from(&inner.inputs.inferred);
+        let BoundPlan { plan, string_requests, .. } = self.bind_plan(&bound.statement).await?;
+        match self.inputs.inferred.as_ref().and_then(|it| it.answer_requests(&string_requests)) {
+            Some(unplanned) => Err(unplanned),
+            None => Ok(plan),
         }
     }
 

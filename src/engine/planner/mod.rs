@@ -10,6 +10,7 @@
 //!
 //! `rebind` is the entry point. It repeats these steps if they need more files or other types.
 
+pub(super) mod assignment;
 pub(super) mod bound_inputs;
 pub(super) mod column_use;
 mod constants;
@@ -25,11 +26,10 @@ pub(super) mod resolve;
 mod scan_hints;
 mod session_functions;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, StringArray};
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::parser::Statement as DfStatement;
@@ -38,7 +38,7 @@ use datafusion::sql::sqlparser::ast::{ObjectName, Statement as SqlStatement};
 use self::bound_inputs::BoundInputs;
 use self::column_use::{Inputs, InsertColumns, TypeOverrides};
 use self::logical::desugar_statement;
-use self::open::Registered;
+use self::open::{OpenPipes, Registered};
 use self::resolve::Resolver;
 use super::answer::AnswerKind;
 use super::executor::Executor;
@@ -135,8 +135,12 @@ pub(super) struct Planner<'a> {
     pub(super) overrides: Option<TypeOverrides>,
     /// Empty unless the statement is an INSERT into files.
     pub(super) insert_columns: InsertColumns,
-    /// The types with which text files are parsed, by lower-case column name, unless options give others.
-    pub(super) text_types: BTreeMap<String, DataType>,
+    /// Whether the handler assigns the result of a query to the columns of a table.
+    pub(super) has_target: bool,
+    /// Columns of the target. A field of a text file with the name of one can get its type before any
+    /// assignment is known, if an operation needs that.
+    pub(super) expected_columns: Vec<Field>,
+    pipes: OpenPipes,
     /// Set if the statement is a COPY INTO.
     pub(super) load: Option<load_source::LoadSource>,
     pub(super) views: MaterializedViews,
@@ -160,7 +164,9 @@ impl<'a> Planner<'a> {
             ties: Ties::OfFirstGroups,
             overrides: None,
             insert_columns: InsertColumns::default(),
-            text_types: BTreeMap::new(),
+            has_target: false,
+            expected_columns: Vec::new(),
+            pipes: OpenPipes::default(),
             load: None,
             views: MaterializedViews::default(),
             lists_columns_only: false,
@@ -184,6 +190,12 @@ impl<'a> Planner<'a> {
     /// A planner for another query of the statement, to which its column types do not apply.
     pub(super) fn with_inferred_types(&self) -> Self {
         Planner { overrides: None, ..self.clone() }
+    }
+
+    /// A planner for another query of the statement, which chooses the types of its own sources.
+    pub(super) fn with_own_types(&self) -> Self {
+        let overrides = Some(TypeOverrides::default());
+        Planner { overrides, has_target: false, expected_columns: Vec::new(), ..self.clone() }
     }
 
     pub(super) fn resolver(&self) -> Resolver<'_> {

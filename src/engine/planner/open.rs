@@ -11,12 +11,14 @@ use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
     JoinConstraint, Select, TableFactor, TableWithJoins, VisitorMut,
 };
+use parking_lot::Mutex;
 
 use super::Planner;
 use crate::common::error::{Error, Result};
 use crate::dataset::file_selection::ScanHints;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
+use crate::dataset::subset::FileSubset;
 use crate::engine::allocations::spawn_blocking;
 use crate::engine::materialized_view::{MaterializedViews, Rows};
 use crate::engine::opener::SourceUse;
@@ -27,6 +29,10 @@ use crate::formats::csv::reject::OnError;
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::tables::{Purpose, Source};
 use crate::sql::binder::{VirtualColumns, identifiers};
+
+/// The named pipes that an attempt has opened, by location. Opening one again, to bind the statement
+/// with other types, would lose what was read of it.
+pub(super) type OpenPipes = Arc<Mutex<HashMap<Vec<String>, Arc<FileSubset>>>>;
 
 /// A table that is open for one statement.
 pub(in crate::engine) struct OpenTable {
@@ -101,7 +107,8 @@ impl<'a> Planner<'a> {
         if reads_stdin(&self.inputs.sources) || has_natural_join(statement) {
             self.executor.files.select_all();
         }
-        if reads_pipe(&self.inputs.sources) {
+        let has_pipe = reads_pipe(&self.inputs.sources);
+        if has_pipe {
             self.executor.files.forbid_provisional_layouts();
         }
         // A column takes the case of an earlier column of the same name.
@@ -120,6 +127,13 @@ impl<'a> Planner<'a> {
             let table = match source.purpose {
                 Purpose::Answer => self.open_nested_statement(&source).await?,
                 Purpose::MaterializedView => self.open_view(&source, &spelling).await?,
+                Purpose::Read if has_pipe && source.options.subset.is_none() => {
+                    source.options.subset = self.pipes.lock().get(&source.locations).cloned();
+                    let table =
+                        self.open_source(&mentioned, &source, &spelling, scan_hints).await?;
+                    self.remember_pipe(&source, &table);
+                    table
+                }
                 Purpose::Read => {
                     self.open_source(&mentioned, &source, &spelling, scan_hints).await?
                 }
@@ -131,6 +145,14 @@ impl<'a> Planner<'a> {
             tables.push(table);
         }
         Registered::new(self.catalog.context(), tables)
+    }
+
+    fn remember_pipe(&self, source: &Source, table: &OpenTable) {
+        let Some(files) = table.as_dataset().map(|table| &table.dataset().files) else { return };
+        if files.iter().any(|file| file.source.is_stream()) {
+            let files = files.iter().map(|file| Arc::clone(&file.source)).collect();
+            self.pipes.lock().insert(source.locations.clone(), FileSubset::new(files));
+        }
     }
 
     /// The rows of a materialized view, after bringing them up to date.

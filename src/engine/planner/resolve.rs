@@ -222,9 +222,6 @@ impl Planner<'_> {
         let needs_rows = !self.executor.files.is_quick_sample()
             && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
         self.inputs.sources = self.resolver().bind_tables(statement, needs_rows)?;
-        for source in &mut self.inputs.sources {
-            source.options.text_types.clone_from(&self.text_types);
-        }
         if let Some(load) = &self.load {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }
@@ -234,7 +231,8 @@ impl Planner<'_> {
             && copy_from::is_source(query)
             && let [source] = &mut self.inputs.sources[..]
         {
-            copy_from::use_zoned_types(&mut source.options, &self.insert_columns.fields);
+            let columns = self.insert_columns.fields.iter().map(|field| (field, None));
+            copy_from::declare_columns(&mut source.options, columns);
         }
         if let Some(sql) = identifiers::sql_of_mut(statement) {
             self.resolver().bind_session_functions(sql)?;
@@ -258,6 +256,7 @@ async fn type_copy_source(
     let (Some((table, columns)), [source]) = (target, sources) else { return };
     let table = TableReference::parse_str(&table.to_string());
     if let Ok(table) = catalog.context().table_provider(table).await {
-        copy_from::use_table_types(&mut source.options, &table.schema(), &columns);
+        let logical_types = catalog.default_schema().logical_types.get(&table);
+        copy_from::use_table_types(&mut source.options, &table.schema(), &logical_types, &columns);
     }
 }

@@ -22,6 +22,7 @@ use crate::dataset::options::ReadOptions;
 use crate::dataset::schema_merge::widen;
 use crate::dataset::{Dataset, hive_partitions};
 use crate::engine::planner::Planner;
+use crate::engine::planner::assignment::{Conversion, Target};
 use crate::engine::planner::column_use::decimal_comma_error;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
@@ -52,8 +53,13 @@ impl DirectoryColumn {
         DirectoryColumn { field: field.clone(), is_key: false, is_guessed: false }
     }
 
-    fn name(&self) -> &String {
+    pub(super) fn name(&self) -> &String {
         self.field.name()
+    }
+
+    pub(super) fn as_target(&self) -> Target {
+        let conversion = if self.is_guessed { Conversion::Lossless } else { Conversion::Cast };
+        Target::new(self.field.data_type(), conversion)
     }
 
     /// A value in the type of the column; nothing is cut off it for a type that nobody has declared.

@@ -43,6 +43,7 @@ pub(super) async fn plan_insert(
             .hint("insert into the directory that it reads: INSERT INTO 'directory' SELECT ..."));
     }
     let query = source_of(insert)?;
+    planner.has_target = true;
     let table = build::table(name.clone(), None, None);
     let sources = planner.resolver().bind(&mut build::statement(build::select_all(table)))?;
     let [source] = &sources[..] else { return Err(internal()) };

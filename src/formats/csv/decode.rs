@@ -3,6 +3,7 @@
 //! The CSV and JSON readers share it, so a value written as a string follows the same rules in
 //! both. Its fast paths must accept the same values as `formats::text::parse`.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
@@ -17,10 +18,12 @@ use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::TextBuilder;
 use super::tokenizer::Field;
+use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::local_to_utc;
 use crate::common::units::quote_literal;
 use crate::common::zone::Zone;
 use crate::formats::text::parse::{self, Conversion, DUMP_NULL, DateOrder, Notation};
+use crate::formats::text::rounding;
 
 /// How one column of a dataset is read from text.
 #[derive(Debug, Clone, PartialEq)]
@@ -50,6 +53,9 @@ pub struct ColumnSpec {
     pub has_no_values: bool,
     /// The column is VARCHAR because its numbers may be strings, as `"9.5"` in JSON and `CAD 101`.
     pub has_quoted_numbers: bool,
+    /// The type of the column that the statement assigns the values to, if that may round them. The
+    /// reader reports such values, and rounds them itself if this is also `data_type`.
+    pub assigned_type: Option<DataType>,
 }
 
 impl ColumnSpec {
@@ -68,7 +74,18 @@ impl ColumnSpec {
             majority: None,
             has_no_values: false,
             has_quoted_numbers: false,
+            assigned_type: None,
         }
+    }
+
+    /// The subject of the note about the values that [`ColumnSpec::assigned_type`] rounds.
+    pub(crate) fn describe_rounding(&self) -> String {
+        let type_name = sql_type_name(self.assigned_type.as_ref().unwrap_or(&self.data_type));
+        format!("rounded values in `{}` to assign them to a column of type {type_name}", self.name)
+    }
+
+    fn rounds_values(&self) -> bool {
+        self.assigned_type.as_ref() == Some(&self.data_type)
     }
 
     /// The calls of a table function that read a value which does not fit the type.
@@ -104,6 +121,9 @@ impl ColumnSpec {
         if let Some(zone) = self.local_zone() {
             name += &format!("\n{zone}");
         }
+        if self.rounds_values() {
+            name += "\nrounded";
+        }
         name
     }
 
@@ -114,13 +134,15 @@ impl ColumnSpec {
     }
 }
 
-/// Why a value was not taken.
+/// Why a reader must report a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Misread {
     /// The text is no value of the column's type.
     NotOfType,
     /// The bytes are not UTF-8.
     NotUtf8,
+    /// The value was taken, but it is the first that its assignment rounds.
+    Rounded,
 }
 
 /// Collects the values of one column.
@@ -131,6 +153,9 @@ pub(crate) struct ColumnBuilder {
     pub(crate) null_words_seen: Option<(u64, String)>,
     /// DOUBLE and REAL values that lost digits since the last look.
     pub(crate) rounded_count: u64,
+    /// Values that their assignment rounds, since the last look.
+    pub(crate) assignment_rounded_count: u64,
+    has_located_rounding: bool,
     /// Quoted numbers that were spelled unlike the sample since the last look: the count and the
     /// first of them.
     pub(crate) respelled_seen: Option<(u64, String)>,
@@ -190,13 +215,17 @@ impl ColumnBuilder {
             DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Float32
         );
         let has_null_words = spec.null_words.as_ref().is_some_and(|words| !words.is_empty());
-        let has_rules = has_null_words || spec.notation.adorns_numbers() || is_narrow;
+        let is_cast_later = spec.assigned_type.is_some() && !spec.rounds_values();
+        let has_rules =
+            has_null_words || spec.notation.adorns_numbers() || is_narrow || is_cast_later;
         let local_zone = spec.local_zone().and_then(|zone| zone.parse().ok());
         ColumnBuilder {
             spec,
             values,
             null_words_seen: None,
             rounded_count: 0,
+            assignment_rounded_count: 0,
+            has_located_rounding: false,
             respelled_seen: None,
             has_rules,
             local_zone,
@@ -218,6 +247,14 @@ impl ColumnBuilder {
             Values::Date(builder) => builder.append_null(),
             Values::Text(builder) | Values::Cast(builder) => builder.append_null(),
         }
+    }
+
+    /// Whether the last value is the first that its assignment rounds. Call it after each
+    /// [`ColumnBuilder::push`].
+    #[inline]
+    pub(crate) fn take_first_rounding(&mut self) -> bool {
+        self.assignment_rounded_count > 0
+            && !std::mem::replace(&mut self.has_located_rounding, true)
     }
 
     pub(crate) fn is_text(&self) -> bool {
@@ -248,6 +285,8 @@ impl ColumnBuilder {
                         return misreads;
                     }
                     self.push_null();
+                } else if self.take_first_rounding() {
+                    misreads.push((Misread::Rounded, field, fields.record(row + lane)));
                 }
                 lane += 1;
             }
@@ -364,7 +403,11 @@ impl ColumnBuilder {
             let first = || (0, String::from_utf8_lossy(text).into_owned());
             self.respelled_seen.get_or_insert_with(first).0 += 1;
         }
-        if self.push_value(text) {
+        let is_pushed = match self.spec.assigned_type {
+            Some(_) => self.push_assigned(text),
+            None => self.push_value(text),
+        };
+        if is_pushed {
             return Ok(());
         }
         let Some(text) = std::str::from_utf8(text).ok().filter(|_| !is_text) else {
@@ -382,19 +425,63 @@ impl ColumnBuilder {
         self.push_null();
     }
 
-    /// Appends the value, or returns false and leaves the column as it was.
-    fn push_value(&mut self, text: &[u8]) -> bool {
-        let (notation, guessed) = (&self.spec.notation, self.spec.guessed);
-        let decimal = notation.decimal;
-        let conversion = &self.spec.conversion;
-        let plain = conversion.number.as_ref().and_then(|format| format.to_plain(text, notation));
-        let bare = match plain {
+    /// Like [`ColumnBuilder::push_value`], and counts the value if its assignment rounds it.
+    fn push_assigned(&mut self, text: &[u8]) -> bool {
+        let count_before = self.rounded_count;
+        if !self.push_value(text) {
+            return self.spec.rounds_values() && self.push_rounded(text).is_some();
+        }
+        let (spec, notation) = (&self.spec, &self.spec.notation);
+        let is_rounded = match spec.assigned_type.as_ref().filter(|_| !spec.rounds_values()) {
+            Some(to) if to.is_numeric() => self.without_notation(text).is_some_and(|number| {
+                rounding::rounds_number(trim_blanks(&number), notation.decimal, to)
+            }),
+            Some(to) => notation
+                .moment(trim_blanks(text), spec.order)
+                .is_some_and(|moment| rounding::rounds_moment(moment, to)),
+            None => std::mem::replace(&mut self.rounded_count, count_before) > count_before,
+        };
+        self.assignment_rounded_count += u64::from(is_rounded);
+        true
+    }
+
+    /// Appends a number that the exact parser of an integer or DECIMAL type rejects.
+    fn push_rounded(&mut self, text: &[u8]) -> Option<()> {
+        let (text, spec) = (self.without_notation(text)?, &self.spec);
+        let (number, is_rounded) =
+            rounding::round_number(trim_blanks(&text), spec.notation.decimal, &spec.data_type)?;
+        match &mut self.values {
+            Values::Integer(builder) => builder
+                .append_value(i64::try_from(number).ok().filter(|it| fits(*it, &spec.data_type))?),
+            Values::Decimal(builder, precision, _) => {
+                let limit = 10_u128.checked_pow(u32::from(*precision))?;
+                builder.append_value((number.unsigned_abs() < limit).then_some(number)?);
+            }
+            _ => return None,
+        }
+        self.assignment_rounded_count += u64::from(is_rounded);
+        Some(())
+    }
+
+    /// A number without its separators, currency or unit. Other values stay as they are.
+    #[inline]
+    fn without_notation<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+        let (notation, format) = (&self.spec.notation, self.spec.conversion.number.as_ref());
+        match format.and_then(|format| format.to_plain(text, notation)) {
             Some(plain) => Some(plain.into()),
             None if notation.adorns_numbers() && self.values.are_numbers() => {
                 notation.bare(trim_blanks(text))
             }
             None => Some(text.into()),
-        };
+        }
+    }
+
+    /// Appends the value, or returns false and leaves the column as it was.
+    fn push_value(&mut self, text: &[u8]) -> bool {
+        let (notation, guessed) = (&self.spec.notation, self.spec.guessed);
+        let decimal = notation.decimal;
+        let conversion = &self.spec.conversion;
+        let bare = self.without_notation(text);
         let Some(text) = bare.as_deref() else { return false };
         match &mut self.values {
             Values::Text(builder) => return builder.append(text),
@@ -416,10 +503,8 @@ impl ColumnBuilder {
                 {
                     return false;
                 }
-                // Fractions are rounded in any case; whoever writes 16777217 means it.
                 let is_cut = self.spec.data_type == DataType::Float32
-                    && (number.fract() == 0.0 || number as f32 == 0.0)
-                    && f64::from(number as f32) != number;
+                    && rounding::is_rounded_as_real(number);
                 self.rounded_count += u64::from(rounded || is_cut);
                 builder.append_value(number);
             }

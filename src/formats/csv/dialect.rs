@@ -165,6 +165,8 @@ pub struct CsvOptions {
     pub names: Option<Vec<String>>,
     /// `columns`: their names, in order, if the file has no header.
     pub names_without_header: Option<Vec<String>>,
+    /// The columns of the table that COPY FROM reads the file into.
+    pub declared_columns: Vec<super::sniff::declared::DeclaredColumn>,
     /// `normalize_names`: the names in the header become plain lower-case identifiers.
     pub normalizes_names: bool,
     /// `all_varchar`: no types are guessed.

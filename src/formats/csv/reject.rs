@@ -101,6 +101,13 @@ impl Rejects {
         }
     }
 
+    /// Like [`Rejects::sorted`], but forgets them.
+    pub(crate) fn take_sorted(&self) -> Vec<Reject> {
+        let sorted = self.sorted();
+        self.list.iter().for_each(|list| list.lock().clear());
+        sorted
+    }
+
     /// All rejects so far, in the order of files and lines.
     pub fn sorted(&self) -> Vec<Reject> {
         let mut list = self.list.as_ref().map_or_else(Vec::new, |list| list.lock().clone());

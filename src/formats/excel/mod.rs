@@ -93,7 +93,7 @@ pub struct SheetLayout {
     columns: Range<u32>,
     /// The decimal separator of text cells, if the user specified one.
     decimal: Option<u8>,
-    on_error: OnError,
+    pub(crate) on_error: OnError,
 }
 
 /// The spreadsheet format.

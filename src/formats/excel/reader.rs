@@ -159,6 +159,8 @@ struct Decoder {
     typed: ColumnBuilder,
     /// The first cell of the column that lost its leading zeros.
     padded: Option<Cell>,
+    /// The first cell of the column that its assignment rounds.
+    rounded: Option<Cell>,
 }
 
 impl Decoder {
@@ -166,6 +168,7 @@ impl Decoder {
         let plain = ColumnSpec {
             guessed: spec.guessed,
             null_words: spec.null_words.clone(),
+            assigned_type: spec.assigned_type.clone(),
             conversion: Conversion {
                 assumes_utc: spec.conversion.assumes_utc,
                 ..Conversion::default()
@@ -173,7 +176,7 @@ impl Decoder {
             ..ColumnSpec::new(spec.name.clone(), spec.data_type.clone())
         };
         let (text, typed) = (ColumnBuilder::new(spec.clone()), ColumnBuilder::new(plain));
-        Decoder { column, cells, text, typed, padded: None }
+        Decoder { column, cells, text, typed, padded: None, rounded: None }
     }
 
     /// Appends a cell. If it does not fit the type of the column, appends NULL and returns false.
@@ -186,6 +189,9 @@ impl Decoder {
                 self.padded = self.padded.or(cell.copied().filter(|_| kind == Kind::Padded));
             }
             Some(Value::Unreadable) | None => {}
+        }
+        if self.text.take_first_rounding() || self.typed.take_first_rounding() {
+            self.rounded = self.rounded.or(cell.copied());
         }
         if !has_text {
             self.text.push_null();
@@ -247,6 +253,13 @@ impl Decoder {
             );
             notes.tally(NoteKind::Rounded, &subject, count, || file.clone());
         }
+        let count = std::mem::take(&mut self.text.assignment_rounded_count)
+            + std::mem::take(&mut self.typed.assignment_rounded_count);
+        if let Some(cell) = self.rounded.filter(|_| count > 0) {
+            let first = || format!("{file}, {}", describe_position(&cell, sheet));
+            let order = Some((file.clone(), 0, 0));
+            notes.tally_in_order(NoteKind::Rounded, &spec.describe_rounding(), count, order, first);
+        }
         if let Some(cell) = self.padded.filter(|_| spec.guessed) {
             let message = format!(
                 "{file}: `{name}` is read as {type_name}, without the leading zeros that the sheet \
@@ -257,6 +270,10 @@ impl Decoder {
             notes.add(NoteKind::Dialect, message);
         }
     }
+}
+
+fn describe_position(cell: &Cell, sheet: &Sheet) -> String {
+    format!("cell {} of sheet {}", cell_name(cell.position), quote_literal(&sheet.name))
 }
 
 /// A cell that does not fit the type of its column.
@@ -275,7 +292,7 @@ impl InvalidCell<'_> {
             OnError::Error => return Err(self.to_error(request.dataset)),
             OnError::Null => {
                 let subject = format!("treated invalid {expected} values in `{name}` as NULL");
-                let first = || format!("{file}, {}", self.describe_position());
+                let first = || format!("{file}, {}", describe_position(&self.cell, self.sheet));
                 request.notes.tally(NoteKind::Rejected, &subject, 1, first);
             }
             OnError::Reject => {
@@ -294,14 +311,6 @@ impl InvalidCell<'_> {
         Ok(())
     }
 
-    fn describe_position(&self) -> String {
-        format!(
-            "cell {} of sheet {}",
-            cell_name(self.cell.position),
-            quote_literal(&self.sheet.name)
-        )
-    }
-
     fn to_error(&self, dataset: u64) -> Error {
         let (spec, text) = (self.spec, self.sheet.strings.text(&self.cell));
         let (name, wanted) = (&spec.name, sql_type_name(&spec.data_type));
@@ -315,7 +324,7 @@ impl InvalidCell<'_> {
         let error = Error::data(format!(
             "cannot read `{name}` as {wanted}: found {:?} in {}",
             shorten(text),
-            self.describe_position()
+            describe_position(&self.cell, self.sheet)
         ))
         .with_code(ErrorCode::InvalidTextRepresentation)
         .with_detail(Detail::RejectableRow)

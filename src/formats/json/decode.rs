@@ -144,6 +144,11 @@ impl Decoder {
         };
         if !is_pushed {
             self.push_mismatch(value, context);
+        } else if let Values::Scalar(builder) = &mut self.values
+            && std::mem::take(&mut builder.assignment_rounded_count) > 0
+        {
+            let place = || records.place_in_record(value.offset());
+            context.events.count_assignment(&self.path, builder.spec(), place);
         }
     }
 

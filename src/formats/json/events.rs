@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::common::error::Place;
 use crate::common::notes::{NoteKind, Notes};
+use crate::formats::csv::decode::ColumnSpec;
 
 const SAMPLE_HINT: &str = "sample_size => -1 inspects all objects";
 
@@ -27,6 +29,8 @@ pub(super) struct Events {
     /// The count and the first line of each event at each path.
     counts: BTreeMap<(Event, Arc<str>), (u64, u64)>,
     rounded: Vec<(Arc<str>, u64)>,
+    /// For each path whose values an assignment rounds: the count, the subject and the first place.
+    assignments: BTreeMap<Arc<str>, (u64, String, Place)>,
 }
 
 impl Events {
@@ -39,6 +43,17 @@ impl Events {
         if count > 0 {
             self.rounded.push((Arc::clone(path), count));
         }
+    }
+
+    /// Counts a value that its assignment rounds.
+    pub(super) fn count_assignment(
+        &mut self,
+        path: &Arc<str>,
+        spec: &ColumnSpec,
+        place: impl FnOnce() -> Place,
+    ) {
+        let first = || (0, spec.describe_rounding(), place());
+        self.assignments.entry(Arc::clone(path)).or_insert_with(first).0 += 1;
     }
 
     pub(super) fn has_duplicate_keys(&self) -> bool {
@@ -93,6 +108,14 @@ impl Events {
             notes.tally_in_order(kind, &subject, count, order, || match uncounted_lines() {
                 Some(before) => format!("{file}:{}", before + line),
                 None => file.to_string(),
+            });
+        }
+        for (count, subject, place) in std::mem::take(&mut self.assignments).into_values() {
+            let Place::File { path, line: Some(line), column } = place else { continue };
+            let order = Some((file.to_string(), split_offset, line));
+            notes.tally_in_order(NoteKind::Rounded, &subject, count, order, || {
+                let line = uncounted_lines().map(|before| before + line);
+                Place::File { path, line, column }.to_string()
             });
         }
         for (path, count) in self.rounded.drain(..) {

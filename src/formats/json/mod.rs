@@ -152,7 +152,7 @@ pub struct JsonLayout {
     checkpoints: Vec<Position>,
     /// The encoding, if the user gave one.
     encoding: Option<&'static Encoding>,
-    on_error: OnError,
+    pub(crate) on_error: OnError,
     record_len_max_bytes: usize,
     all_varchar: bool,
     /// Set if the layout is provisional.

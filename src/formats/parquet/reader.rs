@@ -34,7 +34,7 @@ use super::decode::ByteSource;
 use super::schema::FileSchema;
 use super::{InFlight, int96, validate_metadata};
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{Counts, NoteKind, Notes};
+use crate::common::notes::{Counts, NoteKind, NoteTag, Notes};
 use crate::formats::column_cache::{ColumnCache, file_key};
 use crate::formats::file_source::{FilePlan, READ_BYTES};
 use crate::formats::source_file::{OpenFile, SourceFile};
@@ -251,7 +251,7 @@ impl Reader {
             "the INT96 timestamps in column `{}` have nanoseconds, and were truncated to microseconds",
             chunk.column_path().string()
         );
-        self.notes.add(NoteKind::Rounded, message);
+        self.notes.add_tagged(NoteKind::Rounded, NoteTag::LossyRead, message);
     }
 
     fn open(&mut self) -> Result<&OpenFile> {

@@ -5,7 +5,7 @@ use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::ScalarUDF;
 
-use crate::common::error::Error;
+use crate::common::error::{Detail, Error};
 
 pub(crate) const NAME: &str = "swath_unchanged";
 
@@ -21,6 +21,7 @@ pub(crate) fn function() -> ScalarUDF {
         Err(Error::data(format!(
             "cannot convert {text} to the current type of column `{column}` without changing it"
         ))
+        .with_detail(Detail::InvalidValue(text.trim().into()))
         .hint(
             "if that is intended, add a cast; to write it unchanged and widen the column, use \
              COPY ... (APPEND)",

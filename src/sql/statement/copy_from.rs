@@ -8,7 +8,7 @@
 //! JSON keys are matched with columns by name, and the columns of other formats by position. Text is
 //! read with the types of the table, so that no inferred type changes a value on its way.
 
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::arrow::datatypes::{Field, Schema};
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, Insert, ObjectName, Query,
@@ -18,12 +18,14 @@ use datafusion::sql::sqlparser::ast::{
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, ReadOptions};
 use crate::formats::compression::Compression;
+use crate::formats::csv::sniff::declared::{DeclaredColumn, DeclaredValues};
 use crate::formats::parquet::viewed;
 use crate::formats::{FORMATS, InputFormat};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::parser::location_parameters::key_of;
 use crate::sql::parser::token_rewrite::BY_NAME;
+use crate::sql::types::logical::{LogicalType, LogicalTypes};
 
 /// The alias of the file, which marks an INSERT as a COPY.
 const SOURCE: &str = "swath_copy_source";
@@ -137,26 +139,39 @@ pub(crate) fn is_source(query: &Query) -> bool {
         Some(TableFactor::Table { alias: Some(alias), .. }) if alias.name.value == SOURCE)
 }
 
-/// Declares the TIMESTAMPTZ columns of a directory or a Delta table for a text file. With an
-/// inferred type, a value without an offset among others that have one would be taken as UTC.
-pub(crate) fn use_zoned_types(options: &mut ReadOptions, columns: &[Field]) {
-    if !matches!(options.format.format, Some(InputFormat::Csv | InputFormat::Json)) {
-        return;
-    }
-    for field in columns {
-        if matches!(field.data_type(), DataType::Timestamp(_, Some(_))) {
-            options.types.insert(field.name().to_lowercase(), field.data_type().clone());
-            options.allows_unused_types = true;
-        }
+/// Tells the header detection of a CSV file which columns it is read into.
+pub(crate) fn declare_columns<'a>(
+    options: &mut ReadOptions,
+    columns: impl Iterator<Item = (&'a Field, Option<&'a LogicalType>)>,
+) {
+    let declare = |(field, logical_type): (&Field, Option<&LogicalType>)| {
+        let values = match logical_type {
+            Some(LogicalType::Enum(labels)) => DeclaredValues::Enum(labels.clone()),
+            Some(LogicalType::Json) => DeclaredValues::Json,
+            Some(LogicalType::Uuid) => DeclaredValues::Uuid,
+            _ => DeclaredValues::Type(viewed(field.data_type())),
+        };
+        DeclaredColumn { name: field.name().clone(), values }
+    };
+    if options.format.format == Some(InputFormat::Csv) {
+        options.format.csv.declared_columns = columns.map(declare).collect();
     }
 }
 
 /// Makes a file be read with the types of the listed columns of a table, or of all its columns.
-pub(crate) fn use_table_types(options: &mut ReadOptions, table: &Schema, listed: &[String]) {
-    let all = || table.fields().iter();
-    let named = |name: &String| all().find(|field| field.name().eq_ignore_ascii_case(name));
-    let fields: Vec<_> =
+pub(crate) fn use_table_types(
+    options: &mut ReadOptions,
+    table: &Schema,
+    logical_types: &LogicalTypes,
+    listed: &[String],
+) {
+    let all = || table.fields().iter().enumerate();
+    let named = |name: &String| all().find(|(_, field)| field.name().eq_ignore_ascii_case(name));
+    let columns: Vec<_> =
         if listed.is_empty() { all().collect() } else { listed.iter().map_while(named).collect() };
+    let fields: Vec<&Field> = columns.iter().map(|&(_, field)| field.as_ref()).collect();
+    let logical_types = columns.iter().map(|(idx, _)| logical_types.get(*idx)?.as_ref());
+    declare_columns(options, fields.iter().copied().zip(logical_types));
     match options.format.format {
         Some(InputFormat::Csv | InputFormat::Excel) => {
             options.types_in_order = fields.iter().map(|field| viewed(field.data_type())).collect();

@@ -5,7 +5,7 @@ use datafusion::logical_expr::Expr;
 
 use super::overrides::Override;
 use super::{Inference, InferredColumn, Inputs, TypeChange, explain};
-use crate::engine::planner::lineage::trace_value;
+use crate::engine::planner::lineage::{Tracing, trace_value};
 use crate::engine::planner::rebind::{Need, Unplanned};
 use crate::sql::binder::inferred_types::{Context, InferredColumns, TypeRequest};
 
@@ -15,9 +15,10 @@ impl InferredColumn {
         use DataType::{Boolean, Float64, Int64, Timestamp, Utf8View};
         match &self.inference {
             Inference::Converted { .. } => vec![Utf8View],
-            Inference::AsWritten { inferred: other, .. } | Inference::MostlyTyped(other) => {
-                vec![other.clone()]
-            }
+            Inference::AsWritten { inferred: other, .. }
+            | Inference::MostlyTyped(other)
+            | Inference::Expected(other) => vec![other.clone()],
+            Inference::Plain => Vec::new(),
             Inference::QuotedNumbers => vec![Float64, Int64],
             Inference::NoValues => {
                 vec![Float64, Int64, Boolean, Timestamp(TimeUnit::Microsecond, None)]
@@ -31,7 +32,10 @@ impl InferredColumn {
         let mut alternatives = self.alternatives();
         let position = alternatives.iter().position(|own| own == data_type)?;
         match self.inference {
-            Inference::Converted { is_final: true } | Inference::MostlyTyped(_) => None,
+            Inference::Converted { is_final: true }
+            | Inference::MostlyTyped(_)
+            | Inference::Plain => None,
+            Inference::Expected(_) => Some(Override::Declared(data_type.clone())),
             Inference::Converted { is_final: false } => Some(self.as_written()),
             Inference::AsWritten { .. } => Some(Override::Converted),
             Inference::NoValues | Inference::QuotedNumbers | Inference::Assumed(_) => {
@@ -70,8 +74,9 @@ impl InferredColumns for Inputs {
         data_type: &DataType,
         context: &Context<'_>,
     ) -> (Vec<usize>, Vec<DataType>) {
-        let flow =
-            trace_value(value, context, &self.columns.iter().map(|column| column.origin).collect());
+        let traced = self.columns.iter().map(|column| column.origin).collect();
+        let tracing = Tracing { traced: &traced, stops_at_aggregates: false };
+        let flow = trace_value(value, context, tracing);
         let is_field = matches!(value, Expr::ScalarFunction(call) if call.name() == "get_field");
         let is_source = |id: &usize| {
             let column = &self.columns[*id];

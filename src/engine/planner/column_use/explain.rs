@@ -3,12 +3,13 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::Expr as SqlExpr;
 
-use super::{Inference, InferredColumn, Inputs};
-use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place};
+use super::{Inference, InferredColumn, Inputs, OpenSource};
+use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use crate::common::notes::{NoteKind, NoteTag};
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::stray_value::StrayValue;
 use crate::engine::planner::lineage::{Usage, Use};
+use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::sql::ast::visit::has;
 use crate::sql::binder::identifiers;
 
@@ -73,6 +74,23 @@ pub(super) fn report_both_ways(column: &InferredColumn) {
     column.dataset.notes.add(NoteKind::Widened, message);
 }
 
+/// Says that strings are cast to numbers for a comparison, which makes `'0737'` equal to 737. That
+/// must not choose the rows that a statement changes.
+pub(super) fn report_compared_as_number(column: &InferredColumn, changes_rows: bool) -> Result<()> {
+    let (name, inferred) = (column.name(), column.field().data_type());
+    let cause = format!(
+        "`{name}` is compared with a VARCHAR column, but also used as {}",
+        sql_type_name(inferred)
+    );
+    let hint = column.hint_both_ways(inferred);
+    if changes_rows {
+        return Err(Error::sql(cause).with_code(ErrorCode::DatatypeMismatch).hint(hint));
+    }
+    let message = format!("{cause}, so the strings are compared as numbers; {hint}");
+    column.dataset.notes.add(NoteKind::Widened, message);
+    Ok(())
+}
+
 /// Says that a table gets the strings of a column that queries see converted.
 pub(super) fn report_stored(column: &InferredColumn, usage: &Usage) {
     if let Inference::AsWritten { inferred, .. } = &column.inference
@@ -99,7 +117,7 @@ pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
             column.name(),
             column.read_call(&DataType::Float64, "")
         ),
-        Inference::MostlyTyped(_) if has(Use::Typed) || has(Use::Cast) => {
+        Inference::MostlyTyped(_) if has(Use::Typed) || usage.is_cast(column.origin) => {
             // A cast may fail later, when a stream can no longer be searched.
             if column.dataset.files.iter().any(|file| file.source.is_stream()) {
                 column.stray_value();
@@ -142,10 +160,16 @@ pub(super) fn explain_type_error(error: Error, column: &InferredColumn) -> Error
             error.without_hints().hint(column.hint_both_ways(column.field().data_type()))
         }
         Inference::Converted { .. }
+        | Inference::Plain
+        | Inference::Expected(_)
         | Inference::NoValues
         | Inference::QuotedNumbers
         | Inference::Assumed(_) => error,
     }
+}
+
+fn is_parse_error(error: &Error) -> bool {
+    matches!(error.code(), ErrorCode::InvalidTextRepresentation | ErrorCode::InvalidDatetimeFormat)
 }
 
 impl Inputs {
@@ -167,24 +191,62 @@ impl Inputs {
                 false
             });
         }
-        for dataset in &self.datasets {
+        for OpenSource { dataset, .. } in &self.sources {
             dataset.notes.use_columns(mentioned.iter().map(String::as_str));
         }
     }
 
     /// Whether [`Inputs::explain_cast_error`] may have something to add.
     pub(in crate::engine) fn may_explain(&self, error: &Error) -> bool {
-        let codes = [ErrorCode::InvalidTextRepresentation, ErrorCode::InvalidDatetimeFormat];
-        codes.contains(&error.code())
+        (is_parse_error(error)
+            || error.code() == ErrorCode::NumericOutOfRange
+            || error.invalid_value().is_some())
             && !matches!(error.place(), Some(Place::File { .. }))
             && self.usage.get().is_some()
     }
 
-    /// Adds to a failed cast of a string why a column is VARCHAR. Blocks on I/O.
+    /// Adds to a failed cast where its value is, and why a column is VARCHAR. Blocks on I/O.
     pub(in crate::engine) fn explain_cast_error(&self, error: Error) -> Error {
+        let error = if is_parse_error(&error) { self.explain_string_column(error) } else { error };
+        if matches!(error.place(), Some(Place::File { .. })) {
+            return error;
+        }
+        let found = self.field_casts.get().into_iter().flatten().find_map(|(origin, to)| {
+            let source = self.sources.iter().find(|source| source.dataset.id == origin.dataset)?;
+            let spec = source.dataset.columns.get(origin.column)?;
+            let is_out_of_range = |text: &str| {
+                let rounding = ColumnSpec {
+                    data_type: to.clone(),
+                    guessed: false,
+                    assigned_type: Some(to.clone()),
+                    ..spec.clone()
+                };
+                text.trim().parse::<f64>().is_ok()
+                    && ColumnBuilder::new(rounding).push(text.as_bytes(), false).is_err()
+            };
+            let value = match error.invalid_value() {
+                Some(failed) => {
+                    source.dataset.find_invalid_value(spec, to, &|text| text.trim() == failed)
+                }
+                None if error.code() == ErrorCode::NumericOutOfRange && to.is_numeric() => {
+                    source.dataset.find_invalid_value(spec, to, &is_out_of_range)
+                }
+                None => None,
+            };
+            Some((&spec.name, value?))
+        });
+        match found {
+            Some((name, value)) => {
+                error.because(&format!("`{name}` has the value {}", value.quoted())).at(value.place)
+            }
+            None => error,
+        }
+    }
+
+    fn explain_string_column(&self, error: Error) -> Error {
         let Some(usage) = self.usage.get() else { return error };
         let is_cast = |column: &&InferredColumn| {
-            usage.has(column.origin, &Use::Typed) || usage.has(column.origin, &Use::Cast)
+            usage.has(column.origin, &Use::Typed) || usage.is_cast(column.origin)
         };
         let has_failed = |text: &str| error.has_detail(&Detail::InvalidValue(text.trim().into()));
         let cause = self.columns.iter().find(|column| match column.inference {

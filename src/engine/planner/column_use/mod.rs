@@ -6,6 +6,7 @@
 //! ```text
 //! bind with the inferred types -> the binder requests other types -> open with those, bind again
 //!                              -> lineage finds a string use      -> open as VARCHAR, bind again
+//!                              -> a field meets a typed column    -> open with that type, bind again
 //! ```
 //!
 //! A column has one type in a statement. If only the inferred type works, it stays, with a note.
@@ -15,6 +16,7 @@ mod explain;
 mod key_spellings;
 mod literals;
 mod overrides;
+mod text_fields;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -22,11 +24,13 @@ use std::sync::{Arc, OnceLock};
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
 use self::overrides::Override;
 pub(in crate::engine) use self::overrides::{TypeChange, TypeOverrides};
 use super::Planner;
-use super::lineage::{Origin, Usage, Use};
+use super::assignment::{AssignedQuery, Writes};
+use super::lineage::{Origin, Tracing, Usage, Use};
 use super::open::Registered;
 use super::rebind::{Need, Planning, Unplanned};
 use crate::common::error::{Error, Result};
@@ -36,7 +40,9 @@ use crate::dataset::stray_value::StrayValue;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::excel::ExcelOptions;
+use crate::formats::parquet::viewed;
 use crate::formats::text::parse::DateOrder;
+use crate::sql::binder::identifiers;
 use crate::sql::binder::inferred_types::TypeRequest;
 
 /// The open tables of one attempt, and those of their columns whose use matters.
@@ -45,10 +51,25 @@ pub(in crate::engine) struct Inputs {
     /// The statement before desugaring.
     statement: DfStatement,
     is_summary: bool,
-    datasets: Vec<Arc<Dataset>>,
+    sources: Vec<OpenSource>,
     columns: Vec<InferredColumn>,
+    overrides: TypeOverrides,
+    /// Whether a field of a text file may be assigned to or compared with a column of a table.
+    may_type_fields: bool,
     /// Set once there is a logical plan.
     usage: OnceLock<Usage>,
+    /// The fields that are cast after they are read, each with the type.
+    field_casts: OnceLock<Vec<(Origin, DataType)>>,
+}
+
+/// A source of the statement that is a dataset.
+#[derive(Debug)]
+struct OpenSource {
+    /// Among all sources.
+    position: usize,
+    locations: Arc<[String]>,
+    has_options: bool,
+    dataset: Arc<Dataset>,
 }
 
 /// A column whose type is open to question.
@@ -56,7 +77,7 @@ pub(in crate::engine) struct Inputs {
 struct InferredColumn {
     /// The position of its source in the statement.
     source: usize,
-    locations: Vec<String>,
+    locations: Arc<[String]>,
     /// Whether the source has options that decide which rows and values it has.
     has_options: bool,
     dataset: Arc<Dataset>,
@@ -67,6 +88,10 @@ struct InferredColumn {
 
 #[derive(Debug, Clone, PartialEq)]
 enum Inference {
+    /// Nothing in its values or its name suggests another type.
+    Plain,
+    /// The target of the statement has a column of its name with this other type.
+    Expected(DataType),
     /// Its values are converted from their notation. If it `is_final`, the statement does not
     /// work with the strings.
     Converted { is_final: bool },
@@ -78,7 +103,8 @@ enum Inference {
     NoValues,
     /// It is VARCHAR because its numbers are written as strings.
     QuotedNumbers,
-    /// One of the last two, with a type that the statement needs. These other types remain possible.
+    /// One of the last two, with a type that the statement needs, or a partition key that the files
+    /// record as VARCHAR. These other types remain possible.
     Assumed(Vec<DataType>),
 }
 
@@ -113,15 +139,6 @@ impl InsertColumns {
         }
         Ok(())
     }
-
-    /// Records which columns of a query are written to VARCHAR columns.
-    fn record_uses(&self, plan: &LogicalPlan, usage: &mut Usage) {
-        for (origins, target) in usage.outputs.clone().iter().zip(self.targets(plan)) {
-            if target.data_type().is_string() {
-                usage.record(origins, &Use::MergedWithString);
-            }
-        }
-    }
 }
 
 /// The error for fractional numbers that are added to a column with decimal commas.
@@ -134,6 +151,18 @@ pub(in crate::engine) fn decimal_comma_error(column: &str) -> Error {
 }
 
 impl InferredColumn {
+    fn new(source: &OpenSource, column: usize, inference: Inference) -> Self {
+        InferredColumn {
+            source: source.position,
+            locations: Arc::clone(&source.locations),
+            has_options: source.has_options,
+            dataset: Arc::clone(&source.dataset),
+            origin: Origin { dataset: source.dataset.id, column },
+            inference,
+            stray_value: OnceLock::new(),
+        }
+    }
+
     fn field(&self) -> &Field {
         self.dataset.schema.field(self.origin.column)
     }
@@ -188,9 +217,13 @@ impl InferredColumn {
                 !self.is_padded_key()
                     && !literals::is_standard(text, self.field().data_type(), self.spec())
             }
-            Use::ComparedWithLiteral(_) | Use::Typed | Use::Boolean | Use::Cast | Use::Ordered => {
-                false
-            }
+            Use::ComparedWithLiteral(_)
+            | Use::Typed
+            | Use::Computed
+            | Use::Consumed
+            | Use::Boolean
+            | Use::Cast
+            | Use::Ordered => false,
         }
     }
 
@@ -198,7 +231,7 @@ impl InferredColumn {
     fn is_only_stored(&self, usage: &Usage) -> bool {
         self.spec().is_some()
             && usage.stored.contains(&self.origin)
-            && usage.uses(self.origin).next().is_none()
+            && usage.uses(self.origin).all(|how| *how == Use::Consumed)
     }
 
     /// Whether it has fields that may be codes or numbers, and the statement says which: `x > 2`.
@@ -209,6 +242,15 @@ impl InferredColumn {
             && usage.has(self.origin, &Use::Typed)
             && !usage.uses(self.origin).any(|how| matches!(how, Use::ComparedWithLiteral(_)))
             && layouts.all(|layout| layout.json().is_none())
+    }
+
+    /// Whether it has the name of a VARCHAR column of the target, and is only used as a string.
+    fn is_expected_string(&self, usage: &Usage) -> bool {
+        matches!(&self.inference, Inference::Expected(expected) if expected.is_string())
+            && !usage.has(self.origin, &Use::Typed)
+            && usage
+                .uses(self.origin)
+                .any(|how| matches!(how, Use::String | Use::Literal(_)) && self.is_string_use(how))
     }
 
     /// The override that reads the strings.
@@ -227,33 +269,46 @@ impl Inputs {
         planner: &Planner<'_>,
     ) -> Option<Arc<Self>> {
         let overrides = planner.overrides.clone()?;
-        let (mut datasets, mut columns) = (Vec::new(), Vec::new());
-        for (source, table) in tables.iter().enumerate() {
+        let (mut sources, mut columns) = (Vec::new(), Vec::new());
+        for (position, (table, source)) in tables.iter().zip(&planner.inputs.sources).enumerate() {
             let Some(dataset) = table.as_dataset().map(|table| table.dataset()) else { continue };
+            let source = OpenSource {
+                position,
+                locations: source.locations.as_slice().into(),
+                has_options: has_options(&source.options),
+                dataset: Arc::clone(dataset),
+            };
             let count = dataset.columns.len() + dataset.partitions.fields.len();
             columns.extend((0..count).filter_map(|column| {
-                let known = overrides.get(source, dataset.schema.field(column).name());
-                Some(InferredColumn {
-                    inference: inference_of(dataset, column, known)?,
-                    source,
-                    locations: planner.inputs.sources.get(source)?.locations.clone(),
-                    has_options: has_options(&planner.inputs.sources.get(source)?.options),
-                    dataset: Arc::clone(dataset),
-                    origin: Origin { dataset: dataset.id, column },
-                    stray_value: OnceLock::new(),
-                })
+                let known = overrides.get(position, dataset.schema.field(column).name());
+                let inference = inference_of(dataset, column, known, &planner.expected_columns)?;
+                Some(InferredColumn::new(&source, column, inference))
             }));
-            datasets.push(Arc::clone(dataset));
+            sources.push(source);
         }
-        (!columns.is_empty() || planner.executor.notes.has_column_notes()).then(|| {
+        let may_type_fields =
+            sources.iter().any(|source| !text_fields::find_fields(&source.dataset).is_empty())
+                && (planner.has_target
+                    || adds_to_declared_columns(statement)
+                    || identifiers::table_references(statement).len() > 1);
+        let has_notes = planner.executor.notes.has_column_notes();
+        (!columns.is_empty() || may_type_fields || has_notes).then(|| {
             Arc::new(Inputs {
                 statement: statement.clone(),
                 is_summary,
-                datasets,
+                sources,
                 columns,
+                overrides,
+                may_type_fields,
                 usage: OnceLock::new(),
+                field_casts: OnceLock::new(),
             })
         })
+    }
+
+    fn tracing<'a>(&self, traced: &'a BTreeSet<Origin>) -> Tracing<'a> {
+        // SUMMARIZE itself casts the minimum and the maximum of each column to VARCHAR.
+        Tracing { traced, stops_at_aggregates: self.is_summary }
     }
 
     /// Analyzes the plan of the statement, adds and hides notes, and returns the plan to run.
@@ -261,6 +316,7 @@ impl Inputs {
         &self,
         plan: LogicalPlan,
         mut string_requests: Vec<TypeRequest>,
+        writes: &Writes,
         planner: &Planner<'_>,
     ) -> Planning<LogicalPlan> {
         // DESCRIBE is about all columns, and its plan does not contain the query.
@@ -268,9 +324,11 @@ impl Inputs {
             return Ok(plan);
         }
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
-        // SUMMARIZE itself casts the minimum and the maximum of each column to VARCHAR.
-        let mut usage = Usage::of(&plan, &traced, self.is_summary);
-        planner.insert_columns.record_uses(&plan, &mut usage);
+        let mut usage = Usage::of(Some(&plan), &writes.queries, self.tracing(&traced));
+        let has_own_target = adds_to_declared_columns(&self.statement);
+        if has_own_target {
+            usage.stored.clear();
+        }
         let respelled = key_spellings::restore_spellings(&plan, &self.columns, &usage)?;
         let mut changes = Vec::new();
         for column in &self.columns {
@@ -281,6 +339,8 @@ impl Inputs {
                 && usage.has(column.origin, &Use::Boolean)
             {
                 changes.extend(column.read_as(&DataType::Boolean));
+            } else if column.is_expected_string(&usage) {
+                changes.extend(column.read_as(&DataType::Utf8View));
             }
         }
         if !changes.is_empty() {
@@ -292,7 +352,15 @@ impl Inputs {
         if let Some(unplanned) = self.answer_requests(&string_requests) {
             return Err(unplanned);
         }
-        for dataset in &self.datasets {
+        if self.may_type_fields {
+            let own = has_own_target.then(|| AssignedQuery::from_statement(&plan)).flatten();
+            let queries = if own.is_some() { own.as_slice() } else { writes.queries.as_slice() };
+            let changes = self.type_fields(&plan, queries, writes.changes_rows)?;
+            if !changes.is_empty() {
+                return Err(Unplanned::Needs(Need::Types(changes)));
+            }
+        }
+        for OpenSource { dataset, .. } in &self.sources {
             let used = usage.used.iter().filter(|origin| origin.dataset == dataset.id);
             let fields = used.map(|origin| dataset.schema.field(origin.column));
             dataset.notes.use_columns(fields.map(|field| field.name().as_str()));
@@ -345,23 +413,48 @@ pub(in crate::engine) fn has_options(options: &ReadOptions) -> bool {
         || !options.types_in_order.is_empty()
 }
 
-fn inference_of(dataset: &Dataset, column: usize, known: Option<Override>) -> Option<Inference> {
+/// Whether a statement is an INSERT, or a CREATE TABLE that declares its columns.
+fn adds_to_declared_columns(statement: &DfStatement) -> bool {
+    match identifiers::sql_of(statement) {
+        Some(SqlStatement::CreateTable(table)) => !table.columns.is_empty(),
+        other => matches!(other, Some(SqlStatement::Insert(_))),
+    }
+}
+
+fn inference_of(
+    dataset: &Dataset,
+    column: usize,
+    known: Option<Override>,
+    expected_columns: &[Field],
+) -> Option<Inference> {
     let converted = |is_final| Some(Inference::Converted { is_final });
+    let own = dataset.schema.field(column);
+    let is_namesake = |field: &&Field| field.name().eq_ignore_ascii_case(own.name());
+    let expected = expected_columns.iter().find(is_namesake).map(|it| viewed(it.data_type()));
+    let expected = expected.filter(|expected| {
+        expected != own.data_type()
+            && !expected.is_nested()
+            && !expected.is_null()
+            && text_fields::is_inferred(dataset, column)
+    });
     match (known, dataset.columns.get(column)) {
         (Some(Override::AsWritten { inferred, sorts_differently }), _) => {
             Some(Inference::AsWritten { inferred, sorts_differently })
         }
         (Some(Override::Converted), _) => converted(true),
         (Some(Override::Assumed { remaining, .. }), _) => Some(Inference::Assumed(remaining)),
+        (Some(Override::Declared(_) | Override::Counterpart(_)), _) => None,
         (None, Some(spec)) if spec.is_converted => converted(false),
+        (None, None) if dataset.partitions.is_converted(own.name()) => converted(false),
         (None, Some(spec)) if spec.has_no_values => Some(Inference::NoValues),
         (None, Some(spec)) if spec.has_quoted_numbers => Some(Inference::QuotedNumbers),
+        (None, _) if expected.is_some() => expected.map(Inference::Expected),
         (None, Some(spec)) => {
             Some(Inference::MostlyTyped(spec.majority.as_ref()?.data_type.clone()))
         }
-        (None, None) if dataset.partitions.is_converted(dataset.schema.field(column).name()) => {
-            converted(false)
+        (None, None) => {
+            let alternative = dataset.partitions.alternatives.iter().find(is_namesake)?;
+            Some(Inference::Assumed(vec![alternative.data_type().clone()]))
         }
-        (None, None) => None,
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::DataType;
 use parking_lot::Mutex;
 
-use crate::dataset::options::ReadOptions;
+use crate::dataset::options::{Counterpart, ReadOptions};
 
 /// How a column is read because of the statement.
 #[derive(Debug, Clone)]
@@ -20,6 +20,10 @@ pub(super) enum Override {
     /// With the type that the statement needs, because the column has no values or quoted numbers.
     /// Another operation may still ask for one of the `remaining` types.
     Assumed { data_type: DataType, remaining: Vec<DataType> },
+    /// With the type of the column that it is assigned to or compared with.
+    Declared(DataType),
+    /// With regard to the digits of such a column. This adds to any other override.
+    Counterpart(Counterpart),
 }
 
 /// The overrides of one statement. All clones share them.
@@ -30,6 +34,8 @@ pub(in crate::engine) struct TypeOverrides(Arc<Mutex<State>>);
 struct State {
     /// By the position of the source in the statement, then by the lower-case column name.
     columns: BTreeMap<usize, BTreeMap<String, Override>>,
+    /// With the same keys.
+    counterparts: BTreeMap<usize, BTreeMap<String, Counterpart>>,
 }
 
 /// A new override for one column.
@@ -48,22 +54,30 @@ impl TypeOverrides {
     pub(in crate::engine) fn change(&self, changes: &[TypeChange]) {
         let mut state = self.0.lock();
         for TypeChange { source, column, how } in changes {
-            state.columns.entry(*source).or_default().insert(column.to_lowercase(), how.clone());
+            let name = column.to_lowercase();
+            if let Override::Counterpart(counterpart) = how {
+                state.counterparts.entry(*source).or_default().insert(name, counterpart.clone());
+            } else {
+                state.columns.entry(*source).or_default().insert(name, how.clone());
+            }
         }
     }
 
     pub(in crate::engine) fn clear(&self) {
-        self.0.lock().columns.clear();
+        *self.0.lock() = State::default();
     }
 
     /// Adds the types of one source to its options.
     pub(in crate::engine) fn apply(&self, source: usize, options: &mut ReadOptions) {
         let state = self.0.lock();
+        options.counterparts = state.counterparts.get(&source).cloned().unwrap_or_default();
         for (name, how) in state.columns.get(&source).into_iter().flatten() {
             let data_type = match how {
                 Override::AsWritten { .. } => DataType::Utf8View,
-                Override::Assumed { data_type, .. } => data_type.clone(),
-                Override::Converted => continue,
+                Override::Assumed { data_type, .. } | Override::Declared(data_type) => {
+                    data_type.clone()
+                }
+                Override::Converted | Override::Counterpart(_) => continue,
             };
             options.types.insert(name.clone(), data_type);
         }

@@ -15,17 +15,19 @@ use datafusion::logical_expr::{
 };
 
 use super::template::prints_as_string;
-use super::{Flow, Origin, Scope, StringOperand, Tracer, Use, column_type};
+use super::{Flow, Origin, Partner, Scope, StringOperand, Tracer, Use, value_type};
 use crate::common::traverse::Traverse;
-use crate::functions::cast::implicit::as_written;
+use crate::functions::cast::implicit::{self, as_written};
 use crate::functions::registry::{Property, has_property};
 use crate::sql::binder::inferred_types::item_type;
 
 /// How several operands come to need one type.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Meeting {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::engine::planner) enum Meeting {
     /// The first is tested for equality with the others.
     Equality,
+    /// The first is tested with `<>` or IS DISTINCT FROM.
+    Difference,
     /// The first is compared with the others by sort order.
     Range,
     /// A function such as `coalesce` returns one of them. A string becomes a number next to one.
@@ -34,7 +36,13 @@ pub(super) enum Meeting {
     Merge,
 }
 
-/// A flow with the type of its values; for a list, that of the items.
+impl Meeting {
+    pub(in crate::engine::planner) fn is_comparison(self) -> bool {
+        !matches!(self, Meeting::Choice | Meeting::Merge)
+    }
+}
+
+/// A flow with the type of its values before implicit casts; for a list, that of the items.
 #[derive(Debug)]
 pub(super) struct Operand {
     pub(super) flow: Flow,
@@ -43,7 +51,8 @@ pub(super) struct Operand {
 
 impl Operand {
     pub(super) fn new(flow: Flow, data_type: &DataType) -> Self {
-        Operand { flow, data_type: item_type(data_type).clone() }
+        let data_type = value_type(flow.cast_from.as_ref().unwrap_or(data_type)).clone();
+        Operand { flow, data_type }
     }
 }
 
@@ -86,8 +95,12 @@ impl Node<'_> {
 
 impl Tracer<'_> {
     pub(super) fn trace_expr(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Flow {
-        let expr = as_written(expr);
         match expr {
+            Expr::Cast(cast) if implicit::is_cast(expr) => {
+                let flow = self.trace_expr(&cast.expr, scope);
+                let cast_from = flow.cast_from.or_else(|| cast.expr.get_type(&scope.schema).ok());
+                Flow { cast_from, ..flow }
+            }
             Expr::Column(column) => scope.find(column).cloned().unwrap_or_default(),
             Expr::OuterReferenceColumn(_, column) => {
                 let found = self.outer.iter().rev().find_map(|outer| outer.find(column));
@@ -116,14 +129,15 @@ impl Tracer<'_> {
     }
 
     pub(super) fn trace_operand(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Operand {
-        let data_type = as_written(expr).get_type(&scope.schema).unwrap_or(DataType::Null);
+        let data_type = expr.get_type(&scope.schema).unwrap_or(DataType::Null);
         Operand::new(self.trace_expr(expr, scope), &data_type)
     }
 
     /// The first column of a subquery.
     fn trace_result(&mut self, subquery: &Subquery, scope: &Rc<Scope>) -> Operand {
         let flow = self.trace_subquery(&subquery.subquery, scope).into_iter().next();
-        let data_type = column_type(&subquery.subquery, 0).unwrap_or(DataType::Null);
+        let field = subquery.subquery.schema().fields().first();
+        let data_type = field.map_or(DataType::Null, |field| field.data_type().clone());
         Operand::new(flow.unwrap_or_default(), &data_type)
     }
 
@@ -135,7 +149,8 @@ impl Tracer<'_> {
         scope: &Rc<Scope>,
     ) -> Flow {
         let operands = [self.trace_operand(value, scope), self.trace_result(subquery, scope)];
-        Flow { inputs: self.meet(&operands, meeting).inputs, ..Flow::default() }
+        let Flow { inputs, basis, .. } = self.meet(&operands, meeting);
+        Flow { inputs, basis, ..Flow::default() }
     }
 
     fn trace_operation(&mut self, expr: &Expr, scope: &Rc<Scope>) -> Flow {
@@ -150,11 +165,13 @@ impl Tracer<'_> {
             Expr::ScalarFunction(call) => has_property(call.name(), Property::UnifiesArguments),
             _ => false,
         };
-        let values = match all.values.is_empty() {
-            true => all.values,
-            false => self.classify(&Node { expr, children, scope: scope.as_ref() }),
-        };
-        Flow { inputs: all.inputs, values, literals: all.literals.filter(|_| keeps_literals) }
+        let node = Node { expr, children, scope: scope.as_ref() };
+        let values = if all.values.is_empty() { BTreeSet::new() } else { self.classify(&node) };
+        if !is_test(expr) {
+            self.usage.record(&(&all.values - &values), &Use::Consumed);
+        }
+        let literals = all.literals.filter(|_| keeps_literals);
+        Flow { is_chosen: !values.is_empty(), values, literals, ..all }
     }
 
     /// Records the uses of traced operands, and returns the columns whose values are passed on.
@@ -163,7 +180,7 @@ impl Tracer<'_> {
             Expr::BinaryExpr(binary) => match comparison_of(binary.op) {
                 Some(meeting) => drop(self.meet(&node.operands(), meeting)),
                 None if reads_strings(binary.op) => self.read_all_as_strings(node),
-                None => self.record_all(node, &Use::Typed),
+                None => self.record_computation(node),
             },
             Expr::Like(_) | Expr::SimilarTo(_) => self.read_all_as_strings(node),
             Expr::InList(_) => drop(self.meet(&node.operands(), Meeting::Equality)),
@@ -173,7 +190,7 @@ impl Tracer<'_> {
             | Expr::IsTrue(_)
             | Expr::IsFalse(_)
             | Expr::IsNotTrue(_)
-            | Expr::IsNotFalse(_) => self.record_all(node, &Use::Typed),
+            | Expr::IsNotFalse(_) => self.record_computation(node),
             Expr::Case(case) => return self.classify_case(node, case),
             Expr::Cast(Cast { expr, field }) | Expr::TryCast(TryCast { expr, field }) => {
                 let (operand, target) = (node.operand(expr), item_type(field.data_type()));
@@ -192,7 +209,7 @@ impl Tracer<'_> {
             Expr::AggregateFunction(call) => {
                 self.classify_order(node, call.func.name(), &call.params.order_by);
                 let values = self.classify_aggregate(node, call.func.as_ref(), &call.params.args);
-                return if self.stops_at_aggregates { BTreeSet::new() } else { values };
+                return if self.tracing.stops_at_aggregates { BTreeSet::new() } else { values };
             }
             Expr::WindowFunction(call) => {
                 self.classify_order(node, call.fun.name(), &call.params.order_by);
@@ -221,7 +238,7 @@ impl Tracer<'_> {
         if case.expr.is_some() {
             self.meet(&tests, Meeting::Equality);
         } else {
-            tests.iter().for_each(|test| self.usage.record(&test.flow.values, &Use::Typed));
+            tests.iter().for_each(|test| self.usage.record_computation(&test.flow.values));
         }
         let results = case.when_then_expr.iter().map(|(_, then)| then).chain(&case.else_expr);
         let results: Vec<Operand> = results.map(|result| node.operand(result)).collect();
@@ -329,13 +346,13 @@ impl Tracer<'_> {
         match (as_given, is_coerced_to_string(&fields)) {
             (Some(true) | None, Some(true)) => self.read_as_string(node, &args[idx]),
             (_, Some(true)) => {}
-            _ => self.usage.record(&node.operand(&args[idx]).flow.values, &Use::Typed),
+            _ => self.usage.record_computation(&node.operand(&args[idx]).flow.values),
         }
     }
 
     /// Records what operands that need one type mean for each other, and returns their union.
     pub(super) fn meet(&mut self, operands: &[Operand], meeting: Meeting) -> Flow {
-        let is_comparison = matches!(meeting, Meeting::Equality | Meeting::Range);
+        let is_comparison = meeting.is_comparison();
         for (idx, own) in operands.iter().enumerate() {
             if own.flow.values.is_empty() {
                 continue;
@@ -350,13 +367,19 @@ impl Tracer<'_> {
                 for how in comparisons.chain(uses_next_to(own, other, meeting)) {
                     self.usage.record(&own.flow.values, &how);
                 }
+                let (data_type, basis) = (other.data_type.clone(), other.flow.basis);
+                let is_traced = !other.flow.values.is_empty();
+                let partner = Partner { data_type, meeting, basis, is_traced };
+                for origin in &own.flow.values {
+                    self.usage.partners.entry(*origin).or_default().insert(partner.clone());
+                }
             }
         }
         Flow::union(operands.iter().map(|operand| &operand.flow))
     }
 
-    fn record_all(&mut self, node: &Node<'_>, how: &Use) {
-        node.children.iter().for_each(|(_, flow)| self.usage.record(&flow.values, how));
+    fn record_computation(&mut self, node: &Node<'_>) {
+        node.children.iter().for_each(|(_, flow)| self.usage.record_computation(&flow.values));
     }
 
     fn read_all_as_strings(&mut self, node: &Node<'_>) {
@@ -381,6 +404,7 @@ impl Tracer<'_> {
 fn uses_next_to(own: &Operand, other: &Operand, meeting: Meeting) -> Vec<Use> {
     match (own.data_type.is_string(), other.data_type.is_string(), &other.flow.literals) {
         (true, true, _) if meeting == Meeting::Range => vec![Use::Ordered],
+        (true, true, None) if meeting.is_comparison() => vec![Use::ComparedWithString],
         (true, true, _) => Vec::new(),
         (true, false, None)
             if other.data_type == DataType::Boolean && other.flow.values.is_empty() =>
@@ -403,9 +427,21 @@ fn uses_next_to(own: &Operand, other: &Operand, meeting: Meeting) -> Vec<Use> {
     }
 }
 
+/// Whether an expression only compares its operands, or tests them for NULL.
+fn is_test(expr: &Expr) -> bool {
+    match expr {
+        Expr::BinaryExpr(binary) => comparison_of(binary.op).is_some(),
+        _ => matches!(
+            expr,
+            Expr::InList(_) | Expr::Between(_) | Expr::IsNull(_) | Expr::IsNotNull(_)
+        ),
+    }
+}
+
 fn comparison_of(op: Operator) -> Option<Meeting> {
     match op {
         Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq => Some(Meeting::Range),
+        Operator::NotEq | Operator::IsDistinctFrom => Some(Meeting::Difference),
         op => crate::optimizer::compares(op).then_some(Meeting::Equality),
     }
 }

@@ -10,18 +10,19 @@ mod template;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Column, DFSchema, DFSchemaRef};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::utils::{grouping_set_to_exprlist, merge_schema};
-use datafusion::logical_expr::{
-    DdlStatement, Distinct, Expr, ExprSchemable, LogicalPlan, SortExpr, TableScan,
-};
+use datafusion::logical_expr::{DdlStatement, Distinct, Expr, LogicalPlan, SortExpr, TableScan};
 
-use self::expr::{Meeting, Operand};
+pub(super) use self::expr::Meeting;
+use self::expr::Operand;
+use super::assignment::{AssignedQuery, Target};
+use crate::dataset::Dataset;
 use crate::dataset::provider::DatasetTable;
-use crate::functions::cast::implicit::as_written;
-use crate::sql::binder::inferred_types::Context;
+use crate::formats::csv::decode::ColumnSpec;
+use crate::sql::binder::inferred_types::{Context, item_type};
 
 /// A column of a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,12 +47,48 @@ pub(super) enum Use {
     ComparedWithLiteral(String),
     /// An operation needs a number, a date or a BOOLEAN: `x + 1`, `x > 5`, `WHERE x`.
     Typed,
+    /// That operation is not a comparison, so it does not cast strings.
+    Computed,
+    /// An operation other than a comparison or a test for NULL reads them, and does not return them.
+    Consumed,
     /// They are strings, but are compared or merged with BOOLEAN values.
     Boolean,
     /// They are cast explicitly to a type that is not a string.
     Cast,
     /// The result depends on their sort order: ORDER BY, `max(x)`, `x < y`.
     Ordered,
+}
+
+/// The most that is known of the columns that a value is computed from.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Basis {
+    #[default]
+    Constants,
+    Columns,
+    /// One is a field of a text file that holds words or codes.
+    InferredStrings,
+    /// One is declared as VARCHAR.
+    DeclaredStrings,
+}
+
+/// An operand that the values of a column are compared or merged with.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Partner {
+    pub(super) data_type: DataType,
+    pub(super) meeting: Meeting,
+    pub(super) basis: Basis,
+    /// Whether it holds the values of a traced column.
+    pub(super) is_traced: bool,
+}
+
+/// The values of a column are written to a column of a table.
+#[derive(Debug, Clone)]
+pub(super) struct Assignment {
+    pub(super) target: Target,
+    /// The type of the expression that holds them.
+    pub(super) given: DataType,
+    /// Whether an operation such as CASE or `max` chooses among them.
+    pub(super) is_chosen: bool,
 }
 
 /// One occurrence of [`Use::String`].
@@ -69,26 +106,52 @@ pub(super) struct Usage {
     /// The columns that the result depends on.
     pub(super) used: BTreeSet<Origin>,
     pub(super) string_operands: Vec<StringOperand>,
-    /// For each column of the result, the traced columns whose values it returns unchanged.
-    pub(super) outputs: Vec<BTreeSet<Origin>>,
     /// The traced columns whose values CREATE TABLE AS stores unchanged in memory.
     pub(super) stored: BTreeSet<Origin>,
+    /// Whether some rows of a scan may not reach the result.
+    pub(super) drops_rows: bool,
     uses: BTreeMap<Origin, BTreeSet<Use>>,
+    partners: BTreeMap<Origin, BTreeSet<Partner>>,
+    assignments: BTreeMap<Origin, Vec<Assignment>>,
+}
+
+/// What an analysis looks for.
+#[derive(Clone, Copy)]
+pub(super) struct Tracing<'a> {
+    /// The columns whose uses are recorded.
+    pub(super) traced: &'a BTreeSet<Origin>,
+    /// If it is set, the result of `max(x)` does not count as a value of `x`.
+    pub(super) stops_at_aggregates: bool,
 }
 
 impl Usage {
-    /// Analyzes a plan. Uses are recorded only for the `traced` columns. If `stops_at_aggregates`
-    /// is set, the result of `max(x)` does not count as a value of `x`.
+    /// Analyzes a plan, if there is one, and the queries that write to a table.
     pub(super) fn of(
-        plan: &LogicalPlan,
-        traced: &BTreeSet<Origin>,
-        stops_at_aggregates: bool,
+        plan: Option<&LogicalPlan>,
+        queries: &[AssignedQuery],
+        tracing: Tracing<'_>,
     ) -> Self {
-        let (outer, work_tables, usage) = (Vec::new(), Vec::new(), Usage::default());
-        let mut tracer = Tracer { traced, stops_at_aggregates, outer, work_tables, usage };
-        let flows = tracer.trace_plan(plan);
+        let mut tracer = Tracer::new(tracing);
+        let flows = plan.map(|plan| tracer.trace_plan(plan)).unwrap_or_default();
         flows.iter().for_each(|flow| tracer.require(flow));
-        Usage { outputs: flows.into_iter().map(|flow| flow.values).collect(), ..tracer.usage }
+        // Only the operands in `plan` can be rewritten.
+        let string_operands = std::mem::take(&mut tracer.usage.string_operands);
+        queries.iter().for_each(|query| tracer.trace_assignments(query));
+        Usage { string_operands, ..tracer.usage }
+    }
+
+    /// The columns that the result of a plan depends on.
+    pub(super) fn find_used(plan: &LogicalPlan) -> BTreeSet<Origin> {
+        let tracing = Tracing { traced: &BTreeSet::new(), stops_at_aggregates: false };
+        Usage::of(Some(plan), &[], tracing).used
+    }
+
+    pub(super) fn partners(&self, origin: Origin) -> impl Iterator<Item = &Partner> {
+        self.partners.get(&origin).into_iter().flatten()
+    }
+
+    pub(super) fn assignments(&self, origin: Origin) -> &[Assignment] {
+        self.assignments.get(&origin).map_or(&[], Vec::as_slice)
     }
 
     pub(super) fn uses(&self, origin: Origin) -> impl Iterator<Item = &Use> {
@@ -99,17 +162,27 @@ impl Usage {
         self.uses(origin).any(|known| known == how)
     }
 
-    pub(super) fn record(&mut self, origins: &BTreeSet<Origin>, how: &Use) {
+    /// Whether the values are cast to a type that is not a string, perhaps by an assignment.
+    pub(super) fn is_cast(&self, origin: Origin) -> bool {
+        self.has(origin, &Use::Cast)
+            || self.assignments(origin).iter().any(|it| !it.target.data_type.is_string())
+    }
+
+    fn record(&mut self, origins: &BTreeSet<Origin>, how: &Use) {
         for origin in origins {
             self.uses.entry(*origin).or_default().insert(how.clone());
         }
     }
+
+    fn record_computation(&mut self, origins: &BTreeSet<Origin>) {
+        self.record(origins, &Use::Typed);
+        self.record(origins, &Use::Computed);
+    }
 }
 
 /// Where the values of one expression come from.
-pub(super) fn trace_value(value: &Expr, context: &Context<'_>, traced: &BTreeSet<Origin>) -> Flow {
-    let (outer, work_tables, usage) = (Vec::new(), Vec::new(), Usage::default());
-    let mut tracer = Tracer { traced, stops_at_aggregates: false, outer, work_tables, usage };
+pub(super) fn trace_value(value: &Expr, context: &Context<'_>, tracing: Tracing<'_>) -> Flow {
+    let mut tracer = Tracer::new(tracing);
     for (name, anchor) in context.anchors {
         let flows = tracer.trace_plan(anchor);
         tracer.work_tables.push((name.clone(), flows));
@@ -130,6 +203,11 @@ pub(super) struct Flow {
     pub(super) values: BTreeSet<Origin>,
     /// All of them, if they are string literals or casts of such.
     literals: Option<Vec<String>>,
+    basis: Basis,
+    /// Their own type, if they are cast implicitly.
+    cast_from: Option<DataType>,
+    /// See [`Assignment::is_chosen`].
+    is_chosen: bool,
 }
 
 impl Flow {
@@ -139,6 +217,8 @@ impl Flow {
         for flow in flows {
             all.inputs.extend(&flow.inputs);
             all.values.extend(&flow.values);
+            all.basis = all.basis.max(flow.basis);
+            all.is_chosen |= flow.is_chosen;
             match (&mut all.literals, &flow.literals) {
                 (Some(literals), Some(more)) => literals.extend(more.iter().cloned()),
                 (literals, _) => *literals = None,
@@ -172,8 +252,7 @@ impl Scope {
 }
 
 struct Tracer<'a> {
-    traced: &'a BTreeSet<Origin>,
-    stops_at_aggregates: bool,
+    tracing: Tracing<'a>,
     /// The scopes of the enclosing queries, the innermost last.
     outer: Vec<Rc<Scope>>,
     /// The recursive CTEs that are being traced, with the flows of their first terms.
@@ -181,9 +260,37 @@ struct Tracer<'a> {
     usage: Usage,
 }
 
-impl Tracer<'_> {
+impl<'a> Tracer<'a> {
+    fn new(tracing: Tracing<'a>) -> Self {
+        Tracer { tracing, outer: Vec::new(), work_tables: Vec::new(), usage: Usage::default() }
+    }
+
+    fn trace_assignments(&mut self, query: &AssignedQuery) {
+        let fields = query.plan.schema().fields().iter();
+        for ((flow, field), target) in
+            self.trace_plan(&query.plan).into_iter().zip(fields).zip(&query.targets)
+        {
+            let Some(target) = target else { continue };
+            if target.data_type.is_string() {
+                self.usage.record(&flow.values, &Use::MergedWithString);
+            }
+            let (target, given) = (target.clone(), field.data_type().clone());
+            let assignment = Assignment { target, given, is_chosen: flow.is_chosen };
+            for origin in flow.values {
+                self.usage.assignments.entry(origin).or_default().push(assignment.clone());
+            }
+        }
+    }
+
     /// Returns one flow for each column of the plan.
     fn trace_plan(&mut self, plan: &LogicalPlan) -> Vec<Flow> {
+        self.usage.drops_rows |= matches!(
+            plan,
+            LogicalPlan::Filter(_)
+                | LogicalPlan::Join(_)
+                | LogicalPlan::Limit(_)
+                | LogicalPlan::Distinct(Distinct::On(_))
+        );
         let scope = self.trace_inputs(plan);
         let column_count = plan.schema().fields().len();
         let inherited = || scope.flows().cloned().collect::<Vec<_>>();
@@ -204,7 +311,7 @@ impl Tracer<'_> {
             LogicalPlan::Aggregate(aggregate) => {
                 let keys = grouping_set_to_exprlist(&aggregate.group_expr).unwrap_or_default();
                 let mut flows = self.trace_all(keys, &scope);
-                flows.iter().for_each(|flow| self.require(flow));
+                flows.iter().for_each(|flow| self.require_key(flow));
                 // Grouping sets add a column after the keys.
                 let key_count = column_count.saturating_sub(aggregate.aggr_expr.len());
                 flows.resize(key_count, Flow::default());
@@ -227,12 +334,12 @@ impl Tracer<'_> {
                 self.trace_union(plan, &scope)
             }
             LogicalPlan::Distinct(Distinct::All(_)) => {
-                scope.flows().for_each(|flow| self.require(flow));
+                scope.flows().for_each(|flow| self.require_key(flow));
                 inherited()
             }
             LogicalPlan::Distinct(Distinct::On(distinct)) => {
                 let keys = self.trace_all(&distinct.on_expr, &scope);
-                keys.iter().for_each(|key| self.require(key));
+                keys.iter().for_each(|key| self.require_key(key));
                 self.trace_order(distinct.sort_expr.as_deref().unwrap_or_default(), &scope);
                 self.trace_all(&distinct.select_expr, &scope)
             }
@@ -301,14 +408,21 @@ impl Tracer<'_> {
         let Some(dataset) = table.map(DatasetTable::dataset) else {
             let mut work_tables = self.work_tables.iter().rev();
             let found = work_tables.find(|(name, _)| name == scan.table_name.table());
+            let Some((_, flows)) = found else {
+                let flow = |field: &FieldRef| match value_type(field.data_type()).is_string() {
+                    true => Flow { basis: Basis::DeclaredStrings, ..Flow::default() },
+                    false => Flow { basis: Basis::Columns, ..Flow::default() },
+                };
+                return scan.projected_schema.fields().iter().map(flow).collect();
+            };
             // Later iterations compute other values than the literals of the first.
-            let flows = found.into_iter().flat_map(|(_, flows)| flows);
-            return flows.map(|flow| Flow { literals: None, ..flow.clone() }).collect();
+            return flows.iter().map(|flow| Flow { literals: None, ..flow.clone() }).collect();
         };
         let flow = |column| {
-            let inputs = BTreeSet::from([Origin { dataset: dataset.id, column }]);
-            let values = inputs.intersection(self.traced).copied().collect();
-            Flow { inputs, values, literals: None }
+            let origin = Origin { dataset: dataset.id, column };
+            let values = self.tracing.traced.get(&origin).copied().into_iter().collect();
+            let basis = basis_of(dataset, column);
+            Flow { inputs: BTreeSet::from([origin]), values, basis, ..Flow::default() }
         };
         match &scan.projection {
             Some(projection) => projection.iter().copied().map(flow).collect(),
@@ -320,7 +434,8 @@ impl Tracer<'_> {
         let inputs = union.inputs();
         let column = |idx: usize| {
             let operands = inputs.iter().zip(&scope.inputs).filter_map(|(input, (_, flows))| {
-                Some(Operand::new(flows.get(idx)?.clone(), &column_type(input, idx)?))
+                let field = input.schema().fields().get(idx)?;
+                Some(Operand::new(flows.get(idx)?.clone(), field.data_type()))
             });
             self.meet(&operands.collect::<Vec<_>>(), Meeting::Merge)
         };
@@ -338,7 +453,7 @@ impl Tracer<'_> {
     fn trace_condition(&mut self, condition: &Expr, scope: &Rc<Scope>) {
         let flow = self.trace_expr(condition, scope);
         self.require(&flow);
-        self.usage.record(&flow.values, &Use::Typed);
+        self.usage.record_computation(&flow.values);
     }
 
     fn trace_order(&mut self, keys: &[SortExpr], scope: &Rc<Scope>) {
@@ -352,16 +467,31 @@ impl Tracer<'_> {
     fn require(&mut self, flow: &Flow) {
         self.usage.used.extend(&flow.inputs);
     }
+
+    /// Records that rows are grouped by a flow.
+    fn require_key(&mut self, flow: &Flow) {
+        self.require(flow);
+        self.usage.record(&flow.values, &Use::Consumed);
+    }
 }
 
-/// The type of a column of a plan, before its implicit cast.
-fn column_type(plan: &LogicalPlan, idx: usize) -> Option<DataType> {
-    match plan {
-        LogicalPlan::Projection(projection) => {
-            let item = projection.expr.get(idx)?;
-            let value = if let Expr::Alias(named) = item { &named.expr } else { item };
-            as_written(value).get_type(projection.input.schema().as_ref()).ok()
-        }
-        _ => Some(plan.schema().fields().get(idx)?.data_type().clone()),
+fn basis_of(dataset: &Dataset, column: usize) -> Basis {
+    // Among integers, a stray value is a code such as `007`, or equal to no number.
+    let holds_numbers = |spec: &ColumnSpec| {
+        spec.has_quoted_numbers || spec.majority.iter().any(|it| !it.data_type.is_integer())
+    };
+    match dataset.columns.get(column).filter(|spec| spec.guessed) {
+        _ if !value_type(dataset.schema.field(column).data_type()).is_string() => Basis::Columns,
+        Some(spec) if spec.has_no_values || holds_numbers(spec) => Basis::Columns,
+        Some(_) => Basis::InferredStrings,
+        None => Basis::DeclaredStrings,
+    }
+}
+
+/// The type of the values of a column, or of the items of its lists, however they are encoded.
+fn value_type(data_type: &DataType) -> &DataType {
+    match item_type(data_type) {
+        DataType::Dictionary(_, values) => values,
+        other => other,
     }
 }

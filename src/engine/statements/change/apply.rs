@@ -21,7 +21,7 @@ use super::insert::InsertedKeys;
 use super::target::{ChangeWriter, Verb};
 use super::{Change, new_spool, register};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{Note, NoteKind};
+use crate::common::notes::{Note, NoteTag};
 use crate::common::row_edits::{ColumnEdits, RowEdits, split_row_id};
 use crate::engine::constraints::{RowChecks, check_unique};
 use crate::engine::forward::Batches;
@@ -94,7 +94,7 @@ pub(super) async fn apply(
         schema: table.schema,
         writer: table.writer,
         previous: None,
-        rounding: planner.executor.notes.list().into_iter().find(|it| it.kind == NoteKind::Rounded),
+        rounding: planner.executor.notes.tagged(&NoteTag::LossyRead).into_iter().next(),
         new_rows: Vec::new(),
         new_bytes: 0,
         returned,

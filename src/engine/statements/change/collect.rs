@@ -26,6 +26,7 @@ use crate::common::error::{Error, Result};
 use crate::common::row_edits::ROW_ID;
 use crate::engine::logical_types::convert_rows;
 use crate::engine::planner::Planner;
+use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
 use crate::engine::statements::dml::{conform, positions};
 use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::build;
@@ -173,6 +174,15 @@ impl SelectList {
         columns.into_iter().enumerate().map(item).collect()
     }
 
+    /// The plan of the list, with the column that each new value is assigned to.
+    fn assign(&self, plan: LogicalPlan) -> AssignedQuery {
+        let mut targets = vec![None; self.values.len()];
+        for (item, column) in &self.assigned {
+            targets[*item] = Some(Target::new(column.data_type(), Conversion::Cast));
+        }
+        AssignedQuery { plan, targets }
+    }
+
     /// Adds the defaults and guards, and casts the values to the types of their columns.
     fn convert(&self, plan: LogicalPlan, config: &SessionConfig) -> Result<LogicalPlan> {
         let (mut values, mut plan) = split_projection(plan);
@@ -259,7 +269,10 @@ impl Changes {
         let plan = planner
             .plan_with(&statement, change.request, async |planner, bound| {
                 let config = planner.catalog.context().copied_config();
-                let plan = list.convert(planner.logical(&bound.statement).await?, &config)?;
+                let query = planner.bind_plan(&bound.statement).await?;
+                let queries = vec![list.assign(query.plan.clone())];
+                let (plan, _) = planner.review(query, &Writes { queries, changes_rows: true })?;
+                let plan = list.convert(plan, &config)?;
                 match bound.keeps_order || rows == Rows::SourceOnly || is_small {
                     true => planner.plan_in_order(&plan).await,
                     false => planner.physical(planner.catalog.context().state(), &plan).await,

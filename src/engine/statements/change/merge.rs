@@ -5,21 +5,27 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{AsArray, BooleanArray, BooleanBufferBuilder, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, UInt64Type};
+use datafusion::datasource::ViewTable;
+use datafusion::logical_expr::{LogicalPlan, Projection, col};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Join, JoinConstraint, JoinOperator, Merge, TableFactor,
+    Expr, Join, JoinConstraint, JoinOperator, Merge, Query, TableFactor,
 };
 use futures::TryStreamExt;
 
+use super::assigned_column::resolve_assigned_column;
 use super::collect::Changes;
-use super::{Change, alias_of, is_quoted, new_spool, register, schema_of};
+use super::{Change, alias_of, new_spool, register, schema_of};
 use crate::common::error::Result;
 use crate::common::row_edits::{ROW_ID, split_row_id};
 use crate::common::units::unique_names;
 use crate::engine::planner::Planner;
+use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
+use crate::engine::planner::rebind::Planning;
+use crate::engine::statements::dml::positions;
 use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::build;
-use crate::sql::binder::tables::takes_locations;
+use crate::sql::binder::BoundPlan;
 use crate::sql::statement::dml::{Rows, select_values};
 use crate::sql::statement::merge::{LoweredMerge, Side};
 use crate::sql::types::logical::LogicalTypes;
@@ -58,33 +64,79 @@ pub(super) async fn collect_merge(
 ) -> Result<Changes> {
     // A sample of the files of a location may lack some of its columns.
     planner.executor.files.select_all();
-    if change.is_files() && is_location(&merge.source) {
-        // A few corrections may all look like numbers, and `1.50` must not become '1.5'.
-        let strings = change.table.schema.fields().iter().filter(|it| it.data_type().is_string());
-        planner.text_types =
-            strings.map(|it| (it.name().to_lowercase(), DataType::Utf8View)).collect();
-    }
+    // A few corrections may all look like numbers, and `upper(code)` must still bind.
+    let strings = change.table.schema.fields().iter().filter(|it| it.data_type().is_string());
+    planner.expected_columns = strings.map(|field| field.as_ref().clone()).collect();
+    planner.has_target = true;
+    let (alias, schema) = (alias_of(planner, &merge.source), schema_of(&merge.source));
     let query = build::statement(build::select_all(merge.source.clone()));
-    let (plan, types) = planner
+    let (lowered, source) = planner
         .plan_with(&query, change.request, async |planner, bound| {
-            let (plan, types) = planner.logical_with_types(&bound.statement).await?;
-            Ok((planner.plan_in_order(&plan).await?, types))
+            let rows = planner.bind_plan(&bound.statement).await?;
+            let fields = rows.plan.schema().fields().iter();
+            let columns = unique_names(fields.map(|field| field.name().clone()));
+            let side = Side { alias: alias.clone(), schema: schema.clone(), columns };
+            // As for INSERT: a directory has its partition keys last, wherever they were in its source.
+            let is_star_by_name =
+                change.is_files() && sorted_names(&side) == sorted_names(&change.side);
+            let lowered = LoweredMerge::new(merge, &change.side, &side, is_star_by_name)?;
+            let queries = Box::pin(bind_clauses(planner, change, &lowered, &rows, &side)).await?;
+            let (plan, types) = planner.review(rows, &Writes { queries, changes_rows: true })?;
+            Ok((lowered, Source { plan: planner.plan_in_order(&plan).await?, side, types }))
         })
         .await?;
-    let columns = unique_names(plan.schema().fields().iter().map(|field| field.name().clone()));
-    let side =
-        Side { alias: alias_of(planner, &merge.source), schema: schema_of(&merge.source), columns };
-    planner.text_types.clear();
-    // As for INSERT: a directory has its partition keys last, wherever they were in its source.
-    let is_star_by_name = change.is_files() && sorted_names(&side) == sorted_names(&change.side);
-    let lowered = LoweredMerge::new(merge, &change.side, &side, is_star_by_name)?;
-    merge_source(planner, change, lowered, Source { plan, side, types }).await
+    merge_source(planner, change, lowered, source).await
 }
 
-/// Whether a table is a location or a function such as `read_csv`.
-fn is_location(table: &TableFactor) -> bool {
-    matches!(table, TableFactor::Table { name, args, .. } if is_quoted(name)
-        || args.is_some() && takes_locations(&name.to_string().to_lowercase()))
+/// The clauses as queries over the plan of the source. They never run: the source is read before the
+/// queries that do, and the types of its text files depend on what the clauses do with them.
+async fn bind_clauses(
+    planner: &Planner<'_>,
+    change: &Change<'_>,
+    merge: &LoweredMerge,
+    source: &BoundPlan,
+    side: &Side,
+) -> Planning<Vec<AssignedQuery>> {
+    let Some(mut own) = planner.for_enclosing_queries() else { return Ok(Vec::new()) };
+    let columns = source.plan.schema().columns().into_iter().zip(&side.columns);
+    let columns = columns.map(|(column, name)| col(column).alias(name)).collect();
+    let rows = Projection::try_new(columns, Arc::new(source.plan.clone()))?;
+    let rows = Arc::new(ViewTable::new(LogicalPlan::Projection(rows), None));
+    let relation = register(&mut own, rows, side, &source.logical_types);
+    let target = change.register_target(&mut own);
+    let mut queries = Vec::new();
+    for rows in [Rows::Matched, Rows::SourceOnly] {
+        let (mut values, mut targets) = (vec![build::null()], vec![None]);
+        for clause in merge.clauses.iter().filter(|clause| clause.rows == rows) {
+            let test = |it: Expr| build::case([(it, build::boolean(true))], None);
+            values.extend(clause.condition.clone().map(test));
+            targets.resize(values.len(), None);
+            for (name, value) in &clause.assignments {
+                let Some(value) = value else { continue };
+                let name = resolve_assigned_column(planner, change, name, clause.action)?;
+                let column = positions(&[name], &change.table.schema)?[0];
+                let data_type = change.table.schema.field(column).data_type();
+                values.push(value.clone());
+                targets.push(Some(Target::new(data_type, Conversion::Cast)));
+            }
+        }
+        let query = match rows {
+            Rows::Matched => join(values, target.clone(), relation.clone(), &merge.condition),
+            _ => build::select_query(select_values(values, relation.clone())),
+        };
+        let query = build::statement(query);
+        let plan = own.bind_enclosing_query(query, change.request, planner).await?;
+        queries.push(AssignedQuery { plan, targets });
+    }
+    Ok(queries)
+}
+
+/// The query for `values` in the matched rows.
+fn join(values: Vec<Expr>, target: TableFactor, source: TableFactor, condition: &Expr) -> Query {
+    let mut select = select_values(values, target);
+    let join_operator = JoinOperator::Join(JoinConstraint::On(condition.clone()));
+    select.from[0].joins.push(Join { relation: source, global: false, join_operator });
+    build::select_query(select)
 }
 
 fn sorted_names(side: &Side) -> Vec<String> {
@@ -99,8 +151,7 @@ pub(super) async fn merge_source(
     merge: LoweredMerge,
     source: Source,
 ) -> Result<Changes> {
-    // The chosen column types are those of the source's locations.
-    let planner = &mut planner.with_inferred_types();
+    let planner = &mut planner.with_own_types();
     let has_clause = |rows: Rows| merge.clauses.iter().any(|clause| clause.rows == rows);
     let mut changes = Changes::new(planner, change, merge.clauses.clone())?;
     let (schema, mut spool) = (source.plan.schema(), new_spool(planner));
@@ -125,13 +176,8 @@ pub(super) async fn merge_source(
 
     let target = change.register_target(planner);
     let relation = register(planner, Arc::new(rows.clone()), &source.side, &source.types);
-    let join = |values| {
-        let mut select = select_values(values, target.clone());
-        let join_operator = JoinOperator::Join(JoinConstraint::On(merge.condition.clone()));
-        select.from[0].joins.push(Join { relation, global: false, join_operator });
-        build::select_query(select)
-    };
-    changes.collect(planner, change, Rows::Matched, join, Some(&mut matches)).await?;
+    let matched = |values| join(values, target.clone(), relation, &merge.condition);
+    changes.collect(planner, change, Rows::Matched, matched, Some(&mut matches)).await?;
 
     if let Some(matched) = &matches.targets {
         let schema = Schema::new(vec![Field::new("id", DataType::UInt64, true)]);
@@ -145,6 +191,7 @@ pub(super) async fn merge_source(
             select.selection = Some(Expr::Exists { subquery, negated: true });
             build::select_query(select)
         };
+        *planner = planner.with_own_types();
         changes.collect(planner, change, Rows::TargetOnly, unmatched, None).await?;
     }
     if has_clause(Rows::SourceOnly) {
@@ -152,6 +199,7 @@ pub(super) async fn merge_source(
         let rows = Arc::new(rows.with_selection(bits.collect()));
         let rows = register(planner, rows, &source.side, &source.types);
         let unmatched = |values| build::select_query(select_values(values, rows));
+        *planner = planner.with_own_types();
         changes.collect(planner, change, Rows::SourceOnly, unmatched, None).await?;
     }
     Ok(changes)

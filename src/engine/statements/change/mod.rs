@@ -88,7 +88,7 @@ pub(super) async fn plan_change(
         }
         _ => return Err(Error::internal("expected a statement that changes rows")),
     };
-    Box::pin(apply::apply(&mut planner.with_inferred_types(), change, changes)).await
+    Box::pin(apply::apply(&mut planner.with_own_types(), change, changes)).await
 }
 
 async fn open_target<'a>(

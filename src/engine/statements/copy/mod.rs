@@ -209,7 +209,10 @@ async fn plan_written_rows(
     read_set: &ReadSet,
 ) -> Planning<Planned> {
     target.record_inputs(read_set);
-    let logical = planner.logical(&bound.statement).await?;
+    let query = planner.bind_plan(&bound.statement).await?;
+    let names = shape::names(&query.plan, bound.headers.as_deref());
+    let writes = target.assign(&query.plan, &names, columns, &planner.expected_columns);
+    let (logical, _) = planner.review(query, &writes)?;
     if !is_query(&logical) {
         return Err(Error::sql("only the result of a query can be written to files").into());
     }
@@ -217,7 +220,6 @@ async fn plan_written_rows(
         LoadSource::check_plan(&logical)?;
     }
     planner.insert_columns.check_numbers(&logical)?;
-    let names = shape::names(&logical, bound.headers.as_deref());
     target.existing = target.find_existing_files();
     if let Some(existing) = target.existing.as_ref().filter(|_| target.adds_unchecked_csv()) {
         check_appended_numbers(planner, &existing.directory, &logical, &names).await?;

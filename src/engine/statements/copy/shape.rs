@@ -1,14 +1,49 @@
 //! Adapts the plan of a query to the columns of a target directory.
 
+use datafusion::arrow::datatypes::Field;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionConfig;
 
 use super::Target;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, Notes};
-use crate::engine::statements::append_check::{are_reordered, cast_to};
+use crate::engine::planner::assignment::{self, AssignedQuery, Conversion, Writes};
+use crate::engine::statements::append_check::{DirectoryColumn, are_reordered, cast_to};
+use crate::sql::parser::token_rewrite::BY_NAME;
 
 impl Target {
+    /// The columns that a query with these names is written to. `loaded` has those of a COPY INTO.
+    pub(super) fn assign(
+        &self,
+        query: &LogicalPlan,
+        own: &[String],
+        into: &[String],
+        loaded: &[Field],
+    ) -> Writes {
+        let targets = match self.folder.as_ref().and_then(|folder| folder.columns.as_ref()) {
+            Some(columns) => {
+                let named = |name: &String| {
+                    let found = columns.iter().find(|it| it.name().eq_ignore_ascii_case(name));
+                    found.map(DirectoryColumn::as_target)
+                };
+                match target_names(columns, own, into) {
+                    [] => columns.iter().map(|column| Some(column.as_target())).collect(),
+                    names => names.iter().map(named).collect(),
+                }
+            }
+            None if self.load.is_some() => {
+                let named = |name: &String| {
+                    let found = loaded.iter().find(|it| it.name().eq_ignore_ascii_case(name));
+                    found.map(|it| assignment::Target::new(it.data_type(), Conversion::Parse))
+                };
+                own.iter().map(named).collect()
+            }
+            None => return Writes::default(),
+        };
+        let queries = vec![AssignedQuery { plan: query.clone(), targets }];
+        Writes { queries, changes_rows: false }
+    }
+
     /// The plan with the directory's columns.
     pub(super) fn shape(
         &self,
@@ -18,22 +53,28 @@ impl Target {
         notes: &Notes,
         config: &SessionConfig,
     ) -> Result<LogicalPlan> {
-        let Some(folder) = &self.folder else { return Ok(logical) };
+        let columns = self.folder.as_ref().and_then(|folder| folder.columns.as_ref());
+        let Some(columns) = columns else { return Ok(logical) };
         let own = names(&logical, headers);
-        // Partition keys come last in a directory, wherever they were in the query that wrote it.
-        let is_reordered = into.is_empty()
-            && folder.columns.as_ref().is_some_and(|columns| are_reordered(columns, &own));
-        if is_reordered {
+        if into.is_empty() && are_reordered(columns, &own) {
             let message = "the query has the columns of the directory in a different order; matched them by name";
             notes.add(NoteKind::Layout, message.to_string());
         }
-        let by_name = is_reordered
-            || matches!(into, [only] if only == crate::sql::parser::token_rewrite::BY_NAME);
-        let into = if by_name { &own[..] } else { into };
-        match &folder.columns {
-            Some(columns) => cast_to(logical, columns, into, config),
-            None => Ok(logical),
-        }
+        cast_to(logical, columns, target_names(columns, &own, into), config)
+    }
+}
+
+/// The names of the columns that a query with the names `own` fills; empty if it fills all in order.
+fn target_names<'a>(
+    columns: &[DirectoryColumn],
+    own: &'a [String],
+    into: &'a [String],
+) -> &'a [String] {
+    match into {
+        // Partition keys come last in a directory, wherever they were in the query that wrote it.
+        [] if are_reordered(columns, own) => own,
+        [only] if only == BY_NAME => own,
+        _ => into,
     }
 }
 

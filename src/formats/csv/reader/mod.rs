@@ -368,7 +368,10 @@ impl CsvReader {
                 };
                 let stops = self.input.on_error == OnError::Error;
                 let misreads = builder.push_fields(&fields, stops);
-                if stops && let Some(&(.., record)) = misreads.first() {
+                if stops
+                    && let Some(&(misread, _, record)) = misreads.last()
+                    && misread != Misread::Rounded
+                {
                     run.end_at(record);
                 }
                 run.misreads.extend(
@@ -570,6 +573,8 @@ impl CsvReader {
                     if let Err(misread) = builder.push(&value, field.quoted) {
                         builder.push_null();
                         misreads.push((misread, column_idx, field));
+                    } else if builder.take_first_rounding() {
+                        misreads.push((Misread::Rounded, column_idx, field));
                     }
                 }
             }

@@ -26,6 +26,14 @@ impl CsvReader {
     ) -> Result<()> {
         let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
         let spec = builder.spec();
+        if misread == Misread::Rounded {
+            // The values are counted at the end of the batch.
+            let order = Some((self.input.name.clone(), self.offset(), 0));
+            let place = || self.place(self.position, field.start).to_string();
+            let subject = spec.describe_rounding();
+            self.request.notes.tally_in_order(NoteKind::Rounded, &subject, 0, order, place);
+            return Ok(());
+        }
         let expected = sql_type_name(&spec.data_type);
         if self.input.on_error == OnError::Null {
             let subject = format!("treated invalid {expected} values in `{}` as NULL", spec.name);
@@ -147,6 +155,7 @@ impl CsvReader {
             let type_name = sql_type_name(&builder.spec().data_type);
             let has_note = builder.null_words_seen.is_some()
                 || builder.rounded_count > 0
+                || builder.assignment_rounded_count > 0
                 || builder.respelled_seen.is_some();
             if let (true, Some(ranges)) = (has_note, &mut self.ranges) {
                 ranges.forget(column_idx);
@@ -166,6 +175,11 @@ impl CsvReader {
                 self.request.notes.tally(NoteKind::Dialect, &subject, count, || {
                     format!("{}, {}", self.input.name, quote_literal(&first))
                 });
+            }
+            let count = std::mem::take(&mut builder.assignment_rounded_count);
+            if count > 0 {
+                let (subject, file) = (builder.spec().describe_rounding(), &self.input.name);
+                self.request.notes.tally(NoteKind::Rounded, &subject, count, || file.clone());
             }
             let rounded = std::mem::take(&mut builder.rounded_count);
             if rounded > 0 {

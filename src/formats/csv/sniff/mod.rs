@@ -9,6 +9,7 @@
 //! Invariant: an option that the user specified is never overridden.
 
 pub(super) mod comments;
+pub(crate) mod declared;
 mod delimiter;
 mod dialect;
 pub(super) mod directives;
@@ -24,6 +25,7 @@ use std::borrow::Borrow;
 
 use datafusion::arrow::datatypes::DataType;
 
+use self::declared::is_declared_row;
 use self::dialect::sniff_dialect;
 use self::directives::read_directives;
 use self::header::{
@@ -264,6 +266,12 @@ fn read_header(
     excerpt: &Excerpt<'_>,
     notes: &mut Vec<FileNote>,
 ) -> Option<Vec<String>> {
+    if options.header.is_none()
+        && records.first().is_some_and(|first| is_declared_row(first, &options.declared_columns))
+    {
+        dialect.header = false;
+        return None;
+    }
     let is_open = options.skip_lines.is_none() && options.header != Some(false);
     if is_open && let Some(names) = merge_header_rows(records) {
         notes.push(excerpt.note(&format!(

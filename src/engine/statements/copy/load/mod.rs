@@ -3,7 +3,6 @@
 //! The source is listed once, and the query sees only the new files, in the versions of that
 //! listing. Invariant: a file is recorded in the commit that adds its rows, and only then.
 
-mod columns;
 mod rejects;
 mod target;
 
@@ -132,8 +131,7 @@ pub(super) async fn plan_load(
     let options = LoadOptions::take(&mut copy)?;
     let mut query = query_of(&copy)?;
     planner.catalog.resolve_table_case(&mut query);
-    let mut resolved = query.clone();
-    planner.resolve(&mut resolved, request).await?;
+    planner.resolve(&mut query.clone(), request).await?;
 
     let paused = executor.timer.pause();
     let mut target = Target::for_load(copy, &stored, places)?;
@@ -156,11 +154,11 @@ pub(super) async fn plan_load(
     let fields = target.stored_fields(planner, &stored).await?;
     // A view may declare the types of a directory that is still empty.
     let declared = stored.options.types.iter().map(|(name, it)| Field::new(name, it.clone(), true));
-    let typed: Vec<Field> = declared.chain(fields.iter().cloned()).collect();
+    planner.expected_columns = fields.iter().cloned().chain(declared).collect();
+    planner.has_target = true;
     let input = LoadSource {
         locations: source.locations.clone(),
         files: FileSubset::new(files.iter().map(|(file, _)| Arc::clone(file)).collect()),
-        types: columns::source_types(&resolved, &typed),
         on_error: options.on_error,
     };
     target.load = Some(LoadedColumns { stored: fields, allows_new: options.allows_new_columns });

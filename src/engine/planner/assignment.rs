@@ -1,0 +1,76 @@
+//! Assignments: which columns of a table the results of a statement's queries are written to.
+//!
+//! The statement handlers describe this, and `column_use` derives from it how text files are read.
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::logical_expr::{DdlStatement, LogicalPlan};
+
+use crate::formats::parquet::viewed;
+
+/// The column of a table that a value is assigned to.
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct Target {
+    pub(super) data_type: DataType,
+    pub(super) conversion: Conversion,
+}
+
+/// How a value gets the type of its target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::engine) enum Conversion {
+    /// By a cast, which may round it.
+    Cast,
+    /// A field is parsed with that type, exactly or not at all, as in COPY INTO.
+    Parse,
+    /// By the writer, which refuses to change it, because the type is only inferred.
+    Lossless,
+}
+
+impl Target {
+    pub(in crate::engine) fn new(data_type: &DataType, conversion: Conversion) -> Self {
+        let data_type = match data_type {
+            DataType::Dictionary(_, values) => viewed(values),
+            other => viewed(other),
+        };
+        Target { data_type, conversion }
+    }
+}
+
+/// A query whose result is written to a table.
+#[derive(Debug)]
+pub(in crate::engine) struct AssignedQuery {
+    pub(in crate::engine) plan: LogicalPlan,
+    /// One for each of its columns.
+    pub(in crate::engine) targets: Vec<Option<Target>>,
+}
+
+/// What a statement does with the rows of a plan.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Writes {
+    /// The plan itself, or queries that contain it.
+    pub(in crate::engine) queries: Vec<AssignedQuery>,
+    /// Whether their conditions choose rows to update or delete.
+    pub(in crate::engine) changes_rows: bool,
+}
+
+impl AssignedQuery {
+    /// The query of an INSERT, or of a CREATE TABLE that declares its columns. The binder has put a
+    /// projection on it that converts each of its columns.
+    pub(super) fn from_statement(plan: &LogicalPlan) -> Option<Self> {
+        let rows = match plan {
+            LogicalPlan::Dml(insertion) => &insertion.input,
+            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) => &create.input,
+            _ => return None,
+        };
+        let LogicalPlan::Projection(projection) = rows.as_ref() else { return None };
+        let given = projection.input.schema();
+        let mut targets = vec![None; given.fields().len()];
+        for (value, field) in projection.expr.iter().zip(projection.schema.fields()) {
+            for idx in
+                value.column_refs().into_iter().filter_map(|it| given.maybe_index_of_column(it))
+            {
+                targets[idx] = Some(Target::new(field.data_type(), Conversion::Cast));
+            }
+        }
+        Some(AssignedQuery { plan: projection.input.as_ref().clone(), targets })
+    }
+}

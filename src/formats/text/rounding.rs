@@ -1,0 +1,124 @@
+//! Rounding on assignment: what becomes of a field that has more digits than the column that a
+//! statement assigns it to.
+//!
+//! The parsers in [`super::parse`] never round. These functions round as the casts of SQL do, and
+//! say whether that changed the value, so that a reader can report its position.
+
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
+
+use super::parse::{self, Moment};
+
+const SECONDS_PER_DAY: i64 = 86_400;
+
+/// Whether a cast between these types can round a value.
+pub(crate) fn may_round(from: &DataType, to: &DataType) -> bool {
+    use DataType::{Date32, Float32, Float64, Timestamp};
+    match (from, to) {
+        _ if from == to => false,
+        _ if from.is_string() => to.is_decimal() || matches!(to, Date32 | Float32),
+        (Timestamp(..), Date32) => true,
+        (Timestamp(own, _), Timestamp(unit, _)) => own > unit,
+        (_, Float32 | Float64) => from.is_numeric(),
+        _ => scale_of(to).is_some_and(|scale| {
+            from.is_floating() || scale_of(from).is_some_and(|own| own > scale)
+        }),
+    }
+}
+
+/// Whether this is a DECIMAL with more digits than survive a conversion to or from DOUBLE.
+pub(crate) fn exceeds_double(data_type: &DataType) -> bool {
+    matches!(data_type, DataType::Decimal128(precision, _) if u32::from(*precision) > f64::DIGITS)
+}
+
+/// The number of digits after the decimal point of an integer or DECIMAL type.
+fn scale_of(data_type: &DataType) -> Option<i8> {
+    match data_type {
+        DataType::Decimal128(_, scale) | DataType::Decimal256(_, scale) => Some(*scale),
+        _ => data_type.is_integer().then_some(0),
+    }
+}
+
+/// A number as the unscaled value of an integer or DECIMAL type, and whether it was rounded. Ties go
+/// to the even integer, and away from zero in a DECIMAL. The range of the type is not checked.
+pub(crate) fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i128, bool)> {
+    let (is_negative, unsigned) = match text {
+        [sign @ (b'-' | b'+'), rest @ ..] => (*sign == b'-', rest),
+        _ => (false, text),
+    };
+    let mut parts = unsigned.splitn(2, |byte| matches!(byte, b'e' | b'E'));
+    let mut mantissa = parts.next()?.splitn(2, |byte| *byte == decimal);
+    let (whole, fraction) = (mantissa.next()?, mantissa.next().unwrap_or_default());
+    let exponent = parts.next().map_or(Some(0), |it| parse::parse_integer(it, false))?;
+    let digits = || whole.iter().chain(fraction);
+    if digits().next().is_none() || !digits().all(u8::is_ascii_digit) {
+        return None;
+    }
+    let kept_count = exponent.checked_add(whole.len() as i64 + i64::from(scale_of(to)?))?;
+    let (mut number, mut first_lost, mut has_more) = (0_i128, 0, false);
+    for (position, digit) in (0_i64..).zip(digits().map(|byte| byte - b'0')) {
+        match position.cmp(&kept_count) {
+            std::cmp::Ordering::Less => {
+                number = number.checked_mul(10)?.checked_add(digit.into())?
+            }
+            std::cmp::Ordering::Equal => first_lost = digit,
+            std::cmp::Ordering::Greater => has_more |= digit != 0,
+        }
+    }
+    let zero_count = kept_count.saturating_sub(digits().count() as i64).max(0);
+    number = number.checked_mul(10_i128.checked_pow(zero_count.try_into().ok()?)?)?;
+    let is_even_tie = first_lost == 5 && !has_more && to.is_integer() && number % 2 == 0;
+    number = number.checked_add((first_lost >= 5 && !is_even_tie).into())?;
+    Some((if is_negative { -number } else { number }, first_lost != 0 || has_more))
+}
+
+/// Whether REAL changes an integer, or turns a number into zero. Other fractions are rounded by any
+/// floating-point type.
+pub(crate) fn is_rounded_as_real(number: f64) -> bool {
+    (number.fract() == 0.0 || number as f32 == 0.0) && f64::from(number as f32) != number
+}
+
+/// Whether a cast to a numeric type changes a number.
+pub(crate) fn rounds_number(text: &[u8], decimal: u8, to: &DataType) -> bool {
+    if !to.is_floating() {
+        return round_number(text, decimal, to).is_some_and(|(_, is_rounded)| is_rounded);
+    }
+    parse::parse_double(text, decimal, false).is_some_and(|(number, is_rounded)| {
+        is_rounded || *to == DataType::Float32 && is_rounded_as_real(number)
+    })
+}
+
+/// Whether a cast to a date or a timestamp drops a part of the time.
+pub(crate) fn rounds_moment(moment: Moment, to: &DataType) -> bool {
+    match to {
+        DataType::Timestamp(unit, _) => moment.in_unit(*unit).is_none(),
+        _ => moment.in_unit(TimeUnit::Second).is_none_or(|it| it % SECONDS_PER_DAY != 0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_rounded_as_by_a_cast() {
+        let (integer, cents) = (&DataType::Int64, &DataType::Decimal128(10, 2));
+        let cases = [
+            ("19.99", integer, Some((20, true))),
+            ("2.5", integer, Some((2, true))),
+            ("-3.5", integer, Some((-4, true))),
+            ("2.501", integer, Some((3, true))),
+            ("7.000", integer, Some((7, false))),
+            ("1.5e3", integer, Some((1500, false))),
+            ("9e-2", integer, Some((0, true))),
+            ("-0.125", cents, Some((-13, true))),
+            (".5", cents, Some((50, false))),
+            ("1e99", integer, None),
+            ("1e", integer, None),
+            (".", integer, None),
+            ("NaN", cents, None),
+        ];
+        for (text, to, expected) in cases {
+            assert_eq!(round_number(text.as_bytes(), b'.', to), expected, "{text}");
+        }
+    }
+}
