@@ -31,6 +31,27 @@ fn csv_is_read_by_position_with_the_types_of_the_table() {
 }
 
 #[test]
+fn a_first_row_that_fits_the_declared_types_is_data() {
+    let cases = [
+        ("UUID", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", "b0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11", 2),
+        ("INTEGER[]", "[1]", "[2]", 2),
+        ("INTERVAL", "1 day", "2 days", 2),
+        ("ENUM('on', 'off')", "on", "off", 2),
+        ("BOOLEAN", "yes", "no", 2),
+        ("BOOLEAN", "y", "no", 1),
+        ("INTEGER[]", "items", "[2]", 1),
+    ];
+    for (sql_type, first, second, count) in cases {
+        let script = format!(
+            "CREATE TABLE u (x VARCHAR, y {sql_type}); COPY u FROM '$/a.csv';
+            INSERT INTO t SELECT count(*), NULL FROM u"
+        );
+        let file = format!("a,{first}\nb,{second}\n");
+        check(&[("a.csv", &file)], &script, Ok(&format!("{count} NULL")));
+    }
+}
+
+#[test]
 fn json_is_read_by_name() {
     let files = [
         ("a.json", r#"{"code": "2024-01-01T10:00:00.500", "id": 1}"#),

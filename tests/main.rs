@@ -123,6 +123,8 @@ mod store_writes;
 mod support;
 /// Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
+/// Fields of text files take the type of the column that they are assigned to or compared with.
+mod text_fields;
 /// Every kind of table is read and written in the session time zone.
 mod time_zones;
 /// Files that change, break or are truncated while they are read.
