@@ -80,18 +80,24 @@ fn every_function_has_a_condition() {
 #[test]
 fn patterns_mean_the_same_in_every_function() {
     let session = Engine::open().expect("an engine").session();
-    for (pattern, matching, other) in PATTERNS {
-        let values = format!("('{matching}', '{pattern}', 1), ('{other}', '{pattern}', 2)");
-        query(&session, &format!("CREATE OR REPLACE TABLE t AS FROM (VALUES {values}) v(s, p, n)"));
-        let (literal, constant) = (format!("'{pattern}'"), format!("('{pattern}' || '')"));
-        for given in [&literal, &constant, "p", "arrow_cast(p, 'Dictionary(Int32, Utf8)')"] {
-            let items = CONDITIONS.join(", ").replace("{p}", given);
-            let found = query(&session, &format!("SELECT {items} FROM t ORDER BY n"));
-            for (at, condition) in CONDITIONS.iter().enumerate() {
-                let found = [&found[0][at], &found[1][at]];
-                assert_eq!(found, ["true", "false"], "{condition} with {pattern} as {given}");
+    let check = |given: &str, cases: &[(&str, &str, &str)]| {
+        let values = cases.iter().map(|(pattern, matching, other)| {
+            format!("('{pattern}', '{matching}', true), ('{pattern}', '{other}', false)")
+        });
+        let values = values.collect::<Vec<_>>().join(", ");
+        let items = CONDITIONS.join(", ").replace("{p}", given);
+        let sql = format!("SELECT p, expected, {items} FROM (VALUES {values}) t(p, s, expected)");
+        for row in query(&session, &sql) {
+            for (found, condition) in row[2..].iter().zip(CONDITIONS) {
+                assert_eq!(*found, row[1], "{condition} with {} as {given}", row[0]);
             }
         }
+    };
+    check("p", PATTERNS);
+    check("arrow_cast(p, 'Dictionary(Int32, Utf8)')", PATTERNS);
+    for case in PATTERNS {
+        check(&format!("'{}'", case.0), &[*case]);
+        check(&format!("('{}' || '')", case.0), &[*case]);
     }
 }
 

@@ -212,6 +212,7 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         datetime::WITHIN_REACH => Some(datetime::within_reach()),
         shift_right::NAME => Some(shift_right::function()),
         math::decimal_product::NAME => Some(math::decimal_product::function()),
+        sum::NARROW_TOTAL => Some(sum::narrow_total()),
         strict::COMPLETE => Some(strict::complete()),
         sort_key::NAME => Some(sort_key::function()),
         cast::epoch_check::NAME => Some(cast::epoch_check::function()),

@@ -260,9 +260,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("mode(x [ORDER BY key])",
         "Returns the most frequent value; of several, the first in the order, or else the smallest.",
         "SELECT mode(x) FROM (VALUES (1), (2), (2)) t(x)")
-        .properties(&[PicksValue, Holistic, KeepsCanonicalNan])
+        .properties(&[PicksValue, ComparesArguments, Holistic, KeepsCanonicalNan])
         .macros(&[
-            "mode_from_above(x) AS array_element(approx_top_k(x, 1), 1)",
             "mode_in_order(x) AS swath_first_mode(array_agg(x) FILTER (WHERE x IS NOT NULL))",
         ]),
     function("percentile_cont(fraction) WITHIN GROUP (ORDER BY x)",
@@ -373,6 +372,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_first_mode").properties(&[PicksItem]),
     unlisted("swath_frame_quantile"),
     unlisted("swath_list_head").properties(&[OrderSensitive]),
+    unlisted("swath_narrow_total").properties(&[Property::HiddenInExplain]),
     unlisted("swath_quantile_disc").properties(&[PicksItem, SortsItems]),
     unlisted("swath_quantile_lower").properties(&[PicksItem, SortsItems]),
 ];

@@ -29,12 +29,13 @@ use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::utils::format_state_name;
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, Coercion, EmitTo, Expr, GroupsAccumulator,
-    Operator, ReversedUDAF, Signature, TypeSignature, TypeSignatureClass,
+    Operator, ReversedUDAF, ScalarUDF, Signature, TypeSignature, TypeSignatureClass,
 };
 
 use super::compensated_sum::{self, Statistic};
 use super::{few_groups, masked_rows, sum_wide};
 use crate::common::error::{Error, ErrorCode};
+use crate::functions::array_udf;
 use crate::functions::math::checked_arithmetic::checked;
 
 /// The precision of states: any sum of 2^63 numbers of 64 bits fits.
@@ -183,6 +184,18 @@ pub(crate) fn state_fields(name: &str, result: &DataType, is_distinct: bool) -> 
         Arc::new(Field::new(part("sum"), state, true)),
         Arc::new(Field::new(part("count"), DataType::UInt64, false)),
     ]
+}
+
+/// The name of [`narrow_total`].
+pub(crate) const NARROW_TOTAL: &str = "swath_narrow_total";
+
+/// Converts the total of a BIGINT sum that was computed in decimal parts.
+pub(crate) fn narrow_total() -> ScalarUDF {
+    array_udf(NARROW_TOTAL, vec![state_type(&DataType::Int64)], DataType::Int64, |arrays| {
+        let narrow = |total: i128| i64::try_from(total).or_else(|_| overflow(&DataType::Int64));
+        let totals = arrays[0].as_primitive::<Decimal128Type>();
+        Ok(Arc::new(totals.try_unary::<_, Int64Type, _>(narrow)?))
+    })
 }
 
 pub(crate) fn overflow<T>(result: &DataType) -> Result<T> {

@@ -162,7 +162,8 @@ impl Steps {
                 found if found.is_floating() || found.is_temporal() => return Ok(None),
                 // A part can be out of range although the total is not.
                 DataType::Int64 if !is_widened(given, input)? => {
-                    self.sum(sum_of(cast(given.clone(), DataType::Decimal128(19, 0))))
+                    let total = self.sum(sum_of(cast(given.clone(), DataType::Decimal128(19, 0))));
+                    sum::narrow_total().call(vec![total])
                 }
                 _ => self.sum(part()),
             },

@@ -56,16 +56,10 @@ impl Binder<'_> {
     /// A value that is NULL for the rows that a call with a wildcard skips. With DISTINCT, it is
     /// the row itself.
     pub(super) fn bind_counted_row(&self, call: &ast::Function, scope: &Scope<'_>) -> Result<Expr> {
-        let (columns, marker) = match table_argument(call) {
-            None => (scope.input.visible().collect(), None),
-            Some(table) => {
-                let columns = scope.input.columns_in(&name_parts(table));
-                let first =
-                    columns.first().ok_or_else(|| table_not_in_from(&written_name(table)))?;
-                let marker = find_marker(scope.input, first);
-                (columns, marker)
-            }
-        };
+        let Some(table) = table_argument(call) else { return Ok(lit(COUNT_STAR_EXPANSION)) };
+        let columns = scope.input.columns_in(&name_parts(table));
+        let first = columns.first().ok_or_else(|| table_not_in_from(&written_name(table)))?;
+        let marker = find_marker(scope.input, first);
         let is_distinct = matches!(&call.args, ast::FunctionArguments::List(list)
             if list.duplicate_treatment == Some(ast::DuplicateTreatment::Distinct));
         if !is_distinct {

@@ -136,10 +136,9 @@ pub(super) fn rewrite_ordered_set(function: &mut Function) {
         list.args.push(FunctionArg::Unnamed(FunctionArgExpr::Expr(ordered.expr.clone())));
         if ordered.options.asc == Some(false) {
             // The order decides between values that are equally frequent.
-            function.name = build::object_name("mode_from_above");
+            list.clauses.push(FunctionArgumentClause::OrderBy(vec![ordered.clone()]));
         }
         function.within_group.clear();
-        return;
     }
     if let ("mode", FunctionArguments::List(list)) = (name.as_str(), &function.args)
         && let ([_], [FunctionArgumentClause::OrderBy(_)]) = (&list.args[..], &list.clauses[..])

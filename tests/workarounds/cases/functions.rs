@@ -158,6 +158,15 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "regex_backslash",
+        files: &["src/optimizer/workarounds/regex_match_all.rs"],
+        defect: "A literal backslash in a regular expression becomes the escape character of LIKE.",
+        sql: r"SELECT regexp_like(s, 'a\\b') FROM (VALUES ('ab')) t(s)",
+        plain: Gives(Rows("true")),
+        right: Rows("false"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "grouped_corr_cancellation",
         files: &["src/functions/aggregate/statistical.rs"],
         defect: "Grouped `corr` uses plain sums of squares, which cancel when values are large \
