@@ -418,6 +418,18 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "expression_below_filter",
+        files: &["src/optimizer/workarounds/disabled_rules/projection_pushdown.rs"],
+        defect: "`ProjectionPushdown` computes an expression below a filter, where it fails on \
+                 rows that the filter removes.",
+        setup: &["CREATE TABLE t AS SELECT * FROM (VALUES (7, 0, 1), (7, 4, 2)) v(a, b, c)"],
+        options: &[("datafusion.execution.target_partitions", "1")],
+        sql: "SELECT b, a % b + c FROM t WHERE b <> 0",
+        plain: Gives(Error(&["Divide by zero"])),
+        right: Rows("4 5"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "dynamic_filter_deadlock",
         files: &["src/optimizer/passes.rs"],
         defect: "A `CollectLeft` hash join with a dynamic filter waits for all its partitions, \

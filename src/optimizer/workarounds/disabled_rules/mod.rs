@@ -24,23 +24,23 @@ pub(crate) fn where_wrong(rule: Rule) -> Rule {
         "aggregate_statistics" => Arc::new(GuardedRule {
             rule,
             is_wrong_for: aggregate_statistics::is_wrong_for,
-            prepare: Ok,
+            apply: apply_unchanged,
         }),
         // The name of `TopKAggregation`.
         "LimitAggregation" => Arc::new(GuardedRule {
             rule,
             is_wrong_for: topk_aggregation::is_wrong_for,
-            prepare: Ok,
+            apply: apply_unchanged,
         }),
         "LimitedDistinctAggregation" => Arc::new(GuardedRule {
             rule,
             is_wrong_for: limited_distinct::is_wrong_for,
-            prepare: Ok,
+            apply: apply_unchanged,
         }),
         "ProjectionPushdown" => Arc::new(GuardedRule {
             rule,
             is_wrong_for: projection_pushdown::is_wrong_for,
-            prepare: projection_pushdown::split_filter_projections,
+            apply: projection_pushdown::apply,
         }),
         _ => rule,
     }
@@ -50,7 +50,11 @@ pub(crate) fn where_wrong(rule: Rule) -> Rule {
 struct GuardedRule {
     rule: Rule,
     is_wrong_for: fn(&Plan) -> Result<bool>,
-    prepare: fn(Plan) -> Result<Plan>,
+    apply: fn(&Rule, Plan, &ConfigOptions) -> Result<Plan>,
+}
+
+fn apply_unchanged(rule: &Rule, plan: Plan, config: &ConfigOptions) -> Result<Plan> {
+    rule.optimize(plan, config)
 }
 
 impl PhysicalOptimizerRule for GuardedRule {
@@ -71,7 +75,7 @@ impl PhysicalOptimizerRule for GuardedRule {
             crate::optimizer::trace::record_rule("disabled_rules");
             Ok(plan)
         } else {
-            self.rule.optimize((self.prepare)(plan)?, config)
+            (self.apply)(&self.rule, plan, config)
         }
     }
 }

@@ -5,19 +5,26 @@
 //! projection, and other columns of the same names are read. So the rule is shown such a filter as
 //! two operators, which it merges again.
 //!
+//! It also computes expressions below a filter, where they fail on the rows that the filter is
+//! there to remove. Those projections stay where they are.
+//!
 //! It moves parts of the filter of a nested loop join into the inputs, even out of a lambda whose
 //! parameters they use, and does not renumber those parameters. It is skipped for such plans.
 
 use std::sync::Arc;
 
 use datafusion::common::Result;
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_expr::HigherOrderFunctionExpr;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use datafusion::physical_plan::joins::NestedLoopJoinExec;
-use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
+use datafusion::physical_plan::projection::{
+    ProjectionExec, ProjectionExpr, remove_unnecessary_projections,
+};
 
+use super::Rule;
 use crate::common::traverse::Traverse;
 use crate::optimizer::Plan;
 
@@ -33,8 +40,36 @@ pub(super) fn is_wrong_for(plan: &Plan) -> Result<bool> {
     })
 }
 
+/// Pushes projections down as `rule` does, but no computed expression below a filter.
+pub(super) fn apply(rule: &Rule, plan: Plan, config: &ConfigOptions) -> Result<Plan> {
+    let plan = split_filter_projections(plan)?;
+    let mut is_held_back = false;
+    let push_down = |node: Plan| -> Result<Transformed<Plan>> {
+        let pushed = remove_unnecessary_projections(Arc::clone(&node))?;
+        if pushed.data.is::<FilterExec>() && computes_expressions(&node) {
+            is_held_back = true;
+            return Ok(Transformed::no(node));
+        }
+        Ok(pushed)
+    };
+    let pushed = Arc::clone(&plan).transform_down(push_down).data()?;
+    // The rule has a step for nested loop joins, which cannot be called alone.
+    if !is_held_back && plan.exists(|node| Ok(node.is::<NestedLoopJoinExec>()))? {
+        return rule.optimize(plan, config);
+    }
+    Ok(pushed)
+}
+
+/// Whether a chain of projections at the top of a plan does more than select columns.
+fn computes_expressions(plan: &Plan) -> bool {
+    plan.downcast_ref::<ProjectionExec>().is_some_and(|projection| {
+        projection.expr().iter().any(|item| !item.expr.is::<Column>())
+            || computes_expressions(projection.input())
+    })
+}
+
 /// Moves the projection embedded in a filter above it, unless it selects a prefix of the input.
-pub(super) fn split_filter_projections(plan: Plan) -> Result<Plan> {
+fn split_filter_projections(plan: Plan) -> Result<Plan> {
     let split = |node: Plan| {
         let Some(filter) = node.downcast_ref::<FilterExec>() else {
             return Ok(Transformed::no(node));
