@@ -58,6 +58,8 @@ mod layers;
 mod library;
 /// COPY INTO.
 mod loading;
+/// JSON, UUID and ENUM values from every source, through every construct, and in JSON output.
+mod logical_types;
 /// Materialized views equal their queries, and read only what has changed.
 mod materialized_views;
 mod mock_store;

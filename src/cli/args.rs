@@ -81,6 +81,10 @@ pub(super) struct Args {
     #[arg(long)]
     pub(super) escape_formulas: bool,
 
+    /// In JSON output and exports, write values of type JSON as they are, not as strings
+    #[arg(long)]
+    pub(super) embed_json: bool,
+
     /// Print this string for NULL values
     #[arg(long, value_name = "TEXT")]
     pub(super) null: Option<String>,

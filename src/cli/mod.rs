@@ -204,6 +204,7 @@ fn run_cache_command(what: &str) -> Result<()> {
 fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     let mut builder = Engine::builder().credentials_from_env().whole_process();
     builder.has_fatal_notes = args.fatal_notes;
+    builder.embeds_json = args.embed_json;
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.
         builder = builder.trace_requests(|line| drop(writeln!(std::io::stderr(), "{line}")));

@@ -9,9 +9,11 @@ pub(crate) mod forward_scan;
 #[cfg(test)]
 pub(crate) mod generated_docs;
 pub(crate) mod hash_index;
+pub(crate) mod logical_type;
 #[cfg(test)]
 pub(crate) mod mutations;
 pub(crate) mod nested_types;
+pub(crate) mod nested_values;
 pub(crate) mod normalized_key;
 pub(crate) mod notes;
 pub(crate) mod parallel;

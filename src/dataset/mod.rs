@@ -16,6 +16,7 @@ mod inspect;
 mod layout_cache;
 mod limit;
 pub(crate) mod listing;
+pub(crate) mod logical_types;
 pub(crate) mod metadata_cache;
 mod null_columns;
 pub(crate) mod options;

@@ -10,6 +10,7 @@ use datafusion::arrow::datatypes::DataType;
 
 use super::subset::FileSubset;
 use crate::common::error::{Error, ErrorCode, Result, nearest};
+use crate::common::logical_type::{LogicalType, LogicalTypes};
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::units::unique_names;
 use crate::formats::csv::dialect::{Ragged, one_byte};
@@ -19,6 +20,9 @@ use crate::formats::{FileColumn, FormatOptions, InputFormat};
 
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;
+
+/// Reads the name of a type as SQL does.
+pub(crate) type ParseType<'a> = &'a dyn Fn(&str) -> Result<(DataType, Option<LogicalType>)>;
 
 /// The value of one option.
 #[derive(Debug, Clone, PartialEq)]
@@ -109,6 +113,10 @@ pub(crate) struct ReadOptions {
     pub types: BTreeMap<String, DataType>,
     /// Types that the user gave to the first columns, in their order.
     pub types_in_order: Vec<DataType>,
+    /// The logical types among `types`.
+    pub logical_types: BTreeMap<String, LogicalType>,
+    /// Those of `types_in_order`.
+    pub logical_types_in_order: LogicalTypes,
     /// Whether `types` may name columns that the files lack.
     pub allows_unused_types: bool,
     /// The columns that the statement assigns fields to or compares them with, by the lower-case name
@@ -337,7 +345,7 @@ impl ReadOptions {
         self.is_delta || self.as_of.is_some()
     }
 
-    /// Sets one option by name; `parse_type` reads a type's name as SQL does.
+    /// Sets one option by name.
     ///
     /// # Errors
     /// When there is no such option, or the value is of the wrong kind.
@@ -345,7 +353,7 @@ impl ReadOptions {
         &mut self,
         name: &str,
         value: &OptionValue,
-        parse_type: &dyn Fn(&str) -> Result<DataType>,
+        parse_type: ParseType<'_>,
     ) -> Result<()> {
         let lower = name.to_lowercase();
         let own = own_name(&lower);
@@ -440,8 +448,9 @@ impl ReadOptions {
             }
             "types" if matches!(value, OptionValue::List(_)) => {
                 let names = list(name, value)?;
-                self.types_in_order =
-                    names.iter().map(|name| parse_type(name)).collect::<Result<_>>()?;
+                let types =
+                    names.iter().map(|name| parse_type(name)).collect::<Result<Vec<_>>>()?;
+                (self.types_in_order, self.logical_types_in_order) = types.into_iter().unzip();
             }
             "types" | "columns" => {
                 let OptionValue::Map(pairs) = value else {
@@ -452,7 +461,8 @@ impl ReadOptions {
                     csv.names_without_header = Some(names.collect());
                 }
                 for (column, type_name) in pairs {
-                    self.types.insert(column.to_lowercase(), parse_type(type_name)?);
+                    let (data_type, logical_type) = parse_type(type_name)?;
+                    self.declare_type(column, data_type, logical_type);
                 }
             }
             "ignore_errors" if flag(name, value)? => csv.on_error = OnError::Reject,
@@ -543,8 +553,20 @@ impl ReadOptions {
             .hint("to set types by column name: types => {'price': 'DOUBLE'}"));
         }
         let names = unique_names(columns.iter().map(|column| column.name.clone()));
-        self.types.extend(names.iter().map(|name| name.to_lowercase()).zip(types));
+        let mut logical_types = std::mem::take(&mut self.logical_types_in_order).into_iter();
+        for (name, data_type) in names.iter().zip(types) {
+            self.declare_type(name, data_type, logical_types.next().flatten());
+        }
         Ok(())
+    }
+
+    fn declare_type(&mut self, name: &str, data_type: DataType, logical_type: Option<LogicalType>) {
+        let name = name.to_lowercase();
+        match logical_type {
+            Some(own) => self.logical_types.insert(name.clone(), own),
+            None => self.logical_types.remove(&name),
+        };
+        self.types.insert(name, data_type);
     }
 }
 

@@ -42,6 +42,8 @@ pub struct EngineBuilder {
     pub(super) reuse: bool,
     pub(super) max_scan_bytes: Option<u64>,
     pub(crate) has_fatal_notes: bool,
+    /// The default of `swath.embed_json`.
+    pub(crate) embeds_json: bool,
     pub(super) plain_plans: bool,
     pub(super) remote: Remote,
 }
@@ -245,7 +247,7 @@ impl EngineBuilder {
         let doc = OptionDoc::find(name)?;
         let value = OptionValue::parse(doc, value)?;
         // Types are read when there is a session that knows them.
-        ReadOptions::default().set(name, &value, &|_| Ok(DataType::Null))?;
+        ReadOptions::default().set(name, &value, &|_| Ok((DataType::Null, None)))?;
         self.csv_options.push((name.to_string(), value));
         Ok(self)
     }

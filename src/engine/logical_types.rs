@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::common::{DFSchema, Result};
 use datafusion::execution::SessionState;
@@ -11,6 +12,8 @@ use datafusion::logical_expr::Expr;
 use parking_lot::Mutex;
 
 use super::zoned_table::ZonedTable;
+use crate::dataset::logical_types::logical_types_of_files;
+use crate::output::{EMBEDDED_JSON, is_embedded_json};
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
 
 /// The logical types of tables in memory. They belong to a table, not to its name.
@@ -26,13 +29,12 @@ impl TableTypes {
         }
     }
 
+    /// The types that were set, or else those of the files that the table reads.
     pub(super) fn get(&self, table: &Arc<dyn TableProvider>) -> LogicalTypes {
-        let (table, tables) = (Arc::downgrade(ZonedTable::stored(table)), self.0.lock());
-        tables
-            .iter()
-            .find(|(known, _)| known.ptr_eq(&table))
-            .map(|(_, types)| types.clone())
-            .unwrap_or_default()
+        let table = ZonedTable::stored(table);
+        let wanted = Arc::downgrade(table);
+        let known = self.0.lock().iter().find(|(known, _)| known.ptr_eq(&wanted)).cloned();
+        known.map_or_else(|| logical_types_of_files(table.as_ref()), |(_, types)| types)
     }
 }
 
@@ -56,4 +58,24 @@ pub(super) fn convert_rows(
         }
     }
     Ok(())
+}
+
+/// The schema of a result whose JSON values the JSON writer embeds. It removes the marks of an
+/// earlier result, which DataFusion keeps on any cast of a column.
+pub(super) fn with_embedded_json(schema: &SchemaRef, types: &[Option<LogicalType>]) -> SchemaRef {
+    if types.iter().all(Option::is_none) && !schema.fields().iter().any(|it| is_embedded_json(it)) {
+        return Arc::clone(schema);
+    }
+    let fields = schema.fields().iter().enumerate().map(|(position, field)| {
+        let mut metadata = field.metadata().clone();
+        let paths = types.get(position).and_then(Option::as_ref).map(LogicalType::json_paths);
+        match paths.filter(|paths| !paths.is_empty()) {
+            Some(paths) => {
+                metadata.insert(EMBEDDED_JSON.into(), serde_json::json!(paths).to_string())
+            }
+            None => metadata.remove(EMBEDDED_JSON),
+        };
+        field.as_ref().clone().with_metadata(metadata)
+    });
+    Arc::new(Schema::new_with_metadata(fields.collect::<Vec<Field>>(), schema.metadata().clone()))
 }

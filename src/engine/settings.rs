@@ -32,6 +32,8 @@ pub(super) struct Settings {
     pub(super) default_order: DefaultOrder,
     /// Whether notes name the rules and the operators of each plan.
     pub(super) trace: bool,
+    /// Whether JSON output embeds JSON values instead of quoting them.
+    pub(super) embed_json: bool,
 }
 
 impl Default for Settings {
@@ -46,11 +48,12 @@ impl Default for Settings {
             engine_scan_bytes: None,
             default_order: DefaultOrder::default(),
             trace: false,
+            embed_json: false,
         }
     }
 }
 
-const NAMES: [&str; 9] = [
+const NAMES: [&str; 10] = [
     "swath.reuse",
     "swath.column_cache",
     "swath.frugal",
@@ -60,13 +63,20 @@ const NAMES: [&str; 9] = [
     "swath.default_order",
     "swath.default_null_order",
     "swath.trace",
+    "swath.embed_json",
 ];
 
 impl Settings {
     /// The settings of a new session.
     pub(super) fn new(engine: &Inner) -> Self {
         let (reuse, limit) = (engine.options.reuse, engine.options.max_scan_bytes);
-        Settings { reuse, max_scan_bytes: limit, engine_scan_bytes: limit, ..Settings::default() }
+        Settings {
+            reuse,
+            embed_json: engine.options.embeds_json,
+            max_scan_bytes: limit,
+            engine_scan_bytes: limit,
+            ..Settings::default()
+        }
     }
 }
 
@@ -96,7 +106,7 @@ impl ExtensionOptions for Settings {
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
         let fail = |error: Error| Err(DataFusionError::from(error));
         match (key, value.to_lowercase().as_str()) {
-            ("reuse" | "column_cache" | "frugal" | "repeatable" | "trace", text) => {
+            ("reuse" | "column_cache" | "frugal" | "repeatable" | "trace" | "embed_json", text) => {
                 let Some(is_on) = parse_switch(text) else {
                     return fail(
                         Error::sql(format!("swath.{key} must be on or off, got {value}"))
@@ -109,6 +119,7 @@ impl ExtensionOptions for Settings {
                     "frugal" => self.frugal = is_on,
                     "repeatable" => self.repeatable = is_on,
                     "trace" => self.trace = is_on,
+                    "embed_json" => self.embed_json = is_on,
                     _ => self.column_cache = is_on,
                 }
             }
@@ -167,12 +178,16 @@ impl ExtensionOptions for Settings {
             "Direction of a sort key without ASC or DESC",
             "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
             "Add notes that name the optimizer rules that changed a plan, and its operators",
+            "In JSON output and exports, write values of type JSON as they are, not as strings",
         ];
         let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
         let direction = if self.default_order.is_descending { "desc" } else { "asc" };
         let order = [direction, self.default_order.nulls.name()].map(String::from);
         let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
-        let entries = NAMES.into_iter().zip(values.chain([switch(self.trace)])).zip(descriptions);
+        let entries = NAMES
+            .into_iter()
+            .zip(values.chain([self.trace, self.embed_json].map(switch)))
+            .zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {
                 key: key.to_string(),

@@ -197,7 +197,10 @@ pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) 
     } else if let ("json_get" | "json_get_array", [document, ..]) = (name, &mut *args) {
         strict::reject_truncated(document, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {
-        *index = cast_to_bigint_if(std::mem::take(index), schema, is_integer_decimal);
+        let is_index = |own: &DataType| {
+            is_integer_decimal(own) || own.is_integer() && own.primitive_width() != Some(8)
+        };
+        *index = cast_to_bigint_if(std::mem::take(index), schema, is_index);
     }
 }
 

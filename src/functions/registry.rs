@@ -75,7 +75,7 @@ pub(crate) enum Property {
     ListsArguments,
     /// Returns a list of items from several lists.
     CombinesLists,
-    /// Its result depends on the sort order of the items of a list.
+    /// Its result depends on the sort order of the items of a list, or of the keys that it collects.
     SortsItems,
     /// Builds a list or a struct from its arguments.
     Constructor,

@@ -93,6 +93,8 @@ pub(crate) struct FileOptions {
     pub null_text: String,
     /// Whether CSV keeps spreadsheets from taking strings for formulas.
     pub escapes_formulas: bool,
+    /// Whether COPY embeds JSON values in JSON, if the statement says so itself.
+    pub embeds_json: Option<bool>,
     /// The threads that may encode rows; 0 means only the calling thread.
     pub thread_count: usize,
 }
@@ -396,8 +398,10 @@ impl OutputFormat {
                 };
                 Box::new(CsvWriter::new(out, delimiter, schema, &options)?)
             }
-            OutputFormat::Json => Box::new(JsonWriter::new(out, true, table.thread_count)),
-            OutputFormat::Jsonl => Box::new(JsonWriter::new(out, false, table.thread_count)),
+            OutputFormat::Json => Box::new(JsonWriter::new(out, schema, true, table.thread_count)),
+            OutputFormat::Jsonl => {
+                Box::new(JsonWriter::new(out, schema, false, table.thread_count))
+            }
             OutputFormat::Markdown => Box::new(MarkdownWriter::new(out, schema, table.null())?),
             OutputFormat::Line => Box::new(LineWriter::new(out, schema, table.null())),
             OutputFormat::Html => Box::new(HtmlWriter::new(out, schema, table.null())?),

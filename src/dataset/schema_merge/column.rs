@@ -114,6 +114,7 @@ impl Column {
         if let Some(counterpart) = options.counterparts.get(&lower) {
             self.adapt_to(counterpart, &mut spec);
         }
+        spec.conversion.logical_type = options.logical_types.get(&lower).cloned().map(Box::new);
         self.notes(notes).report_thousands_periods(&spec);
         self.notes(notes).report_text_formulas(&spec);
         if csv.all_varchar && spec.data_type == DataType::Utf8View {

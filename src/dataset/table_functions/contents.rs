@@ -39,7 +39,7 @@ const VALUE_LEN_MAX_BYTES: u64 = i32::MAX as u64;
 
 /// What the rows hold.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Content {
+pub(in crate::dataset) enum Content {
     /// One file as a string.
     Text,
     /// One file as bytes.
@@ -49,7 +49,7 @@ pub(super) enum Content {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct ContentTable {
+pub(in crate::dataset) struct ContentTable {
     pub content: Content,
     pub files: Arc<[Arc<SourceFile>]>,
     /// Whether JSON values have a `filename` column.

@@ -2,7 +2,7 @@
 //! table: `check`, `files`, `sniff`, `read_text` and others.
 
 pub(crate) mod check;
-mod contents;
+pub(super) mod contents;
 pub(crate) mod files;
 mod json_objects;
 pub(crate) mod listed;

@@ -25,6 +25,7 @@ use crate::sql::binder::tables::{self, Source};
 use crate::sql::error_span::StatementCasts;
 use crate::sql::macros::Macros;
 use crate::sql::statement::copy_from;
+use crate::sql::types::logical::LogicalType;
 use crate::sql::types::type_names;
 use crate::sql::{complexity_limits, desugar, macros};
 
@@ -186,22 +187,25 @@ impl<'a> Resolver<'a> {
                 has_search_path: !self.catalog.search_path().is_empty(),
                 rejecting: &|locations| self.opener.reject_options(locations),
                 defaults: &engine.options.csv_options,
-                parse_type: &|text| self.parse_type(text),
+                parse_type: &|text| self.parse_type(text, &self.catalog.macros()),
                 next_id: &mut || engine.next_id.fetch_add(1, Ordering::Relaxed),
             },
         )
     }
 
-    /// Parses the name of a SQL type.
-    fn parse_type(&self, text: &str) -> Result<DataType> {
+    /// Parses the name of a SQL type, which may be one that `named` defines.
+    fn parse_type(&self, text: &str, named: &Macros) -> Result<(DataType, Option<LogicalType>)> {
         let unknown = || {
             Error::sql(format!("type `{text}` does not exist"))
                 .with_code(ErrorCode::UndefinedObject)
                 .hint("valid types include BIGINT, DOUBLE, DECIMAL(10,2), VARCHAR, DATE, TIMESTAMP")
         };
         let state = self.catalog.context().state();
-        let data_type = type_names::parse_type(text, &state).ok_or_else(unknown)?;
-        Ok(crate::formats::parquet::viewed(&data_type))
+        let expand = |cast: &mut SqlStatement| macros::expand_types(cast, named);
+        let sql_type = type_names::parse_sql_type(text, &state, expand).ok_or_else(unknown)?;
+        let logical_type = LogicalType::from_sql(&sql_type);
+        let data_type = type_names::plan_type(sql_type, &state).map_err(|_| unknown())?;
+        Ok((crate::formats::parquet::viewed(&data_type), logical_type))
     }
 }
 
@@ -240,7 +244,7 @@ impl Planner<'_> {
             complexity_limits::check_copies(sql, self.executor.runtime.settings().planning_limit)?;
         }
         self.inputs.casts = StatementCasts::of(statement, &request.statement.text, |name| {
-            self.resolver().parse_type(name)
+            Ok(self.resolver().parse_type(name, &Macros::default())?.0)
         });
         Ok(())
     }

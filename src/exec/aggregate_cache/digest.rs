@@ -28,7 +28,7 @@ const RESULTS_VERSION: u32 = 8;
 
 /// The settings that change only how fast a statement runs, or whether it may run. The defaults of
 /// some follow from the number of threads and the memory limit.
-const SETTINGS_IGNORED: [&str; 12] = [
+const SETTINGS_IGNORED: [&str; 13] = [
     "datafusion.execution.batch_size",
     "datafusion.execution.planning_concurrency",
     "datafusion.execution.sort_spill_reservation_bytes",
@@ -36,6 +36,7 @@ const SETTINGS_IGNORED: [&str; 12] = [
     "datafusion.optimizer.hash_join_single_partition_threshold",
     "datafusion.optimizer.hash_join_single_partition_threshold_rows",
     "swath.column_cache",
+    "swath.embed_json",
     "swath.frugal",
     "swath.max_scan_bytes",
     "swath.planning_limit",

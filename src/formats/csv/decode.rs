@@ -4,6 +4,7 @@
 //! both. Its fast paths must accept the same values as `formats::text::parse`.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
@@ -18,6 +19,7 @@ use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::TextBuilder;
 use super::tokenizer::Field;
+use crate::common::logical_type::LogicalType;
 use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::local_to_utc;
 use crate::common::units::quote_literal;
@@ -88,6 +90,19 @@ impl ColumnSpec {
         self.assigned_type.as_ref() == Some(&self.data_type)
     }
 
+    /// The name of the type in messages about values that do not fit.
+    pub(crate) fn type_name(&self) -> String {
+        if self.labels().is_some() { "ENUM".to_string() } else { sql_type_name(&self.data_type) }
+    }
+
+    /// The values that the column accepts, if it is declared as an ENUM.
+    fn labels(&self) -> Option<&[String]> {
+        let LogicalType::Enum(labels) = self.conversion.logical_type.as_deref()? else {
+            return None;
+        };
+        Some(labels.as_slice())
+    }
+
     /// The calls of a table function that read a value which does not fit the type.
     pub(crate) fn mismatch_hints(
         &self,
@@ -117,6 +132,9 @@ impl ColumnSpec {
             && self.conversion == Conversion::default();
         if !is_usual && self.data_type != DataType::Utf8View {
             name += &format!("\n{:?} {} {:?}", self.order, self.guessed, self.conversion);
+        }
+        if let Some(labels) = self.labels() {
+            name += &format!("\n{labels:?}");
         }
         if let Some(zone) = self.local_zone() {
             name += &format!("\n{zone}");
@@ -162,6 +180,7 @@ pub(crate) struct ColumnBuilder {
     /// Whether values need more than being read as their type.
     has_rules: bool,
     local_zone: Option<Zone>,
+    labels: Option<HashSet<Vec<u8>>>,
 }
 
 enum Values {
@@ -216,8 +235,14 @@ impl ColumnBuilder {
         );
         let has_null_words = spec.null_words.as_ref().is_some_and(|words| !words.is_empty());
         let is_cast_later = spec.assigned_type.is_some() && !spec.rounds_values();
-        let has_rules =
-            has_null_words || spec.notation.adorns_numbers() || is_narrow || is_cast_later;
+        let labels: Option<HashSet<Vec<u8>>> = spec
+            .labels()
+            .map(|labels| labels.iter().map(|label| label.as_bytes().to_vec()).collect());
+        let has_rules = labels.is_some()
+            || has_null_words
+            || spec.notation.adorns_numbers()
+            || is_narrow
+            || is_cast_later;
         let local_zone = spec.local_zone().and_then(|zone| zone.parse().ok());
         ColumnBuilder {
             spec,
@@ -229,6 +254,7 @@ impl ColumnBuilder {
             respelled_seen: None,
             has_rules,
             local_zone,
+            labels,
         }
     }
 
@@ -402,6 +428,9 @@ impl ColumnBuilder {
             }
             let first = || (0, String::from_utf8_lossy(text).into_owned());
             self.respelled_seen.get_or_insert_with(first).0 += 1;
+        }
+        if self.labels.as_ref().is_some_and(|labels| !labels.contains(text)) {
+            return Err(Misread::NotOfType);
         }
         let is_pushed = match self.spec.assigned_type {
             Some(_) => self.push_assigned(text),

@@ -21,7 +21,6 @@ use super::workbook::Workbook;
 use super::{SheetLayout, merged};
 use crate::common::error::{Detail, Error, ErrorCode, Place, Result, TypeMismatch};
 use crate::common::notes::{Counts, NoteKind, Notes};
-use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::csv::reader::shorten;
@@ -240,7 +239,7 @@ impl Decoder {
     /// Reports the values that were read as NULL, rounded or read without their leading zeros.
     fn report(&mut self, sheet: &Sheet, notes: &Notes) {
         let (file, spec) = (&sheet.file_name, self.text.spec().clone());
-        let (name, type_name) = (&spec.name, sql_type_name(&spec.data_type));
+        let (name, type_name) = (&spec.name, spec.type_name());
         if let Some((count, word)) = self.text.null_words_seen.take() {
             let subject = format!("treated '{word}' and similar values as NULL");
             notes.tally(NoteKind::NullWord, &subject, count, || format!("{file}, `{name}`"));
@@ -287,7 +286,7 @@ impl InvalidCell<'_> {
     /// Fails, or counts the cell in a note, as `on_error` specifies.
     fn report(&self, on_error: OnError, request: &ReadRequest) -> Result<()> {
         let (file, name) = (&self.sheet.file_name, &self.spec.name);
-        let expected = sql_type_name(&self.spec.data_type);
+        let expected = self.spec.type_name();
         match on_error {
             OnError::Error => return Err(self.to_error(request.dataset)),
             OnError::Null => {
@@ -313,7 +312,7 @@ impl InvalidCell<'_> {
 
     fn to_error(&self, dataset: u64) -> Error {
         let (spec, text) = (self.spec, self.sheet.strings.text(&self.cell));
-        let (name, wanted) = (&spec.name, sql_type_name(&spec.data_type));
+        let (name, wanted) = (&spec.name, spec.type_name());
         let is_date = matches!(spec.data_type, DataType::Date32 | DataType::Timestamp(..));
         let formats = format_options(text)
             .filter(|_| is_date && !spec.guessed && self.cell.kind != Kind::Date);

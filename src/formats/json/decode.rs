@@ -1,7 +1,8 @@
 //! JSON decoding: appends the values of tokenized records to Arrow builders.
 //!
 //! Scalars are parsed by the column builders of CSV, so both formats accept the same values.
-//! Objects and arrays in a VARCHAR column are kept as JSON strings.
+//! Objects and arrays in a VARCHAR column are kept as JSON strings. In a column that is declared as
+//! JSON, strings keep their quotes too.
 //!
 //! Invariant: every call appends exactly one value, which is NULL for a value of the wrong type.
 
@@ -12,6 +13,7 @@ use datafusion::arrow::array::{ArrayRef, ListArray, NullBufferBuilder, StructArr
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::arrow::error::ArrowError;
+use serde::de::IgnoredAny;
 
 use super::events::{Event, Events};
 use super::keys::KeyIndex;
@@ -19,6 +21,7 @@ use super::records::Records;
 use super::tokenizer::{Kind, Value};
 use super::unescape::Unescaper;
 use super::{is_null_word, json_notation};
+use crate::common::logical_type::LogicalType;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
 use crate::formats::text::parse::Conversion;
 
@@ -65,29 +68,35 @@ pub(super) struct Decoder {
 
 enum Values {
     Scalar(Box<ColumnBuilder>),
+    Json(Box<ColumnBuilder>),
     List { field: FieldRef, items: Box<Decoder>, offsets: Vec<i32>, nulls: NullBufferBuilder },
     Struct { fields: Fields, members: Box<ObjectDecoder>, nulls: NullBufferBuilder },
 }
 
 impl Decoder {
     pub(super) fn new(spec: &ColumnSpec, basis: Basis) -> Self {
-        let child = |name: String, data_type: &DataType| {
+        let logical_type = spec.conversion.logical_type.as_deref();
+        let child = |name: String, data_type: &DataType, logical_type: Option<LogicalType>| {
             let notation = json_notation(&spec.notation);
             let (data_type, order) = (data_type.clone(), notation.order_of(data_type));
-            Decoder::new(&ColumnSpec { name, data_type, order, notation, ..spec.clone() }, basis)
+            let mut spec = ColumnSpec { name, data_type, order, notation, ..spec.clone() };
+            spec.conversion.logical_type = logical_type.map(Box::new);
+            Decoder::new(&spec, basis)
         };
         let (path, nulls) = (Arc::<str>::from(spec.name.as_str()), NullBufferBuilder::new(0));
         let values = match &spec.data_type {
             DataType::List(field)
             | DataType::LargeList(field)
             | DataType::FixedSizeList(field, _) => {
-                let items = Box::new(child(format!("{path}[]"), field.data_type()));
+                let item_type = logical_type.cloned().and_then(LogicalType::into_item);
+                let items = Box::new(child(format!("{path}[]"), field.data_type(), item_type));
                 Values::List { field: Arc::clone(field), items, offsets: vec![0], nulls }
             }
             DataType::Struct(fields) => {
                 let mut members = ObjectDecoder::new(Some(Arc::clone(&path)), basis);
                 for field in fields {
-                    let decoder = child(format!("{path}.{}", field.name()), field.data_type());
+                    let own = logical_type.and_then(|row| row.field(field.name())).cloned();
+                    let decoder = child(format!("{path}.{}", field.name()), field.data_type(), own);
                     members.add(field.name(), true, decoder);
                 }
                 Values::Struct { fields: fields.clone(), members: Box::new(members), nulls }
@@ -99,7 +108,11 @@ impl Decoder {
                     spec.notation = json_notation(&spec.notation);
                     spec.conversion = Conversion::default();
                 }
-                Values::Scalar(Box::new(ColumnBuilder::new(spec)))
+                let builder = Box::new(ColumnBuilder::new(spec));
+                match logical_type {
+                    Some(LogicalType::Json) => Values::Json(builder),
+                    _ => Values::Scalar(builder),
+                }
             }
         };
         let null_words = spec.null_words.clone().unwrap_or_default();
@@ -135,6 +148,17 @@ impl Decoder {
                 let is_pushed = builder.push(text, true).is_ok();
                 if kind != Kind::String || context.unescaper.has_replaced {
                     self.count_conversion(value, records, context);
+                }
+                is_pushed
+            }
+            Values::Json(builder) => {
+                let is_quoted = kind == Kind::String && is_quoted_json(text);
+                let json = if is_quoted { text } else { value.json() };
+                let is_pushed = builder.push(json, true).is_ok();
+                context.unescaper.has_replaced = false;
+                if is_quoted {
+                    let line = || records.line_in_record(value.offset());
+                    context.events.count(Event::QuotedJson, &self.path, line);
                 }
                 is_pushed
             }
@@ -201,7 +225,7 @@ impl Decoder {
 
     pub(super) fn push_null(&mut self) {
         match &mut self.values {
-            Values::Scalar(builder) => builder.push_null(),
+            Values::Scalar(builder) | Values::Json(builder) => builder.push_null(),
             Values::List { offsets, nulls, .. } => {
                 offsets.push(offsets[offsets.len() - 1]);
                 nulls.append_null();
@@ -216,7 +240,7 @@ impl Decoder {
     /// The array of the values since the last call.
     pub(super) fn finish(&mut self, events: &mut Events) -> Result<ArrayRef, ArrowError> {
         match &mut self.values {
-            Values::Scalar(builder) => {
+            Values::Scalar(builder) | Values::Json(builder) => {
                 events.count_rounded(&self.path, std::mem::take(&mut builder.rounded_count));
                 builder.finish()
             }
@@ -234,6 +258,13 @@ impl Decoder {
             }
         }
     }
+}
+
+/// Whether the content of a string is a JSON object, array or string. Exports write JSON values in
+/// that form unless they embed them, and must read back as the same values.
+fn is_quoted_json(text: &[u8]) -> bool {
+    matches!(text.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'))
+        && serde_json::from_slice::<IgnoredAny>(text).is_ok()
 }
 
 /// What is done with the value of a key.

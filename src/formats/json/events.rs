@@ -21,6 +21,7 @@ pub(super) enum Event {
     NestedAsString,
     ScalarAsString,
     UnpairedSurrogate,
+    QuotedJson,
 }
 
 /// The events since the last report.
@@ -98,6 +99,10 @@ impl Events {
                         "`{path}` is VARCHAR in the sampled objects, so its numbers and booleans \
                          are read as strings; {SAMPLE_HINT}"
                     ),
+                ),
+                Event::QuotedJson => (
+                    NoteKind::Layout,
+                    format!("`{path}` has strings that contain JSON; read their content as JSON"),
                 ),
                 Event::UnpairedSurrogate => (
                     NoteKind::Encoding,

@@ -245,7 +245,10 @@ impl ErrorPolicy {
         let spec = &self.specs[column_idx];
         for mismatch in std::mem::take(&mut context.mismatches) {
             let value = column_value.at(mismatch.value);
-            let expected = short_type_name(&mismatch.expected);
+            // The only strings that can be invalid are those of an ENUM.
+            let is_enum = mismatch.expected.is_string() && spec.conversion.logical_type.is_some();
+            let expected =
+                if is_enum { "ENUM".into() } else { short_type_name(&mismatch.expected) };
             if self.on_error == OnError::Null {
                 let path = &mismatch.path;
                 let subject = format!("treated invalid {expected} values in `{path}` as NULL");

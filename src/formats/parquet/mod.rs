@@ -23,6 +23,7 @@ mod thrift;
 pub(crate) mod uuid;
 mod validate_metadata;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -41,6 +42,7 @@ use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::logical_type::LogicalType;
 pub(crate) use diagnose::InFlight;
 pub(crate) use range_index::RangeIndex;
 pub(crate) use reader::{ParquetReaderFactory, Reader, source};
@@ -143,6 +145,11 @@ impl fmt::Debug for ParquetLayout {
 }
 
 impl ParquetLayout {
+    /// The logical types that the file records, by column name.
+    pub(crate) fn logical_types(&self) -> &BTreeMap<String, LogicalType> {
+        &self.types.logical_types
+    }
+
     /// Rows in the file, without those that a table has deleted.
     pub fn row_count(&self) -> u64 {
         let stored = u64::try_from(self.metadata.file_metadata().num_rows()).unwrap_or(0);

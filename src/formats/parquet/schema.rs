@@ -19,12 +19,16 @@ use parquet::arrow::{ARROW_SCHEMA_META_KEY, encode_arrow_schema, parquet_to_arro
 use parquet::basic::{ConvertedType, LogicalType, Type as PhysicalType};
 use parquet::errors::Result;
 use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData, ParquetMetaDataBuilder};
-use parquet::schema::types::{ColumnDescriptor, SchemaDescPtr, SchemaDescriptor, Type, TypePtr};
+use parquet::schema::types::{
+    ColumnDescPtr, ColumnDescriptor, SchemaDescPtr, SchemaDescriptor, Type, TypePtr,
+};
 
 use super::arrow_hint::{ArrowHint, HintedType};
 use super::raw_types::{RawType, decoded_type, map_leaves};
 use super::table_view::rebuild;
 use super::{int96, viewed};
+use crate::common::logical_type;
+use crate::formats::convert::list_item;
 
 const DECIMAL_LEN_MAX_BYTES: i32 = 32;
 
@@ -33,6 +37,8 @@ pub(super) struct FileSchema {
     pub(super) arrow: SchemaRef,
     /// For each column that cannot be read, the name of the type in it that is not supported.
     pub(super) unsupported: BTreeMap<String, String>,
+    /// The columns that are UUIDs or contain JSON.
+    pub(super) logical_types: BTreeMap<String, logical_type::LogicalType>,
     /// Whether the footer has an Arrow schema that is invalid or does not match the columns.
     pub(super) has_unusable_hint: bool,
     /// The leaf columns that may have nanoseconds which reading drops.
@@ -94,7 +100,13 @@ impl FileSchema {
             .filter_map(|column| Some((column.name().to_string(), unsupported_type(column)?)));
         let is_replaced = is_stripped.contains(&true)
             || hint.map(|hint| hint.encoded.as_str()) != stored_hint(file);
+        let mut leaves = stored.columns().iter();
+        let logical_types = arrow.fields().iter().filter_map(|field| {
+            let own = annotated_type(field.data_type(), &mut leaves)?;
+            Some((field.name().clone(), own))
+        });
         Ok(FileSchema {
+            logical_types: logical_types.collect(),
             unsupported: unsupported.collect(),
             has_unusable_hint: hint.is_none() && stored_hint(file).is_some(),
             truncated_leaves: int96::truncated_leaves(file, &arrow),
@@ -157,6 +169,38 @@ fn raw_type(column: &ColumnDescriptor, hinted: Option<HintedType>) -> Option<Raw
     };
     let is_bytes = column.physical_type() == PhysicalType::FIXED_LEN_BYTE_ARRAY;
     (is_bytes && column.type_length() == raw.len_bytes()).then_some(raw)
+}
+
+/// The logical type that the annotations of a column give it. Takes its leaves from `leaves`.
+fn annotated_type(
+    data_type: &DataType,
+    leaves: &mut std::slice::Iter<'_, ColumnDescPtr>,
+) -> Option<logical_type::LogicalType> {
+    use logical_type::LogicalType as Own;
+    match data_type {
+        DataType::Struct(fields) => Own::new_struct(
+            fields.iter().map(|field| (field.name(), annotated_type(field.data_type(), leaves))),
+        ),
+        DataType::Map(entries, _) => {
+            let DataType::Struct(fields) = entries.data_type() else { return None };
+            let key = annotated_type(fields.first()?.data_type(), leaves);
+            Own::new_map(key, annotated_type(fields.get(1)?.data_type(), leaves))
+        }
+        _ if let Some(item) = list_item(data_type) => {
+            annotated_type(item.data_type(), leaves).map(Own::into_list)
+        }
+        _ => {
+            let leaf = leaves.next()?;
+            let is_uuid =
+                leaf.self_type().get_basic_info().logical_type_ref() == Some(&LogicalType::Uuid);
+            // A UUID within a nested value is read as a BLOB.
+            if is_uuid && leaf.path().parts().len() == 1 && leaf.max_rep_level() == 0 {
+                return Some(Own::Uuid);
+            }
+            (leaf.converted_type() == ConvertedType::JSON && data_type.is_string())
+                .then_some(Own::Json)
+        }
+    }
 }
 
 /// The name of the first type within a node that cannot be read.

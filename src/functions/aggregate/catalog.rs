@@ -197,7 +197,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns a map from each distinct value, or from the inclusive upper bound of each bin, \
          to its count.",
         "SELECT histogram(x), histogram(x, [2, 10]) FROM (VALUES (1), (2), (4), (9)) t(x)")
-        .properties(&[Holistic])
+        .properties(&[Holistic, SortsItems])
         .macros(&[
             "histogram(x, bins) AS swath_all_bins(histogram(swath_upper_bin(x, bins)), bins)",
         ]),

@@ -1,19 +1,17 @@
 //! Conversions of ENUM values, which are strings. A sort key is the zero-padded position of a label.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, StringViewArray, StructArray, UInt64Array, make_array,
-};
-use datafusion::arrow::compute::{cast, is_null, nullif, take};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray};
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{Result, internal_err};
+use datafusion::common::Result;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility, lit,
 };
 
 use crate::common::error::{Error, ErrorCode};
+use crate::common::nested_values::map_values_at;
 use crate::common::units::quote_literal;
 
 /// How many labels an error lists.
@@ -44,27 +42,7 @@ impl EnumConversion {
         })
     }
 
-    fn convert(self, values: &ArrayRef, path: &[String], labels: &[&str]) -> Result<ArrayRef> {
-        if let (Some(rows), [name, rest @ ..]) = (values.as_struct_opt(), path) {
-            let (fields, mut columns, nulls) = rows.clone().into_parts();
-            let Some((position, _)) = fields.find(name) else {
-                return internal_err!("the struct has no field {name}");
-            };
-            // The fields of a NULL struct may hold any string.
-            let column = nullif(&columns[position], &is_null(rows)?)?;
-            columns[position] = self.convert(&column, rest, labels)?;
-            return Ok(Arc::new(StructArray::try_new(fields, columns, nulls)?));
-        }
-        if values.data_type().is_list() || values.as_map_opt().is_some() {
-            // Filtered and sliced lists may hold items that no row has.
-            let rows = UInt64Array::from_iter_values(0..values.len() as u64);
-            let lists = take(values, &rows, None)?.to_data();
-            let items = self.convert(&make_array(lists.child_data()[0].clone()), path, labels)?;
-            return Ok(make_array(lists.into_builder().child_data(vec![items.to_data()]).build()?));
-        }
-        if values.data_type().is_null() {
-            return Ok(Arc::clone(values));
-        }
+    fn convert(self, values: &ArrayRef, labels: &[&str]) -> Result<ArrayRef> {
         let width = labels.len().to_string().len();
         let keys: Vec<String> =
             (0..labels.len()).map(|position| format!("{position:0width$}")).collect();
@@ -132,6 +110,8 @@ impl ScalarUDFImpl for ConvertEnum {
         let path: Vec<String> =
             strings.next().and_then(|path| serde_json::from_str(path).ok()).unwrap_or_default();
         let values = args.args[0].to_array(args.number_rows)?;
-        self.conversion.convert(&values, &path, &Vec::from_iter(strings)).map(ColumnarValue::Array)
+        let labels = Vec::from_iter(strings);
+        map_values_at(&values, &path, &|leaves| self.conversion.convert(leaves, &labels))
+            .map(ColumnarValue::Array)
     }
 }

@@ -1,9 +1,13 @@
 //! Validating casts to JSON and UUID. Both types are stored as VARCHAR, so `x::JSON` and `x::UUID`
 //! become calls that check the string.
+//!
+//! A second argument is a path, as a JSON array. The call then converts the strings at that path
+//! within a value, and keeps its Arrow type.
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, StringViewArray};
+use datafusion::arrow::array::{Array, ArrayRef, StringViewArray};
+use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::common::cast::as_string_view_array;
@@ -15,17 +19,35 @@ use uuid::Uuid;
 
 use super::nested_to_string;
 use crate::common::error::{Detail, Error, ErrorCode};
+use crate::common::nested_values::map_values_at;
 use crate::functions::errors::quote_value;
 use crate::functions::json::scan;
 
-/// The functions that casts to these kinds call, with and without TRY.
+pub(crate) const UUID: &str = "swath_uuid";
+pub(crate) const TRY_UUID: &str = "swath_try_uuid";
+/// Keeps the strings that are not UUIDs.
+pub(crate) const NORMALIZE_UUID: &str = "swath_normalize_uuid";
+
+/// The functions that conversions to these types call.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
-    [Kind::Json, Kind::Uuid].into_iter().flat_map(|kind| {
-        [false, true].map(|is_try| {
-            let signature = Signature::any(1, Volatility::Immutable);
-            ScalarUDF::new_from_impl(ValidatingCast { kind, is_try, signature })
-        })
+    let all = [
+        ("swath_json", Kind::Json, OnInvalid::Fail),
+        ("swath_try_json", Kind::Json, OnInvalid::Null),
+        (UUID, Kind::Uuid, OnInvalid::Fail),
+        (TRY_UUID, Kind::Uuid, OnInvalid::Null),
+        (NORMALIZE_UUID, Kind::Uuid, OnInvalid::Keep),
+    ];
+    all.into_iter().map(|(name, kind, on_invalid)| {
+        let signature = Signature::variadic_any(Volatility::Immutable);
+        ScalarUDF::new_from_impl(ValidatingCast { name, kind, on_invalid, signature })
     })
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+enum OnInvalid {
+    Fail,
+    Null,
+    Keep,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -59,45 +81,26 @@ impl Kind {
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct ValidatingCast {
+    name: &'static str,
     kind: Kind,
-    is_try: bool,
+    on_invalid: OnInvalid,
     signature: Signature,
 }
 
-impl ScalarUDFImpl for ValidatingCast {
-    fn name(&self) -> &str {
-        match (self.kind, self.is_try) {
-            (Kind::Json, false) => "swath_json",
-            (Kind::Json, true) => "swath_try_json",
-            (Kind::Uuid, false) => "swath_uuid",
-            (Kind::Uuid, true) => "swath_try_uuid",
-        }
-    }
-
-    fn signature(&self) -> &Signature {
-        &self.signature
-    }
-
-    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
-        Ok(DataType::Utf8View)
-    }
-
-    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let given = args.args[0].data_type();
-        if !given.is_string() && !given.is_null() && self.kind == Kind::Json {
-            return nested_to_string::to_json().invoke_with_args(args);
-        }
-        let texts = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
-        let texts = as_string_view_array(&texts)?;
+impl ValidatingCast {
+    fn convert(&self, strings: &ArrayRef) -> Result<ArrayRef> {
+        let texts = as_string_view_array(strings)?;
         if self.kind == Kind::Json && texts.iter().flatten().all(scan::accepts) {
-            return Ok(ColumnarValue::Array(Arc::new(texts.clone())));
+            return Ok(Arc::clone(strings));
         }
         let mut written = Vec::with_capacity(texts.len());
         for text in texts {
-            written.push(match text.map(|text| self.kind.written(text)).transpose() {
-                Ok(text) => text,
-                Err(_) if self.is_try => None,
-                Err(message) => {
+            let converted = text.map(|text| self.kind.written(text)).transpose();
+            written.push(match (converted, self.on_invalid) {
+                (Ok(text), _) => text,
+                (Err(_), OnInvalid::Null) => None,
+                (Err(_), OnInvalid::Keep) => text.map(str::to_string),
+                (Err(message), OnInvalid::Fail) => {
                     let target = self.kind.sql_name();
                     return Err(Error::data(message)
                         .with_code(ErrorCode::InvalidTextRepresentation)
@@ -107,7 +110,40 @@ impl ScalarUDFImpl for ValidatingCast {
                 }
             });
         }
-        Ok(ColumnarValue::Array(Arc::new(StringViewArray::from(written))))
+        Ok(Arc::new(StringViewArray::from(written)))
+    }
+}
+
+impl ScalarUDFImpl for ValidatingCast {
+    fn name(&self) -> &str {
+        self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        Ok(if let [value, _] = types { value.clone() } else { DataType::Utf8View })
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        if let [values, ColumnarValue::Scalar(path)] = &args.args[..] {
+            let path = path.try_as_str().flatten().unwrap_or_default();
+            let path: Vec<String> = serde_json::from_str(path).unwrap_or_default();
+            let convert = |leaves: &ArrayRef| -> Result<ArrayRef> {
+                let converted = self.convert(&cast(leaves, &DataType::Utf8View)?)?;
+                Ok(cast(&converted, leaves.data_type())?)
+            };
+            let values = values.to_array(args.number_rows)?;
+            return map_values_at(&values, &path, &convert).map(ColumnarValue::Array);
+        }
+        let given = args.args[0].data_type();
+        if !given.is_string() && !given.is_null() && self.kind == Kind::Json {
+            return nested_to_string::to_json().invoke_with_args(args);
+        }
+        let texts = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
+        self.convert(&texts).map(ColumnarValue::Array)
     }
 }
 

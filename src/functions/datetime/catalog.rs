@@ -251,8 +251,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("strftime(timestamp, format)", "Formats a date or timestamp with % specifiers.",
         "SELECT strftime(DATE '2024-03-15', '%d/%m/%Y')")
         .macros(&[
-            "strftime(x, format) AS to_char(x, replace(replace(format, '%f', '%6f'), '%g', \
-             '%3f'))",
+            "strftime_value(x, format) AS to_char(x, replace(replace(format, '%f', '%6f'), \
+             '%g', '%3f'))",
+            "strftime(a, b) AS swath_by_type(b, 'datetime', strftime_value(b, a), \
+             strftime_value(a, b))",
         ]),
     function("strptime(string, format)",
         "Parses a timestamp with a % format, or with the first that matches in a list of formats.",
@@ -260,15 +262,16 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ReadsString]),
     function("time_bucket(width, timestamp [, start])",
         "Rounds down to a multiple of an interval. Weeks start on Monday and months count from \
-         January 2000, unless start gives an origin, a literal INTERVAL to shift by, or a literal \
+         January 2000, unless start gives an origin, an INTERVAL to shift by, or a literal \
          time zone whose local days are used.",
         "SELECT time_bucket(INTERVAL '1 week', TIMESTAMP '2024-03-15 10:47:30')")
         .macros(&[
             "time_bucket(width, x) AS date_bin(width, x, CASE WHEN date_part('month', width) = 0 \
              AND date_part('year', width) = 0 THEN TIMESTAMP '2000-01-03' ELSE TIMESTAMP \
              '2000-01-01' END)",
-            "time_bucket(width, x, origin) AS date_bin(width, x, CAST(origin AS TIMESTAMP))",
-            "time_bucket_shifted(width, x, shift) AS time_bucket(width, x - shift) + shift",
+            "time_bucket(width, x, origin) AS swath_by_type(origin, 'interval', \
+             time_bucket(width, x - origin) + origin, \
+             date_bin(width, x, CAST(origin AS TIMESTAMP)))",
             "time_bucket_in_zone(width, x, zone) AS CAST(CASE WHEN year(width) = 0 AND \
              month(width) = 0 AND day(width) = 0 THEN date_bin(width, CAST(x AS TIMESTAMPTZ), \
              at_time_zone(TIMESTAMP '2000-01-03', zone)) ELSE at_time_zone(time_bucket(width, \

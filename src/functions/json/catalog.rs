@@ -30,7 +30,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
             "json_array_length(x) AS CASE WHEN ltrim(CAST(x AS VARCHAR)) LIKE '[%' THEN \
              CAST(json_length(CAST(x AS VARCHAR)) AS BIGINT) WHEN json_type(x) = 'ARRAY' THEN \
              CAST(json_length(CAST(x AS VARCHAR)) AS BIGINT) WHEN x IS NOT NULL THEN 0 END",
-            "json_array_length(x, p) AS json_array_length(swath_json_extract(swath_json_of(x), p))",
+            "json_array_length(x, p) AS swath_by_type(p, 'list', \
+             list_transform(swath_json_extract(swath_json_of(x), p), e -> json_array_length(e)), \
+             json_array_length(swath_json_extract(swath_json_of(x), p)))",
         ]),
     function("json_as_text(json, key, ...)",
         "Returns the value at a path of keys and 0-based indexes as an unquoted string.",
@@ -187,8 +189,13 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_json").properties(&[ReturnsJson]),
     unlisted("swath_json_array").properties(&[ReturnsJson]),
     unlisted("swath_json_at").properties(&[Expensive, ReturnsJson]),
+    unlisted("swath_json_each"),
     unlisted("swath_json_extract").properties(&[Expensive, ReturnsJson]),
     unlisted("swath_json_extract_string").properties(&[Expensive]),
+    unlisted("swath_json_matches"),
     unlisted("swath_json_of").properties(&[HiddenInExplain]),
+    unlisted("swath_json_text_at"),
+    unlisted("swath_json_tree"),
+    unlisted("swath_json_type_at"),
     unlisted("swath_try_json").properties(&[ReturnsJson]),
 ];

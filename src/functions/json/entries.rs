@@ -26,6 +26,8 @@ pub(crate) const ENTRY: &str = "__swath_entry";
 /// The columns of both.
 pub(crate) const COLUMNS: [&str; 8] =
     ["key", "value", "type", "atom", "id", "parent", "fullkey", "path"];
+/// Those of type JSON.
+pub(crate) const JSON_COLUMNS: [&str; 2] = ["value", "atom"];
 
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     [false, true].into_iter().map(|is_recursive| {

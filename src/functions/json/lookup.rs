@@ -21,13 +21,14 @@ use super::arguments::{json_texts, with_stack};
 use super::path::{self, Step};
 use super::select::Selector;
 use super::value::{Json, RawJson};
+use crate::common::nested_values::map_values_at;
 
 /// For more paths into a document, building its tree costs less than a scan for each.
 const SCANS_MAX: usize = 4;
 
 /// The JSON at a path without wildcards.
 pub(crate) const JSON_AT: &str = "swath_json_at";
-/// The same with wildcards. It has its own name because a list does not have the type JSON.
+/// The same with wildcards or a list of paths. It has its own name because a list does not have the type JSON.
 pub(crate) const JSON_MATCHES: &str = "swath_json_matches";
 /// The unquoted string at a path.
 pub(crate) const TEXT_AT: &str = "swath_json_text_at";
@@ -130,14 +131,21 @@ impl ScalarUDFImpl for Lookup {
 
 /// The paths of each row as a list of strings. An integer is an array index.
 fn path_lists(paths: &ArrayRef) -> Result<ListArray> {
-    if paths.data_type().is_nested() {
-        return Ok(cast(paths, &DataType::new_list(DataType::Utf8View, true))?.as_list().clone());
-    }
-    let mut strings = cast(paths, &DataType::Utf8View)?;
-    if paths.data_type().is_integer() {
+    let to_strings = |paths: &ArrayRef| -> Result<ArrayRef> {
+        let strings = cast(paths, &DataType::Utf8View)?;
+        if !paths.data_type().is_integer() {
+            return Ok(strings);
+        }
         let indexes = strings.as_string_view().iter().map(|index| Some(format!("$[{}]", index?)));
-        strings = Arc::new(indexes.collect::<StringViewArray>());
+        Ok(Arc::new(indexes.collect::<StringViewArray>()))
+    };
+    let strings = map_values_at(paths, &[], &to_strings)?;
+    if paths.data_type().is_nested() {
+        return Ok(cast(&strings, &DataType::new_list(DataType::Utf8View, true))?
+            .as_list()
+            .clone());
     }
+    let strings = cast(&strings, &DataType::Utf8View)?;
     let field = Arc::new(Field::new_list_field(DataType::Utf8View, true));
     let offsets = OffsetBuffer::from_lengths(std::iter::repeat_n(1, paths.len()));
     Ok(ListArray::try_new(field, offsets, strings, paths.logical_nulls())?)

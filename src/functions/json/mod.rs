@@ -25,6 +25,11 @@ mod value;
 
 use datafusion::logical_expr::ScalarUDF;
 
+/// Whether the function with this lower-case name is in the JSON category.
+pub(crate) fn is_json_function(name: &str) -> bool {
+    super::registry::is_in_catalog(name, &[catalog::FUNCTIONS])
+}
+
 /// The functions that parse whole documents.
 pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
     documents::functions()

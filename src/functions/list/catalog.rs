@@ -110,7 +110,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_histogram(list)", "Returns a map from each distinct element to its count.",
         "SELECT array_histogram([1, 2, 2])")
         .aliases(&["list_histogram"])
-        .properties(&[ComparesListItems]),
+        .properties(&[SortsItems, ComparesListItems]),
     function("array_intersect(a, b)", "Returns the distinct non-NULL elements of a that are in b.",
         "SELECT array_intersect([1, 2, 2], [2, 3])")
         .generic(&[List])

@@ -34,7 +34,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("concat(value, ...)", "Joins values into one string, skipping NULLs.",
         "SELECT concat('a', NULL, 1)")
         .properties(&[RejectsLists]),
-    function("concat_ws(separator, value, ...)", "Joins values with a separator, skipping NULLs.",
+    function("concat_ws(separator, value, ...)",
+        "Joins values, and the elements of lists, with a separator, skipping NULLs.",
         "SELECT concat_ws('-', 'a', NULL, 'b')"),
     function("contains(string, search)", "Tests whether a string contains a substring.",
         "SELECT contains('desk lamp', 'lamp')"),

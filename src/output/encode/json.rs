@@ -16,6 +16,7 @@ use datafusion::arrow::json::writer::{
 };
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
+use super::embedded_json::{embed_json, embedded_paths};
 use super::parallel_encoder::ParallelEncoder;
 use super::scalar_text::{Scalars, TimestampStyle};
 use crate::common::error::{Error, ErrorCode};
@@ -93,8 +94,16 @@ impl EncoderFactory for OwnTexts {
 }
 
 impl<W: Write> JsonWriter<W> {
-    pub(in crate::output) fn new(out: W, is_array: bool, thread_count: usize) -> Self {
-        let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| write_rows(batch, is_array, out);
+    pub(in crate::output) fn new(
+        out: W,
+        schema: &Schema,
+        is_array: bool,
+        thread_count: usize,
+    ) -> Self {
+        let embedded: Vec<_> = schema.fields().iter().map(|field| embedded_paths(field)).collect();
+        let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| {
+            write_rows(batch, &embedded, is_array, out)
+        };
         let encoder = ParallelEncoder::new(thread_count, encode);
         JsonWriter { out, encoder, is_array, has_rows: false }
     }
@@ -165,12 +174,20 @@ fn has_text(days: i32) -> bool {
 }
 
 /// Writes each row as an object: after a comma in an array, and otherwise as a line.
-fn write_rows(batch: &RecordBatch, is_array: bool, out: &mut Vec<u8>) -> io::Result<()> {
+fn write_rows(
+    batch: &RecordBatch,
+    embedded: &[Vec<Vec<String>>],
+    is_array: bool,
+    out: &mut Vec<u8>,
+) -> io::Result<()> {
     // Readers keep one value of a key.
     let schema = with_unique_names(&batch.schema());
     let (mut fields, mut columns) = (Vec::new(), Vec::new());
-    for (field, column) in schema.fields().iter().zip(batch.columns()) {
-        let column = with_text_keys(column).map_err(io::Error::other)?;
+    for (position, (field, column)) in schema.fields().iter().zip(batch.columns()).enumerate() {
+        let mut column = with_text_keys(column).map_err(io::Error::other)?;
+        for path in embedded.get(position).into_iter().flatten() {
+            column = embed_json(&column, path, field.name())?;
+        }
         fields.push(Field::new(field.name(), column.data_type().clone(), true));
         columns.push(column);
     }

@@ -4,6 +4,7 @@ pub(super) mod csv;
 mod csv_marks;
 mod csv_short_result;
 mod digits;
+pub(super) mod embedded_json;
 pub(super) mod html;
 pub(super) mod inserts;
 pub(super) mod json;

@@ -3,21 +3,25 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::catalog::TableFunctionArgs;
 use datafusion::common::{DFSchema, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::simplify::SimplifyContext;
-use datafusion::logical_expr::{JoinType, LogicalPlanBuilder};
+use datafusion::logical_expr::{JoinType, LogicalPlanBuilder, cast};
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use datafusion::sql::sqlparser::ast;
 
 use super::identifiers::{name_parts, table_reference, written_name};
+use super::plans::{column_at, plan_columns, project, with_name};
 use super::relation::{Relation, UNNAMED};
 use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility, unique_qualifier};
 use super::spelling::respell;
 use super::{Binder, FoundTable, Result, error_at, recurse};
 use crate::common::error::{Detail, Error, ErrorCode};
+use crate::dataset::logical_types::has_declared_logical_types;
 use crate::functions::bounds::calls::bound_calls;
+use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::inspect::positional;
 use crate::sql::desugar;
 
@@ -168,17 +172,8 @@ impl<'a> Binder<'a> {
         let (rows, name) = match cte {
             Some(rows) => (rows, table_reference(name)?),
             None => {
-                let FoundTable { name, provider, logical_types } = self.find_table(name)?;
-                let scan = LogicalPlanBuilder::scan(
-                    name.clone(),
-                    provider_as_source(Arc::clone(provider)),
-                    None,
-                )?;
-                let mut rows = Relation::new(respell(scan.build()?, &self.spellings)?);
-                for (column, own) in rows.columns.iter_mut().zip(logical_types) {
-                    column.logical_type.clone_from(own);
-                }
-                (rows, name.clone())
+                let table = self.find_table(name)?;
+                (self.bind_scan(table)?, table.name.clone())
             }
         };
         let rows = if with_ordinality { self.add_ordinality(rows)? } else { rows };
@@ -190,6 +185,26 @@ impl<'a> Binder<'a> {
             }
         }
         Ok(input)
+    }
+
+    fn bind_scan(&self, table: &FoundTable) -> Result<Relation> {
+        let source = provider_as_source(Arc::clone(&table.provider));
+        let mut plan = LogicalPlanBuilder::scan(table.name.clone(), source, None)?.build()?;
+        // Files hold any strings, whereas those of a table were converted when they were assigned.
+        if has_declared_logical_types(table.provider.as_ref()) {
+            let mut columns = plan_columns(&plan);
+            for (position, own) in table.logical_types.iter().enumerate() {
+                let Some(own) = own else { continue };
+                let value = own.convert(column_at(&plan, position), false, self.state)?;
+                columns[position] = with_name(value, plan.schema().field(position).name());
+            }
+            plan = project(plan, columns)?;
+        }
+        let mut rows = Relation::new(respell(plan, &self.spellings)?);
+        for (column, own) in rows.columns.iter_mut().zip(&table.logical_types) {
+            column.logical_type.clone_from(own);
+        }
+        Ok(rows)
     }
 
     pub(super) fn find_table(&self, name: &ast::ObjectName) -> Result<&'a FoundTable> {
@@ -233,8 +248,17 @@ impl<'a> Binder<'a> {
                 .ok_or_else(|| Error::sql(format!("invalid argument to {name}: {arg}")))?;
             values.push(self.bind_constant(syntax, outer)?);
         }
-        self.unify_with_items(&name, &mut values, &Scope::new(&Input::empty(), outer))?;
+        let input = Input::empty();
+        let scope = Scope::new(&input, outer);
+        self.unify_with_items(&name, &mut values, &scope)?;
         for value in &mut values {
+            // DataFusion's series of timestamps accept only nanoseconds.
+            if has_property(&name, Property::Series)
+                && let Ok(DataType::Timestamp(_, zone)) = scope.type_of(value)
+            {
+                *value =
+                    cast(std::mem::take(value), DataType::Timestamp(TimeUnit::Nanosecond, zone));
+            }
             let bounded = bound_calls(std::mem::take(value))?.data;
             *value = simplifier.simplify(simplifier.coerce(bounded, &DFSchema::empty())?)?;
         }
@@ -249,12 +273,13 @@ impl<'a> Binder<'a> {
     }
 
     pub(super) fn add_ordinality(&self, rows: Relation) -> Result<Relation> {
-        Ok(Relation::new(self.number_rows(
-            rows.into_result()?,
-            Vec::new(),
-            Vec::new(),
-            ORDINALITY,
-        )?))
+        let types = rows.logical_types();
+        let plan = self.number_rows(rows.into_result()?, Vec::new(), Vec::new(), ORDINALITY)?;
+        let mut rows = Relation::new(plan);
+        for (column, own) in rows.columns.iter_mut().zip(types) {
+            column.logical_type = own;
+        }
+        Ok(rows)
     }
 }
 

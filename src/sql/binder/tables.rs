@@ -11,7 +11,6 @@
 use std::ops::ControlFlow;
 use std::path::MAIN_SEPARATOR;
 
-use datafusion::arrow::datatypes::DataType;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr,
@@ -21,7 +20,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::derived_tables;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::options::{OptionValue, ReadOptions};
+use crate::dataset::options::{OptionValue, ParseType, ReadOptions};
 use crate::dataset::table_functions::listed::ListedFunction;
 use crate::formats::{FORMATS, InputFormat};
 use crate::functions::annotation;
@@ -151,7 +150,7 @@ pub(crate) struct Context<'a> {
     /// Options that are set for all locations, by name.
     pub defaults: &'a [(String, OptionValue)],
     /// Reads a type's name as SQL does.
-    pub parse_type: &'a dyn Fn(&str) -> Result<DataType>,
+    pub parse_type: ParseType<'a>,
     /// Gives out numbers for datasets.
     pub next_id: &'a mut dyn FnMut() -> u64,
 }
@@ -564,6 +563,8 @@ fn stem(location: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use datafusion::arrow::datatypes::DataType;
+
     use super::*;
 
     fn check(sql: &str, expected: &str) {
@@ -576,7 +577,7 @@ mod tests {
             table_exists: &|name| name == "known",
             view: &|_| Ok(None),
             defaults: &[],
-            parse_type: &|_| Ok(DataType::Int64),
+            parse_type: &|_| Ok((DataType::Int64, None)),
             next_id: &mut || {
                 id += 1;
                 id

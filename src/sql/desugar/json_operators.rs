@@ -15,10 +15,11 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, VisitMut,
+    BinaryOperator, DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, VisitMut,
 };
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 
+use super::BY_TYPE;
 use crate::common::error::{Error, Result};
 use crate::functions::cast::nested_to_string::JSON_OF;
 use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT, is_path};
@@ -41,6 +42,8 @@ const AS_JSON: &str = "json_get_json";
 const AS_TEXT: &str = "json_as_text";
 const AS_TYPE: &str = "json_type";
 const AS_KEYS: &str = "json_keys";
+/// The parameter of the lambdas that are built here.
+const ITEM: &str = "swath_item";
 
 /// Tells the parser which arrows are operators: all but those between the parameters and the body of a
 /// function that is an argument.
@@ -111,7 +114,9 @@ pub(crate) fn rewrite_extraction(expr: &Expr) -> Result<Option<Expr>> {
             right,
         } => {
             let name = if *op == BinaryOperator::HashArrow { AS_JSON } else { AS_TEXT };
-            let Some(steps) = path_of_braces(right) else { return Ok(None) };
+            let Some(steps) = path_of_braces(right) else {
+                return Ok(extract_by_steps(name, left, right));
+            };
             let args = std::iter::once(left.as_ref().clone()).chain(steps);
             return Ok(Some(build::call(name, args)));
         }
@@ -138,7 +143,7 @@ pub(crate) fn rewrite_extraction(expr: &Expr) -> Result<Option<Expr>> {
     };
     let Some((json, keys)) = args.split_first() else { return Ok(None) };
     if let [Expr::Array(paths)] = keys {
-        // Several paths: a list of what is there.
+        // The binder would accept the list too, but only literal paths may have wildcards.
         let each = paths.elem.iter().map(|path| extract_call(name, json, &[path]));
         let list = build::array(each.collect::<Result<Vec<_>>>()?);
         return Ok(Some(build::case([(build::is_not_null((*json).clone()), list)], None)));
@@ -157,8 +162,8 @@ fn has_paths(args: &[&Expr]) -> bool {
 /// What a function of ours gets by keys, positions and paths.
 fn extract_call(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Expr> {
     if let (AS_KEYS, [path]) = (name, keys) {
-        let object = build::call(COMPUTED_JSON, [json.clone(), (*path).clone()]);
-        return Ok(build::call(AS_KEYS, [object]));
+        let found = build::call(COMPUTED_JSON, [json.clone(), (*path).clone()]);
+        return Ok(for_each_path(AS_KEYS, found, path));
     }
     if let [key] = keys
         && let Some(path) = path_in(unparenthesized(key))
@@ -173,7 +178,9 @@ fn extract_call(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Expr> {
         return Ok(build::call(name, [json.clone(), build::text(path)]));
     }
     let name = match (name, keys) {
-        (AS_TYPE, _) => return Ok(build::call(AS_TYPE, [extract_call(AS_JSON, json, keys)?])),
+        (AS_TYPE, [path]) => {
+            return Ok(for_each_path(AS_TYPE, extract_call(AS_JSON, json, keys)?, path));
+        }
         (_, [Expr::Value(_)]) => name,
         (AS_JSON, [_]) => COMPUTED_JSON,
         (AS_TEXT, [_]) => COMPUTED_TEXT,
@@ -196,9 +203,20 @@ fn extract_call(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Expr> {
     Ok(build::call(name, steps))
 }
 
+/// Applies a function to the JSON that was found at a path, or at each path of a list.
+fn for_each_path(function: &str, found: Expr, path: &Expr) -> Expr {
+    let of_one = build::call(function, [found.clone()]);
+    if matches!(path, Expr::Value(_)) {
+        return of_one;
+    }
+    let each = build::lambda(ITEM, build::call(function, [build::identifier(ITEM)]));
+    let of_list = build::call("list_transform", [found, each]);
+    build::call(BY_TYPE, [path.clone(), build::text("list"), of_list, of_one])
+}
+
 /// The steps of PostgreSQL's `'{a,0,b}'`.
 fn path_of_braces(path: &Expr) -> Option<Vec<Expr>> {
-    let text = text_in(path)?;
+    let text = text_in(unparenthesized(path))?;
     let steps = text.trim().strip_prefix('{')?.strip_suffix('}')?.split(',').map(|step| {
         let step = step.trim();
         match step.parse::<u32>() {
@@ -207,6 +225,24 @@ fn path_of_braces(path: &Expr) -> Option<Vec<Expr>> {
         }
     });
     Some(steps.collect())
+}
+
+/// `json #> steps` for steps that are computed. A list of them becomes a JSON Pointer.
+fn extract_by_steps(name: &str, json: &Expr, steps: &Expr) -> Option<Expr> {
+    if matches!(steps, Expr::Value(_)) {
+        return None;
+    }
+    let replace = |step: Expr, (from, to): (&str, &str)| {
+        build::call("replace", [step, build::text(from), build::text(to)])
+    };
+    let step = build::cast(build::identifier(ITEM), DataType::Varchar(None));
+    let escaped = [("~", "~0"), ("/", "~1")].into_iter().fold(step, replace);
+    let each = build::lambda(ITEM, build::call("concat", [build::text("/"), escaped]));
+    let parts = build::call("list_transform", [steps.clone(), each]);
+    let pointer = build::call("array_to_string", [parts, build::text("")]);
+    let path = build::call(BY_TYPE, [steps.clone(), build::text("list"), pointer, steps.clone()]);
+    let name = if name == AS_JSON { COMPUTED_JSON } else { COMPUTED_TEXT };
+    Some(build::call(name, [json.clone(), path]))
 }
 
 /// A step of a JSON Pointer (RFC 6901), such as `/a/0`.

@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::{is_called, text_in};
+use crate::sql::ast::inspect::{is_called, text_in, unparenthesized};
 
 /// What a pattern stands for.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -234,7 +234,7 @@ fn call_of(function: &Function) -> Option<(&Expr, Parts<'_>)> {
     else {
         return None;
     };
-    Some((value, parts_of(text_in(template)?, dialect)?))
+    Some((value, parts_of(text_in(unparenthesized(template))?, dialect)?))
 }
 
 /// The first pattern of a call that is not known.

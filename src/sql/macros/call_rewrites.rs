@@ -5,18 +5,16 @@
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg,
-    FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, ObjectName, TimezoneInfo,
-    Value,
+    FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, ObjectName,
 };
 
 use super::builtin::find_builtin;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::datetime::clock_of;
 use crate::functions::list::aggregate::AGGREGATES;
 use crate::functions::registry::{Property, has_property};
 use crate::functions::window::general::Positional;
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
+use crate::sql::ast::inspect::{text_in, unparenthesized};
 
 /// Rewrites method chaining: `g.upper().lower()` becomes `lower(upper(g))`.
 pub(super) fn rewrite_method_chain(expr: &mut Expr) {
@@ -233,8 +231,6 @@ pub(super) fn check_binned_histogram(function: &Function) -> Result<()> {
 pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
     let FunctionArguments::List(list) = &function.args else { return None };
     let FunctionArg::Unnamed(FunctionArgExpr::Expr(last)) = list.args.last()? else { return None };
-    // A macro passes a list on in parentheses.
-    let last = if let Expr::Nested(inner) = last { inner.as_ref() } else { last };
     let Expr::Array(fractions) = last else { return None };
     let is_quantile = has_property(&function.name.to_string().to_lowercase(), Property::Quantile);
     if !is_quantile || list.args.len() + function.within_group.len() != 2 {
@@ -263,35 +259,11 @@ pub(super) fn extract_named_groups(string: &Expr, pattern: &Expr, names: &[Expr]
     build::call("named_struct", fields)
 }
 
-/// Casts the timestamp arguments of the table functions `range` and `generate_series` to
-/// nanoseconds, the unit of DataFusion's timestamp series.
-pub(super) fn cast_series_bounds(args: &mut [FunctionArg]) {
+/// Gives its type to a step of `range` or `generate_series` that is written as `'1 day'`.
+pub(super) fn cast_series_step(args: &mut [FunctionArg]) {
     if let [_, _, FunctionArg::Unnamed(FunctionArgExpr::Expr(step))] = args
-        && text_in(step).is_some_and(|text| text.ends_with(char::is_alphabetic))
+        && text_in(unparenthesized(step)).is_some_and(|text| text.ends_with(char::is_alphabetic))
     {
         *step = build::cast(step.clone(), SqlType::Interval { fields: None, precision: None });
     }
-    for arg in args {
-        if let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = arg
-            && is_timestamp(value)
-        {
-            if let Expr::TypedString(typed) = value
-                && let Value::SingleQuotedString(text) = &mut typed.value.value
-            {
-                *text = clock_of(text).into_owned();
-            }
-            let nanos = ObjectName::from(vec![Ident::new("timestamp_ns")]);
-            *value = build::cast(value.clone(), SqlType::Custom(nanos, Vec::new()));
-        }
-    }
-}
-
-/// Whether a value is `TIMESTAMP '...'` or a cast to TIMESTAMP, without a time zone.
-fn is_timestamp(value: &Expr) -> bool {
-    let data_type = match value {
-        Expr::TypedString(text) => &text.data_type,
-        Expr::Cast { data_type, .. } => data_type,
-        _ => return false,
-    };
-    matches!(data_type, SqlType::Timestamp(_, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone))
 }

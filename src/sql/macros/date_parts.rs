@@ -11,6 +11,7 @@ use super::switch::case_of;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::datetime::parts::{PART_NAME, canonical_date_part, unit_of_date_part};
 use crate::sql::ast::build;
+use crate::sql::ast::inspect::{text_in, unparenthesized};
 
 /// Date parts that DataFusion does not have. Each is a macro of the same name.
 const MACRO_PARTS: [&str; 9] = [
@@ -121,22 +122,12 @@ fn difference_macro_of(function: &str, part: &str) -> String {
     format!("{prefix}_{}", unit_of_date_part(part))
 }
 
-/// The macro for a `time_bucket` whose third argument is an offset or a time zone, not an origin.
-pub(super) fn bucket_macro(start: &Expr) -> Option<&'static str> {
-    match start {
-        Expr::Nested(inner) | Expr::UnaryOp { expr: inner, .. } => bucket_macro(inner),
-        Expr::Interval(_) | Expr::Cast { data_type: DataType::Interval { .. }, .. } => {
-            Some("time_bucket_shifted")
-        }
-        Expr::Value(value) => {
-            let text = build::text_of(&value.value)?;
-            // A misspelled name gets the error for an unknown time zone.
-            let is_zone = text.parse::<Tz>().is_ok()
-                || text.contains('/') && text.starts_with(char::is_alphabetic);
-            is_zone.then_some("time_bucket_in_zone")
-        }
-        _ => None,
-    }
+/// Whether the third argument of `time_bucket` is a string that names a time zone, not an origin.
+pub(super) fn is_time_zone(start: &Expr) -> bool {
+    // A misspelled name gets the error for an unknown time zone.
+    text_in(unparenthesized(start)).is_some_and(|text| {
+        text.parse::<Tz>().is_ok() || text.contains('/') && text.starts_with(char::is_alphabetic)
+    })
 }
 
 pub(super) fn missing_part_error(function: &str) -> Error {

@@ -16,7 +16,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
 use super::builtin::find_builtin;
 use super::call_rewrites::{
-    cast_series_bounds, check_binned_histogram, extract_named_groups, hoist_null_treatment,
+    cast_series_step, check_binned_histogram, extract_named_groups, hoist_null_treatment,
     resolve_variadic_alias, rewrite_list_aggregate, rewrite_method_chain, rewrite_ordered_set,
     split_quantile_list,
 };
@@ -29,12 +29,13 @@ use super::{Macro, Macros};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::{arguments, is_called, only_arg};
+use crate::sql::ast::inspect::{arguments, is_called, only_arg, unparenthesized};
 use crate::sql::ast::visit::{
     flow, has, result, visit_expressions, visit_expressions_mut, walk_mut,
 };
 use crate::sql::binder::has_columns;
 use crate::sql::binder::identifiers::written_name;
+use crate::sql::desugar::BY_TYPE;
 use crate::sql::parser::token_rewrite::UNPACK;
 use crate::sql::statement::table_names::{MAIN_SCHEMA, is_in_main};
 
@@ -57,9 +58,15 @@ pub(crate) fn expand(
     is_registered: &dyn Fn(&str) -> bool,
     evaluate: &dyn Fn(&Expr) -> Result<Expr>,
 ) -> Result<Macros> {
-    let used = Macros::new();
-    let mut expander =
-        Expander { own, is_aggregate, is_registered, evaluate, expansion_count: 0, used };
+    let mut expander = Expander {
+        own,
+        is_aggregate,
+        is_registered,
+        evaluate,
+        expansion_count: 0,
+        used: Macros::new(),
+        is_folding: false,
+    };
     result(walk_mut(statement, &mut expander))?;
     super::named_types::expand_types(statement, own);
     Ok(expander.used)
@@ -72,6 +79,8 @@ struct Expander<'a> {
     evaluate: &'a dyn Fn(&Expr) -> Result<Expr>,
     expansion_count: usize,
     used: Macros,
+    /// Whether an argument is being expanded only to compute it.
+    is_folding: bool,
 }
 
 impl Expander<'_> {
@@ -154,6 +163,7 @@ impl Expander<'_> {
             return Ok(());
         }
         hoist_null_treatment(function, |inner| self.calls_aggregate(inner, 0));
+        self.fold_list_argument(function)?;
         if let Some(list) = split_quantile_list(function) {
             *expr = list;
             return Ok(());
@@ -214,6 +224,47 @@ impl Expander<'_> {
         self.count(&name)
     }
 
+    /// Turns a constant list into a literal, in the calls that become one call for each of its items.
+    fn fold_list_argument(&mut self, call: &mut Function) -> Result<()> {
+        let name = call.name.to_string().to_lowercase();
+        let position = match name.as_str() {
+            _ if self.is_folding => return Ok(()),
+            "date_part" | "datepart" => 0,
+            "regexp_extract" => 2,
+            _ if has_property(&name, Property::Quantile) => {
+                usize::from(call.within_group.is_empty())
+            }
+            _ => return Ok(()),
+        };
+        let FunctionArguments::List(list) = &mut call.args else { return Ok(()) };
+        let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))) =
+            list.args.get_mut(position)
+        else {
+            return Ok(());
+        };
+        let mut value = unparenthesized(argument).clone();
+        let may_build_list = |part: &Expr| {
+            matches!(
+                part,
+                Expr::Array(_)
+                    | Expr::Function(_)
+                    | Expr::Cast { data_type: SqlType::Array(_), .. }
+            )
+        };
+        if !matches!(value, Expr::Array(_)) && has(&value, may_build_list) {
+            let count = self.expansion_count;
+            self.is_folding = true;
+            result(walk_mut(&mut value, self))?;
+            (self.is_folding, self.expansion_count) = (false, count);
+            // If it is not constant, the binder decides whether it is valid.
+            value = (self.evaluate)(&value).unwrap_or_else(|_| build::null());
+        }
+        if matches!(value, Expr::Array(_)) {
+            *argument = value;
+        }
+        Ok(())
+    }
+
     /// Adjusts the name and the arguments of a call in which a literal decides what a date function
     /// means. `function` is the lower-case name.
     fn resolve_date_call(
@@ -241,22 +292,35 @@ impl Expander<'_> {
                     args.remove(0);
                 }
             }
-            // SQLite has the format first.
+            // SQLite has the format first, also if the time is a string.
             ("strftime", [Expr::Value(first), _])
                 if string_of(first).is_some_and(|first| first.contains('%')) =>
             {
                 args.swap(0, 1);
             }
+            // Spares the usual call the second form, which repeats the arguments.
+            ("strftime", [_, Expr::Value(_)])
+                if !self.own.contains_key(&(function.to_string(), 2)) =>
+            {
+                *name = build::object_name("strftime_value");
+            }
             ("time_bucket", [width, rest @ ..]) => {
                 if let [_, start] = rest
-                    && let Some(selected) = date_parts::bucket_macro(start)
+                    && date_parts::is_time_zone(start)
                     && !self.own.contains_key(&(function.to_string(), 3))
                 {
-                    *name = build::object_name(selected);
+                    *name = build::object_name("time_bucket_in_zone");
                 }
-                if matches!(width, Expr::Value(_)) {
+                if !matches!(width, Expr::Interval(_)) {
                     let interval = SqlType::Interval { fields: None, precision: None };
-                    args[0] = build::cast(width.clone(), interval);
+                    let parsed = build::cast(width.clone(), interval);
+                    args[0] = match width {
+                        Expr::Value(_) => parsed,
+                        _ => build::call(
+                            BY_TYPE,
+                            [width.clone(), build::text("string"), parsed, width.clone()],
+                        ),
+                    };
                 }
             }
             _ => {}
@@ -370,7 +434,7 @@ impl Expander<'_> {
         self.expand_query_function(table)?;
         let TableFactor::Table { name, alias, args: Some(args), .. } = table else { return Ok(()) };
         if has_property(&name.to_string().to_lowercase(), Property::Series) {
-            cast_series_bounds(&mut args.args);
+            cast_series_step(&mut args.args);
         }
         let Some(Macro { args: names, definition: MacroDefinition::Table(query) }) =
             self.find(name, args.args.len())

@@ -29,7 +29,9 @@ use arguments::substitute_args;
 pub(crate) use default_order::{DefaultOrder, NullOrder};
 pub(crate) use expand::expand;
 pub(crate) use hygiene::{MacroPart, without_annotation};
-pub(crate) use named_types::{label_query, parse_type_statement, set_labels, type_name};
+pub(crate) use named_types::{
+    expand_types, label_query, parse_type_statement, set_labels, type_name,
+};
 pub(crate) use variables::{computed_value, is_variable, variable, variable_value};
 
 /// The parameters and the body of a macro.

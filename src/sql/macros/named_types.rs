@@ -111,7 +111,7 @@ fn parse_name(parser: &mut Parser<'_>) -> Result<ObjectName> {
 }
 
 /// Replaces the names of types in casts and column definitions by their definitions.
-pub(super) fn expand_types(statement: &mut Statement, own: &Macros) {
+pub(crate) fn expand_types(statement: &mut Statement, own: &Macros) {
     if !own.keys().any(|(name, _)| type_name(name).is_some()) {
         return;
     }

@@ -4,42 +4,21 @@
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::execution::{FunctionRegistry, SessionState};
-use datafusion::logical_expr::{Expr, lit, when};
+use datafusion::logical_expr::{Expr, lit};
 use datafusion::sql::sqlparser::ast;
-use serde::{Deserialize, Serialize};
 
 use super::implicit_casts::string_literal;
+pub(crate) use crate::common::logical_type::{KEY, LogicalType, LogicalTypes, VALUE};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::functions::annotation;
 use crate::functions::cast::enums::EnumConversion;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum LogicalType {
-    Json,
-    Uuid,
-    /// The labels, in their order.
-    Enum(Vec<String>),
-    List(Box<LogicalType>),
-    /// The fields that have a logical type, sorted by name. There is at least one.
-    Struct(Vec<(String, LogicalType)>),
-    /// The type of its entries, which are structs of [`KEY`] and [`VALUE`].
-    Map(Box<LogicalType>),
-}
-
-pub(crate) const KEY: &str = "key";
-pub(crate) const VALUE: &str = "value";
-
-/// The logical types of the columns of a table. Trailing columns that have none may be missing.
-pub(crate) type LogicalTypes = Vec<Option<LogicalType>>;
+use crate::functions::cast::json_uuid::{NORMALIZE_UUID, TRY_UUID, UUID};
 
 impl LogicalType {
     pub(crate) fn from_sql(sql_type: &ast::DataType) -> Option<Self> {
         use ast::ArrayElemTypeDef::{AngleBracket, SquareBracket};
         use ast::EnumMember::{Name, NamedValue};
-        // A cast does not normalize the UUIDs in a nested value.
-        let inner =
-            |sql_type: &ast::DataType| Self::from_sql(sql_type).filter(|own| *own != Self::Uuid);
         match sql_type {
             ast::DataType::JSON | ast::DataType::JSONB => Some(Self::Json),
             ast::DataType::Uuid => Some(Self::Uuid),
@@ -47,15 +26,18 @@ impl LogicalType {
                 members.iter().map(|(Name(label) | NamedValue(label, _))| label.clone()).collect(),
             )),
             ast::DataType::Array(AngleBracket(item) | SquareBracket(item, _)) => {
-                inner(item).map(Self::into_list)
+                Self::from_sql(item).map(Self::into_list)
             }
             ast::DataType::Tuple(fields) | ast::DataType::Struct(fields, _) => {
                 Self::new_struct(fields.iter().enumerate().map(|(position, field)| {
                     let name = field.field_name.as_ref().map(|name| name.value.clone());
-                    (name.unwrap_or_else(|| format!("c{position}")), inner(&field.field_type))
+                    let name = name.unwrap_or_else(|| format!("c{position}"));
+                    (name, Self::from_sql(&field.field_type))
                 }))
             }
-            ast::DataType::Map(key, value) => Self::new_map(inner(key), inner(value)),
+            ast::DataType::Map(key, value) => {
+                Self::new_map(Self::from_sql(key), Self::from_sql(value))
+            }
             _ => None,
         }
     }
@@ -90,36 +72,6 @@ impl LogicalType {
             }
             _ => sql_type_name(data_type),
         }
-    }
-
-    /// `None` if no field has a logical type.
-    pub(crate) fn new_struct(
-        fields: impl IntoIterator<Item = (impl Into<String>, Option<Self>)>,
-    ) -> Option<Self> {
-        let mut fields: Vec<(String, Self)> = fields
-            .into_iter()
-            .filter_map(|(name, own)| own.map(|own| (name.into(), own)))
-            .collect();
-        fields.sort_by(|(one, _), (other, _)| one.cmp(other));
-        (!fields.is_empty()).then_some(Self::Struct(fields))
-    }
-
-    pub(crate) fn new_map(key: Option<Self>, value: Option<Self>) -> Option<Self> {
-        Self::new_struct([(KEY, key), (VALUE, value)]).map(|entry| Self::Map(Box::new(entry)))
-    }
-
-    pub(crate) fn into_list(self) -> Self {
-        Self::List(Box::new(self))
-    }
-
-    /// The type of an item of a list, or of an entry of a map.
-    pub(crate) fn into_item(self) -> Option<Self> {
-        if let Self::List(item) | Self::Map(item) = self { Some(*item) } else { None }
-    }
-
-    pub(crate) fn field(&self, name: &str) -> Option<&Self> {
-        let Self::Struct(fields) = self else { return None };
-        fields.iter().find(|(own, _)| own == name).map(|(_, own)| own)
     }
 
     /// This type without the lists around it.
@@ -181,14 +133,27 @@ impl LogicalType {
     /// Converts strings implicitly, as for an assignment. Only an ENUM rejects any; with `is_try` they
     /// become NULL.
     pub(crate) fn convert(&self, value: Expr, is_try: bool, state: &SessionState) -> Result<Expr> {
-        if *self == Self::Uuid {
-            let uuid = state.udf("swath_try_uuid")?.call(vec![value.clone()]);
-            return when(uuid.clone().is_not_null(), uuid).otherwise(value);
+        self.convert_leaves(value, is_try, NORMALIZE_UUID, state)
+    }
+
+    /// Converts strings explicitly, so that invalid UUIDs are rejected too, and declares the type.
+    pub(crate) fn cast(&self, value: Expr, is_try: bool, state: &SessionState) -> Result<Expr> {
+        let to_uuid = if is_try { TRY_UUID } else { UUID };
+        Ok(self.annotate(self.convert_leaves(value, is_try, to_uuid, state)?))
+    }
+
+    fn convert_leaves(
+        &self,
+        mut value: Expr,
+        is_try: bool,
+        to_uuid: &str,
+        state: &SessionState,
+    ) -> Result<Expr> {
+        for (path, _) in self.leaves().into_iter().filter(|(_, leaf)| **leaf == Self::Uuid) {
+            value = state.udf(to_uuid)?.call(vec![value, lit(serde_json::json!(path).to_string())]);
         }
-        Ok(self.convert_enums(
-            if is_try { EnumConversion::TryCheck } else { EnumConversion::Check },
-            value,
-        ))
+        let check = if is_try { EnumConversion::TryCheck } else { EnumConversion::Check };
+        Ok(self.convert_enums(check, value))
     }
 
     /// Declares that a value has this type.

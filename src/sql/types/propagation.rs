@@ -8,7 +8,9 @@ use super::implicit_casts::{is_null_literal, string_literal};
 use super::logical::{KEY, LogicalType, VALUE};
 use crate::functions::annotation;
 use crate::functions::cast::implicit;
-use crate::functions::list::higher_order::{NAMED, NUMBERED};
+use crate::functions::json::entries::{JSON_COLUMNS, JSON_EACH, JSON_TREE};
+use crate::functions::json::lookup::JSON_MATCHES;
+use crate::functions::list::higher_order::{CAUGHT, NAMED, NUMBERED};
 use crate::functions::registry::{Property, has_property};
 use crate::functions::struct_map::lookup;
 
@@ -101,6 +103,9 @@ impl ColumnTypes<'_> {
                 LogicalType::new_map(key, value)
             }
             ("histogram", [value]) => LogicalType::new_map(self.of(value), None),
+            ("array_histogram" | "list_histogram", [items]) => {
+                LogicalType::new_map(self.of_item(items), None)
+            }
             ("map_concat", _) => self.unify(args.iter()),
             ("map_keys", [map]) => of_entry(map, KEY).map(list),
             ("map_values", [map]) => of_entry(map, VALUE).map(list),
@@ -113,7 +118,12 @@ impl ColumnTypes<'_> {
             (NUMBERED, [items]) => {
                 self.with_field_names(call, [self.of_item(items)].into_iter()).map(list)
             }
-            (NAMED, [.., lambda]) => self.of(lambda),
+            (CAUGHT | NAMED, [.., lambda]) => self.of(lambda),
+            (JSON_EACH | JSON_TREE, _) => {
+                LogicalType::new_struct(JSON_COLUMNS.map(|name| (name, Some(LogicalType::Json))))
+                    .map(list)
+            }
+            (JSON_MATCHES | "json_get_array", _) => Some(list(LogicalType::Json)),
             ("list_reduce", [items, rest @ ..]) => self.unify_with_items(items, rest),
             ("array_resize", [items, _, fill @ ..]) => self.unify_with_items(items, fill).map(list),
             ("array_append", [items, item])

@@ -100,14 +100,24 @@ pub(crate) fn plan_type(sql_type: SqlType, state: &SessionState) -> Result<DataT
 
 /// The type that a name such as `STRUCT(a INTEGER)[]` stands for.
 pub(crate) fn parse_type(name: &str, state: &SessionState) -> Option<DataType> {
+    plan_type(parse_sql_type(name, state, |_| {})?, state).ok()
+}
+
+/// The syntax of a type. `expand` gets a statement that casts to it, to replace named types.
+pub(crate) fn parse_sql_type(
+    name: &str,
+    state: &SessionState,
+    expand: impl FnOnce(&mut Statement),
+) -> Option<SqlType> {
     let mut parsed = parser::parse(&format!("SELECT CAST(NULL AS {name})")).ok()?;
     let DfStatement::Statement(mut statement) = parsed.pop()?.statement else { return None };
+    expand(&mut statement);
     bind_time_zone(&mut statement, state);
     let found = visit_expressions(&*statement, |expr| match expr {
         Expr::Cast { data_type, .. } => ControlFlow::Break(data_type.clone()),
         _ => ControlFlow::Continue(()),
     });
-    plan_type(found.break_value()?, state).ok()
+    found.break_value()
 }
 
 /// Writes the session time zone into each TIMESTAMPTZ within a struct or a map, where the type

@@ -118,11 +118,14 @@ async fn open_target<'a>(
             let provider = provider.map_err(|_| Error::undefined_table(reference.table()))?;
             (memory::open_memory(planner, &name, &provider).await?, Some(provider))
         };
-    let mut types = LogicalTypes::new();
-    if let Some(template) = &template {
+    if template.is_some() {
         table.rules = table_rules(planner.catalog, &reference).await?;
-        types = planner.catalog.default_schema().logical_types.get(template);
     }
+    let types = planner
+        .catalog
+        .default_schema()
+        .logical_types
+        .get(template.as_ref().unwrap_or(&table.rows));
     let columns = table.schema.fields().iter().map(|field| field.name().clone()).collect();
     let side = Side { alias: alias_of(planner, &relation), schema: schema_of(&relation), columns };
     Ok(Change { statement, request, verb, name, table, side, template, types })

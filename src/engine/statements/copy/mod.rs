@@ -33,6 +33,7 @@ use crate::common::platform::files::is_stdout;
 use crate::common::platform::paths::{path_text, portable_path};
 use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
+use crate::engine::logical_types::with_embedded_json;
 use crate::engine::planner::load_source::LoadSource;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::rebind::Planning;
@@ -212,7 +213,7 @@ async fn plan_written_rows(
     let query = planner.bind_plan(&bound.statement).await?;
     let names = shape::names(&query.plan, bound.headers.as_deref());
     let writes = target.assign(&query.plan, &names, columns, &planner.expected_columns);
-    let (logical, _) = planner.review(query, &writes)?;
+    let (logical, mut types) = planner.review(query, &writes)?;
     if !is_query(&logical) {
         return Err(Error::sql("only the result of a query can be written to files").into());
     }
@@ -244,7 +245,11 @@ async fn plan_written_rows(
         None => logical,
     };
     let physical = planner.runnable(&logical, bound.keeps_order).await?;
-    let planned = Planned::from_plan(physical, headers);
+    let mut planned = Planned::from_plan(physical, headers);
+    if !target.embeds_json(&planner.executor.runtime) {
+        types.clear();
+    }
+    planned.schema = with_embedded_json(&planned.schema, &types);
     target.match_loaded_columns(&planned.schema, &planner.executor.notes)?;
     target.guard = plan_type_guard(planner, &target, &planned.schema, read_set).await;
     Ok(Planned { target: Some(target), ..planned })
@@ -469,6 +474,14 @@ impl Target {
         self.is_stdout()
             || self.path != Path::new("/dev/null")
                 && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
+    }
+
+    /// Rows that are cast to the columns of a directory have the types of those columns instead.
+    fn embeds_json(&self, runtime: &SessionRuntime) -> bool {
+        matches!(self.format, OutputFormat::Json | OutputFormat::Jsonl)
+            && !self.has_columns()
+            && self.load.is_none()
+            && self.file.embeds_json.unwrap_or_else(|| runtime.settings().embed_json)
     }
 
     /// Whether COPY adds CSV files to a directory whose columns it has not looked at.

@@ -9,7 +9,7 @@ use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOpti
 use crate::sql::ast::build;
 
 /// The name, value and description of each option.
-pub(crate) const OPTION_DOCS: [(&str, &str, &str); 18] = [
+pub(crate) const OPTION_DOCS: [(&str, &str, &str); 19] = [
     (
         "FORMAT",
         "name",
@@ -36,6 +36,7 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 18] = [
         "boolean",
         "CSV: put `'` before strings that start with `=`, `+`, `-` or `@`, for spreadsheets",
     ),
+    ("EMBED_JSON", "boolean", "JSON: write values of type JSON as they are, not as strings"),
 ];
 
 /// The parsed options of a COPY.
@@ -111,6 +112,7 @@ impl CopyOptions {
                 },
                 "header" | "has_header" => file.no_header = !value.flag()?,
                 "escape_formulas" => file.escapes_formulas = value.flag()?,
+                "embed_json" => file.embeds_json = Some(value.flag()?),
                 "nullstr" | "null" | "null_value" => file.null_text = value.text(),
                 _ => {
                     return Err(Error::sql(format!("unknown COPY option `{name}`"))
@@ -212,6 +214,10 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
     };
     if of_csv && !is_csv {
         return wrong("DELIMITER, HEADER, NULLSTR or ESCAPE_FORMULAS");
+    }
+    if file.embeds_json == Some(true) && !matches!(format, OutputFormat::Json | OutputFormat::Jsonl)
+    {
+        return wrong("EMBED_JSON");
     }
     if of_parquet && format != OutputFormat::Parquet {
         return wrong("ROW_GROUP_SIZE, BLOOM_FILTER or STATISTICS");

@@ -108,7 +108,8 @@ pub(super) async fn plan_type_guard(
 fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: OutputFormat) -> Fit {
     let (given_type, is_named) =
         (given.data_type(), |name: &String| name.to_lowercase() == given.name().to_lowercase());
-    if given_type.is_null() {
+    // Embedded JSON is not written as the string that holds it.
+    if given_type.is_null() || crate::output::is_embedded_json(given) {
         return Fit::Safe;
     }
     let conflicts = |stored: &DataType| {

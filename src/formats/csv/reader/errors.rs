@@ -5,7 +5,6 @@
 
 use super::CsvReader;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, TypeMismatch};
-use crate::common::sql_type::sql_type_name;
 use crate::common::units::{format_bytes, format_counted, quote_literal, show_count};
 use crate::formats::csv::decode::{ColumnSpec, Misread};
 use crate::formats::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
@@ -46,7 +45,7 @@ impl CsvReader {
                 ))
                 .hint("if the rest of the file is UTF-8, skip such rows: on_error => 'reject'");
         }
-        let wanted = sql_type_name(&spec.data_type);
+        let wanted = spec.type_name();
         let error =
             Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
                 .with_code(ErrorCode::InvalidTextRepresentation)

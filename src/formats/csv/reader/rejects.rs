@@ -8,7 +8,6 @@ use super::errors::shorten;
 use super::{Column, CsvReader};
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
-use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::formats::csv::decode::Misread;
 use crate::formats::csv::dialect::Ragged;
@@ -34,7 +33,7 @@ impl CsvReader {
             self.request.notes.tally_in_order(NoteKind::Rounded, &subject, 0, order, place);
             return Ok(());
         }
-        let expected = sql_type_name(&spec.data_type);
+        let expected = spec.type_name();
         if self.input.on_error == OnError::Null {
             let subject = format!("treated invalid {expected} values in `{}` as NULL", spec.name);
             self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
@@ -152,7 +151,7 @@ impl CsvReader {
         for (column_idx, column) in self.columns.iter_mut().enumerate() {
             let Column::Field { builder, .. } = column else { continue };
             let name = builder.spec().name.clone();
-            let type_name = sql_type_name(&builder.spec().data_type);
+            let type_name = builder.spec().type_name();
             let has_note = builder.null_words_seen.is_some()
                 || builder.rounded_count > 0
                 || builder.assignment_rounded_count > 0

@@ -38,6 +38,7 @@ pub(crate) use self::number::{
     parse_double, parse_integer,
 };
 pub(crate) use self::spelling::{Spelling, SpellingRule};
+use crate::common::logical_type::LogicalType;
 
 /// What type inference found out about how one column is written, beyond the user's [`Notation`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +51,8 @@ pub struct Conversion {
     pub(crate) assumes_utc: bool,
     /// How the quoted numbers of the sample are spelled.
     pub(crate) spelling: Option<SpellingRule>,
+    /// The logical type that the user has declared.
+    pub(crate) logical_type: Option<Box<LogicalType>>,
 }
 
 /// How numbers, dates and timestamps are written in a file; what is `None` is found or not used.

@@ -22,7 +22,7 @@ use crate::sql::binder::identifiers::{name_parts, normalize};
 use crate::sql::binder::plans::{contains, is_volatile};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
-use crate::sql::desugar::{BY_ROW_SHAPE, COUNTED_ROW};
+use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE, COUNTED_ROW};
 use crate::sql::macros::MacroPart;
 use crate::sql::parser::markers::ASSIGNED;
 use crate::sql::types::assignment::check_assignment;
@@ -173,6 +173,7 @@ impl Binder<'_> {
             }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
             COUNTED_ROW => self.bind_counted_row(call, scope)?,
+            BY_TYPE => self.bind_by_type(call, scope)?,
             "map" | "make_map" => {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
                 let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|own| own.is_list());
@@ -195,6 +196,9 @@ impl Binder<'_> {
         let is_a = |arg: &Expr, is_wanted: fn(&DataType) -> bool| {
             scope.type_of(arg).is_ok_and(|own| is_wanted(&own))
         };
+        if let Some(overload) = self.list_overload(function.name(), &args, scope)? {
+            return Ok(overload);
+        }
         // These names serve both strings and lists.
         match (function.name(), &args[..]) {
             ("contains", [list, value]) if is_a(list, DataType::is_list) => {

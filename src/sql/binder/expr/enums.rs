@@ -57,6 +57,11 @@ pub(super) fn in_enum_order(
         .hint("use enum_code(x) for its order, or x::VARCHAR for its label")
         .into());
     }
+    if name == "swath_upper_bin" && args.iter().all(is_enum) {
+        return Err(Error::unsupported("a histogram with bins of an ENUM")
+            .hint("use enum_code(x) for the values, and integers for the bins")
+            .into());
+    }
     if !has_property(name, Property::ComparesArguments) && !has_property(name, Property::SortsItems)
     {
         return finish(call);

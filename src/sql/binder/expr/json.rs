@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
-use datafusion::execution::FunctionRegistry;
+use datafusion::execution::{FunctionRegistry, SessionState};
 use datafusion::logical_expr::expr::{HigherOrderFunction, Lambda, LambdaVariable};
 use datafusion::logical_expr::{Expr, Operator, binary_expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
@@ -16,10 +16,10 @@ use super::call::positional_arguments;
 use super::searched_case;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
-use crate::functions::cast::nested_to_string::JSON_OF;
+use crate::formats::convert::list_item;
 use crate::functions::json::arguments::wrong_arguments;
-use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use crate::functions::json::documents::JSON_ARRAY;
+use crate::functions::json::is_json_function;
 use crate::functions::json::leaves::QUOTE_LEAVES;
 use crate::functions::json::structure::{blank_trailing_commas, scalar_type_names};
 use crate::functions::json::transform::{FROM_JSON, FROM_JSON_STRICT};
@@ -79,31 +79,45 @@ impl Binder<'_> {
         target: &ast::DataType,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        match json_leaf_mask(target) {
-            Some(mask)
-                if !mask.is_boolean() && scope.type_of(&value).is_ok_and(|own| own.is_string()) =>
+        let Some(mask) = json_leaf_mask(target).filter(|mask| !mask.is_boolean()) else {
+            return Ok(value);
+        };
+        let text = match scope.type_of(&value) {
+            Ok(own) if own.is_string() => value,
+            // A cast would print the items of a `JSON[]` as SQL does.
+            Ok(own)
+                if mask[0].is_boolean()
+                    && list_item(&own).is_some_and(|item| {
+                        item.data_type().is_nested() || item.data_type().is_temporal()
+                    }) =>
             {
-                self.call_builtin(QUOTE_LEAVES, vec![value, lit(mask.to_string())])
+                self.convert_to_json(value, scope)?
             }
-            _ => Ok(value),
-        }
+            _ => return Ok(value),
+        };
+        self.call_builtin(QUOTE_LEAVES, vec![text, lit(mask.to_string())])
     }
 
-    /// Converts a struct, a list or a map to JSON, if `->` or `->>` looks into it.
+    /// Converts the structs, lists and maps that a JSON function looks into. The function could do that
+    /// itself for the later arguments, but would quote the JSON within them.
     pub(super) fn convert_json_source(
         &self,
         function: &str,
         args: &mut [Expr],
         scope: &Scope<'_>,
     ) -> Result<()> {
-        if matches!(
-            function,
-            "json_get_json" | "json_as_text" | COMPUTED_JSON | COMPUTED_TEXT | JSON_OF
-        ) && let Some(source) = args.first_mut()
-            && let Ok(own) = scope.type_of(source)
-            && (own.is_list() || matches!(own, DataType::Struct(_) | DataType::Map(..)))
-        {
-            *source = self.convert_to_json(std::mem::take(source), scope)?;
+        if !is_json_function(function) {
+            return Ok(());
+        }
+        for (position, arg) in args.iter_mut().enumerate() {
+            let is_nested = scope.type_of(arg).is_ok_and(|own| {
+                own.is_list() || matches!(own, DataType::Struct(_) | DataType::Map(..))
+            });
+            if is_nested
+                && (position == 0 || scope.logical_type_of(arg).is_some_and(|own| own.has_json()))
+            {
+                *arg = self.convert_to_json(std::mem::take(arg), scope)?;
+            }
         }
         Ok(())
     }
@@ -214,6 +228,7 @@ impl Binder<'_> {
         }
         let structure = structure.try_as_str().flatten().ok_or_else(usage)?;
         let mut args = vec![json, lit(structure)];
+        self.convert_json_source(&name, &mut args, scope)?;
         for type_name in scalar_type_names(structure)? {
             let data_type = type_names::parse_type(&type_name, self.state).ok_or_else(|| {
                 Error::sql(format!("type `{type_name}` does not exist"))
@@ -224,8 +239,12 @@ impl Binder<'_> {
         let logical_type = serde_json::from_str(&blank_trailing_commas(structure))
             .ok()
             .as_ref()
-            .and_then(structure_type);
-        Ok(with_logical_type(self.call_builtin(function, args)?, logical_type.as_ref()))
+            .and_then(|structure| structure_type(structure, self.state));
+        let value = self.call_builtin(function, args)?;
+        Ok(match logical_type {
+            Some(own) => own.cast(value, function == FROM_JSON, self.state)?,
+            None => value,
+        })
     }
 }
 
@@ -251,14 +270,16 @@ fn json_leaf_mask(sql_type: &ast::DataType) -> Option<Value> {
     }
 }
 
-/// Where the structure of `from_json` keeps values as JSON.
-fn structure_type(structure: &Value) -> Option<LogicalType> {
+/// The logical type of the result of `from_json`.
+fn structure_type(structure: &Value, state: &SessionState) -> Option<LogicalType> {
     match structure {
-        Value::String(name) if name.eq_ignore_ascii_case("json") => Some(LogicalType::Json),
-        Value::Array(item) => structure_type(item.first()?).map(LogicalType::into_list),
-        Value::Object(fields) => {
-            LogicalType::new_struct(fields.iter().map(|(name, own)| (name, structure_type(own))))
+        Value::String(name) => {
+            LogicalType::from_sql(&type_names::parse_sql_type(name, state, |_| {})?)
         }
+        Value::Array(item) => structure_type(item.first()?, state).map(LogicalType::into_list),
+        Value::Object(fields) => LogicalType::new_struct(
+            fields.iter().map(|(name, own)| (name, structure_type(own, state))),
+        ),
         _ => None,
     }
 }

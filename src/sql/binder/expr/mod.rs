@@ -15,6 +15,7 @@ mod lambda;
 mod names;
 mod numbered_columns;
 mod operators;
+mod overloads;
 mod string_literals;
 mod subquery;
 pub(super) mod unify;
@@ -224,7 +225,7 @@ impl Binder<'_> {
         }
         if let Some(logical) = LogicalType::from_sql(sql_type) {
             let strings = if is_try { try_cast(value, target) } else { cast(value, target) };
-            return Ok(logical.annotate(logical.convert(strings, is_try, self.state)?));
+            return Ok(logical.cast(strings, is_try, self.state)?);
         }
         Ok(explicit_cast(value, target, is_try, scope.schema())?)
     }

@@ -65,7 +65,11 @@ pub(super) fn position_of_null(function: &Function) -> Option<Expr> {
 /// `lag` or `lead` with the offset 0 or NULL, which are the current row and no row. DataFusion
 /// takes NULL for 0, and with IGNORE NULLS returns the default for a current row that is NULL.
 pub(super) fn shift_without_offset(function: &Function) -> Option<Expr> {
-    let [value, Expr::Value(offset), ..] = positional_args(function)[..] else { return None };
+    let [value, mut offset, ..] = positional_args(function)[..] else { return None };
+    while let Expr::Nested(inner) | Expr::Cast { expr: inner, .. } = offset {
+        offset = inner;
+    }
+    let Expr::Value(offset) = offset else { return None };
     let value = match &offset.value {
         Value::Null => build::case([(build::boolean(false), value.clone())], None),
         Value::Number(digits, _) if digits == "0" => value.clone(),

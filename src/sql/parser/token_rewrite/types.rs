@@ -77,7 +77,7 @@ impl TokenRewriter<'_> {
             return true;
         }
         if at > 3
-            && self.is_any(at - 2, &["add", "column", "exists"])
+            && (self.is_any(at - 2, &["add", "column", "exists"]) || self.is(at - 1, "type"))
             && self.is(self.statement_start(at, start), "alter")
         {
             return true;
