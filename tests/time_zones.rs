@@ -206,22 +206,23 @@ fn a_date_whose_midnight_is_skipped_starts_an_hour_later() {
     assert_eq!(found, "1, true, false, true, true");
 }
 
-/// Everything that applies a zone. `@t` is an instant, and `@s` a local time as a string.
+/// Everything that applies a zone. `@t` is an instant, `@s` its local time as a string, and `@u` a
+/// local time that no transition skips or repeats.
 const ZONED_EXPRESSIONS: &[&str] = &[
     "@t",
     "[@t], {'a': @t}, MAP {1: @t}, to_json([@t])",
     "@t::VARCHAR, @t::TIMESTAMP, @t::DATE, @t::TIME, [@t]::DATE[], TRY_CAST(@t AS DATE)",
     "@t::DATE::TIMESTAMPTZ, @t::DATE = @t, @t = @s::TIMESTAMP, @t = @s",
     "@s::TIMESTAMPTZ, @s::TIMESTAMPTZ(6), @s::TIMESTAMP::TIMESTAMPTZ, [@s]::TIMESTAMPTZ[]",
-    "(left(@s, 10) || ' 12:00:00 Europe/Paris')::TIMESTAMPTZ",
+    "(@u || ' Europe/Paris')::TIMESTAMPTZ, to_timestamp(@u || ' Europe/Paris')",
     "@t AT TIME ZONE 'Europe/Paris', @s::TIMESTAMP AT TIME ZONE 'Europe/Paris'",
     "hour(@t), day(@t), isodow(@t), extract(hour FROM @t), date_part('minute', @t), julian(@t) % 1",
     "timezone(@t), timezone_hour(@t), dayname(@t), last_day(@t), date(@t)",
     "date_trunc('hour', @t), date_trunc('day', @t), date_trunc('week', @t), date_trunc('month', @t)",
     "strftime(@t, '%F %T'), strftime(@t, '%F %T %z'), to_char(@t, '%c')",
-    "to_date(@t), to_time(@t), to_local_time(@t), to_timestamp(to_unixtime(@s))",
-    "to_timestamp(@s), to_timestamp_millis(@s, '%F %T'), to_timestamp(@s || '+02:00')",
-    "to_timestamp_micros(@s::TIMESTAMP), make_timestamptz(year(@t), 7, 1, 0, 0, 0)",
+    "to_date(@t), to_time(@t), to_local_time(@t), to_timestamp(to_unixtime(@u))",
+    "to_timestamp(@u), to_timestamp_millis(@u, '%F %T'), to_timestamp(@s || '+02:00')",
+    "to_timestamp_micros(@u::TIMESTAMP), make_timestamptz(year(@t), 7, 1, 0, 0, 0)",
     "@t + INTERVAL 1 DAY, @t - INTERVAL 2 MONTH, age(@t, date_trunc('year', @t))",
     "date_diff('day', date_trunc('year', @t), @t), time_bucket(INTERVAL 1 DAY, @t, 'Europe/Paris')",
     "generate_series(@t - INTERVAL 2 DAY, @t + INTERVAL 2 DAY, INTERVAL 1 DAY)",
@@ -238,6 +239,7 @@ fn daylight_saving_continues_after_2099() {
         let outputs = |list: &str, year: &str| {
             let strings = days.map(|day| format!("'{year}-{day}:00'"));
             let select = |string: &str, instant: &str| {
+                let list = list.replace("@u", "(left(@s, 10) || ' 12:00:00')");
                 format!("SELECT {}", list.replace("@s", string).replace("@t", instant))
             };
             let rows = strings.iter().map(|it| format!("({it}, TIMESTAMPTZ {it})"));
@@ -257,4 +259,22 @@ fn daylight_saving_continues_after_2099() {
             assert_eq!(outputs(list, "2101"), outputs(list, "2095"), "{list} in {zone}");
         }
     }
+}
+
+#[test]
+fn a_filter_on_the_date_of_an_instant_skips_row_groups() {
+    let fixture = Fixture::new();
+    fixture.run(
+        "SET TimeZone = 'America/Chicago';
+         COPY (SELECT TIMESTAMPTZ '2024-03-01' + i * INTERVAL 1 MINUTE AS t FROM range(30000) r(i))
+         TO '$/t.parquet' (ROW_GROUP_SIZE 3000)",
+    );
+    // That day has 23 hours.
+    for (condition, count) in [("=", "1380"), ("<", "12960"), ("<=", "14340"), ("<>", "28620")] {
+        let sql =
+            format!("SELECT count(*) FROM '$/t.parquet' WHERE t::DATE {condition} '2024-03-10'");
+        assert_eq!(fixture.run(&sql), count, "{sql}");
+    }
+    let plan = fixture.run("EXPLAIN FROM '$/t.parquet' WHERE t::DATE = '2024-03-10'");
+    assert!(plan.contains("skipped by zone maps"), "{plan}");
 }

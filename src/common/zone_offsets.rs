@@ -75,7 +75,7 @@ impl ZoneOffsets {
 
     /// The instant of a local time, in seconds, unless a transition skips or repeats it.
     #[inline]
-    fn unique_instant(&self, local: i64) -> Option<i64> {
+    pub(crate) fn unique_instant(&self, local: i64) -> Option<i64> {
         let offset = self.stable_offset(local, TimeUnit::Second).or_else(|| {
             let local = DateTime::from_timestamp(local, 0)?.naive_utc();
             Some(

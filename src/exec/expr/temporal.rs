@@ -25,6 +25,7 @@ use crate::common::calendar::{
 use crate::common::time_zone::{is_utc, ticks_per_second};
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::exec::Expr;
+use crate::functions::cast::from_string::CAST;
 use crate::functions::datetime::LATER;
 
 /// The seconds that the kernels accept: about the years 1020 to 10,200.
@@ -59,7 +60,8 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
             _ => None,
         };
     }
-    if expr.is::<CastExpr>() {
+    let function = expr.downcast_ref::<ScalarFunctionExpr>().map(ScalarFunctionExpr::name);
+    if expr.is::<CastExpr>() || function == Some(CAST) {
         return (*result == Date32 && matches!(type_of(0)?, Timestamp(..))).then(|| {
             unary_kernel(0, |times| {
                 Some(Date32Array::new(local_days(times)?.into(), times.nulls().cloned()))
@@ -70,7 +72,7 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
         let name = operands.first()?.downcast_ref::<Literal>()?.value().try_as_str()??;
         matches!(type_of(1)?, Date32 | Timestamp(..)).then(|| name.to_lowercase())
     };
-    match expr.downcast_ref::<ScalarFunctionExpr>()?.name() {
+    match function? {
         "date_part" => part_kernel(&part()?),
         "date_trunc" => trunc_kernel(&part()?, result.clone()),
         LATER => shift_kernel(1),

@@ -14,6 +14,9 @@ use datafusion::arrow::array::{
 use datafusion::arrow::compute::{CastOptions, cast, cast_with_options, is_null};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit};
 use datafusion::common::{Result, ScalarValue, internal_err};
+use datafusion::logical_expr::interval_arithmetic::Interval;
+use datafusion::logical_expr::preimage::PreimageResult;
+use datafusion::logical_expr::simplify::SimplifyContext;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility, lit,
@@ -28,8 +31,11 @@ use crate::formats::text::nested::NestedParser;
 use crate::formats::text::parse::parse_interval;
 use crate::formats::text::postgres::parse_bytea;
 use crate::functions::datetime::{
-    cast_iso_strings, clock_of, date_of, instant_in_zone, time_of, with_late_offsets,
+    cast_iso_strings, clock_of, date_of, instant_in_zone, start_of_day, time_of, with_late_offsets,
 };
+
+/// The name of the function that [`call`] uses for CAST.
+pub(crate) const CAST: &str = "swath_cast";
 
 /// A call that casts `value`, a string, a timestamp or a nested value, to `target`.
 ///
@@ -98,7 +104,7 @@ struct StringCast {
 impl ScalarUDFImpl for StringCast {
     fn name(&self) -> &str {
         match (self.caster.is_try, self.caster.notation) {
-            (false, Notation::Sql) => "swath_cast",
+            (false, Notation::Sql) => CAST,
             (true, Notation::Sql) => "swath_try_cast",
             (false, Notation::Bytea) => "swath_bytea_cast",
             (true, Notation::Bytea) => "swath_try_bytea_cast",
@@ -131,6 +137,27 @@ impl ScalarUDFImpl for StringCast {
             false => caster.cast(&values, target),
         };
         result.map(ColumnarValue::Array)
+    }
+
+    /// `t::DATE = day` becomes a range of instants, to which the statistics of files apply.
+    fn preimage(
+        &self,
+        args: &[Expr],
+        value: &Expr,
+        info: &SimplifyContext,
+    ) -> Result<PreimageResult> {
+        let ([column @ Expr::Column(_), ..], Some(ScalarValue::Date32(Some(day)))) =
+            (args, value.as_literal())
+        else {
+            return Ok(PreimageResult::None);
+        };
+        let data_type = info.get_data_type(column)?;
+        let start = |day: i64| start_of_day(day, &data_type);
+        let Some((first, end)) = start(i64::from(*day)).zip(start(i64::from(*day) + 1)) else {
+            return Ok(PreimageResult::None);
+        };
+        let interval = Box::new(Interval::try_new(first, end)?);
+        Ok(PreimageResult::Range { expr: column.clone(), interval })
     }
 }
 

@@ -9,12 +9,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::TimestampNanosecondArray;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, TimeUnit};
 use datafusion::common::cast::{as_string_view_array, as_timestamp_nanosecond_array};
-use datafusion::common::{Result, internal_err};
+use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
 
+use crate::common::calendar::SECONDS_PER_DAY;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::time_zone;
 use crate::common::zone::Zone;
@@ -125,6 +126,16 @@ impl ScalarUDFImpl for AtTimeZone {
         };
         Ok(ColumnarValue::Array(Arc::new(converted.with_timezone_opt(zone_of(args.return_type())))))
     }
+}
+
+/// The first instant of a day since 1970, as a value of a TIMESTAMPTZ type. `None` for other types,
+/// and if a transition skips or repeats that midnight.
+pub(crate) fn start_of_day(day: i64, data_type: &DataType) -> Option<ScalarValue> {
+    let DataType::Timestamp(unit, Some(name)) = data_type else { return None };
+    let zone = ZoneOffsets::shared(name, name.parse().ok()?);
+    let seconds = zone.unique_instant(day.checked_mul(SECONDS_PER_DAY)?)?;
+    let ticks = seconds.checked_mul(time_zone::ticks_per_second(*unit))?;
+    ScalarValue::Int64(Some(ticks)).cast_to(data_type).ok()
 }
 
 fn out_of_range(what: &str) -> Error {

@@ -64,19 +64,7 @@ impl ScalarUDFImpl for ToTimestamp {
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let Some(count) = args.args.first_mut().filter(|given| given.data_type().is_numeric())
         else {
-            let times =
-                self.inner.invoke_with_args(args.clone()).map_err(|error| match find_far_value(
-                    &args.args,
-                ) {
-                    Ok(Some(far)) => Error::far_timestamp(&far)
-                        .hint("for other years, cast to TIMESTAMPTZ(6) or use strptime")
-                        .into(),
-                    _ => error,
-                })?;
-            return match has_time_outside(&as_instants(&times.to_array(1)?)?, ..TABLES_END) {
-                true => self.convert_late_times(args).map(ColumnarValue::Array),
-                false => Ok(times),
-            };
+            return self.convert_times(args);
         };
         if self.name() == "to_timestamp" {
             check_range(count)?;
@@ -90,6 +78,25 @@ impl ScalarUDFImpl for ToTimestamp {
 }
 
 impl ToTimestamp {
+    /// Converts strings, dates or timestamps.
+    fn convert_times(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let result = self.inner.inner().invoke_with_args(args.clone());
+        let times = result.map_err(|error| match find_far_value(&args.args) {
+            Ok(Some(far)) => Error::far_timestamp(&far)
+                .hint("for other years, cast to TIMESTAMPTZ(6) or use strptime")
+                .into(),
+            _ => error,
+        })?;
+        if has_time_outside(&as_instants(&times.to_array(1)?)?, ..TABLES_END) {
+            return self.convert_late_times(args).map(ColumnarValue::Array);
+        }
+        match times.data_type() == *args.return_type() {
+            true => Ok(times),
+            // An array that was parsed from strings lacks the zone in its type.
+            false => times.cast_to(&DataType::Int64, None)?.cast_to(args.return_type(), None),
+        }
+    }
+
     /// Converts values of which some are after 2099. Those whose instant depends on the session time
     /// zone are read as local times in UTC, and then get the offset of that zone.
     fn convert_late_times(&self, mut args: ScalarFunctionArgs) -> Result<ArrayRef> {

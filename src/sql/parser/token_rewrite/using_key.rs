@@ -44,7 +44,7 @@ impl TokenRewriter<'_> {
         let mut item = using + 3;
         loop {
             let next = self.find(item, close, |own, at| own.token(at) == Some(&Token::Comma));
-            self.write_key_item(item, next, at - 1);
+            self.write_key_item(item, next, at.saturating_sub(1));
             item = next + 1;
             if item >= close {
                 self.add(")");
