@@ -27,7 +27,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::operators;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::{compares, schema_within};
+use crate::optimizer::schema_within;
 use crate::sql::ast::visit::{result, visit_relations, walk};
 
 /// Checks a statement.
@@ -139,32 +139,10 @@ pub(crate) fn check_plan(plan: &LogicalPlan) -> Result<()> {
     checked.map(|_| ()).map_err(Error::from)
 }
 
-/// Checks what DataFusion takes by its bits or as a text, where it means something else.
+/// Checks the sizes and offsets that DataFusion accepts but cannot handle.
 fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
     let type_of = |expr: &LogicalExpr| expr.get_type(schema).ok();
-    let is_number = |expr| type_of(expr).is_some_and(|given| given.is_integer());
-    let is_time = |expr| matches!(type_of(expr), Some(DataType::Date32 | DataType::Timestamp(..)));
-    // Taken by its bits, a date is the number of days since 1970.
-    let is_time_and_number =
-        |one, other| is_time(one) && is_number(other) || is_number(one) && is_time(other);
     match expr {
-        LogicalExpr::BinaryExpr(both)
-            if compares(both.op) && is_time_and_number(&both.left, &both.right) =>
-        {
-            return Err(time_and_number());
-        }
-        LogicalExpr::Between(between)
-            if [&between.low, &between.high]
-                .iter()
-                .any(|e| is_time_and_number(&between.expr, e)) =>
-        {
-            return Err(time_and_number());
-        }
-        LogicalExpr::InList(list)
-            if list.list.iter().any(|item| is_time_and_number(&list.expr, item)) =>
-        {
-            return Err(time_and_number());
-        }
         LogicalExpr::Cast(Cast { field, .. }) | LogicalExpr::TryCast(TryCast { field, .. })
             if fixed_len(field.data_type()) > ITEMS_MAX =>
         {
@@ -277,12 +255,6 @@ fn check_offset(offset: &str, key: &DataType) -> Result<()> {
 fn array_too_large() -> Error {
     let feature = format!("a fixed-size array of more than {ITEMS_MAX} elements");
     unsupported(&feature, "use a list, which can have any length: INT[]")
-}
-
-fn time_and_number() -> Error {
-    Error::sql("cannot compare a date or timestamp with a number")
-        .with_code(ErrorCode::DatatypeMismatch)
-        .hint("use a date literal: d >= DATE '2024-01-31'; or extract a part: year(d) >= 2024")
 }
 
 fn unsupported(feature: &str, hint: &str) -> Error {

@@ -21,7 +21,7 @@ pub(crate) enum Context {
     /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A string
     /// is read as the other type.
     Arguments,
-    /// They are branches of CASE or of a set operation. Numbers and booleans become strings.
+    /// They are branches of CASE or of a set operation. Numbers, booleans and intervals become strings.
     Branches,
 }
 
@@ -84,7 +84,13 @@ pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -
 /// The common type of a string and another type.
 fn beside_string(other: &DataType, context: Context) -> DataType {
     match (with_128_bits(other), context) {
-        (own, Context::Branches) if own.is_numeric() || own == DataType::Boolean => {
+        (own, Context::Branches)
+            if own.is_numeric()
+                || matches!(
+                    TypeClass::of(&own),
+                    Some(TypeClass::Boolean | TypeClass::Interval)
+                ) =>
+        {
             DataType::Utf8View
         }
         (DataType::Decimal128(..=DOUBLE_DIGITS, _), Context::Comparison) => DataType::Float64,

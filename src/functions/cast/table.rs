@@ -113,7 +113,8 @@ pub(crate) fn decoded(data_type: &DataType) -> &DataType {
 pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLevel> {
     let (source, target) = (decoded(source), decoded(target));
     let (Some(from), Some(to)) = (TypeClass::of(source), TypeClass::of(target)) else {
-        return Some(CastLevel::Implicit);
+        // Only NULL fits the type of NULL, as the items of `[]` have it.
+        return (source.is_null() || !target.is_null()).then_some(CastLevel::Implicit);
     };
     let Some(level) = from.cast_to(to) else {
         // Arrow has more casts for some layouts, such as from a duration to a number.

@@ -36,6 +36,7 @@ use crate::sql::ast::visit::{
 use crate::sql::binder::has_columns;
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::desugar::BY_TYPE;
+use crate::sql::parser::markers::IN_ZONE_OF;
 use crate::sql::parser::token_rewrite::UNPACK;
 use crate::sql::statement::table_names::{MAIN_SCHEMA, is_in_main};
 
@@ -284,7 +285,10 @@ impl Expander<'_> {
                 if self.find(name, 2).is_none() {
                     return Err(date_parts::invalid_part_error(function, part));
                 }
-                args.remove(0);
+                let in_zone = |own: &Expr, other: &Expr| {
+                    build::call(IN_ZONE_OF, [own.clone(), other.clone()])
+                };
+                *args = vec![in_zone(&args[1], &args[2]), in_zone(&args[2], &args[1])];
             }
             ("date_part" | "datepart", [Expr::Value(part), _]) => {
                 if let Some(selected) = string_of(part).and_then(|part| extraction_macro(&part)) {

@@ -17,6 +17,8 @@ pub(crate) const PREFIX: &str = "__swath_";
 pub(crate) const LISTED: &str = "__swath_listed";
 /// Stands around a value, a NULL with the type of the column that it is assigned to, and its name.
 pub(crate) const ASSIGNED: &str = "__swath_assigned";
+/// Stands around two points in time, and gives the first, as a TIMESTAMPTZ if the second is one.
+pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
 
 /// An operator that selects the columns of a wildcard by name. It is carried as
 /// `* EXCEPT (marker, 'pattern')`.

@@ -8,6 +8,7 @@ use datafusion::prelude::SessionConfig;
 use super::postgres_literals::read_bytea;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
+use crate::formats::convert::list_item;
 use crate::functions::cast::table::{CastLevel, TypeClass, cast_level};
 
 /// Casts a value to the type of a column.
@@ -36,6 +37,9 @@ pub(crate) fn check_assignment(source: &DataType, column: &Field) -> Result<()> 
     let hint = match (number_as_time_hint([source, target]), level) {
         (Some(hint), _) if !source.is_temporal() => hint.to_string(),
         (_, Some(_)) => format!("if the conversion is intended, add a cast: x::{to}"),
+        (_, None) if list_item(target).is_some_and(|item| item.data_type().is_null()) => {
+            format!("give the empty list a type: []::{from}")
+        }
         (_, None) => "check the order of the columns, or list them by name".to_string(),
     };
     Err(error.with_code(ErrorCode::DatatypeMismatch).hint(hint))

@@ -8,7 +8,7 @@
 //! | A number | BOOLEAN | Conditions |
 //! | BOOLEAN | BIGINT | Arguments of aggregates |
 //! | DECIMAL | DOUBLE | Arguments |
-//! | An unsigned integer, a DECIMAL without a fraction | BIGINT | Arguments |
+//! | Another integer, a DECIMAL without a fraction | BIGINT | Arguments |
 //! | A difference of timestamps or dates | INTERVAL | Arguments |
 //! | DATE | TIMESTAMP | Arguments |
 //!
@@ -94,7 +94,7 @@ fn targets(value: &Expr, own: &DataType, schema: &DFSchema) -> Vec<DataType> {
             .collect(),
         (_, Decimal128(_, 0)) => vec![Int64, Float64],
         (_, decimal) if decimal.is_decimal() => vec![Float64],
-        (_, unsigned) if unsigned.is_unsigned_integer() => vec![Int64],
+        (_, integer) if integer.is_integer() && *integer != Int64 => vec![Int64],
         (_, Duration(_)) => vec![INTERVAL],
         (_, Date32) => vec![TIMESTAMP],
         _ if elapsed_time(value, schema).is_some() => vec![Duration(TimeUnit::Microsecond)],

@@ -142,18 +142,28 @@ impl LogicalType {
         Ok(self.annotate(self.convert_leaves(value, is_try, to_uuid, state)?))
     }
 
+    /// Normalizes the strings that a value has where this type has UUIDs.
+    pub(crate) fn normalize_uuids(&self, value: Expr, state: &SessionState) -> Result<Expr> {
+        self.convert_uuids(value, NORMALIZE_UUID, state)
+    }
+
+    fn convert_uuids(&self, mut value: Expr, function: &str, state: &SessionState) -> Result<Expr> {
+        for (path, _) in self.leaves().into_iter().filter(|(_, leaf)| **leaf == Self::Uuid) {
+            value =
+                state.udf(function)?.call(vec![value, lit(serde_json::json!(path).to_string())]);
+        }
+        Ok(value)
+    }
+
     fn convert_leaves(
         &self,
-        mut value: Expr,
+        value: Expr,
         is_try: bool,
         to_uuid: &str,
         state: &SessionState,
     ) -> Result<Expr> {
-        for (path, _) in self.leaves().into_iter().filter(|(_, leaf)| **leaf == Self::Uuid) {
-            value = state.udf(to_uuid)?.call(vec![value, lit(serde_json::json!(path).to_string())]);
-        }
         let check = if is_try { EnumConversion::TryCheck } else { EnumConversion::Check };
-        Ok(self.convert_enums(check, value))
+        Ok(self.convert_enums(check, self.convert_uuids(value, to_uuid, state)?))
     }
 
     /// Declares that a value has this type.

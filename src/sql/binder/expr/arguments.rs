@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast};
@@ -14,6 +14,7 @@ use crate::functions::datetime;
 use crate::functions::registry::{Parameter, Property, generic_parameters, has_property};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
+use crate::sql::types::assignment::check_assignment;
 use crate::sql::types::implicit_casts;
 
 impl Binder<'_> {
@@ -81,16 +82,22 @@ impl Binder<'_> {
         Ok(())
     }
 
+    /// The first of two points in time. Beside a TIMESTAMPTZ, it is a local time of the session.
+    pub(super) fn in_zone_of(&self, mut times: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr> {
+        if times.iter().any(|time| is_instant(time, scope)) {
+            self.unify(&mut times, Context::Arguments, "the difference", scope)?;
+        }
+        Ok(times.into_iter().next().unwrap_or_default())
+    }
+
     /// The functions that make an instant in a given zone. Like any TIMESTAMPTZ, their result is seen
     /// in the session time zone.
     fn in_session_zone(&self, mut call: ScalarFunction, scope: &Scope<'_>) -> Expr {
-        let is_instant =
-            |expr: &Expr| matches!(scope.type_of(expr), Ok(DataType::Timestamp(_, Some(_))));
         let call = match (call.func.name(), &call.args[..]) {
             // `time_bucket` casts its origin to TIMESTAMP, which `date_bin` takes for UTC.
             ("date_bin", [_, time, Expr::Cast(origin)])
-                if is_instant(time)
-                    && is_instant(&origin.expr)
+                if is_instant(time, scope)
+                    && is_instant(&origin.expr, scope)
                     && let Ok(time_type) = scope.type_of(time) =>
             {
                 call.args[2] = cast(origin.expr.as_ref().clone(), time_type);
@@ -112,4 +119,17 @@ impl Binder<'_> {
             _ => call,
         }
     }
+}
+
+fn is_instant(value: &Expr, scope: &Scope<'_>) -> bool {
+    matches!(scope.type_of(value), Ok(DataType::Timestamp(_, Some(_))))
+}
+
+/// The value of the marker [`ASSIGNED`](crate::sql::parser::markers::ASSIGNED), if its column accepts it.
+pub(super) fn check_assigned(args: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr> {
+    if let [value, column, name] = &args[..] {
+        let name = implicit_casts::string_literal(name).unwrap_or_default();
+        check_assignment(&scope.type_of(value)?, &Field::new(name, scope.type_of(column)?, true))?;
+    }
+    Ok(args.into_iter().next().unwrap_or_default())
 }

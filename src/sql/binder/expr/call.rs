@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::arguments::{ArgumentName, resolve_function_arguments};
 use datafusion::logical_expr::expr::{NullTreatment, ScalarFunction};
@@ -11,6 +11,7 @@ use datafusion::logical_expr::{Expr, GetFieldAccess, ScalarUDF, Signature, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::access::round_slice_bound;
+use super::arguments::check_assigned;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
 use crate::functions::list::push_front;
@@ -24,8 +25,7 @@ use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
 use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE, COUNTED_ROW};
 use crate::sql::macros::MacroPart;
-use crate::sql::parser::markers::ASSIGNED;
-use crate::sql::types::assignment::check_assignment;
+use crate::sql::parser::markers::{ASSIGNED, IN_ZONE_OF};
 use crate::sql::types::implicit_casts;
 
 /// The clauses of a call other than OVER.
@@ -162,14 +162,12 @@ impl Binder<'_> {
             {
                 self.bind_enum_call(name, call, scope)?
             }
-            ASSIGNED
-                if let [value, column, name] =
-                    &self.bind_exprs(positional_arguments(call)?, scope)?[..] =>
-            {
-                let name = implicit_casts::string_literal(name).unwrap_or_default();
-                let column = Field::new(name, scope.type_of(column)?, true);
-                check_assignment(&scope.type_of(value)?, &column)?;
-                value.clone()
+            ASSIGNED | IN_ZONE_OF => {
+                let args = self.bind_exprs(positional_arguments(call)?, scope)?;
+                match name {
+                    ASSIGNED => check_assigned(args, scope)?,
+                    _ => self.in_zone_of(args, scope)?,
+                }
             }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
             COUNTED_ROW => self.bind_counted_row(call, scope)?,

@@ -69,15 +69,15 @@ impl Binder<'_> {
         }
     }
 
-    /// The operations whose operands have one type: those of a decimal and a floating-point number,
-    /// and the difference of two points in time.
+    /// The operations whose operands have one type: those of a decimal and a floating-point number or of
+    /// a UBIGINT and a signed integer, and the difference of two points in time.
     fn unify_arithmetic(
         &self,
         [left, right]: [&mut Expr; 2],
         op: &ast::BinaryOperator,
         scope: &Scope<'_>,
     ) -> Result<()> {
-        use TypeClass::{Date, Decimal, Float, Timestamp, TimestampTz};
+        use TypeClass::{Date, Decimal, Float, Integer, Timestamp, TimestampTz};
         let class = |operand: &Expr| match string_literal(operand) {
             Some(text) => NaiveDate::parse_and_remainder(text, "%Y-%m-%d").ok().map(|_| Date),
             None => TypeClass::of(&scope.type_of(operand).ok()?),
@@ -86,6 +86,10 @@ impl Binder<'_> {
         let is_unified = match class(right) {
             Some(Decimal) => class(left) == Some(Float),
             Some(Float) => class(left) == Some(Decimal),
+            Some(Integer) if *op != ast::BinaryOperator::Divide => match scope.type_of(right)? {
+                DataType::UInt64 => scope.type_of(left).is_ok_and(|own| own.is_signed_integer()),
+                own => own.is_signed_integer() && is_ubigint(left, scope),
+            },
             _ if *op != ast::BinaryOperator::Minus => false,
             Some(Date) => matches!(class(left), Some(Timestamp | TimestampTz)),
             Some(Timestamp | TimestampTz) => {
@@ -202,6 +206,13 @@ impl Binder<'_> {
             other => return Err(unsupported_syntax(other)),
         })
     }
+}
+
+/// A chain of operations can have this type only if its last operand is unsigned.
+fn is_ubigint(value: &Expr, scope: &Scope<'_>) -> bool {
+    let is_signed = |last: &Expr| scope.type_of(last).is_ok_and(|own| own.is_signed_integer());
+    !matches!(value, Expr::BinaryExpr(chain) if chain.op.is_numerical_operators() && is_signed(&chain.right))
+        && scope.type_of(value).is_ok_and(|own| own == DataType::UInt64)
 }
 
 /// DataFusion's operator for one that neither desugaring nor a planner has replaced.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use datafusion::common::ScalarValue;
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::Subquery;
 use datafusion::logical_expr::expr::{
@@ -194,10 +193,8 @@ impl Binder<'_> {
             Operator::Gt | Operator::GtEq => compare("array_min")?,
             _ => compare("array_min")?.or(compare("array_max")?),
         };
-        let first_null =
-            self.call_builtin("array_position", vec![list.clone(), lit(ScalarValue::Null)])?;
-        let are_known =
-            value.clone().is_not_null().and(list.clone().is_not_null()).and(first_null.is_null());
+        let known_count = self.call_builtin("array_length", vec![of_list("array_compact")?])?;
+        let are_known = value.clone().is_not_null().and(known_count.eq(of_list("array_length")?));
         let is_empty = of_list("cardinality")?.eq(lit(0_u64));
         Ok(searched_case([(has_match, lit(true)), (are_known.or(is_empty), lit(false))], None))
     }

@@ -6,8 +6,9 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::ScalarValue;
+use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Expr, LogicalPlan, lit};
+use uuid::Uuid;
 
 use crate::common::error::{Error, ErrorCode};
 use crate::common::nested_types::map_scalar_types;
@@ -134,7 +135,17 @@ impl Binder<'_> {
         context: Context,
         purpose: &str,
     ) -> Result<()> {
-        self.convert_logical_types(operands, context)?;
+        self.convert_beside_json(operands, context)?;
+        self.cast_to_common_type(operands, context, purpose)?;
+        self.normalize_beside_uuids(operands, context)
+    }
+
+    fn cast_to_common_type(
+        &self,
+        operands: &mut [Operand],
+        context: Context,
+        purpose: &str,
+    ) -> Result<()> {
         let is_compared = context == Context::Comparison;
         // DataFusion compares strings of any layouts, and the unions that `json_get` returns.
         if operands.windows(2).all(|pair| pair[0].data_type == pair[1].data_type)
@@ -170,39 +181,47 @@ impl Binder<'_> {
         self.state.config_options().execution.time_zone.as_deref().unwrap_or(UTC)
     }
 
-    /// A string that is compared with a UUID is normalized. Other types become JSON beside JSON.
-    fn convert_logical_types(&self, operands: &mut [Operand], context: Context) -> Result<()> {
-        let has = |wanted: LogicalType| {
-            operands.iter().any(|operand| operand.logical_type.as_ref() == Some(&wanted))
-        };
-        let (has_uuid, has_json) = (has(LogicalType::Uuid), has(LogicalType::Json));
-        if !has_uuid && !has_json {
+    /// Other types become JSON beside JSON. A comparison with a scalar reads the JSON value instead.
+    fn convert_beside_json(&self, operands: &mut [Operand], context: Context) -> Result<()> {
+        let is_json = |operand: &Operand| operand.logical_type == Some(LogicalType::Json);
+        if !operands.iter().any(is_json) {
             return Ok(());
         }
         let is_compared = context == Context::Comparison;
         let has_time = operands.iter().any(|own| own.class().is_some_and(TypeClass::is_temporal));
         for operand in operands.iter_mut().filter(|operand| operand.list_type.is_none()) {
-            let call = |name: &str| self.call_builtin(name, vec![operand.value.clone()]);
-            let (value, logical_type) = match &operand.logical_type {
-                Some(LogicalType::Json) if is_compared && has_time => (call("json_as_text")?, None),
-                None if has_uuid && let Some(text) = string_literal(&operand.value) => {
-                    let Ok(uuid) = uuid::Uuid::try_parse(text.trim()) else { continue };
-                    operand.value = lit(uuid.to_string());
-                    continue;
-                }
-                None if has_uuid && is_compared && operand.is_string() => {
-                    (LogicalType::Uuid.convert(operand.value.clone(), false, self.state)?, None)
-                }
-                _ if has_json
-                    && !is_compared
-                    && operand.class().is_some_and(|class| class != TypeClass::String) =>
-                {
-                    (call("swath_json")?, Some(LogicalType::Json))
-                }
-                _ => continue,
+            let (function, logical_type) = match operand.class() {
+                _ if is_json(operand) && is_compared && has_time => ("json_as_text", None),
+                None | Some(TypeClass::String) => continue,
+                Some(class) if is_compared && !class.is_nested() => continue,
+                Some(_) => ("swath_json", Some(LogicalType::Json)),
             };
+            let value = self.call_builtin(function, vec![operand.value.clone()])?;
             operand.replace(DataType::Utf8View, |_| implicit::cast(value, DataType::Utf8View));
             operand.logical_type = logical_type;
+        }
+        Ok(())
+    }
+
+    /// Normalizes a literal beside a UUID, and the strings that are compared with UUIDs.
+    fn normalize_beside_uuids(&self, operands: &mut [Operand], context: Context) -> Result<()> {
+        let mut types = Vec::from_iter(operands.iter().filter_map(|own| own.logical_type.clone()));
+        types.dedup();
+        for own in &types {
+            for operand in operands.iter_mut().filter(|it| it.logical_type.as_ref() != Some(own)) {
+                let has_strings = operand.is_string() || operand.data_type.is_nested();
+                match string_literal(&operand.value).map(|text| Uuid::try_parse(text.trim())) {
+                    Some(Ok(uuid)) if *own == LogicalType::Uuid => {
+                        let text = ScalarValue::from(uuid.to_string());
+                        operand.value = lit(text.cast_to(&operand.data_type)?);
+                    }
+                    None if context == Context::Comparison && has_strings => {
+                        let value = std::mem::take(&mut operand.value);
+                        operand.value = own.normalize_uuids(value, self.state)?;
+                    }
+                    _ => {}
+                }
+            }
         }
         Ok(())
     }
@@ -239,8 +258,7 @@ impl Binder<'_> {
                 operand.replace(target, |_| lit(value));
                 return Ok(());
             } else if text.contains('\\') {
-                let (value, schema) =
-                    (operand.value.clone(), datafusion::common::DFSchema::empty());
+                let (value, schema) = (operand.value.clone(), DFSchema::empty());
                 operand.value = read_bytea(value, &target, &schema, self.state.config())?;
             }
         }
@@ -346,12 +364,11 @@ fn mismatch_error(
     purpose: &str,
 ) -> Error {
     let [left, right] = types.each_ref().map(sql_type_name);
-    let error = match context {
-        Context::Comparison => Error::sql(format!("cannot compare {left} with {right}"))
-            .with_code(ErrorCode::UndefinedFunction),
-        _ => Error::sql(format!("{purpose} has no common type for {left} and {right}"))
-            .with_code(ErrorCode::DatatypeMismatch),
+    let message = match context {
+        Context::Comparison => format!("cannot compare {left} with {right}"),
+        _ => format!("{purpose} has no common type for {left} and {right}"),
     };
+    let error = Error::sql(message).with_code(ErrorCode::DatatypeMismatch);
     let columns = operands.iter().filter_map(|operand| operand.value.try_as_col());
     let hint = number_as_time_hint(types.each_ref());
     columns
