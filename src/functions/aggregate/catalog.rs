@@ -260,7 +260,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("mode(x [ORDER BY key])",
         "Returns the most frequent value; of several, the first in the order, or else the smallest.",
         "SELECT mode(x) FROM (VALUES (1), (2), (2)) t(x)")
-        .properties(&[PicksValue, ComparesArguments, Holistic, KeepsCanonicalNan])
+        .properties(&[PicksValue, SortsItems, Holistic, KeepsCanonicalNan])
         .macros(&[
             "mode_in_order(x) AS swath_first_mode(array_agg(x) FILTER (WHERE x IS NOT NULL))",
         ]),

@@ -21,8 +21,11 @@ pub(crate) const RULE: ExprRule =
 const EMPTY_GROUP: &str = "()";
 
 fn is_match(expr: &Expr) -> bool {
+    use Operator::{RegexIMatch, RegexMatch, RegexNotIMatch, RegexNotMatch};
     match expr {
-        Expr::BinaryExpr(both) => matches!(both.op, Operator::RegexMatch | Operator::RegexIMatch),
+        Expr::BinaryExpr(both) => {
+            matches!(both.op, RegexMatch | RegexIMatch | RegexNotMatch | RegexNotIMatch)
+        }
         Expr::ScalarFunction(call) => call.name() == "regexp_like" && call.args.len() > 1,
         _ => false,
     }
