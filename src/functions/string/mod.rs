@@ -10,6 +10,7 @@ mod encoding;
 pub(crate) mod format;
 pub(crate) mod glob;
 mod like_escape;
+mod pad;
 mod path;
 pub(crate) mod re2;
 pub(crate) mod regexp;
@@ -62,6 +63,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     all.extend(digits::functions());
     all.extend(encoding::functions());
     all.extend(like_escape::functions());
+    all.extend(pad::functions());
     all.extend(path::functions());
     all.extend(similarity::functions());
     all.extend(unicode::functions());

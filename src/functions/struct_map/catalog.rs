@@ -33,8 +33,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT map_extract(MAP {'a': 1}, 'a')")
         .aliases(&["element_at"])
         .macros(&[
-            "element_at(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] ELSE [] END",
-            "map_extract(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] ELSE [] END",
+            "element_at(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] WHEN m IS NOT \
+             NULL THEN [] END",
+            "map_extract(m, k) AS CASE WHEN array_has(map_keys(m), k) THEN [m[k]] WHEN m IS NOT \
+             NULL THEN [] END",
         ]),
     function("map_extract_value(map, key)",
         "Returns map[key]: the value of a key, or NULL if the key is absent.",

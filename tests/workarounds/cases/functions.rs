@@ -38,6 +38,15 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "pad_negative_length",
+        files: &["src/functions/string/pad.rs"],
+        defect: "`lpad` and `rpad` panic if a column of lengths has a negative one.",
+        sql: "SELECT length(lpad('ab', n)) FROM (VALUES (-1), (3)) t(n) ORDER BY n",
+        plain: Gives(Error(&["capacity overflow"])),
+        right: Rows("0; 3"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "map_key_type",
         files: &["src/optimizer/workarounds/map_key_type.rs"],
         defect: "A map lookup fails if the literal has another type than the keys.",
