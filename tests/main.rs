@@ -27,6 +27,8 @@ mod column_cache;
 mod column_use;
 /// Compaction keeps the rows, types and values.
 mod compact;
+/// Equality and order are the same wherever values are compared.
+mod comparisons;
 /// COPY FROM loads files into tables.
 mod copy_from;
 /// Random CSV tables keep every row.

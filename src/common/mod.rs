@@ -3,6 +3,7 @@
 pub(crate) mod calendar;
 pub(crate) mod command_line;
 pub(crate) mod commit_gate;
+pub(crate) mod comparison_key;
 pub(crate) mod cpu;
 pub(crate) mod error;
 pub(crate) mod forward_scan;

@@ -1,8 +1,44 @@
-//! Transformations of the scalar types within a nested Arrow type.
+//! Access to the parts of nested Arrow types and arrays.
 
 use std::sync::Arc;
 
+use datafusion::arrow::array::{Array, ArrayRef, OffsetSizeTrait};
+use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
+
+/// The type of the elements, if this is a list type.
+pub(crate) fn element_of(data_type: &DataType) -> Option<&DataType> {
+    match data_type {
+        DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+            Some(item.data_type())
+        }
+        _ => None,
+    }
+}
+
+/// Whether a type matches, or any scalar type in its lists, maps, structs and dictionaries.
+pub(crate) fn contains_type(data_type: &DataType, matches: fn(&DataType) -> bool) -> bool {
+    match data_type {
+        DataType::List(item)
+        | DataType::LargeList(item)
+        | DataType::FixedSizeList(item, _)
+        | DataType::Map(item, _) => contains_type(item.data_type(), matches),
+        DataType::Struct(fields) => {
+            fields.iter().any(|field| contains_type(field.data_type(), matches))
+        }
+        DataType::Dictionary(_, values) => contains_type(values, matches),
+        scalar => matches(scalar),
+    }
+}
+
+/// The offsets and elements of lists, without the elements that a slice keeps of other rows.
+pub(crate) fn trim_elements<O: OffsetSizeTrait>(
+    offsets: &OffsetBuffer<O>,
+    elements: &dyn Array,
+) -> (OffsetBuffer<O>, ArrayRef) {
+    let (start, end) = (offsets[0], offsets[offsets.len() - 1]);
+    (offsets.clone().subtract(start), elements.slice(start.as_usize(), (end - start).as_usize()))
+}
 
 /// The type with `map` applied to each scalar type in its lists, maps, structs and dictionaries.
 pub(crate) fn map_scalar_types(

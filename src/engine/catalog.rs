@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{RecordBatch, RecordBatchReader};
-use datafusion::arrow::datatypes::Schema;
+use datafusion::arrow::array::{RecordBatch, RecordBatchOptions, RecordBatchReader};
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
@@ -13,9 +13,26 @@ use super::session::Session;
 use super::session_catalog::SessionCatalog;
 use crate::common::error::{Detail, Error, ErrorCode, Result, nearest};
 use crate::common::units::format_counted;
+use crate::formats::canonical_nan::one_nan;
 use crate::functions::registry::{self, FunctionDoc};
 use crate::sql::binder::tables;
 use crate::sql::macros;
+
+/// A table of batches from a program. Like the readers of files, it returns only the canonical NaN.
+fn memory_table(
+    schema: SchemaRef,
+    batches: &[RecordBatch],
+) -> datafusion::common::Result<MemTable> {
+    let canonical = batches.iter().map(|batch| {
+        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+        let columns = batch.columns().iter().map(|column| match column.data_type().is_floating() {
+            true => one_nan(column),
+            false => Arc::clone(column),
+        });
+        RecordBatch::try_new_with_options(batch.schema(), columns.collect(), &options)
+    });
+    MemTable::try_new(schema, vec![canonical.collect::<Result<Vec<_>, _>>()?])
+}
 
 impl Session {
     /// The data files and the directories with data in the current directory, as SQL literals.
@@ -63,7 +80,7 @@ impl Session {
     /// When their schemas differ, or a table of that name exists.
     pub fn register_batches(&self, name: &str, batches: Vec<RecordBatch>) -> Result<()> {
         let schema = batches.first().map_or_else(|| Arc::new(Schema::empty()), RecordBatch::schema);
-        let table = MemTable::try_new(schema, vec![batches])?;
+        let table = memory_table(schema, &batches)?;
         self.register_table(name, Arc::new(table))
     }
 
@@ -82,7 +99,7 @@ impl Session {
             };
             own.unwrap_or_else(|| failure(error.to_string()))
         })?;
-        let table = MemTable::try_new(schema, vec![batches])
+        let table = memory_table(schema, &batches)
             .map_err(|_| failure("a batch does not have the schema of the reader".into()))?;
         self.catalog.drop_own_relation(&name.to_lowercase())?;
         self.register_table(name, Arc::new(table))

@@ -38,7 +38,7 @@ const FRAMES: [&str; 2] = [
     "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
 ];
 /// Orders, and names that only plans have.
-const WORDS: [(&str, &str); 15] = [
+const WORDS: [(&str, &str); 16] = [
     ("count(1)", "count(*)"),
     (" ASC NULLS LAST", ""),
     (" DESC NULLS LAST", " DESC"),
@@ -54,6 +54,7 @@ const WORDS: [(&str, &str); 15] = [
     ("DynamicFilter [ empty ]", "(dynamic filter)"),
     ("DynamicFilter [", "[dynamic filter:"),
     (crate::common::units::HIDDEN, ""),
+    (crate::functions::comparison::keyed::PREFIX, ""),
 ];
 
 /// How the names of functions begin that rules put in the place of operators.
@@ -167,10 +168,8 @@ fn as_operator(call: &str) -> Option<(String, &str)> {
         ("cast" | "try_cast", [value, target, _]) => {
             format!("{}({value} AS {})", name.to_uppercase(), target.trim_matches('\''))
         }
-        ("only_value", [value, _]) => value.clone(),
-        ("greatest" | "least", args) => format!("{name}({})", args.join(", ")),
+        ("only_value" | "decode_with_key", [value, _]) => value.clone(),
         ("negative", [arg]) => format!("(- {arg})"),
-        ("<" | "<=" | ">" | ">=", [left, right]) => format!("{left} {name} {right}"),
         (symbols, [first, others @ ..])
             if symbols.len() == others.len() && symbols.chars().all(|c| "+-*".contains(c)) =>
         {
@@ -193,8 +192,8 @@ mod tests {
             ("swath_*(k@0, 2) > 3 AND b@1", "(k * 2) > 3 AND b"),
             ("swath_+-(a@0, swath_negative(b@1), f(c, 2))", "(a + (- b) - f(c, 2))"),
             ("swath_one_nan(x@0) > 5 OR swath_one_nan(x@0 / y@1) > 1", "x > 5 OR (x / y) > 1"),
-            ("swath_<=(l@0, [1, 2]) AND b@1", "l <= [1, 2] AND b"),
-            ("swath_greatest(l@0, swath_whole(b@1)) < 3", "greatest(l, b) < 3"),
+            ("swath_sort_key(l@0) <= swath_sort_key(m@2) AND b@1", "l <= m AND b"),
+            ("swath_keyed_greatest(l@0, swath_whole(b@1)) < 3", "greatest(l, b) < 3"),
             ("a@0 = swath_+(b", "a = swath_+(b"),
             ("swath_x(1, 2) swath_", "swath_x(1, 2) swath_"),
         ] {

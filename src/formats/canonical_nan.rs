@@ -7,7 +7,10 @@
 
 use std::sync::{Arc, LazyLock};
 
-use datafusion::arrow::array::{ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray};
+use datafusion::arrow::array::{
+    ArrayRef, ArrowPrimitiveType, AsArray, FixedSizeListArray, GenericListArray, OffsetSizeTrait,
+    PrimitiveArray,
+};
 use datafusion::arrow::datatypes::{DataType, FieldRef, Float32Type, Float64Type};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::config::ConfigOptions;
@@ -19,6 +22,7 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
 use crate::common::cpu::with_best_instructions;
+use crate::common::nested_types::{element_of, trim_elements};
 
 /// The name of the function in plans.
 pub(crate) const NAME: &str = "swath_one_nan";
@@ -50,7 +54,7 @@ pub(crate) fn argument(expr: &Arc<dyn PhysicalExpr>) -> Option<&Arc<dyn Physical
     call.args().first()
 }
 
-/// The same values, with one NaN.
+/// The same floats or lists of floats, with one NaN.
 pub(crate) fn one_nan(array: &ArrayRef) -> ArrayRef {
     match array.data_type() {
         DataType::Float64 => canonical::<Float64Type>(array, f64::NAN, |value| {
@@ -60,7 +64,25 @@ pub(crate) fn one_nan(array: &ArrayRef) -> ArrayRef {
             let bits = value.to_bits() ^ f32::NAN.to_bits();
             if value.is_nan() { u64::from(bits) } else { 0 }
         }),
+        list if element_of(list).is_some_and(has_nan) => in_elements(array),
         _ => Arc::clone(array),
+    }
+}
+
+fn in_elements(lists: &ArrayRef) -> ArrayRef {
+    fn replace<O: OffsetSizeTrait>(lists: &GenericListArray<O>) -> ArrayRef {
+        let (field, offsets, elements, nulls) = lists.clone().into_parts();
+        let (offsets, elements) = trim_elements(&offsets, elements.as_ref());
+        Arc::new(GenericListArray::new(field, offsets, one_nan(&elements), nulls))
+    }
+    match lists.data_type() {
+        DataType::List(_) => replace(lists.as_list::<i32>()),
+        DataType::LargeList(_) => replace(lists.as_list::<i64>()),
+        DataType::FixedSizeList(_, 1..) => {
+            let (field, len, elements, nulls) = lists.as_fixed_size_list().clone().into_parts();
+            Arc::new(FixedSizeListArray::new(field, len, one_nan(&elements), nulls))
+        }
+        _ => Arc::clone(lists),
     }
 }
 
@@ -103,10 +125,6 @@ impl ScalarUDFImpl for NormalizeNan {
     }
 
     fn schema_name(&self, args: &[Expr]) -> Result<String> {
-        // A cast goes by the name of what it casts, which a join may read beside it.
-        if let [Expr::Cast(_) | Expr::TryCast(_)] = args {
-            return Ok(args[0].to_string());
-        }
         Ok(schema_name_from_exprs(args)?)
     }
 
@@ -128,13 +146,10 @@ impl ScalarUDFImpl for NormalizeNan {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         Ok(match args.args.as_slice() {
             [ColumnarValue::Array(array)] => ColumnarValue::Array(one_nan(array)),
-            [ColumnarValue::Scalar(ScalarValue::Float64(Some(value)))] if value.is_nan() => {
-                ColumnarValue::Scalar(ScalarValue::Float64(Some(f64::NAN)))
-            }
-            [ColumnarValue::Scalar(ScalarValue::Float32(Some(value)))] if value.is_nan() => {
-                ColumnarValue::Scalar(ScalarValue::Float32(Some(f32::NAN)))
-            }
-            [ColumnarValue::Scalar(scalar)] => ColumnarValue::Scalar(scalar.clone()),
+            [ColumnarValue::Scalar(scalar)] => ColumnarValue::Scalar(ScalarValue::try_from_array(
+                &one_nan(&scalar.to_array()?),
+                0,
+            )?),
             _ => return internal_err!("{NAME} requires exactly one argument"),
         })
     }

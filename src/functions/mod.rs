@@ -43,6 +43,7 @@ mod array_function;
 pub(crate) mod bounds;
 pub(crate) mod cast;
 pub(crate) mod closure;
+pub(crate) mod comparison;
 pub(crate) mod conditional;
 pub(crate) mod datetime;
 pub(crate) mod errors;
@@ -53,7 +54,6 @@ pub(crate) mod operators;
 mod polymorphic_function;
 pub(crate) mod registry;
 pub(crate) mod single_row_check;
-pub(crate) mod sort_key;
 pub(crate) mod string;
 pub(crate) mod struct_map;
 pub(crate) mod table;
@@ -77,7 +77,7 @@ use cast::{from_string, json_uuid, lossless, nested_to_string};
 use datetime::to_timestamp;
 use json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use json::{contains, strict};
-use list::{compare, higher_order, range, set_ops};
+use list::{higher_order, range, set_ops};
 use math::{bit_count, checked_arithmetic, finite, random, range_check, round, shift_right};
 use operators::{cast_to_bigint_if, is_integer_decimal};
 use registry::{Property, has_property};
@@ -217,14 +217,13 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         math::decimal_product::NAME => Some(math::decimal_product::function()),
         sum::NARROW_TOTAL => Some(sum::narrow_total()),
         strict::COMPLETE => Some(strict::complete()),
-        sort_key::NAME => Some(sort_key::function()),
         cast::epoch_check::NAME => Some(cast::epoch_check::function()),
         lossless::NAME => Some(lossless::function()),
         canonical_nan::NAME => Some(canonical_nan::function().as_ref().clone()),
         name => range_check::by_name(name)
             .or_else(|| from_string::by_name(name))
             .or_else(|| operators::by_name(name))
-            .or_else(|| compare::by_name(name))
+            .or_else(|| comparison::by_name(name))
             .or_else(|| checked_arithmetic::by_name(name)),
     }
 }

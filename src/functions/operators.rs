@@ -4,7 +4,6 @@
 //! 5 / 2, 1.0 / 3000000      a DOUBLE, so that division keeps the fraction
 //! 5 // 2                    an integer
 //! interval * 2              months, days and hours are each multiplied
-//! interval > interval       compared by length
 //! date + 1 hour             a timestamp
 //! ceil(9.5), floor(9.5)     a decimal with one more digit; integers are unchanged
 //! len(x), length(x)         the characters of a string, or the elements of a list
@@ -13,13 +12,10 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Decimal128Array, Float64Array, Int64Array, IntervalMonthDayNanoArray,
-    make_array, new_empty_array,
-};
+use datafusion::arrow::array::{AsArray, Float64Array, Int64Array, IntervalMonthDayNanoArray};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, DurationNanosecondType, FieldRef, Float64Type,
-    IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
+    DECIMAL128_MAX_PRECISION, DataType, DurationNanosecondType, Float64Type, IntervalMonthDayNano,
+    IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
 };
 use datafusion::common::{DFSchema, Result, ScalarValue, internal_err};
 use datafusion::functions::math::{ceil, floor};
@@ -33,6 +29,7 @@ use datafusion::logical_expr::{
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::array_udf;
+use super::comparison::keys::KeyFunction;
 use super::errors::wrong_argument_type;
 use super::list::set_ops;
 use super::math::decimal_product;
@@ -48,9 +45,6 @@ impl ExprPlanner for OperatorPlanner {
         expr: RawBinaryExpr,
         schema: &DFSchema,
     ) -> Result<PlannerResult<RawBinaryExpr>> {
-        if compares(&expr.op) {
-            return compared(expr, schema);
-        }
         if matches!(
             expr.op,
             BinaryOperator::PGRegexMatch
@@ -244,104 +238,15 @@ pub(crate) fn compares(op: &BinaryOperator) -> bool {
     )
 }
 
-/// Compares intervals by their length.
-fn compared(mut expr: RawBinaryExpr, schema: &DFSchema) -> Result<PlannerResult<RawBinaryExpr>> {
-    let (Ok(left), Ok(right)) = (expr.left.get_type(schema), expr.right.get_type(schema)) else {
-        return Ok(PlannerResult::Original(expr));
-    };
-    let may_be = |given: &DataType| is_span(given) || given.is_string() || given.is_null();
-    if !(is_interval(&left) && may_be(&right) || may_be(&left) && is_interval(&right)) {
-        return Ok(PlannerResult::Original(expr));
-    }
-    let long = |side: Expr, given: &DataType| {
-        let interval = DataType::Interval(IntervalUnit::MonthDayNano);
-        let side = match given {
-            DataType::Duration(_) => cast(side, DataType::Duration(TimeUnit::Nanosecond)),
-            given if *given == interval => side,
-            _ => cast(side, interval),
-        };
-        length_of_interval().call(vec![side])
-    };
-    (expr.left, expr.right) = (long(expr.left, &left), long(expr.right, &right));
-    Ok(PlannerResult::Original(expr))
-}
-
-/// The length of an interval in nanoseconds: a day has 24 hours and a month 30 days, as where PostgreSQL and
-/// DuckDB compare intervals.
-pub(crate) fn length_of_interval() -> ScalarUDF {
-    ScalarUDF::new_from_impl(Length { signature: Signature::any(1, Volatility::Immutable) })
-}
-
-/// The name of [`length_of_interval`]; no statement calls it.
-const LENGTH: &str = "swath_length_of_interval";
-
 /// The function of a name that this module puts into plans.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
     match name {
-        LENGTH => Some(length_of_interval()),
         DAYS_AND_REST => Some(days_and_rest()),
         SECONDS => Some(seconds_of_interval()),
         MICROSECONDS => Some(microseconds_of_minute()),
         INTERVAL_TIMES => Some(interval_times()),
         _ => None,
     }
-}
-
-#[derive(Debug, PartialEq, Eq, Hash)]
-struct Length {
-    signature: Signature,
-}
-
-impl ScalarUDFImpl for Length {
-    fn name(&self) -> &str {
-        LENGTH
-    }
-
-    fn signature(&self) -> &Signature {
-        &self.signature
-    }
-
-    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
-        Ok(lengths(new_empty_array(&types[0]))?.data_type().clone())
-    }
-
-    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        lengths(args.args[0].to_array(args.number_rows)?).map(ColumnarValue::Array)
-    }
-}
-
-/// Lengths in the place of intervals, also within lists and structs.
-pub(crate) fn lengths(array: ArrayRef) -> Result<ArrayRef> {
-    if matches!(array.data_type(), DataType::Interval(_) | DataType::Duration(_)) {
-        let interval = DataType::Interval(IntervalUnit::MonthDayNano);
-        let array = ColumnarValue::Array(array).cast_to(&interval, None)?.into_array(0)?;
-        let lengths: Decimal128Array =
-            array.as_primitive::<IntervalMonthDayNanoType>().unary(length);
-        return Ok(Arc::new(lengths.with_precision_and_scale(DECIMAL128_MAX_PRECISION, 0)?));
-    }
-    let data = array.to_data();
-    let parts =
-        data.child_data().iter().map(|part| Ok(lengths(make_array(part.clone()))?.to_data()));
-    let parts = parts.collect::<Result<Vec<_>>>()?;
-    let field = |(idx, field): (usize, &FieldRef)| {
-        Arc::new(field.as_ref().clone().with_data_type(parts[idx].data_type().clone()))
-    };
-    let data_type = match array.data_type() {
-        DataType::List(item) => DataType::List(field((0, item))),
-        DataType::LargeList(item) => DataType::LargeList(field((0, item))),
-        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(field((0, item)), *len),
-        DataType::Struct(fields) => {
-            DataType::Struct(fields.iter().enumerate().map(field).collect())
-        }
-        _ => return Ok(array),
-    };
-    Ok(make_array(data.into_builder().data_type(data_type).child_data(parts).build()?))
-}
-
-/// The nanoseconds of an interval, with 30 days to a month.
-pub(crate) fn length(interval: IntervalMonthDayNano) -> i128 {
-    let days = i128::from(interval.months) * 30 + i128::from(interval.days);
-    days * i128::from(NANOS_PER_DAY) + i128::from(interval.nanoseconds)
 }
 
 /// Whether an interval may have parts that are less than days.
@@ -550,7 +455,8 @@ impl Meaning {
             Meaning::SinceEpoch(unit) if is_span(given) || is_time(given) => {
                 let nanos = match is_time(given) {
                     true => cast(arg, DataType::Time64(TimeUnit::Nanosecond)),
-                    false => length_of_interval().call(vec![arg]),
+                    // The key of an interval is its length.
+                    false => KeyFunction::Equality.call(vec![as_interval(arg, given)]),
                 };
                 let nanos_per_unit: i64 = match unit {
                     TimeUnit::Second => 1_000_000_000,

@@ -18,6 +18,7 @@ use datafusion::logical_expr::{
 
 use super::bounds::Bounds;
 use super::errors::wrong_argument_type;
+use crate::common::nested_types::trim_elements;
 
 /// Checks the argument types of the named function, and returns its result type.
 type Resolver = fn(&str, &[DataType]) -> Result<DataType>;
@@ -115,7 +116,9 @@ impl Call<'_> {
     pub(super) fn lists(&self, index: usize, element: &DataType) -> Result<Lists> {
         let is_constant = matches!(self.args[index], ColumnarValue::Scalar(_));
         let lists = cast_strictly(&self.args[index].to_array(1)?, &list_of(element.clone()))?;
-        Ok(Lists { lists: lists.as_list::<i32>().clone(), is_constant })
+        let (field, offsets, elements, nulls) = lists.as_list::<i32>().clone().into_parts();
+        let (offsets, elements) = trim_elements(&offsets, elements.as_ref());
+        Ok(Lists { lists: ListArray::try_new(field, offsets, elements, nulls)?, is_constant })
     }
 }
 

@@ -88,8 +88,6 @@ pub(crate) enum Property {
     KeepsCanonicalNan,
     /// A list function that compares its first two arguments and returns no list item.
     SearchesList,
-    /// A list function that compares items to decide which to return.
-    ComparesListItems,
     /// Its first argument is the name of a date part.
     TakesDatePart,
     /// Its second argument is a regular expression.
@@ -203,7 +201,7 @@ fn find_entry(name: &str) -> Option<&'static Entry> {
 
 /// Whether one of these categories has the function.
 pub(super) fn is_in_catalog(name: &str, catalogs: &[&[Entry]]) -> bool {
-    let entry = find_entry(name).map(std::ptr::from_ref);
+    let entry = find_entry(written_name(name)).map(std::ptr::from_ref);
     entry.is_some_and(|entry| catalogs.iter().any(|all| all.as_ptr_range().contains(&entry)))
 }
 
@@ -214,8 +212,14 @@ pub(crate) fn is_built_in(name: &str) -> bool {
 
 /// Whether the function with this lower-case name or alias has a property.
 pub(crate) fn has_property(name: &str, property: Property) -> bool {
-    let name = name.strip_prefix(window::general::PREFIX).unwrap_or(name);
-    find_entry(name).is_some_and(|entry| entry.properties.contains(&property))
+    find_entry(written_name(name)).is_some_and(|entry| entry.properties.contains(&property))
+}
+
+/// The name of the function that a general window function or a keyed function implements. Any other
+/// name is unchanged.
+pub(crate) fn written_name(name: &str) -> &str {
+    let prefixes = [window::general::PREFIX, super::comparison::keyed::PREFIX];
+    prefixes.iter().find_map(|prefix| name.strip_prefix(*prefix)).unwrap_or(name)
 }
 
 /// The roles of the arguments of a generic function, without end. Nothing for another function.

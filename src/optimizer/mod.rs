@@ -28,17 +28,16 @@ use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::ExecutionPlan;
 
 use analyzer::{
-    checked_arithmetic, checked_casts, clamp_timestamps, decorrelate, interval_extract,
-    nested_comparison, normalize_intervals, normalize_nan, normalize_zero, range_frames,
-    string_casts, time_zones, volatile_calls,
+    checked_arithmetic, checked_casts, clamp_timestamps, comparison_keys, decorrelate,
+    interval_extract, range_frames, string_casts, time_zones, volatile_calls,
 };
 use logical::{
     case_to_filter, distinct_to_group_by, eliminate_group_keys, empty_scan, join_reorder,
     list_limit_pushdown, outer_to_inner, postpone_left_join, recursive_nullability,
 };
 use physical::{
-    late_materialization, memoize_expr, parquet_filter_pushdown, partition_wise_aggregate,
-    partitioned_top_n, predicate_reorder, top_n_filter,
+    late_materialization, memoize_expr, nan_pruning, parquet_filter_pushdown,
+    partition_wise_aggregate, partitioned_top_n, predicate_reorder, top_n_filter,
 };
 use workarounds::{
     aggregate_order_by, computed_sort_keys, constant_equivalence, disabled_rules, filter_barriers,
@@ -70,25 +69,20 @@ pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     let mut rules = Analyzer::new().rules;
     rules.insert(0, Arc::new(volatile_calls::VolatileCalls));
     let position = rules.iter().position(|rule| rule.name() == "type_coercion").unwrap_or(0);
-    rules.insert(position, Arc::new(normalize_intervals::NormalizeIntervals));
-    rules.insert(position + 1, Arc::new(workarounds::grouping_set_names::GroupingSetNames));
-    rules.insert(position + 2, Arc::new(range_frames::RangeFrames));
+    rules.insert(position, Arc::new(workarounds::grouping_set_names::GroupingSetNames));
+    rules.insert(position + 1, Arc::new(range_frames::RangeFrames));
     rules.insert(position, Arc::new(string_casts::EXPLICIT_RULE));
     rules.insert(position, Arc::new(regex_match_all::RULE));
     rules.push(Arc::new(workarounds::map_key_type::RULE));
     rules.push(Arc::new(decorrelate::Decorrelate));
-    // Decorrelation adds comparisons, which may be of intervals.
-    rules.push(Arc::new(normalize_intervals::NormalizeIntervals));
     rules.push(Arc::new(string_casts::RULE));
     rules.push(Arc::new(interval_extract::RULE));
     rules.push(Arc::new(clamp_timestamps::RULE));
     rules.push(Arc::new(time_zones::RULE));
-    rules.push(Arc::new(nested_comparison::RULE));
     rules.push(Arc::new(join_literal_order::JoinLiteralOrder));
-    rules.push(Arc::new(normalize_zero::NormalizeZero));
     rules.push(Arc::new(checked_arithmetic::RULE));
     rules.push(Arc::new(checked_casts::RULE));
-    rules.push(Arc::new(normalize_nan::NormalizeNan));
+    rules.push(Arc::new(comparison_keys::ComparisonKeys));
     rules.push(Arc::new(workarounds::null_struct_fields::RULE));
     rules.push(Arc::new(unwrap_lossy_cast::RULE));
     rules.push(Arc::new(analyzer::bounded_calls::BoundedCalls));
@@ -148,7 +142,6 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         rules.push(Arc::new(join_reorder::JoinReorder));
         rules.push(Arc::new(list_limit_pushdown::ListLimitPushdown));
     }
-    rules.push(Arc::new(workarounds::join_key_qualifiers::JoinKeyQualifiers));
     rules.push(Arc::new(aggregate_order_by::RULE));
     rules.push(Arc::new(computed_sort_keys::ComputedSortKeys));
     rules.push(Arc::new(recursive_nullability::RecursiveNullability));
@@ -197,7 +190,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         // After the last filter pushdown, before the sanity check.
         let last = rules.iter().rposition(|rule| rule.name().starts_with("FilterPushdown"));
         let position = last.map_or(rules.len(), |position| position + 1);
-        rules.insert(position, Arc::new(normalize_nan::PRUNING_RULE));
+        rules.insert(position, Arc::new(nan_pruning::RULE));
         rules.insert(position + 1, Arc::new(parquet_filter_pushdown::RULE));
         rules.insert(position + 2, Arc::new(top_n_filter::RULE));
         rules.insert(position + 2, Arc::new(physical::list_unnest::RULE));
@@ -219,7 +212,7 @@ pub(crate) fn apply_executor_rules(
     mut plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let rules: [&dyn PhysicalOptimizerRule; 6] = [
-        &normalize_nan::PRUNING_RULE,
+        &nan_pruning::RULE,
         &parquet_filter_pushdown::RULE,
         &physical::list_unnest::RULE,
         &top_n_filter::RULE,
@@ -280,7 +273,7 @@ mod tests {
         assert_eq!(at(&names, "partitioned_top_n") + 1, at(&names, "late_materialization"));
         assert_eq!(at(&names, "late_materialization") + 1, at(&names, "WindowTopN"));
         assert!(at(&names, "WindowTopN") < at(&names, "EnsureRequirements"));
-        assert_eq!(at(&names, last) + 1, at(&names, "normalize_nan_pruning"));
+        assert_eq!(at(&names, last) + 1, at(&names, "nan_pruning"));
         assert_eq!(at(&names, last) + 2, at(&names, "parquet_filter_pushdown"));
         assert!(at(&names, "parquet_filter_pushdown") < at(&names, "SanityCheckPlan"));
         assert_eq!(names.last_chunk(), Some(&["predicate_reorder", "memoize_expr"]));

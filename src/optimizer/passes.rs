@@ -17,14 +17,16 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
 
-use super::analyzer::normalize_zero;
+use super::analyzer::comparison_keys;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
     grouping_sets, not_in,
 };
 use super::physical::{hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
-use super::workarounds::{aggregate_dynamic_filter, unmet_distribution, window_string_view};
+use super::workarounds::{
+    aggregate_dynamic_filter, join_key_names, unmet_distribution, window_string_view,
+};
 use super::{PlanTarget, any_node, cardinality, size_checks, trace};
 use crate::common::notes::Notes;
 use crate::exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
@@ -163,7 +165,7 @@ impl Passes {
         options.enable_aggregate_dynamic_filter_pushdown &= are_bounds && !may_cache;
         options.enable_topk_dynamic_filter_pushdown &= !may_cache;
         options.enable_join_dynamic_filter_pushdown &=
-            !(normalize_zero::joins_doubles(logical)? || goal == Goal::Incremental);
+            !(comparison_keys::joins_floats(logical)? || goal == Goal::Incremental);
         Ok(())
     }
 
@@ -182,6 +184,7 @@ impl Passes {
         if self.target != PlanTarget::Cluster {
             logical = size_checks::add_size_checks(logical)?;
         }
+        let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(unmet_distribution::is_unmet) {
             // A single partition satisfies every distribution requirement.

@@ -12,9 +12,9 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::Result;
 use datafusion::execution::memory_pool::MemoryReservation;
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
 
+use super::row_ids::RowIds;
+use crate::common::comparison_key::{sort_key, sort_key_type};
 use crate::common::units::HIDDEN;
 
 /// What `USING KEY` says about a column. Any other column keeps its latest value.
@@ -53,7 +53,7 @@ pub(super) fn has_key(schema: &SchemaRef) -> bool {
 struct ColumnGroup {
     positions: Vec<usize>,
     converter: RowConverter,
-    /// Whether a value replaces only those that sort after it.
+    /// Whether a value replaces only those that sort after it. It is stored after its sort key.
     keeps_least: bool,
     /// By the id of the key.
     values: Vec<Box<[u8]>>,
@@ -66,11 +66,12 @@ struct ColumnGroup {
 impl ColumnGroup {
     fn new(schema: &SchemaRef, positions: Vec<usize>, role: Option<ColumnRole>) -> Result<Self> {
         let options = SortOptions { descending: role == Some(ColumnRole::Max), nulls_first: false };
-        let field = |at: &usize| {
-            SortField::new_with_options(schema.field(*at).data_type().clone(), options)
-        };
+        let type_at = |at: &usize| schema.field(*at).data_type();
+        let key = role.map(|_| sort_key_type(type_at(&positions[0])));
+        let types = key.into_iter().chain(positions.iter().map(type_at).cloned());
+        let fields = types.map(|own| SortField::new_with_options(own, options));
         Ok(ColumnGroup {
-            converter: RowConverter::new(positions.iter().map(field).collect())?,
+            converter: RowConverter::new(fields.collect())?,
             positions,
             keeps_least: role.is_some(),
             values: Vec::new(),
@@ -80,7 +81,11 @@ impl ColumnGroup {
     }
 
     fn update(&mut self, batch: &RecordBatch, ids: &[usize], old_count: usize) -> Result<()> {
-        let rows = self.converter.convert_columns(batch.project(&self.positions)?.columns())?;
+        let mut columns = batch.project(&self.positions)?.columns().to_vec();
+        if self.keeps_least {
+            columns.insert(0, sort_key(&columns[0])?);
+        }
+        let rows = self.converter.convert_columns(&columns)?;
         for (row, &id) in rows.iter().zip(ids) {
             let (new, old) = (row.data(), &*self.values[id]);
             // A new key has an empty value.
@@ -109,7 +114,7 @@ impl ColumnGroup {
 pub(super) struct KeyedRows {
     schema: SchemaRef,
     key_positions: Vec<usize>,
-    keys: Box<dyn GroupValues>,
+    keys: RowIds,
     groups: Vec<ColumnGroup>,
     /// The number of keys before this iteration.
     old_count: usize,
@@ -128,8 +133,7 @@ impl KeyedRows {
         }
         latest.extend_from_slice(&key_positions);
         groups.push(ColumnGroup::new(&schema, latest, None)?);
-        let keys =
-            new_group_values(Arc::new(schema.project(&key_positions)?), &GroupOrdering::None)?;
+        let keys = RowIds::new(&schema.project(&key_positions)?)?;
         Ok(KeyedRows { schema, key_positions, keys, groups, old_count: 0, memory })
     }
 
@@ -138,8 +142,7 @@ impl KeyedRows {
     }
 
     pub(super) fn update(&mut self, batch: &RecordBatch) -> Result<()> {
-        let mut ids = Vec::with_capacity(batch.num_rows());
-        self.keys.intern(batch.project(&self.key_positions)?.columns(), &mut ids)?;
+        let ids = self.keys.assign(&batch.project(&self.key_positions)?)?;
         let mut size = self.keys.size();
         for group in &mut self.groups {
             group.values.resize_with(self.keys.len(), Box::default);
@@ -175,6 +178,7 @@ impl KeyedRows {
             let parser = group.converter.parser();
             let rows = ids.iter().map(|id| parser.parse(&group.values[*id]));
             let decoded = group.converter.convert_rows(rows)?;
+            let decoded = decoded.into_iter().skip(usize::from(group.keeps_least));
             for (&at, values) in group.positions.iter().zip(decoded) {
                 // The row format returns a dictionary as its values.
                 columns[at] = Some(cast(&values, self.schema.field(at).data_type())?);

@@ -10,6 +10,7 @@
 //! and an empty anchor ends the recursion.
 
 mod keyed_rows;
+mod row_ids;
 mod work_table;
 
 use std::fmt;
@@ -17,14 +18,12 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{BooleanArray, RecordBatch};
 use datafusion::arrow::compute::filter_record_batch;
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::datatypes::Schema;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::common::{DataFusionError, Result, internal_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet};
@@ -41,6 +40,7 @@ use futures::{StreamExt, TryStreamExt};
 
 pub(crate) use self::keyed_rows::ColumnRole;
 use self::keyed_rows::{KeyedRows, has_key};
+use self::row_ids::RowIds;
 pub(crate) use self::work_table::{Iterations, WorkTable, WorkTableScanExec};
 use super::{Expr, YieldTimer};
 use crate::common::traverse::Traverse;
@@ -218,19 +218,18 @@ impl Batches {
 
 /// The distinct rows of all iterations.
 struct SeenRows {
-    groups: Box<dyn GroupValues>,
+    groups: RowIds,
     memory: MemoryReservation,
 }
 
 impl SeenRows {
-    fn new(schema: SchemaRef, memory: MemoryReservation) -> Result<Self> {
-        Ok(SeenRows { groups: new_group_values(schema, &GroupOrdering::None)?, memory })
+    fn new(schema: &Schema, memory: MemoryReservation) -> Result<Self> {
+        Ok(SeenRows { groups: RowIds::new(schema)?, memory })
     }
 
     fn keep_new_rows(&mut self, batch: &RecordBatch) -> Result<RecordBatch> {
         let known_count = self.groups.len();
-        let mut ids = Vec::with_capacity(batch.num_rows());
-        self.groups.intern(batch.columns(), &mut ids)?;
+        let ids = self.groups.assign(batch)?;
         self.memory.try_resize(self.groups.size())?;
         let mut is_pending = vec![true; self.groups.len() - known_count];
         let is_first =
@@ -291,7 +290,7 @@ impl ExecutionPlan for RecursiveCteExec {
         let anchor = execute_term(Arc::clone(self.query.static_term()), Arc::clone(&context))?;
         let is_keyed = has_key(&self.schema());
         let seen = (self.query.is_distinct() && !is_keyed)
-            .then(|| SeenRows::new(self.schema(), memory.new_empty()));
+            .then(|| SeenRows::new(&self.schema(), memory.new_empty()));
         let reads_recurring = self.query.recursive_term().exists(|operator| {
             Ok(operator.downcast_ref::<WorkTableScanExec>().is_some_and(|scan| {
                 scan.cte_name() == self.cte_name() && scan.iterations == Iterations::All

@@ -13,7 +13,7 @@ use datafusion::arrow::util::display::array_value_to_string;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::ScalarUDF;
 
-use super::order_statistics::comparator;
+use crate::common::comparison_key::comparator;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::quote_value;
 use crate::functions::polymorphic_function::{

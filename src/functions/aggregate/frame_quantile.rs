@@ -16,8 +16,9 @@ use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Literal;
 
 use super::collector::{Collector, SingleGroup, Summary};
-use super::order_statistics::{comparator, invalid_fraction};
+use super::order_statistics::invalid_fraction;
 use super::quantile_disc::rank_of;
+use crate::common::comparison_key::comparator;
 use crate::functions::window::sliding_aggregate;
 
 pub(super) const NAME: &str = "swath_frame_quantile";

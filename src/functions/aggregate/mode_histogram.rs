@@ -1,7 +1,7 @@
 //! Frequency aggregates: `mode` returns the most frequent value (the smallest one in a tie),
 //! `histogram` returns every value with its count, and `entropy` the Shannon entropy of the counts.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::mem::size_of;
 use std::sync::Arc;
 
@@ -17,6 +17,7 @@ use datafusion::logical_expr::{
 
 use super::compensated_sum::Sum;
 use super::grouped::value_counts::{Summary, ValueCounts};
+use crate::common::comparison_key::key_rows;
 
 /// `mode(x)`.
 pub(crate) fn mode() -> AggregateUDF {
@@ -113,7 +114,7 @@ impl AggregateUDFImpl for FrequencyAggregate {
             statistic: self.statistic,
             data_type,
             count_max: count_max(&args),
-            counts: HashMap::new(),
+            counts: BTreeMap::new(),
         }))
     }
 
@@ -145,26 +146,25 @@ struct FrequencyAccumulator {
     statistic: Statistic,
     data_type: DataType,
     count_max: u64,
-    counts: HashMap<ScalarValue, u64>,
+    /// The first value and the count of each comparison key.
+    counts: BTreeMap<Box<[u8]>, (ScalarValue, u64)>,
 }
 
 impl FrequencyAccumulator {
     fn add(&mut self, values: &ArrayRef, count: impl Fn(usize) -> u64) -> Result<()> {
-        let nulls = values.logical_nulls();
-        for row in 0..values.len() {
-            if nulls.as_ref().is_none_or(|nulls| nulls.is_valid(row)) {
-                // A slice of a batch would keep all of it in memory.
-                let mut value = ScalarValue::try_from_array(values, row)?;
-                value.compact();
-                // The two zeros are one value.
-                match &mut value {
-                    ScalarValue::Float32(Some(number)) => *number += 0.0,
-                    ScalarValue::Float64(Some(number)) => *number += 0.0,
-                    _ => {}
-                }
-                let total = self.counts.entry(value).or_default();
-                *total = (*total + count(row)).min(self.count_max);
+        let (keys, nulls) = (key_rows(values)?, values.logical_nulls());
+        for (row, key) in keys.iter().enumerate() {
+            if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
+                continue;
             }
+            if let Some((_, total)) = self.counts.get_mut(key.data()) {
+                *total = (*total + count(row)).min(self.count_max);
+                continue;
+            }
+            // A slice of a batch would keep all of it in memory.
+            let mut value = ScalarValue::try_from_array(values, row)?;
+            value.compact();
+            self.counts.insert(key.data().into(), (value, count(row).min(self.count_max)));
         }
         Ok(())
     }
@@ -187,7 +187,7 @@ impl Accumulator for FrequencyAccumulator {
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
         let (values, counts): (Vec<_>, Vec<_>) =
-            self.counts.iter().map(|(value, count)| (value.clone(), (*count).into())).unzip();
+            self.counts.values().map(|(value, count)| (value.clone(), (*count).into())).unzip();
         Ok(vec![
             ScalarValue::List(ScalarValue::new_list_nullable(&values, &self.data_type)),
             ScalarValue::List(ScalarValue::new_list_nullable(&counts, &DataType::UInt64)),
@@ -198,46 +198,39 @@ impl Accumulator for FrequencyAccumulator {
         match self.statistic {
             Statistic::Mode => self.most_frequent(),
             Statistic::Histogram => self.all(),
-            Statistic::Entropy => Ok(entropy_of(self.counts.values().copied()).into()),
+            Statistic::Entropy => {
+                Ok(entropy_of(self.counts.values().map(|(_, count)| *count)).into())
+            }
         }
     }
 
     fn size(&self) -> usize {
-        let values = self.counts.keys().map(ScalarValue::size).sum::<usize>();
-        size_of::<Self>() + values + self.counts.capacity() * size_of::<u64>()
+        let entries = self.counts.iter().map(|(key, (value, _))| key.len() + value.size());
+        size_of::<Self>()
+            + entries.sum::<usize>()
+            + self.counts.len() * size_of::<(Box<[u8]>, u64)>()
     }
 }
 
 impl FrequencyAccumulator {
     fn most_frequent(&self) -> Result<ScalarValue> {
-        let mut best: Option<(&ScalarValue, u64)> = None;
-        for (value, count) in &self.counts {
-            let is_better = best.is_none_or(|(best, best_count)| {
-                *count > best_count
-                    || *count == best_count
-                        && value.partial_cmp(best).is_some_and(std::cmp::Ordering::is_lt)
-            });
-            if is_better {
-                best = Some((value, *count));
-            }
-        }
-        match best {
+        // Of equal maxima this takes the last, which is the smallest value.
+        match self.counts.values().rev().max_by_key(|(_, count)| *count) {
             Some((value, _)) => Ok(value.clone()),
             None => ScalarValue::try_from(&self.data_type),
         }
     }
 
     fn all(&self) -> Result<ScalarValue> {
-        let mut sorted: Vec<_> = self.counts.iter().collect();
-        sorted.sort_by(|a, b| a.0.partial_cmp(b.0).unwrap_or(std::cmp::Ordering::Equal));
+        let sorted: Vec<_> = self.counts.values().collect();
         let counts: Int64Array =
-            sorted.iter().map(|(_, count)| i64::try_from(**count).unwrap_or(i64::MAX)).collect();
+            sorted.iter().map(|(_, count)| i64::try_from(*count).unwrap_or(i64::MAX)).collect();
         let fields = entries(&self.data_type);
         let field = Field::new("entries", DataType::Struct(fields.clone()), false);
         if sorted.is_empty() {
             return ScalarValue::try_from(DataType::Map(Arc::new(field), false));
         }
-        let values = ScalarValue::iter_to_array(sorted.iter().map(|(value, _)| (*value).clone()))?;
+        let values = ScalarValue::iter_to_array(sorted.iter().map(|(value, _)| value.clone()))?;
         let pairs = StructArray::try_new(fields, vec![values, Arc::new(counts)], None)?;
         let offsets = OffsetBuffer::from_lengths([sorted.len()]);
         let map = MapArray::try_new(Arc::new(field), offsets, pairs, None, false)?;

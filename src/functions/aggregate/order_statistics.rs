@@ -6,33 +6,17 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, DynComparator, Float64Array, Int64Array, IntervalMonthDayNanoArray,
-    UInt64Array, make_array, make_comparator,
+    Array, ArrayRef, AsArray, Int64Array, IntervalMonthDayNanoArray, UInt64Array, make_array,
 };
-use datafusion::arrow::compute::{SortOptions, cast, take};
+use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{
-    DataType, Float64Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
-    TimeUnit,
+    DataType, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
 };
 use datafusion::common::Result;
 
+use crate::common::comparison_key::{comparator, interval_length};
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::operators::{NANOS_PER_DAY, length, lengths};
-
-/// Compares two rows of an array. Intervals compare by length, the two zeros are equal, and NaN is
-/// the largest number.
-pub(crate) fn comparator(values: &ArrayRef) -> Result<DynComparator> {
-    let keys: ArrayRef = match values.data_type().is_floating() {
-        true => {
-            let doubles = cast(values, &DataType::Float64)?;
-            let canonical = |value: f64| if value.is_nan() { f64::NAN } else { value + 0.0 };
-            let keys: Float64Array = doubles.as_primitive::<Float64Type>().unary(canonical);
-            Arc::new(keys)
-        }
-        false => lengths(Arc::clone(values))?,
-    };
-    Ok(make_comparator(&keys, &keys, SortOptions { descending: false, nulls_first: false })?)
-}
+use crate::functions::operators::NANOS_PER_DAY;
 
 /// The error for a fraction that is NULL, not constant where it must be, or out of range.
 pub(super) fn invalid_fraction(found: &str) -> Error {
@@ -112,8 +96,8 @@ fn interval_between(
     high: IntervalMonthDayNano,
     weight: f64,
 ) -> IntervalMonthDayNano {
-    let nanos = between(length(low), length(high), weight, true);
-    if nanos == length(low) {
+    let nanos = between(interval_length(low), interval_length(high), weight, true);
+    if nanos == interval_length(low) {
         return low;
     }
     let day = i128::from(NANOS_PER_DAY);

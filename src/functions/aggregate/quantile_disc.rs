@@ -11,7 +11,8 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use super::order_statistics::{comparator, invalid_fraction};
+use super::order_statistics::invalid_fraction;
+use crate::common::comparison_key::comparator;
 
 /// `swath_quantile_disc(list, fraction, descending)`. As in DuckDB, a negative fraction counts from
 /// the other end.

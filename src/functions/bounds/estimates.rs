@@ -15,6 +15,7 @@ use datafusion::logical_expr::ColumnarValue;
 use super::Bounds;
 use super::size::{VIEW_BYTES, Views, elements, range_bytes, value_bytes};
 use crate::functions::operators::NANOS_PER_DAY;
+use crate::functions::registry::written_name;
 use crate::functions::string::regexp_cache::compile;
 
 /// How many times larger than the arguments a result can be.
@@ -33,7 +34,7 @@ type RowSize = fn(&Row<'_>) -> Option<usize>;
 fn find(name: &str) -> Option<(Growth, RowSize)> {
     use Growth::{ByArgument, Small, Unknown};
     let entry = |growth, size: RowSize| Some((growth, size));
-    match name {
+    match written_name(name) {
         "repeat" => {
             entry(ByArgument(1), |row| Some(row.text(0)?.len().saturating_mul(row.count(1)?)))
         }

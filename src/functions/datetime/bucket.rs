@@ -24,11 +24,11 @@ use datafusion::logical_expr::{
 use super::interval_trunc::truncate_intervals;
 use super::parts::unit_of_date_part;
 use super::{TIMESTAMP, nanos_per};
+use crate::common::comparison_key::interval_length;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::zone::{TABLES_END, has_time_outside, is_named};
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::errors::wrong_argument_type;
-use crate::functions::operators::length;
 
 /// The start of 1973 in seconds since 1970. Since then all offsets have been whole minutes.
 const WHOLE_MINUTES_START: i64 = 94_694_400;
@@ -55,7 +55,7 @@ impl ScalarUDFImpl for DateBin {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         if let Some(ColumnarValue::Scalar(ScalarValue::IntervalMonthDayNano(Some(width)))) =
             args.args.first()
-            && length(*width) <= 0
+            && interval_length(*width) <= 0
         {
             let error = Error::sql("the width of a time bucket must be positive")
                 .with_code(ErrorCode::InvalidParameterValue);

@@ -2,8 +2,8 @@
 
 use crate::functions::registry::Parameter::{Item, List, Other};
 use crate::functions::registry::Property::{
-    CombinesLists, ComparesArguments, ComparesListItems, Constructor, ListsArguments, PicksItem,
-    PicksValue, SearchesList, SortsItems, TakesLambda, UnifiesArguments,
+    CombinesLists, ComparesArguments, Constructor, ListsArguments, PicksItem, PicksValue,
+    SearchesList, SortsItems, TakesLambda, UnifiesArguments,
 };
 use crate::functions::registry::{Entry, function, unlisted};
 
@@ -61,7 +61,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_distinct(list)", "Removes duplicates and NULLs.",
         "SELECT array_distinct([1, 1, NULL, 2])")
         .aliases(&["list_distinct"])
-        .properties(&[ComparesListItems])
         .macros(&[
             "list_distinct(x) AS array_filter(array_union(x, x[1:0]), v -> v IS NOT NULL)",
             "array_distinct(x) AS array_filter(array_union(x, x[1:0]), v -> v IS NOT NULL)",
@@ -73,13 +72,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[PicksItem]),
     function("array_entropy(list)", "Returns the Shannon entropy of the elements in bits.",
         "SELECT array_entropy([1, 2, 4, 9])")
-        .aliases(&["list_entropy"])
-        .properties(&[ComparesListItems]),
+        .aliases(&["list_entropy"]),
     function("array_except(a, b)", "Returns the distinct elements of a that are not in b.",
         "SELECT array_except([1, 1, 2, 3], [2])")
         .generic(&[List])
         .aliases(&["list_except"])
-        .properties(&[PicksValue, ComparesListItems]),
+        .properties(&[PicksValue]),
     function("array_filter(list, x -> condition)", "Keeps the elements that satisfy a condition.",
         "SELECT array_filter([1, 2, 3], x -> x > 1)")
         .aliases(&["filter", "list_filter"])
@@ -110,12 +108,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_histogram(list)", "Returns a map from each distinct element to its count.",
         "SELECT array_histogram([1, 2, 2])")
         .aliases(&["list_histogram"])
-        .properties(&[SortsItems, ComparesListItems]),
+        .properties(&[SortsItems]),
     function("array_intersect(a, b)", "Returns the distinct non-NULL elements of a that are in b.",
         "SELECT array_intersect([1, 2, 2], [2, 3])")
         .generic(&[List])
         .aliases(&["list_intersect"])
-        .properties(&[PicksValue, ComparesListItems]),
+        .properties(&[PicksValue]),
     function("array_kurtosis(list)", "Returns the sample excess kurtosis of the elements.",
         "SELECT array_kurtosis([1, 2, 4, 9])")
         .aliases(&["list_kurtosis"]),
@@ -131,7 +129,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_mad"]),
     function("array_max(list)", "Returns the largest element.", "SELECT array_max([1, 3, 2])")
         .aliases(&["list_max"])
-        .properties(&[SortsItems, PicksItem, ComparesListItems])
+        .properties(&[SortsItems, PicksItem])
         .macros(&["list_max(x) AS array_max(x)"]),
     function("array_median(list)", "Returns the median of the elements.",
         "SELECT array_median([1, 2, 3, 10])")
@@ -139,7 +137,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[PicksItem, ComparesArguments]),
     function("array_min(list)", "Returns the smallest element.", "SELECT array_min([2, 1, 3])")
         .aliases(&["list_min"])
-        .properties(&[SortsItems, PicksItem, ComparesListItems])
+        .properties(&[SortsItems, PicksItem])
         .macros(&["list_min(x) AS array_min(x)"]),
     function("array_mode(list)", "Returns the most frequent element.",
         "SELECT array_mode([1, 2, 2])")
@@ -186,36 +184,33 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_remove([1, 2, 1], 1)")
         .generic(&[List, Item])
         .aliases(&["list_remove"])
-        .properties(&[PicksValue, ComparesListItems]),
+        .properties(&[PicksValue]),
     function("array_remove_all(list, element)", "Removes every occurrence of an element.",
         "SELECT array_remove_all([1, 2, 1], 1)")
         .generic(&[List, Item])
         .aliases(&["list_remove_all"])
-        .properties(&[PicksValue, ComparesListItems]),
+        .properties(&[PicksValue]),
     function("array_remove_n(list, element, n)", "Removes the first n occurrences of an element.",
         "SELECT array_remove_n([1, 1, 2, 1], 1, 2)")
         .generic(&[List, Item, Other])
         .aliases(&["list_remove_n"])
-        .properties(&[PicksValue, ComparesListItems]),
+        .properties(&[PicksValue]),
     function("array_repeat(element, n)", "Builds a list of n copies of an element.",
         "SELECT array_repeat('a', 3)")
         .aliases(&["list_repeat"]),
     function("array_replace(list, old, new)", "Replaces the first occurrence of an element.",
         "SELECT array_replace([1, 2, 1], 1, 9)")
         .generic(&[List, Item])
-        .aliases(&["list_replace"])
-        .properties(&[ComparesListItems]),
+        .aliases(&["list_replace"]),
     function("array_replace_all(list, old, new)", "Replaces every occurrence of an element.",
         "SELECT array_replace_all([1, 2, 1], 1, 9)")
         .generic(&[List, Item])
-        .aliases(&["list_replace_all"])
-        .properties(&[ComparesListItems]),
+        .aliases(&["list_replace_all"]),
     function("array_replace_n(list, old, new, n)",
         "Replaces the first n occurrences of an element.",
         "SELECT array_replace_n([1, 1, 1], 1, 9, 2)")
         .generic(&[List, Item, Item, Other])
-        .aliases(&["list_replace_n"])
-        .properties(&[ComparesListItems]),
+        .aliases(&["list_replace_n"]),
     function("array_resize(list, length [, fill])",
         "Truncates a list to a length, or pads it with fill (default NULL).",
         "SELECT array_resize([1], 3, 0)")
@@ -250,7 +245,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Sorts a list, by default with 'ASC' and 'NULLS LAST'.",
         "SELECT array_sort([3, NULL, 1]), array_sort([1, 2], 'DESC')")
         .aliases(&["list_sort"])
-        .properties(&[SortsItems, PicksValue, ComparesListItems])
+        .properties(&[SortsItems, PicksValue])
         .macros(&[
             "list_sort(x) AS array_sort(x, 'ASC', 'NULLS LAST')",
             "array_sort(x) AS array_sort(x, 'ASC', 'NULLS LAST')",
@@ -287,7 +282,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_union([1, 2], [2, 3])")
         .generic(&[List])
         .aliases(&["list_union"])
-        .properties(&[CombinesLists, ComparesListItems]),
+        .properties(&[CombinesLists]),
     function("array_var_pop(list)", "Returns the population variance of the elements.",
         "SELECT array_var_pop([1, 3])")
         .aliases(&["list_var_pop"]),

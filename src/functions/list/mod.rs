@@ -2,7 +2,6 @@
 
 pub(crate) mod aggregate;
 pub(crate) mod catalog;
-pub(crate) mod compare;
 pub(crate) mod flatten;
 pub(crate) mod higher_order;
 pub(crate) mod length;

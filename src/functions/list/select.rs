@@ -9,8 +9,8 @@ use datafusion::arrow::datatypes::{DataType, Int64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
 
+use crate::common::comparison_key::comparator;
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::aggregate::order_statistics::comparator;
 use crate::functions::errors::{quote_value, wrong_argument_type};
 use crate::functions::polymorphic_function::{
     Call, ListShape, Lists, cast_strictly, element_type, gather, list_of, polymorphic_udf,
@@ -116,17 +116,29 @@ fn read_keyword(call: &Call<'_>, index: usize, keywords: [&str; 2]) -> Result<Ve
 
 fn grade_up(call: &Call<'_>) -> Result<ArrayRef> {
     let lists = call.lists(0, &call.element_type(0)?)?;
+    let mut indexes = Vec::new();
+    let shape = sort_positions(call, &lists, |_, offset| indexes.push(offset as i64 + 1))?;
+    shape.into_lists(Arc::new(Int64Array::from(indexes)))
+}
+
+/// Sorts each list as the second and third arguments say. `emit` gets the position of each element
+/// among all elements and within its list.
+pub(in crate::functions) fn sort_positions(
+    call: &Call<'_>,
+    lists: &Lists,
+    mut emit: impl FnMut(usize, usize),
+) -> Result<ListShape> {
     let descending = read_keyword(call, 1, ["ASC", "DESC"])?;
     let nulls_first = read_keyword(call, 2, ["NULLS LAST", "NULLS FIRST"])?;
     let (compare, nulls) = (comparator(lists.elements())?, lists.elements().logical_nulls());
     let is_null = |at: usize| nulls.as_ref().is_some_and(|nulls| nulls.is_null(at));
     let reverse_if = |order: Ordering, reverses| if reverses { order.reverse() } else { order };
-    let (mut shape, mut indexes) = (ListShape::default(), Vec::new());
+    let (mut shape, mut count) = (ListShape::default(), 0);
     for (row, (descending, nulls_first)) in descending.into_iter().zip(nulls_first).enumerate() {
         let (Some(list), Some(descending), Some(nulls_first)) =
             (lists.range(row), descending, nulls_first)
         else {
-            shape.end_row(indexes.len(), false);
+            shape.end_row(count, false);
             continue;
         };
         let mut positions: Vec<usize> = list.clone().collect();
@@ -134,8 +146,9 @@ fn grade_up(call: &Call<'_>) -> Result<ArrayRef> {
             (false, false) => reverse_if(compare(*a, *b), descending),
             (a, b) => reverse_if(a.cmp(&b), nulls_first),
         });
-        indexes.extend(positions.iter().map(|position| (position - list.start + 1) as i64));
-        shape.end_row(indexes.len(), true);
+        positions.into_iter().for_each(|position| emit(position, position - list.start));
+        count += list.len();
+        shape.end_row(count, true);
     }
-    shape.into_lists(Arc::new(Int64Array::from(indexes)))
+    Ok(shape)
 }

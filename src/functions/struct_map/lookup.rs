@@ -10,6 +10,8 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
+use crate::common::comparison_key::equality_key;
+
 /// The name of [`function`].
 pub(crate) const NAME: &str = "swath_map_lookup";
 
@@ -48,6 +50,7 @@ impl ScalarUDFImpl for MapLookup {
         let common = comparison_coercion(maps.key_type(), arrays[1].data_type())
             .unwrap_or_else(|| maps.key_type().clone());
         let (keys, wanted) = (cast(maps.keys(), &common)?, cast(&arrays[1], &common)?);
+        let (keys, wanted) = (equality_key(&keys)?, equality_key(&wanted)?);
         let compare = make_comparator(&keys, &wanted, SortOptions::default())?;
         let offsets = maps.value_offsets();
         let found: UInt64Array = (0..maps.len())

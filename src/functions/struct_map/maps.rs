@@ -12,8 +12,8 @@ use datafusion::logical_expr::ScalarUDF;
 use datafusion::logical_expr::type_coercion::binary::comparison_coercion;
 
 use super::structs::flatten;
+use crate::common::comparison_key::comparator;
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::aggregate::order_statistics::comparator;
 use crate::functions::errors::{quote_value, wrong_argument_type};
 use crate::functions::polymorphic_function::{
     Call, ListShape, cast_strictly, element_type, gather, polymorphic_udf,

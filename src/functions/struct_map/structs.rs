@@ -12,8 +12,8 @@ use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::logical_expr::type_coercion::binary::comparison_coercion;
 
+use crate::common::comparison_key::comparator;
 use crate::common::error::{Error, ErrorCode};
-use crate::functions::aggregate::order_statistics::comparator;
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::polymorphic_function::{Call, ListShape, gather, list_of, polymorphic_udf};
 

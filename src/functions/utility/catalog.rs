@@ -101,7 +101,10 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ReturnsUuid]),
     function("version()", "Returns the version of DataFusion that swath is built on.",
         "SELECT version()"),
+    unlisted("swath_encode_with_key").properties(&[Property::HiddenInExplain]),
+    unlisted("swath_equality_key").properties(&[Property::HiddenInExplain]),
     unlisted("swath_sized").properties(&[Property::HiddenInExplain]),
+    unlisted("swath_sort_key").properties(&[Property::HiddenInExplain]),
     unlisted("swath_try_uuid").properties(&[ReturnsUuid]),
     unlisted("swath_uuid").properties(&[ReturnsUuid]),
 ];

@@ -17,10 +17,10 @@ use datafusion::common::Result;
 use datafusion::logical_expr::{ScalarUDF, Signature, Volatility};
 use twox_hash::XxHash64;
 
+use crate::common::comparison_key::interval_length;
 use crate::functions::array_function::udf_with_signature;
 use crate::functions::datetime::nanos_per;
 use crate::functions::errors::wrong_argument_type;
-use crate::functions::operators::length;
 
 /// Seeds that separate values of different kinds with the same bytes. An exact number is seeded
 /// with its scale, which is less than these.
@@ -98,7 +98,7 @@ fn hash_ignoring_nulls(array: &ArrayRef) -> Result<Vec<u64>> {
         DataType::Interval(_) => {
             let spans = cast(array, &DataType::Interval(IntervalUnit::MonthDayNano))?;
             let spans = spans.as_primitive::<IntervalMonthDayNanoType>().values().iter();
-            spans.map(|span| hash_exact(length(*span), 0)).collect()
+            spans.map(|span| hash_exact(interval_length(*span), 0)).collect()
         }
         DataType::List(_) => {
             let lists = array.as_list::<i32>();

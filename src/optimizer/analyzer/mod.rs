@@ -6,12 +6,9 @@
 //! | `checked_arithmetic` | Integer overflow is an error |
 //! | `checked_casts` | Overflow of decimal sums and of casts to REAL is an error |
 //! | `clamp_timestamps` | Values outside the nanosecond range can be compared |
+//! | `comparison_keys` | Values are equal and ordered in the same way wherever they are compared |
 //! | `decorrelate` | Correlated subqueries become joins; IN and EXISTS work anywhere |
 //! | `interval_extract` | Fields of intervals and timestamp differences are those of SQL |
-//! | `nested_comparison` | Lists and structs compare as in ORDER BY |
-//! | `normalize_intervals` | Intervals are compared, sorted and grouped by length |
-//! | `normalize_nan` | All NaNs are one value (also has a physical rule) |
-//! | `normalize_zero` | -0.0 and 0.0 are one value |
 //! | `range_frames` | The offsets of RANGE frames are applied exactly |
 //! | `string_casts` | Casts from and to strings use the SQL formats |
 //! | `time_zones` | TIMESTAMPTZ uses the session time zone, and casts apply its offset |
@@ -21,12 +18,9 @@ pub(crate) mod bounded_calls;
 pub(crate) mod checked_arithmetic;
 pub(crate) mod checked_casts;
 pub(crate) mod clamp_timestamps;
+pub(crate) mod comparison_keys;
 pub(crate) mod decorrelate;
 pub(crate) mod interval_extract;
-pub(crate) mod nested_comparison;
-pub(crate) mod normalize_intervals;
-pub(crate) mod normalize_nan;
-pub(crate) mod normalize_zero;
 pub(crate) mod range_frames;
 pub(crate) mod string_casts;
 pub(crate) mod time_zones;

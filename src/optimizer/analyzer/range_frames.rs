@@ -28,6 +28,7 @@ use datafusion::optimizer::AnalyzerRule;
 
 use super::time_zones::is_utc;
 use crate::common::traverse::TraverseSubqueries;
+use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::datetime::nanos_per;
 use crate::functions::operators::NANOS_PER_DAY;
 use crate::functions::window::general;
@@ -44,20 +45,32 @@ impl AnalyzerRule for RangeFrames {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        plan.transform_up_deep(|node| use_groups(node)?.transform_data(rewrite_window)).data()
+        plan.transform_up_deep(|node| avoid_rejected_keys(node)?.transform_data(rewrite_window))
+            .data()
     }
 }
 
-/// DataFusion rejects RANGE for some key types. Without offsets, GROUPS is the same frame.
-fn use_groups(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    use DataType::{Binary, BinaryView, Duration, FixedSizeBinary, LargeBinary, Map, Struct};
+/// DataFusion rejects RANGE for some key types, even in the default frame. Times and intervals become
+/// numbers. For the others, which have no offsets, GROUPS is the same frame.
+fn avoid_rejected_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    use DataType::{Binary, BinaryView, Duration, FixedSizeBinary, Interval, LargeBinary, Time64};
     let LogicalPlan::Window(window) = &plan else { return Ok(Transformed::no(plan)) };
     let schema = window.input.schema().clone();
     let is_rejected = |key: DataType| {
-        matches!(key, Binary | LargeBinary | BinaryView | FixedSizeBinary(_))
-            || matches!(key, Duration(_) | Struct(_) | Map(..))
+        key.is_nested() || matches!(key, Binary | LargeBinary | BinaryView | FixedSizeBinary(_))
     };
     with_expressions(plan, |mut expr| {
+        let mut is_changed = false;
+        if let Expr::WindowFunction(call) = &mut expr {
+            for key in call.params.order_by.iter_mut().map(|key| &mut key.expr) {
+                *key = match key.get_type(&schema) {
+                    Ok(Duration(_) | Time64(_)) => cast(std::mem::take(key), DataType::Int64),
+                    Ok(Interval(_)) => KeyFunction::Equality.call(vec![std::mem::take(key)]),
+                    _ => continue,
+                };
+                is_changed = true;
+            }
+        }
         if let Expr::WindowFunction(call) = &mut expr
             && call.params.window_frame.units == WindowFrameUnits::Range
             && offsets_of(call).next().is_none()
@@ -65,9 +78,9 @@ fn use_groups(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
             && key.expr.get_type(&schema).is_ok_and(is_rejected)
         {
             call.params.window_frame.units = WindowFrameUnits::Groups;
-            return Ok(Transformed::yes(expr));
+            is_changed = true;
         }
-        Ok(Transformed::no(expr))
+        Ok(Transformed::new_transformed(expr, is_changed))
     })
 }
 

@@ -57,7 +57,7 @@ impl OptimizerRule for WindowQuantile {
     }
 }
 
-/// QUALIFY puts a filter above the window, and `normalize_nan` a projection.
+/// QUALIFY puts a filter above the window, and `comparison_keys` a projection.
 fn is_window(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::Filter(filter) => is_window(&filter.input),

@@ -7,6 +7,7 @@
 //! | `list_unnest` | yes | Unnesting one list does not copy its items |
 //! | `unpivot` | yes | A wide UNPIVOT passes its columns on without building lists |
 //! | `memoize_expr` | yes | Expensive functions run once per distinct string |
+//! | `nan_pruning` | yes | A Parquet scan prunes by filters on floats, although their NaNs are canonicalized |
 //! | `nested_pruning` | yes | A Parquet scan reads only the struct fields that are used above it |
 //! | `parquet_filter_pushdown` | yes | Selective filters are applied while decoding Parquet |
 //! | `parquet_scan` | yes | Parquet files are decoded for selected rows only |
@@ -23,6 +24,7 @@ pub(crate) mod hash_window;
 pub(crate) mod late_materialization;
 pub(crate) mod list_unnest;
 pub(crate) mod memoize_expr;
+pub(crate) mod nan_pruning;
 pub(crate) mod nested_pruning;
 pub(crate) mod parquet_filter_pushdown;
 pub(crate) mod parquet_scan;

@@ -1,11 +1,13 @@
 //! Map lookup by a literal of another type than the keys, as in `m[1]` with INTEGER keys.
-//! DataFusion's `get_field` compares the two without coercion and fails.
+//! DataFusion's `get_field` compares the two without coercion and fails. It also compares floats
+//! and intervals by their bits.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable};
 
+use crate::common::comparison_key::needs_equality_key;
 use crate::formats::text::nested::entry_types;
 use crate::functions::struct_map::lookup;
 use crate::optimizer::rule::ExprRule;
@@ -28,7 +30,9 @@ fn use_lookup(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     let mut is_changed = false;
     for key in path {
         let differs = match (value.get_type(schema), key.get_type(schema)) {
-            (Ok(map @ DataType::Map(..)), Ok(key)) => *entry_types(&map)?.0 != key,
+            (Ok(map @ DataType::Map(..)), Ok(key)) => {
+                *entry_types(&map)?.0 != key || needs_equality_key(&key)
+            }
             _ => false,
         };
         let args = vec![value, key.clone()];

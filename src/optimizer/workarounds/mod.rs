@@ -15,7 +15,7 @@ pub(crate) mod filter_below_global_aggregate;
 pub(crate) mod functional_dependencies;
 pub(crate) mod grouping_set_names;
 pub(crate) mod in_list_simplify;
-pub(crate) mod join_key_qualifiers;
+pub(crate) mod join_key_names;
 pub(crate) mod join_literal_order;
 pub(crate) mod lambda_positions;
 pub(crate) mod map_key_type;

@@ -8,7 +8,6 @@ use super::set_operation::field_names;
 use super::{Result, error_at};
 use crate::common::error::{Error, ErrorCode};
 use crate::exec::recursive_cte::ColumnRole;
-use crate::optimizer::analyzer::normalize_intervals::has_intervals;
 use crate::sql::parser::token_rewrite::using_key::{KEY, MAX, MIN, OTHER};
 
 /// An item of the clause.
@@ -61,10 +60,8 @@ pub(super) fn operator_names(items: &[KeyItem], anchor: &Relation) -> Result<Vec
                 .hint(format!("the columns are {}", names.join(", ")));
             return Err(error_at(error, ident));
         };
-        // The operator compares stored values, not lengths of intervals or positions of labels.
-        if has_intervals(anchor.fields()[at].data_type())
-            || *role != ColumnRole::Key && anchor.columns[at].logical_type.is_some()
-        {
+        // The operator compares stored values, not the positions of labels.
+        if *role != ColumnRole::Key && anchor.columns[at].logical_type.is_some() {
             let error = Error::unsupported(format!("the type of `{name}` in this USING KEY item"));
             return Err(error_at(error.hint("convert the column to a number or a string"), ident));
         }

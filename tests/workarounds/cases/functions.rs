@@ -150,7 +150,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "struct_min_null_field",
-        files: &["src/optimizer/analyzer/nested_comparison.rs"],
+        files: &["src/optimizer/analyzer/comparison_keys/mod.rs"],
         defect: "`min` and `max` of structs skip NULL fields when they compare.",
         sql: "SELECT get_field(min(s), 'k') IS NULL FROM (VALUES ({'k': NULL::BIGINT}), ({'k': 1})) t(s)",
         plain: Gives(Rows("true")),

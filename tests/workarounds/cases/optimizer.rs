@@ -158,7 +158,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "join_key_qualifiers",
-        files: &["src/optimizer/workarounds/join_key_qualifiers.rs"],
+        files: &["src/optimizer/workarounds/join_key_names.rs"],
         defect: "A join key that is computed from a struct field of an aliased table is not found.",
         setup: &["CREATE TABLE t AS SELECT a, named_struct('x', a) AS s FROM range(3) r(a)"],
         sql: "SELECT p.a FROM t p JOIN t q ON p.s['x'] = q.s['x'] + 1 ORDER BY 1",
@@ -668,7 +668,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "negative_zero",
-        files: &["src/optimizer/analyzer/normalize_zero.rs"],
+        files: &["src/optimizer/analyzer/comparison_keys/mod.rs"],
         defect: "`count(DISTINCT x)`, `nullif`, IN lists and windows tell -0.0 from 0.0, \
                  although `=` does not.",
         sql: "SELECT count(DISTINCT x), count(DISTINCT n) FROM (VALUES ('0'::DOUBLE, 1), \
@@ -679,7 +679,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "interval_comparison",
-        files: &["src/optimizer/analyzer/normalize_intervals.rs"],
+        files: &["src/optimizer/analyzer/comparison_keys/mod.rs"],
         defect: "Intervals are compared field by field instead of by their length.",
         sql: "SELECT INTERVAL '25 hours' > INTERVAL '1 day'",
         plain: Gives(Rows("false")),
@@ -688,7 +688,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "nested_comparison",
-        files: &["src/optimizer/analyzer/nested_comparison.rs"],
+        files: &["src/optimizer/analyzer/comparison_keys/mod.rs"],
         defect: "Comparisons of lists and structs put NULL first, whereas ORDER BY puts it last.",
         sql: "SELECT [1, NULL] < [1, 2]",
         plain: Gives(Rows("true")),

@@ -1,7 +1,6 @@
 //! INSERT into a table with constraints, or with ON CONFLICT or RETURNING.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, BooleanArray, RecordBatch};
 use datafusion::arrow::compute::filter_record_batch;
@@ -18,6 +17,7 @@ use super::Change;
 use super::assigned_column::names_target;
 use super::collect::Changes;
 use super::merge::{Source, merge_source};
+use crate::common::comparison_key::{equality_key, equality_key_type};
 use crate::common::error::{Error, Result};
 use crate::engine::constraints::{UniqueKey, table_rules};
 use crate::engine::planner::Planner;
@@ -149,7 +149,9 @@ impl InsertedKeys {
         context: &TaskContext,
     ) -> Result<Self> {
         let keys = keys.into_iter().map(|key| {
-            let fields = key.iter().map(|it| SortField::new(schema.field(*it).data_type().clone()));
+            let fields = key
+                .iter()
+                .map(|it| SortField::new(equality_key_type(schema.field(*it).data_type())));
             let converter = RowConverter::new(fields.collect())?;
             Ok((key, converter))
         });
@@ -168,7 +170,8 @@ impl InsertedKeys {
         }
         let mut encoded = Vec::new();
         for (key, converter) in &self.keys {
-            let columns: Vec<_> = key.iter().map(|it| Arc::clone(rows.column(*it))).collect();
+            let columns = key.iter().map(|it| equality_key(rows.column(*it)));
+            let columns = columns.collect::<datafusion::common::Result<Vec<_>>>()?;
             encoded.push((converter.convert_columns(&columns)?, columns));
         }
         let mut added_bytes = 0;

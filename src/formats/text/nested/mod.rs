@@ -14,10 +14,10 @@ use datafusion::arrow::array::{
 use datafusion::arrow::buffer::{NullBuffer, OffsetBuffer};
 use datafusion::arrow::compute::{CastOptions, cast_with_options, take};
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
-use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::{Result, internal_err};
 
 use super::postgres::{array_dimensions, split_array};
+use crate::common::comparison_key::key_rows;
 use crate::common::error::Error;
 use crate::common::sql_type::sql_type_name;
 use split::Element;
@@ -172,9 +172,7 @@ pub(crate) fn build_maps(
     let DataType::Struct(fields) = entry.data_type() else {
         return internal_err!("not a map type");
     };
-    let converter = RowConverter::new(vec![SortField::new(keys.data_type().clone())])?;
-    let (encoded, key_nulls) =
-        (converter.convert_columns(&[Arc::clone(&keys)])?, keys.logical_nulls());
+    let (encoded, key_nulls) = (key_rows(&keys)?, keys.logical_nulls());
     let (mut maps, mut seen) = (Vec::<Option<Range<usize>>>::new(), HashSet::new());
     for (row, bounds) in offsets.windows(2).enumerate() {
         let range = bounds[0] as usize..bounds[1] as usize;

@@ -10,7 +10,7 @@ use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, Float64Array, Int64Array, MapArray, StructArray,
     UInt32Array, UInt64Array, make_comparator,
 };
-use datafusion::arrow::compute::{SortOptions, take};
+use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{DataType, Field, UInt64Type};
 use datafusion::common::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
@@ -19,9 +19,8 @@ use super::arrays::{check_count, list_items, selected_rows, take_or_null};
 use super::pair_set::{PairSet, Pairs, new_pair_set};
 use super::sort::{GroupedRows, RowOrder};
 use super::value_keys::ValueKeys;
+use crate::common::comparison_key::{ASCENDING, has_intervals};
 use crate::functions::aggregate::mode_histogram::{entries, entropy_of};
-
-const ASCENDING: SortOptions = SortOptions { descending: false, nulls_first: false };
 
 /// What becomes of the distinct values of a group. The state is a list of them.
 #[derive(Debug, Clone)]
@@ -77,9 +76,11 @@ struct Emitted {
 }
 
 impl ValueCounts {
-    /// Whether values of a type can be counted.
+    /// Whether values of a type can be counted. Equal intervals can have different bits.
     pub(in crate::functions::aggregate) fn supports(value_type: &DataType) -> bool {
-        value_type.is_primitive() || value_type.is_string() || *value_type == DataType::Boolean
+        value_type.is_primitive() && !has_intervals(value_type)
+            || value_type.is_string()
+            || *value_type == DataType::Boolean
     }
 
     pub(in crate::functions::aggregate) fn new(summary: Summary, value_type: &DataType) -> Self {

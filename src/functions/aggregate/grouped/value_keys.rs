@@ -7,12 +7,13 @@ use datafusion::arrow::array::{
 };
 use datafusion::arrow::buffer::{Buffer, ScalarBuffer};
 use datafusion::arrow::compute::{cast, take};
-use datafusion::arrow::datatypes::{DataType, Field, Float64Type, Schema};
+use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::Result;
 use datafusion::logical_expr::EmitTo;
 use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
 
+use crate::common::comparison_key::equality_key;
 use crate::functions::aggregate::string_interner::StringInterner;
 
 /// Dictionaries are created for the first value.
@@ -58,12 +59,9 @@ impl ValueKeys {
     pub(super) fn encode(&mut self, values: &ArrayRef) -> Result<Buffer> {
         // The cast also unpacks a dictionary array.
         let values = cast(values, &self.key_type)?;
+        // Keys are decoded again, and that of a float is a value equal to it.
+        let values = if self.key_type.is_floating() { equality_key(&values)? } else { values };
         Ok(match &mut self.encoding {
-            Encoding::Bits(_) if self.key_type == DataType::Float64 => {
-                // The two zeros are one value.
-                let numbers = values.as_primitive::<Float64Type>().values();
-                Buffer::from_vec(numbers.iter().map(|number| number + 0.0).collect::<Vec<f64>>())
-            }
             Encoding::Bits(width) => {
                 let data = values.to_data();
                 data.buffers()[0].slice(data.offset() * *width)

@@ -8,6 +8,7 @@ use datafusion::arrow::compute::{sort_to_indices, take};
 use datafusion::common::{HashMap, Result};
 
 use super::{Contents, Frame, NO_VALUE, map_frames};
+use crate::common::comparison_key::equality_key;
 use crate::functions::aggregate::compensated_sum::Sum;
 use crate::functions::window::general::keys;
 
@@ -77,7 +78,7 @@ pub(super) fn mode<const N: usize>(
     frames: impl Iterator<Item = Frame<N>>,
 ) -> Result<ArrayRef> {
     let (numbers, first_rows) = number_values(values)?;
-    let distinct = keys::comparable(&take(values, &UInt32Array::from(first_rows), None)?);
+    let distinct = equality_key(&take(values, &UInt32Array::from(first_rows), None)?)?;
     let sorted = sort_to_indices(&distinct, None, None)?;
     let mut nodes = vec![0_u64; 2 * sorted.len()];
     for (rank, number) in sorted.values().iter().enumerate() {

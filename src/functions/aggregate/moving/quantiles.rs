@@ -13,6 +13,7 @@ use datafusion::common::Result;
 
 use super::rank_set::RankSet;
 use super::{Frame, NO_VALUE, map_frames};
+use crate::formats::canonical_nan::one_nan;
 use crate::functions::aggregate::frame_quantile;
 use crate::functions::aggregate::order_statistics::interpolate;
 
@@ -87,27 +88,12 @@ fn select<T: ArrowPrimitiveType, const N: usize>(
     Ok(Arc::new(results.collect::<PrimitiveArray<T>>().with_data_type(values.data_type().clone())))
 }
 
-/// Makes NaN of either sign the largest number.
-fn with_one_nan(values: &ArrayRef) -> ArrayRef {
-    match values.data_type() {
-        DataType::Float32 => {
-            let canonical = |value: f32| if value.is_nan() { f32::NAN } else { value };
-            Arc::new(values.as_primitive::<Float32Type>().unary::<_, Float32Type>(canonical))
-        }
-        DataType::Float64 => {
-            let canonical = |value: f64| if value.is_nan() { f64::NAN } else { value };
-            Arc::new(values.as_primitive::<Float64Type>().unary::<_, Float64Type>(canonical))
-        }
-        _ => Arc::clone(values),
-    }
-}
-
 pub(super) fn discrete<const N: usize>(
     values: &ArrayRef,
     fraction: f64,
     frames: impl Iterator<Item = Frame<N>>,
 ) -> Result<ArrayRef> {
-    let (sorted, ranks) = rank(with_one_nan(values).as_ref())?;
+    let (sorted, ranks) = rank(one_nan(values).as_ref())?;
     let chosen = map_frames(RankSet::new(sorted.len()), &ranks, frames, |set| {
         frame_quantile::position(fraction, set.len()).map(|n| set.nth(n) as u32)
     });
@@ -118,7 +104,7 @@ pub(super) fn mad<const N: usize>(
     values: &ArrayRef,
     frames: impl Iterator<Item = Frame<N>>,
 ) -> Result<ArrayRef> {
-    let (sorted, ranks) = rank(with_one_nan(values).as_ref())?;
+    let (sorted, ranks) = rank(one_nan(values).as_ref())?;
     let sorted: &[f64] = sorted.as_primitive::<Float64Type>().values();
     let results = map_frames(RankSet::new(sorted.len()), &ranks, frames, |set| {
         median_deviation(set.len(), |n| sorted[set.nth(n)])

@@ -10,6 +10,7 @@ use datafusion::common::{DataFusionError, Result, internal_err};
 
 use super::keys;
 use super::spec::{Bound, Exclude, Spec, Units};
+use crate::common::comparison_key::sort_key;
 use crate::common::error::Error;
 use crate::common::window::frames::{self, BoundBuilder, Partition, Positions};
 use crate::functions::datetime::shift_saturating;
@@ -156,8 +157,8 @@ impl Edge<'_> {
         let boundaries = shifted.as_ref().unwrap_or(boundaries);
         // The boundary is the key plus or minus an offset, so its type is the wider one.
         let options = CastOptions { safe: false, ..CastOptions::default() };
-        let key = keys::comparable(&cast_with_options(key, boundaries.data_type(), &options)?);
-        let boundaries = keys::comparable(boundaries);
+        let key = sort_key(&cast_with_options(key, boundaries.data_type(), &options)?)?;
+        let boundaries = sort_key(boundaries)?;
         let options = SortOptions { descending: self.spec.is_descending, nulls_first: false };
         let compare = make_comparator(&key, &boundaries, options)?;
         let is_before = |other: usize, row: usize| match compare(other, row) {

@@ -601,7 +601,7 @@ fn literal_count(expr: &Expr) -> Option<u64> {
 }
 
 /// The subquery of an IN with a table for its column: of one without, DataFusion (55) takes two below OR.
-fn of_a_table(subquery: Subquery) -> Result<Subquery> {
+pub(super) fn of_a_table(subquery: Subquery) -> Result<Subquery> {
     let (table, field) = subquery.subquery.schema().qualified_field(0);
     if table.is_some() {
         return Ok(subquery);

@@ -12,6 +12,7 @@ use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, JoinType, LogicalPlan, Operator};
 
 use crate::common::traverse::Traverse;
+use crate::optimizer::analyzer::comparison_keys::is_compared_directly;
 use crate::optimizer::analyzer::volatile_calls::contains_call;
 use crate::optimizer::{any_expr, schema_within};
 
@@ -103,6 +104,7 @@ pub(super) fn has_plain_filters(
 
 /// Whether a column of a correlated predicate has the name of another such column, or of an output
 /// column. DataFusion adds them to the output and then finds them by name, without their tables.
+/// The name of a cast is that of its operand.
 fn has_name_clash(plan: &LogicalPlan) -> Result<bool> {
     let mut correlated: Vec<&Column> = Vec::new();
     plan.apply(|node| {
@@ -114,6 +116,16 @@ fn has_name_clash(plan: &LogicalPlan) -> Result<bool> {
         Ok(TreeNodeRecursion::Continue)
     })?;
     let output = plan.schema().columns();
+    if let LogicalPlan::Projection(projection) = plan {
+        let items = projection.expr.iter().zip(&output);
+        let mut computed = items.filter(|(item, _)| item.try_as_col().is_none());
+        let is_taken = |name: &str| {
+            correlated.iter().any(|column| column.name == name || column.flat_name() == name)
+        };
+        if computed.any(|(_, column)| is_taken(&column.name)) {
+            return Ok(true);
+        }
+    }
     Ok(output.iter().chain(correlated.iter().copied()).any(|one| {
         correlated.iter().any(|other| one.name == other.name && one.relation != other.relation)
     }))
@@ -145,7 +157,9 @@ pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
                         .get_type(schema)
                         .is_ok_and(|from| is_widening(&from, cast.field.data_type()))
             }
-            other => matches!(other, Expr::Column(_)),
+            // A column that will be compared by its key is then no column.
+            Expr::Column(_) => expr.get_type(schema).is_ok_and(|own| is_compared_directly(&own)),
+            _ => false,
         };
         let (left, right) = (&both.left, &both.right);
         both.op == Operator::Eq

@@ -1,0 +1,129 @@
+//! Scalar functions that compute comparison keys.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::row::{RowConverter, SortField};
+use datafusion::common::{Result, internal_err};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
+    Volatility,
+};
+
+use crate::common::comparison_key::{
+    ASCENDING, equality_key, equality_key_type, rows_as_binary, sort_key, sort_key_type,
+};
+use crate::functions::polymorphic_function::{cast_strictly, gather};
+
+/// One of the functions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum KeyFunction {
+    /// The [`equality_key`] of a value.
+    Equality,
+    /// The [`sort_key`] of a value.
+    Sort,
+    /// The bytes of the key of a value, followed by those of the value itself.
+    Encode,
+    /// The value in a result of `Encode`. The second argument is a NULL of its type.
+    Decode,
+}
+
+impl KeyFunction {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            KeyFunction::Equality => "swath_equality_key",
+            KeyFunction::Sort => "swath_sort_key",
+            KeyFunction::Encode => "swath_encode_with_key",
+            KeyFunction::Decode => "swath_decode_with_key",
+        }
+    }
+
+    pub(crate) fn call(self, args: Vec<Expr>) -> Expr {
+        self.function().call(args)
+    }
+
+    fn function(self) -> ScalarUDF {
+        let count = if self == KeyFunction::Decode { 2 } else { 1 };
+        let signature = Signature::any(count, Volatility::Immutable);
+        ScalarUDF::new_from_impl(KeyUdf { kind: self, signature })
+    }
+}
+
+pub(super) fn by_name(name: &str) -> Option<ScalarUDF> {
+    [KeyFunction::Equality, KeyFunction::Sort, KeyFunction::Encode, KeyFunction::Decode]
+        .into_iter()
+        .find(|kind| kind.name() == name)
+        .map(KeyFunction::function)
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct KeyUdf {
+    kind: KeyFunction,
+    signature: Signature,
+}
+
+impl ScalarUDFImpl for KeyUdf {
+    fn name(&self) -> &str {
+        self.kind.name()
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        Ok(match (self.kind, types) {
+            (KeyFunction::Equality, [value]) => equality_key_type(value),
+            (KeyFunction::Sort, [value]) => sort_key_type(value),
+            (KeyFunction::Encode, [_]) => DataType::Binary,
+            (KeyFunction::Decode, [_, value]) => value.clone(),
+            _ => return internal_err!("{} got the wrong number of arguments", self.name()),
+        })
+    }
+
+    /// The result is NULL only where the first argument is.
+    fn return_field_from_args(&self, args: ReturnFieldArgs<'_>) -> Result<FieldRef> {
+        let types: Vec<_> = args.arg_fields.iter().map(|field| field.data_type().clone()).collect();
+        let data_type = self.return_type(&types)?;
+        Ok(Arc::new(args.arg_fields[0].as_ref().clone().with_data_type(data_type)))
+    }
+
+    fn is_strict(&self) -> bool {
+        self.kind != KeyFunction::Decode
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let values = args.args[0].to_array(1)?;
+        Ok(ColumnarValue::Array(match self.kind {
+            KeyFunction::Equality => equality_key(&values)?,
+            KeyFunction::Sort => sort_key(&values)?,
+            KeyFunction::Encode => encode(&values)?,
+            KeyFunction::Decode => decode(&values, args.return_type())?,
+        }))
+    }
+}
+
+fn key_and_value_converter(data_type: &DataType) -> Result<RowConverter> {
+    let key = SortField::new_with_options(equality_key_type(data_type), ASCENDING);
+    Ok(RowConverter::new(vec![key, SortField::new(data_type.clone())])?)
+}
+
+fn encode(values: &ArrayRef) -> Result<ArrayRef> {
+    let columns = [equality_key(values)?, Arc::clone(values)];
+    rows_as_binary(key_and_value_converter(values.data_type())?.convert_columns(&columns)?, values)
+}
+
+fn decode(encoded: &ArrayRef, data_type: &DataType) -> Result<ArrayRef> {
+    // The optimizer passes an untyped NULL for an aggregate of no rows.
+    let encoded = cast(encoded, &DataType::Binary)?;
+    let encoded = encoded.as_binary::<i32>();
+    let converter = key_and_value_converter(data_type)?;
+    let parser = converter.parser();
+    let columns = converter.convert_rows(encoded.iter().flatten().map(|row| parser.parse(row)))?;
+    let mut next = 0..;
+    let positions = (0..encoded.len()).map(|row| encoded.is_valid(row).then(|| next.next())?);
+    // The row format returns a dictionary as its values.
+    cast_strictly(&gather(&columns[1], positions)?, data_type)
+}
