@@ -8,7 +8,7 @@ use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use super::workarounds::in_list_simplify;
+use super::workarounds::{in_list_simplify, shifted_sum_names};
 use super::{any_expr, any_node};
 
 /// The rule builds a schema and a simplifier even for a node that has nothing but columns.
@@ -18,7 +18,7 @@ pub(super) fn simplify_expressions(
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
     match any_expr(&plan, |expr| Ok(expr.try_as_col().is_none()))? {
-        true => in_list_simplify::rewrite(rule, plan, config),
+        true => in_list_simplify::rewrite(rule, shifted_sum_names::protect(plan), config),
         false => Ok(Transformed::no(plan)),
     }
 }

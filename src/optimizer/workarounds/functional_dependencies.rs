@@ -8,6 +8,9 @@
 //!
 //! It also keeps the keys of the input of an UNNEST, which repeats rows. It then drops keys of a
 //! GROUP BY or ORDER BY above, a DISTINCT, or the second match of a join.
+//!
+//! It finds group keys among the columns by their display names, which omit casts. So if `x` is
+//! unique, it takes `x::INTEGER` for unique too.
 
 use std::sync::Arc;
 
@@ -20,6 +23,8 @@ use datafusion::logical_expr::{Aggregate, Distinct, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::TraverseSubqueries;
+use crate::common::units::HIDDEN;
+use crate::optimizer::analyzer::decorrelate::builders::{column, columns_of, projected};
 use crate::optimizer::any_node;
 
 /// Before a rule that relies on keys: leaves an aggregate only its group key, and UNNEST no key.
@@ -49,7 +54,8 @@ pub(crate) fn recompute(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
         let LogicalPlan::Aggregate(aggregate) = node else { return Ok(false) };
         let key_count = aggregate.group_expr_len()?;
         let mut known = aggregate.schema.functional_dependencies().iter();
-        Ok(known.any(|known| known.source_indices.len() < key_count))
+        Ok(known.any(|known| known.source_indices.len() < key_count)
+            || aggregate.group_expr.iter().any(|key| is_mistaken(key, aggregate.input.schema())))
     };
     match any_node(&plan, is_unsound)? {
         true => with_own_keys(plan),
@@ -77,10 +83,7 @@ pub(crate) fn distinct(
 fn with_own_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     plan.transform_up_deep(|node| {
         Ok(Transformed::yes(match node.recompute_schema()? {
-            LogicalPlan::Aggregate(mut aggregate) => {
-                aggregate.schema = Arc::new(with_own_key(&aggregate)?);
-                LogicalPlan::Aggregate(aggregate)
-            }
+            LogicalPlan::Aggregate(aggregate) => correct_aggregate(aggregate)?,
             LogicalPlan::Unnest(mut unnest) => {
                 let schema = Arc::unwrap_or_clone(unnest.schema);
                 unnest.schema =
@@ -90,6 +93,39 @@ fn with_own_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
             other => other,
         }))
     })
+}
+
+/// Whether a computed group key has the name of a column that takes part in a dependency.
+fn is_mistaken(key: &Expr, input: &DFSchema) -> bool {
+    let is_column = |key: &Expr| match key {
+        Expr::Alias(alias) => alias.expr.try_as_col().is_some_and(|own| own.name == alias.name),
+        other => matches!(other, Expr::Column(_)),
+    };
+    !input.functional_dependencies().is_empty()
+        && !is_column(key)
+        && input.field_names().contains(&key.schema_name().to_string())
+}
+
+/// Renames the mistaken keys of an aggregate, and leaves it only its own dependency.
+fn correct_aggregate(mut aggregate: Aggregate) -> Result<LogicalPlan> {
+    let mut restored: Option<Vec<Expr>> = None;
+    for (position, key) in aggregate.group_expr.iter_mut().enumerate() {
+        if is_mistaken(key, aggregate.input.schema()) {
+            let (table, name) = key.qualified_name();
+            let hidden = format!("{HIDDEN}{key}");
+            *key = std::mem::take(key).unalias().alias(&hidden);
+            let outputs = restored.get_or_insert_with(|| columns_of(&aggregate.schema));
+            outputs[position] = column(&hidden).alias_qualified(table, name);
+        }
+    }
+    if restored.is_some() {
+        aggregate = Aggregate::try_new(aggregate.input, aggregate.group_expr, aggregate.aggr_expr)?;
+    }
+    aggregate.schema = Arc::new(with_own_key(&aggregate)?);
+    match restored {
+        Some(outputs) => projected(LogicalPlan::Aggregate(aggregate), outputs),
+        None => Ok(LogicalPlan::Aggregate(aggregate)),
+    }
 }
 
 fn with_own_key(aggregate: &Aggregate) -> Result<DFSchema> {

@@ -26,6 +26,7 @@ pub(crate) mod null_struct_fields;
 pub(crate) mod range_ordering;
 pub(crate) mod regex_match_all;
 pub(crate) mod shadowed_columns;
+pub(crate) mod shifted_sum_names;
 pub(crate) mod sort_properties;
 pub(crate) mod sort_pushdown;
 pub(crate) mod spanning_join_keys;

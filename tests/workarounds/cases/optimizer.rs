@@ -167,6 +167,46 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "join_key_names",
+        files: &["src/optimizer/workarounds/join_key_names.rs"],
+        defect: "Two computed join keys that differ only by a cast have the same name.",
+        sql: "SELECT count(*) FROM (VALUES (1.2::DOUBLE, 1::INT)) a(x, n), (VALUES (1.2::DOUBLE, \
+              1::INT)) b(x, n) WHERE abs(a.x::INT) = b.n AND abs(a.x) = b.x",
+        plain: Gives(Error(&["unique expression names"])),
+        right: Rows("1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "correlated_cast_name",
+        files: &["src/optimizer/analyzer/decorrelate/outer_refs.rs"],
+        defect: "Decorrelation puts a column beside its cast, which has the same name.",
+        sql: "SELECT count(*) FROM range(9) a(z) WHERE z IN (SELECT w FROM (VALUES (1::INT), \
+              (2::INT)) b(w) WHERE z >= w)",
+        plain: Gives(Error(&["unique expression names"])),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "cast_of_unique_key",
+        files: &["src/optimizer/workarounds/functional_dependencies.rs"],
+        defect: "A cast of a unique column counts as unique, so other group keys are dropped.",
+        sql: "SELECT count(*) FROM (SELECT x, sum(x) AS y FROM (VALUES (1.1), (1.2)) t(x) GROUP BY \
+              x) g GROUP BY g.x::INT, y",
+        plain: Gives(Rows("2")),
+        right: Rows("1; 1"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "shifted_sum_names",
+        files: &["src/optimizer/workarounds/shifted_sum_names.rs"],
+        defect: "Rewriting `sum(x + 1), sum(x + 2)` adds a `sum(x)` that has the name of \
+                 `sum(x::DOUBLE)`.",
+        sql: "SELECT sum(x + 1), sum(x + 2), sum(x::DOUBLE) > 0 FROM range(3) t(x)",
+        plain: Gives(Error(&["duplicate"])),
+        right: Rows("6 9 true"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "volatile_predicates",
         files: &["src/optimizer/workarounds/volatile_predicates.rs"],
         defect: "A volatile join condition is pushed into one input, where it is evaluated per \
