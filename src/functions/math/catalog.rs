@@ -32,8 +32,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("fmod(a, b)", "Returns the remainder of a / b as DOUBLE, with the sign of b.",
         "SELECT fmod(-7, 2)")
         .macros(&[
-            "fmod(a, b) AS CAST(a AS DOUBLE) - CAST(b AS DOUBLE) * floor(CAST(a AS DOUBLE) / \
-             CAST(b AS DOUBLE))",
+            "fmod_signed(rest, b) AS CASE WHEN rest <> 0 AND (rest < 0) <> (b < 0) THEN rest + b \
+             ELSE rest END",
+            "fmod(a, b) AS fmod_signed(CAST(a AS DOUBLE) % CAST(b AS DOUBLE), CAST(b AS DOUBLE))",
         ]),
     function("gamma(x)", "Returns the gamma function, which is (x - 1)! for a positive integer.",
         "SELECT gamma(5.5)"),
