@@ -244,6 +244,15 @@ fn a_rounded_correction_is_applied_once() {
 }
 
 #[test]
+fn a_source_that_is_sorted_by_a_string_key_gets_no_warning() {
+    let merge =
+        "MERGE INTO $t t USING (SELECT DISTINCT ON (code) * FROM $f ORDER BY code, qty DESC) s
+        ON t.code = s.code WHEN MATCHED THEN UPDATE SET qty = s.qty";
+    let answer = Fixture::in_memory(&[["1", "737", "5", "0"]]).run(merge).expect("merges");
+    assert_eq!((answer.rows_affected(), answer.notes()), (Some(1), &[][..]));
+}
+
+#[test]
 fn other_uses_see_the_values_of_the_file() {
     let fixture = Fixture::in_memory(&[["3", "7", "1.4", "0"]]);
     let insert = "INSERT INTO $t (id, qty) SELECT qty * 10, qty FROM $f";
@@ -282,6 +291,7 @@ fn a_field_with_the_name_of_a_varchar_column_works_in_string_functions() {
 fn codes_in_one_text_file_make_the_integers_of_another_strings() {
     let fixture = Fixture::in_memory(&[["1", "737", "737", "0"], ["2", "0737", "5", "0"]]);
     assert_eq!(fixture.rows("SELECT id FROM $f WHERE code IN (SELECT qty FROM $f)"), "1");
+    assert_eq!(fixture.rows("SELECT id FROM $f WHERE code = id OR code = qty"), "1");
     assert_eq!(
         fixture.rows("SELECT typeof(b.amount) FROM $f a JOIN $f b ON a.id = b.amount + 1 LIMIT 1"),
         "BIGINT"

@@ -127,6 +127,8 @@ pub(crate) enum Detail {
     StringOperand,
     /// `on_error => 'reject'` would skip the row.
     RejectableRow,
+    /// The field of that row was to be read as a date or a timestamp.
+    DateField,
     /// The parser reached the end of the input.
     EndOfInput,
     /// The parser expected an expression.

@@ -132,7 +132,13 @@ impl Runner {
                         planner.inputs.locate_error(error, &planner.executor).await,
                         mismatch,
                     );
-                    let error = if planner.load.is_some() { with_load_hints(error) } else { error };
+                    let error = match planner.load.is_some() {
+                        true => with_target_hints(error, "ON_ERROR 'reject'"),
+                        false if overrides.has_declared_types() => {
+                            with_target_hints(error, "on_error => 'reject' to the read function")
+                        }
+                        false => error,
+                    };
                     let error = with_sheet_hint(error, &planner.executor.notes);
                     return Err(with_string_column_hints(error, &planner.executor.notes));
                 }
@@ -158,13 +164,18 @@ impl Runner {
 }
 
 /// A reader's hint to change the type of a column does not help if the target has fixed it.
-fn with_load_hints(error: Error) -> Error {
+fn with_target_hints(error: Error, option: &str) -> Error {
     if !error.has_detail(&Detail::RejectableRow) {
         return error;
     }
-    error.without_hints().hint("to load the other rows, add the option ON_ERROR 'reject'").hint(
-        "if all values have another notation, state it: FROM read_csv(..., dateformat => ...)",
-    )
+    let error =
+        error.without_hints().hint(format!("to load the other rows, add the option {option}"));
+    match error.has_detail(&Detail::DateField) {
+        true => error.hint(
+            "if all values have another notation, state it: FROM read_csv(..., dateformat => ...)",
+        ),
+        false => error,
+    }
 }
 
 /// Adds to an error about a missing column that it may be in a sheet that was not read.

@@ -19,6 +19,7 @@ use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::TextBuilder;
 use super::tokenizer::Field;
+use crate::common::error::{Detail, Error, ErrorCode};
 use crate::common::logical_type::LogicalType;
 use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::local_to_utc;
@@ -101,6 +102,17 @@ impl ColumnSpec {
             return None;
         };
         Some(labels.as_slice())
+    }
+
+    /// Marks the error for a value that does not fit the type.
+    pub(crate) fn mark_mismatch(&self, error: Error) -> Error {
+        let error = error
+            .with_code(ErrorCode::InvalidTextRepresentation)
+            .with_detail(Detail::RejectableRow);
+        match self.data_type {
+            DataType::Date32 | DataType::Timestamp(..) => error.with_detail(Detail::DateField),
+            _ => error,
+        }
     }
 
     /// The calls of a table function that read a value which does not fit the type.

@@ -19,7 +19,7 @@ use super::range::cell_name;
 use super::sheet::{Sheet, find_cell};
 use super::workbook::Workbook;
 use super::{SheetLayout, merged};
-use crate::common::error::{Detail, Error, ErrorCode, Place, Result, TypeMismatch};
+use crate::common::error::{Error, Place, Result, TypeMismatch};
 use crate::common::notes::{Counts, NoteKind, Notes};
 use crate::common::units::quote_literal;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
@@ -325,9 +325,8 @@ impl InvalidCell<'_> {
             shorten(text),
             describe_position(&self.cell, self.sheet)
         ))
-        .with_code(ErrorCode::InvalidTextRepresentation)
-        .with_detail(Detail::RejectableRow)
         .at(Place::File { path: self.sheet.file_name.clone(), line, column: None });
+        let error = spec.mark_mismatch(error);
         let error = as_date.into_iter().chain([as_string]).fold(error, Error::hint);
         if !spec.guessed {
             return error;

@@ -19,7 +19,7 @@ use super::provisional::{Verifier, unconfirmed};
 use super::records::{Next, Position, RecordOptions, Records, excerpt};
 use super::tokenizer::Value;
 use super::{JsonLayout, open_text, with_read_ahead};
-use crate::common::error::{Detail, Error, ErrorCode, Place, Result, TypeMismatch};
+use crate::common::error::{Error, Place, Result, TypeMismatch};
 use crate::common::notes::{Counts, NoteKind};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
@@ -283,9 +283,8 @@ impl ErrorPolicy {
     ) -> Error {
         let (path, found, file) = (&mismatch.path, excerpt(value.json()), records.file_name());
         let error = Error::data(format!("cannot read `{path}` as {expected}: found {found}"))
-            .with_code(ErrorCode::InvalidTextRepresentation)
-            .with_detail(Detail::RejectableRow)
             .at(records.place_in_record(value.offset()));
+        let error = spec.mark_mismatch(error);
         if spec.guessed && self.is_sample {
             let file = quote_literal(file);
             return error.hint(format!(

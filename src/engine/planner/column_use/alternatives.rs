@@ -75,8 +75,7 @@ impl InferredColumns for Inputs {
         context: &Context<'_>,
     ) -> (Vec<usize>, Vec<DataType>) {
         let traced = self.columns.iter().map(|column| column.origin).collect();
-        let tracing = Tracing { traced: &traced, stops_at_aggregates: false };
-        let flow = trace_value(value, context, tracing);
+        let flow = trace_value(value, context, Tracing::new(&traced));
         let is_field = matches!(value, Expr::ScalarFunction(call) if call.name() == "get_field");
         let is_source = |id: &usize| {
             let column = &self.columns[*id];

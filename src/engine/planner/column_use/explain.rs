@@ -237,7 +237,7 @@ impl Inputs {
         });
         match found {
             Some((name, value)) => {
-                error.because(&format!("`{name}` has the value {}", value.quoted())).at(value.place)
+                error.because(&format!("the value is in column `{name}`")).at(value.place)
             }
             None => error,
         }

@@ -19,12 +19,13 @@ mod overrides;
 mod text_fields;
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
+use datafusion::sql::sqlparser::ast::{Expr as SqlExpr, Statement as SqlStatement};
 
 use self::overrides::Override;
 pub(in crate::engine) use self::overrides::{TypeChange, TypeOverrides};
@@ -42,6 +43,8 @@ use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::excel::ExcelOptions;
 use crate::formats::parquet::viewed;
 use crate::formats::text::parse::DateOrder;
+use crate::functions::operators::compares;
+use crate::sql::ast::visit::{has, visit_relations};
 use crate::sql::binder::identifiers;
 use crate::sql::binder::inferred_types::TypeRequest;
 
@@ -290,7 +293,7 @@ impl Inputs {
             sources.iter().any(|source| !text_fields::find_fields(&source.dataset).is_empty())
                 && (planner.has_target
                     || adds_to_declared_columns(statement)
-                    || identifiers::table_references(statement).len() > 1);
+                    || may_compare_columns(statement));
         let has_notes = planner.executor.notes.has_column_notes();
         (!columns.is_empty() || may_type_fields || has_notes).then(|| {
             Arc::new(Inputs {
@@ -306,9 +309,9 @@ impl Inputs {
         })
     }
 
-    fn tracing<'a>(&self, traced: &'a BTreeSet<Origin>) -> Tracing<'a> {
+    fn tracing<'a>(&self, traced: &'a BTreeSet<Origin>, changes_rows: bool) -> Tracing<'a> {
         // SUMMARIZE itself casts the minimum and the maximum of each column to VARCHAR.
-        Tracing { traced, stops_at_aggregates: self.is_summary }
+        Tracing { traced, stops_at_aggregates: self.is_summary, ignores_order: changes_rows }
     }
 
     /// Analyzes the plan of the statement, adds and hides notes, and returns the plan to run.
@@ -324,7 +327,8 @@ impl Inputs {
             return Ok(plan);
         }
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
-        let mut usage = Usage::of(Some(&plan), &writes.queries, self.tracing(&traced));
+        let mut usage =
+            Usage::of(Some(&plan), &writes.queries, self.tracing(&traced, writes.changes_rows));
         let has_own_target = adds_to_declared_columns(&self.statement);
         if has_own_target {
             usage.stored.clear();
@@ -419,6 +423,26 @@ fn adds_to_declared_columns(statement: &DfStatement) -> bool {
         Some(SqlStatement::CreateTable(table)) => !table.columns.is_empty(),
         other => matches!(other, Some(SqlStatement::Insert(_))),
     }
+}
+
+/// Whether a statement reads several tables or one several times, or compares the columns of one.
+fn may_compare_columns(statement: &DfStatement) -> bool {
+    let Some(sql) = identifiers::sql_of(statement) else { return false };
+    let mut count = 0;
+    let found = visit_relations(sql, |_| {
+        count += 1;
+        if count > 1 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    let is_column =
+        |expr: &SqlExpr| matches!(expr, SqlExpr::Identifier(_) | SqlExpr::CompoundIdentifier(_));
+    found.is_break()
+        || has(sql, |expr| match expr {
+            SqlExpr::BinaryOp { left, op, right } if compares(op) => {
+                is_column(left) && is_column(right)
+            }
+            SqlExpr::IsDistinctFrom(..) | SqlExpr::IsNotDistinctFrom(..) => true,
+            _ => false,
+        })
 }
 
 fn inference_of(

@@ -63,6 +63,13 @@ impl TypeOverrides {
         }
     }
 
+    /// Whether some field is read with the type of a column of a table, other than VARCHAR.
+    pub(in crate::engine) fn has_declared_types(&self) -> bool {
+        let state = self.0.lock();
+        let mut all = state.columns.values().flat_map(BTreeMap::values);
+        all.any(|how| matches!(how, Override::Declared(data_type) if !data_type.is_string()))
+    }
+
     pub(in crate::engine) fn clear(&self) {
         *self.0.lock() = State::default();
     }

@@ -67,7 +67,7 @@ impl Inputs {
         };
         let traced: BTreeSet<Origin> = self.sources.iter().flat_map(origins).collect();
         let plan = queries.is_empty().then_some(plan);
-        let usage = Usage::of(plan, queries, self.tracing(&traced));
+        let usage = Usage::of(plan, queries, self.tracing(&traced, changes_rows));
         let (mut changes, mut casts) = (Vec::new(), Vec::new());
         for source in &self.sources {
             for origin in origins(source) {

@@ -122,6 +122,14 @@ pub(super) struct Tracing<'a> {
     pub(super) traced: &'a BTreeSet<Origin>,
     /// If it is set, the result of `max(x)` does not count as a value of `x`.
     pub(super) stops_at_aggregates: bool,
+    /// Whether a sort matters only below a limit, as in the source of a MERGE.
+    pub(super) ignores_order: bool,
+}
+
+impl<'a> Tracing<'a> {
+    pub(super) fn new(traced: &'a BTreeSet<Origin>) -> Self {
+        Tracing { traced, stops_at_aggregates: false, ignores_order: false }
+    }
 }
 
 impl Usage {
@@ -142,8 +150,7 @@ impl Usage {
 
     /// The columns that the result of a plan depends on.
     pub(super) fn find_used(plan: &LogicalPlan) -> BTreeSet<Origin> {
-        let tracing = Tracing { traced: &BTreeSet::new(), stops_at_aggregates: false };
-        Usage::of(Some(plan), &[], tracing).used
+        Usage::of(Some(plan), &[], Tracing::new(&BTreeSet::new())).used
     }
 
     pub(super) fn partners(&self, origin: Origin) -> impl Iterator<Item = &Partner> {
@@ -301,6 +308,11 @@ impl<'a> Tracer<'a> {
                 self.trace_condition(&filter.predicate, &scope);
                 inherited()
             }
+            LogicalPlan::Sort(sort) if self.tracing.ignores_order => {
+                let keys = self.trace_all(sort.expr.iter().map(|key| &key.expr), &scope);
+                keys.iter().for_each(|key| self.require(key));
+                inherited()
+            }
             LogicalPlan::Sort(sort) => {
                 self.trace_order(&sort.expr, &scope);
                 inherited()
@@ -340,7 +352,9 @@ impl<'a> Tracer<'a> {
             LogicalPlan::Distinct(Distinct::On(distinct)) => {
                 let keys = self.trace_all(&distinct.on_expr, &scope);
                 keys.iter().for_each(|key| self.require_key(key));
-                self.trace_order(distinct.sort_expr.as_deref().unwrap_or_default(), &scope);
+                // The order starts with the keys, which do not choose among the rows of a group.
+                let order = distinct.sort_expr.as_deref().unwrap_or_default();
+                self.trace_order(order.get(keys.len()..).unwrap_or_default(), &scope);
                 self.trace_all(&distinct.select_expr, &scope)
             }
             LogicalPlan::Unnest(unnest) => {
@@ -389,6 +403,12 @@ impl<'a> Tracer<'a> {
                 let rest = self.trace_plan(&query.recursive_term);
                 self.work_tables.pop();
                 vec![first, rest]
+            }
+            LogicalPlan::Limit(limit) => {
+                let ignores_order = std::mem::take(&mut self.tracing.ignores_order);
+                let flows = self.trace_plan(&limit.input);
+                self.tracing.ignores_order = ignores_order;
+                vec![flows]
             }
             _ => plan.inputs().into_iter().map(|input| self.trace_plan(input)).collect(),
         };

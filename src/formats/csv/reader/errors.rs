@@ -4,7 +4,7 @@
 //! only when an error or a note needs it.
 
 use super::CsvReader;
-use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, TypeMismatch};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Place, TypeMismatch};
 use crate::common::units::{format_bytes, format_counted, quote_literal, show_count};
 use crate::formats::csv::decode::{ColumnSpec, Misread};
 use crate::formats::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
@@ -48,9 +48,8 @@ impl CsvReader {
         let wanted = spec.type_name();
         let error =
             Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
-                .with_code(ErrorCode::InvalidTextRepresentation)
-                .with_detail(Detail::RejectableRow)
                 .at(place);
+        let error = spec.mark_mismatch(error);
         let error = spec.mismatch_hints("read_csv", file, text).fold(error, Error::hint);
         if spec.guessed {
             error.misfit(TypeMismatch {
