@@ -276,6 +276,16 @@ fn values_in_dropped_rows_need_not_fit() {
 }
 
 #[test]
+fn invalid_labels_and_lists_have_positions() {
+    for sql_type in ["ENUM('[1]')", "INTEGER[]"] {
+        let fixture = Fixture::in_memory(&[["1", "[1]", "0", "0"], ["2", "x", "0", "0"]]);
+        let error = fixture
+            .rows(&format!("CREATE TABLE u (x {sql_type}); INSERT INTO u SELECT code FROM $f"));
+        assert!(error.ends_with("f.csv:3:3"), "{error}");
+    }
+}
+
+#[test]
 fn a_field_with_the_name_of_a_varchar_column_works_in_string_functions() {
     let merge = "MERGE INTO $t t USING $f s ON t.id = s.id WHEN MATCHED THEN UPDATE SET code = ";
     for (value, expected) in [("trim(s.code)", "2.50"), ("s.code || 'x'", "2.50x")] {

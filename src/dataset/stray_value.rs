@@ -12,6 +12,7 @@ use datafusion::arrow::datatypes::{DataType, Schema};
 use super::{Dataset, DatasetFile, provider};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::Place;
+use crate::common::logical_type::LogicalType;
 use crate::common::notes::Notes;
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
@@ -68,18 +69,19 @@ impl Dataset {
     }
 
     /// The first value of a column that `is_wanted` and is not a `data_type` in the notation of SQL.
-    /// Streams are not searched. Blocks on I/O.
+    /// A string type stands for an ENUM without labels. Streams are not searched. Blocks on I/O.
     pub(crate) fn find_invalid_value(
         &self,
         column: &ColumnSpec,
         data_type: &DataType,
         is_wanted: &dyn Fn(&str) -> bool,
     ) -> Option<StrayValue> {
-        let strict = ColumnSpec {
-            source_name: column.source_name.clone(),
-            null_words: Some([].into()),
-            ..ColumnSpec::new(&column.name, data_type.clone())
-        };
+        let mut strict = ColumnSpec::new(&column.name, data_type.clone());
+        strict.source_name.clone_from(&column.source_name);
+        strict.null_words = Some([].into());
+        if data_type.is_string() {
+            strict.conversion.logical_type = Some(Box::new(LogicalType::Enum(Vec::new())));
+        }
         self.files_to_search(column).filter(|file| !file.source.is_stream()).find_map(|file| {
             search_file(&file.source, file.layout.as_ref().ok()?, &strict, is_wanted)
         })

@@ -10,7 +10,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility, lit,
 };
 
-use crate::common::error::{Error, ErrorCode};
+use crate::common::error::Error;
 use crate::common::nested_values::map_values_at;
 use crate::common::units::quote_literal;
 
@@ -73,9 +73,7 @@ pub(crate) fn functions() -> [ScalarUDF; 4] {
 fn unknown_label(text: &str, labels: &[&str]) -> Error {
     let shown: Vec<String> =
         labels.iter().take(SHOWN_LABELS_MAX).map(|label| quote_literal(label)).collect();
-    Error::data(format!("cannot cast {} to ENUM", quote_literal(text)))
-        .with_code(ErrorCode::InvalidTextRepresentation)
-        .hint(format!("valid values include {}", shown.join(", ")))
+    Error::invalid_cast(text, "ENUM").hint(format!("valid values include {}", shown.join(", ")))
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

@@ -225,6 +225,7 @@ impl Inputs {
                     && ColumnBuilder::new(rounding).push(text.as_bytes(), false).is_err()
             };
             let value = match error.invalid_value() {
+                _ if to.is_string() != error.has_detail(&Detail::CastTarget("ENUM".into())) => None,
                 Some(failed) => {
                     source.dataset.find_invalid_value(spec, to, &|text| text.trim() == failed)
                 }

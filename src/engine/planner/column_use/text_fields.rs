@@ -302,11 +302,12 @@ impl FieldUse<'_> {
             .then(|| Counterpart { data_type: compared.clone(), is_assigned: false })
     }
 
-    /// The types that its values are cast to after they are read, which may fail.
+    /// The types that its values are cast to after they are read, which may fail. A string type may
+    /// be that of an ENUM.
     fn cast_types(&self) -> BTreeSet<DataType> {
         let compared = self.compared_types().filter(|_| self.own().is_string());
-        let types = self.targets.iter().map(|it| &it.data_type).chain(compared);
-        let may_fail = |to: &&DataType| *to != self.own() && !to.is_string() && !to.is_nested();
-        types.filter(may_fail).cloned().collect()
+        let assignments = self.usage.assignments(self.column.origin).iter();
+        let types = assignments.map(|it| &it.target.data_type).chain(compared);
+        types.filter(|to| *to != self.own() || to.is_string()).cloned().collect()
     }
 }
