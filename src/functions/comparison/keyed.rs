@@ -17,6 +17,7 @@ use datafusion::logical_expr::{
 };
 
 use super::kernels::{self, Occurrences, SetOperation};
+use crate::functions::bounds::Bounds;
 use crate::functions::polymorphic_function::{Call, cast_strictly};
 
 /// The name of a keyed function is that of the original with this prefix.
@@ -141,7 +142,9 @@ impl ScalarUDFImpl for Keyed {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let (row_count, return_type) = (args.number_rows, args.return_type());
-        let call = Call { name: self.inner.name(), args: &args.args, row_count, return_type };
+        let bounds = Bounds::from_options(&args.config_options);
+        let call =
+            Call { name: self.inner.name(), args: &args.args, row_count, return_type, bounds };
         cast_strictly(&(self.kernel)(&call)?, return_type).map(ColumnarValue::Array)
     }
 }
