@@ -65,14 +65,9 @@ pub(crate) fn cast_constant(value: &ScalarValue, target: &DataType) -> Option<Sc
     ScalarValue::try_from_array(&array, 0).ok()
 }
 
-/// Casts strings as CAST or TRY_CAST does.
-pub(crate) fn cast_array(values: ArrayRef, target: &DataType, is_try: bool) -> Result<ArrayRef> {
-    Caster::new(is_try).cast(&values, target)
-}
-
-/// Casts timestamps from or to the local time of a zone.
-pub(crate) fn cast_times(values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
-    Caster::new(false).cast_any(values, target)
+/// Casts values as CAST or TRY_CAST does.
+pub(crate) fn cast_array(values: &ArrayRef, target: &DataType, is_try: bool) -> Result<ArrayRef> {
+    Caster::new(is_try).cast_any(values, target)
 }
 
 /// Casts the strings that a PostgreSQL client has sent.

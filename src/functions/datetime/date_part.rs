@@ -14,7 +14,7 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::zone::exceeds_tables;
-use crate::functions::cast::from_string::cast_times;
+use crate::functions::cast::from_string::cast_array;
 
 pub(crate) fn date_part() -> ScalarUDF {
     ScalarUDF::new_from_impl(DatePart { inner: datafusion::functions::datetime::date_part() })
@@ -41,7 +41,8 @@ impl ScalarUDFImpl for DatePart {
             && exceeds_tables(&times.to_array(1)?)
         {
             let local = DataType::Timestamp(unit, None);
-            *times = ColumnarValue::Array(cast_times(&times.to_array(args.number_rows)?, &local)?);
+            let instants = times.to_array(args.number_rows)?;
+            *times = ColumnarValue::Array(cast_array(&instants, &local, false)?);
         }
         self.inner.invoke_with_args(args)
     }

@@ -25,7 +25,7 @@ use super::with_late_offsets;
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::common::time_zone::UTC;
 use crate::common::zone::{TABLES_END, has_time_outside};
-use crate::functions::cast::from_string::cast_times;
+use crate::functions::cast::from_string::cast_array;
 use crate::functions::cast::timestamp_range::find_far_timestamp;
 use crate::functions::errors::quote_value;
 
@@ -120,7 +120,7 @@ impl ToTimestamp {
             return internal_err!("{} must return timestamps", self.name());
         };
         let local = cast(&in_utc, &DataType::Timestamp(unit, None))?;
-        let in_zone = cast_times(&local, &DataType::Timestamp(unit, Some(zone.into())))?;
+        let in_zone = cast_array(&local, &DataType::Timestamp(unit, Some(zone.into())), false)?;
         let has_offset = eq(&in_utc, &ticks_at("+01:00")?.0)?;
         let ticks = zip(&has_offset, &in_utc, &cast(&in_zone, &DataType::Int64)?)?;
         Ok(cast(&ticks, args.return_type())?)

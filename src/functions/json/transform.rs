@@ -180,10 +180,10 @@ impl Converter<'_> {
             Shape::Map(key, value) => {
                 let (children, offsets, nulls) = self.flatten(values, "OBJECT")?;
                 let (keys, items): (Vec<_>, Vec<_>) = children.into_iter().unzip();
-                let keys = Arc::new(StringViewArray::from(keys));
+                let keys: ArrayRef = Arc::new(StringViewArray::from(keys));
                 let fields = entry_fields(key, value, self.types);
                 // A key cannot be NULL, so one that does not fit is always an error.
-                let keys = from_string::cast_array(keys, fields[0].data_type(), false)?;
+                let keys = from_string::cast_array(&keys, fields[0].data_type(), false)?;
                 let field = Arc::new(Field::new_struct("entries", fields.clone(), false));
                 let columns = vec![keys, self.convert(&items, value)?];
                 let entries = StructArray::try_new(fields, columns, None)?;
@@ -250,8 +250,8 @@ impl Converter<'_> {
             }
             texts.push(text);
         }
-        let texts = Arc::new(texts.into_iter().collect::<StringViewArray>());
-        from_string::cast_array(texts, target, !self.is_strict)
+        let texts: ArrayRef = Arc::new(texts.into_iter().collect::<StringViewArray>());
+        from_string::cast_array(&texts, target, !self.is_strict)
     }
 
     /// Fails in strict mode for a value that does not fit, unless it is `null`.

@@ -2,15 +2,16 @@
 //! the former and panics on the latter.
 
 use datafusion::arrow::array::{Array, AsArray, UInt64Array, make_comparator};
-use datafusion::arrow::compute::{SortOptions, cast, take};
+use datafusion::arrow::compute::{SortOptions, take};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, internal_err};
-use datafusion::logical_expr::type_coercion::binary::comparison_coercion;
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
 use crate::common::comparison_key::equality_key;
+use crate::functions::cast::common_type::{Context, common_type};
+use crate::functions::cast::from_string::cast_array;
 
 /// The name of [`function`].
 pub(crate) const NAME: &str = "swath_map_lookup";
@@ -47,9 +48,10 @@ impl ScalarUDFImpl for MapLookup {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let arrays = ColumnarValue::values_to_arrays(&args.args)?;
         let maps = arrays[0].as_map();
-        let common = comparison_coercion(maps.key_type(), arrays[1].data_type())
+        let common = common_type(maps.key_type(), arrays[1].data_type(), Context::Comparison)
             .unwrap_or_else(|| maps.key_type().clone());
-        let (keys, wanted) = (cast(maps.keys(), &common)?, cast(&arrays[1], &common)?);
+        let keys = cast_array(maps.keys(), &common, true)?;
+        let wanted = cast_array(&arrays[1], &common, true)?;
         let (keys, wanted) = (equality_key(&keys)?, equality_key(&wanted)?);
         let compare = make_comparator(&keys, &wanted, SortOptions::default())?;
         let offsets = maps.value_offsets();

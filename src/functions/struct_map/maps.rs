@@ -9,14 +9,15 @@ use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use datafusion::arrow::util::display::array_value_to_string;
 use datafusion::common::Result;
 use datafusion::logical_expr::ScalarUDF;
-use datafusion::logical_expr::type_coercion::binary::comparison_coercion;
 
 use super::structs::flatten;
 use crate::common::comparison_key::comparator;
 use crate::common::error::{Error, ErrorCode};
+use crate::functions::cast::common_type::{Context, common_type};
+use crate::functions::cast::from_string::cast_array;
 use crate::functions::errors::{quote_value, wrong_argument_type};
 use crate::functions::polymorphic_function::{
-    Call, ListShape, cast_strictly, element_type, gather, polymorphic_udf,
+    Call, ListShape, element_type, gather, polymorphic_udf,
 };
 
 pub(crate) fn functions() -> [ScalarUDF; 2] {
@@ -121,7 +122,7 @@ fn concatenated_type(function: &str, types: &[DataType]) -> Result<DataType> {
         for (common, own) in common.iter_mut().zip(map_types(function, map)?) {
             let mixes_strings = common.is_string() != own.is_string();
             let is_untyped = common.is_null() || own.is_null();
-            *common = comparison_coercion(common, &own)
+            *common = common_type(common, &own, Context::Arguments)
                 .filter(|_| is_untyped || !mixes_strings)
                 .ok_or_else(|| wrong_argument_type(function, "maps of one type", map))?;
         }
@@ -140,7 +141,8 @@ fn concatenate(call: &Call<'_>) -> Result<ArrayRef> {
         return Ok(datafusion::arrow::array::new_null_array(call.return_type, call.row_count));
     }
     let join = |column: usize, data_type: &DataType| -> Result<ArrayRef> {
-        let parts = maps.iter().map(|map| cast_strictly(map.entries().column(column), data_type));
+        let parts =
+            maps.iter().map(|map| cast_array(map.entries().column(column), data_type, false));
         let parts = parts.collect::<Result<Vec<_>>>()?;
         Ok(concat(&parts.iter().map(AsRef::as_ref).collect::<Vec<&dyn Array>>())?)
     };

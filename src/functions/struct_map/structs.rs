@@ -6,14 +6,15 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Int32Array, StringArray, StructArray};
-use datafusion::arrow::compute::{cast, concat, is_null, nullif};
+use datafusion::arrow::compute::{concat, is_null, nullif};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::ScalarUDF;
-use datafusion::logical_expr::type_coercion::binary::comparison_coercion;
 
 use crate::common::comparison_key::comparator;
 use crate::common::error::{Error, ErrorCode};
+use crate::functions::cast::common_type::{Context, common_type};
+use crate::functions::cast::from_string::cast_array;
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::polymorphic_function::{Call, ListShape, gather, list_of, polymorphic_udf};
 
@@ -170,10 +171,11 @@ fn not_distinct(left: &ArrayRef, right: &ArrayRef) -> Result<Vec<bool>> {
     let row_count = left.len();
     let (left_nulls, right_nulls) = (is_null(left)?, is_null(right)?);
     let both_null = |row: usize| left_nulls.value(row) && right_nulls.value(row);
-    let Some(common) = comparison_coercion(left.data_type(), right.data_type()) else {
+    let Some(common) = common_type(left.data_type(), right.data_type(), Context::Comparison) else {
         return Ok((0..row_count).map(both_null).collect());
     };
-    let both = concat(&[cast(left, &common)?.as_ref(), cast(right, &common)?.as_ref()])?;
+    let (left, right) = (cast_array(left, &common, true)?, cast_array(right, &common, true)?);
+    let both = concat(&[left.as_ref(), right.as_ref()])?;
     let (compare, nulls) = (comparator(&both)?, is_null(&both)?);
     let is_equal = |row: usize| !nulls.value(row) && compare(row, row_count + row).is_eq();
     Ok((0..row_count).map(|row| both_null(row) || is_equal(row)).collect())
