@@ -181,6 +181,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         .chain(struct_map::maps::functions())
         .chain(struct_map::structs::functions())
         .chain(aggregate::binned_histogram::functions())
+        .chain(list::append::functions())
         .chain([list::flatten::function(), list::length::array_length()])
         .chain(single)
         .collect()

@@ -1,6 +1,7 @@
 //! List (array) functions, including those that take a lambda.
 
 pub(crate) mod aggregate;
+pub(crate) mod append;
 pub(crate) mod catalog;
 pub(crate) mod flatten;
 pub(crate) mod higher_order;

@@ -74,9 +74,10 @@ pub(crate) fn decode(value: &mut Expr, schema: &DFSchema) {
     }
 }
 
-/// The functions of a program, and those that are about Arrow types, see the encoding.
+/// The functions of a program, and those that are about Arrow types, see the encoding. The arguments
+/// of `grouping` only name keys.
 pub(crate) fn decode_arguments(function: &str, args: &mut [Expr], schema: &DFSchema) {
-    if is_built_in(function) && !function.starts_with("arrow_") {
+    if is_built_in(function) && !function.starts_with("arrow_") && function != "grouping" {
         args.iter_mut().for_each(|arg| decode(arg, schema));
     }
 }

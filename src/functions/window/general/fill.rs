@@ -9,11 +9,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, Decimal128Array, Float64Array};
 use datafusion::arrow::compute::kernels::zip::zip;
 use datafusion::arrow::compute::{cast, is_null};
-use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
+use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Decimal128Type};
 use datafusion::common::Result;
 
 use super::selection::Selection;
+use crate::common::calendar::SECONDS_PER_DAY;
 use crate::common::error::{Error, ErrorCode};
+use crate::common::time_zone::ticks_per_second;
 
 /// Whether values or keys of a type can be interpolated.
 pub(super) fn is_supported(data_type: &DataType) -> bool {
@@ -63,6 +65,13 @@ pub(super) fn evaluate(
         });
     }
     let mut filled = numbers.interpolate(&gaps);
+    if let DataType::Time32(unit) | DataType::Time64(unit) = values.data_type() {
+        let day = 0..i128::from(SECONDS_PER_DAY * ticks_per_second(*unit));
+        let times = filled.as_primitive::<Decimal128Type>();
+        let valid =
+            times.unary_opt::<_, Decimal128Type>(|time| day.contains(&time).then_some(time));
+        filled = Arc::new(valid.with_data_type(times.data_type().clone()));
+    }
     if let Some(integer) = integer_type(values.data_type()) {
         filled = cast(&filled, &integer)?;
     }
