@@ -157,14 +157,18 @@ fn every_type_survives_every_source_and_construct() {
         for [shape, wrap, unwrap] in SHAPES {
             let sql_type = shape.replace("$t", leaf);
             let fill = |route: &str| {
-                format!("CREATE OR REPLACE VIEW src AS SELECT $value AS v, 1 AS n; {route}")
+                route
                     .replace("$value", "($plain::$type)")
                     .replace("$plain", &format!("({})", wrap.replace("$x", string)))
                     .replace("$type", &sql_type)
                     .replace("$name", &format!("'{}'", sql_type.replace('\'', "''")))
                     .replace("$dir", &with_slashes(dir.path()))
             };
-            let defining = routes.iter().filter(|route| route.contains("CREATE"));
+            for engine in [&in_memory, &stored] {
+                let source = fill("CREATE OR REPLACE VIEW src AS SELECT $value AS v, 1 AS n");
+                engine.query(&source).expect("a view");
+            }
+            let defining = routes.iter().filter(|route| route.starts_with("CREATE"));
             let runs = routes.iter().map(|route| ("memory", &in_memory, route));
             for (place, engine, route) in runs.chain(defining.map(|it| ("catalog", &stored, it))) {
                 match holds(engine, &fill(route), &condition.replace("$x", unwrap)) {
@@ -252,6 +256,19 @@ fn a_declared_enum_rejects_other_strings_with_their_position() {
 }
 
 #[test]
+fn an_insert_into_files_obeys_their_declared_types() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (top, engine) = (with_slashes(dir.path()), Engine::open().expect("an engine"));
+    fs::write(dir.path().join("a.jsonl"), "{\"j\": 1, \"e\": \"lo\"}\n").expect("written");
+    let types = "{'j': 'JSON', 'e': 'ENUM(''lo'')'}";
+    let view = format!("CREATE VIEW v AS FROM read_json('{top}', types => {types})");
+    let statements = format!("{view}; INSERT INTO v VALUES ('1', 'lo'); FROM v");
+    assert!(holds(&engine, &statements, "to_json(j) = '1'").expect("runs"));
+    let error = engine.query("INSERT INTO v VALUES ('1', 'x')").expect_err("x is not a label");
+    assert!(error.to_string().contains("cannot cast 'x' to ENUM"), "{error}");
+}
+
+#[test]
 fn json_output_embeds_json_only_on_request() {
     let query = "SELECT j, j::VARCHAR AS s, [j, NULL] AS l, {'a': j, 'b': '1'} AS r, MAP {j: j} AS m, \
         NULL::JSON AS n FROM (SELECT ('[1,' || chr(10) || '2]')::JSON AS j)";
@@ -262,6 +279,8 @@ fn json_output_embeds_json_only_on_request() {
     check(&["--format", "jsonl", query], &quoted);
     check(&["--format", "jsonl", "--embed-json", query], embedded);
     check(&["--format", "json", "--embed-json", query], &format!("[{embedded}]"));
+    let returning = "CREATE TABLE t (j JSON); INSERT INTO t VALUES ('[1]') RETURNING j";
+    check(&["--format", "jsonl", "--embed-json", returning], r#"{"j":[1]}"#);
     check(&[&copy("")], &quoted);
     check(&[&copy(", EMBED_JSON")], embedded);
     check(&["--embed-json", &copy("")], embedded);

@@ -201,8 +201,10 @@ fn find_entry(name: &str) -> Option<&'static Entry> {
 
 /// Whether one of these categories has the function.
 pub(super) fn is_in_catalog(name: &str, catalogs: &[&[Entry]]) -> bool {
-    let entry = find_entry(written_name(name)).map(std::ptr::from_ref);
-    entry.is_some_and(|entry| catalogs.iter().any(|all| all.as_ptr_range().contains(&entry)))
+    // Addresses cannot be compared: each codegen unit may have its own copy of the entries.
+    find_entry(written_name(name)).is_some_and(|entry| {
+        catalogs.iter().copied().flatten().any(|own| own.syntax == entry.syntax)
+    })
 }
 
 /// Whether a built-in function or macro has this lower-case name or alias.

@@ -14,6 +14,8 @@ use datafusion::sql::parser::Statement as DfStatement;
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planned, Planner};
 use crate::common::error::{Error, Result};
+use crate::common::logical_type::LogicalType;
+use crate::engine::logical_types::with_embedded_json;
 use crate::engine::materialized_view::MaterializedViews;
 use crate::engine::preserve_order::comes_in_order;
 use crate::engine::remote::Remote;
@@ -32,6 +34,16 @@ impl Planner<'_> {
     ) -> Planning<Planned> {
         let logical = tie_break::break_ties(self.logical(query).await?, self.ties)?;
         Ok(Planned::from_plan(self.runnable(&logical, keeps_order).await?, None))
+    }
+
+    /// Marks the JSON in a result with these types for the JSON writer, if the session asks for that.
+    pub(in crate::engine) fn embed_json(
+        &self,
+        planned: Planned,
+        types: &[Option<LogicalType>],
+    ) -> Planned {
+        let types = if self.executor.runtime.settings().embed_json { types } else { &[] };
+        Planned { schema: with_embedded_json(&planned.schema, types), ..planned }
     }
 
     /// The physical plan of a query, with as many partitions as its row order allows.

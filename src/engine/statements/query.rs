@@ -22,7 +22,6 @@ use crate::engine::constraints::{Declarations, RowChecks, check_unique, remove_c
 use crate::engine::description::conform;
 use crate::engine::executor::Executor;
 use crate::engine::forward::relabel;
-use crate::engine::logical_types::with_embedded_json;
 use crate::engine::names::relation_key;
 use crate::engine::planner::logical::is_query;
 use crate::engine::planner::rebind::Planning;
@@ -114,11 +113,7 @@ pub(super) async fn plan_command(
         .await?;
     let NewTable { is_altered, declared, .. } = new_table;
     match action {
-        Action::Return(planned) => {
-            let embedded =
-                if planner.executor.runtime.settings().embed_json { &types[..] } else { &[] };
-            Ok(Planned { schema: with_embedded_json(&planned.schema, embedded), ..*planned })
-        }
+        Action::Return(planned) => Ok(planner.embed_json(*planned, &types)),
         Action::CreateStoredTable(create, rows) => {
             if is_altered {
                 declared.bind_defaults(planner, &rows.schema(), request).await?;

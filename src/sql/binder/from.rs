@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use datafusion::catalog::TableFunctionArgs;
-use datafusion::common::{DFSchema, TableReference};
+use datafusion::common::{DFSchema, ScalarValue, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::simplify::SimplifyContext;
-use datafusion::logical_expr::{JoinType, LogicalPlanBuilder, cast};
+use datafusion::logical_expr::{Expr, JoinType, LogicalPlanBuilder, cast, lit};
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 use datafusion::sql::sqlparser::ast;
 
 use super::identifiers::{name_parts, table_reference, written_name};
-use super::plans::{column_at, plan_columns, project, with_name};
+use super::plans::replace_parts;
 use super::relation::{Relation, UNNAMED};
 use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility, unique_qualifier};
 use super::spelling::respell;
@@ -21,9 +21,12 @@ use super::{Binder, FoundTable, Result, error_at, recurse};
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::dataset::logical_types::has_declared_logical_types;
 use crate::functions::bounds::calls::bound_calls;
+use crate::functions::cast::from_string::cast_constant;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::inspect::positional;
 use crate::sql::desugar;
+use crate::sql::types::implicit_casts::string_literal;
+use crate::sql::types::logical::convert_columns;
 
 /// The column that WITH ORDINALITY adds.
 pub(super) const ORDINALITY: &str = "ordinality";
@@ -192,13 +195,7 @@ impl<'a> Binder<'a> {
         let mut plan = LogicalPlanBuilder::scan(table.name.clone(), source, None)?.build()?;
         // Files hold any strings, whereas those of a table were converted when they were assigned.
         if has_declared_logical_types(table.provider.as_ref()) {
-            let mut columns = plan_columns(&plan);
-            for (position, own) in table.logical_types.iter().enumerate() {
-                let Some(own) = own else { continue };
-                let value = own.convert(column_at(&plan, position), false, self.state)?;
-                columns[position] = with_name(value, plan.schema().field(position).name());
-            }
-            plan = project(plan, columns)?;
+            plan = convert_columns(plan, &table.logical_types, self.state)?;
         }
         let mut rows = Relation::new(respell(plan, &self.spellings)?);
         for (column, own) in rows.columns.iter_mut().zip(&table.logical_types) {
@@ -252,12 +249,8 @@ impl<'a> Binder<'a> {
         let scope = Scope::new(&input, outer);
         self.unify_with_items(&name, &mut values, &scope)?;
         for value in &mut values {
-            // DataFusion's series of timestamps accept only nanoseconds.
-            if has_property(&name, Property::Series)
-                && let Ok(DataType::Timestamp(_, zone)) = scope.type_of(value)
-            {
-                *value =
-                    cast(std::mem::take(value), DataType::Timestamp(TimeUnit::Nanosecond, zone));
+            if has_property(&name, Property::Series) {
+                adapt_series_argument(value, &scope)?;
             }
             let bounded = bound_calls(std::mem::take(value))?.data;
             *value = simplifier.simplify(simplifier.coerce(bounded, &DFSchema::empty())?)?;
@@ -281,6 +274,23 @@ impl<'a> Binder<'a> {
         }
         Ok(rows)
     }
+}
+
+/// DataFusion's series accept only BIGINT and nanoseconds. They get their arguments before the
+/// analyzer has given casts of strings their meaning.
+fn adapt_series_argument(value: &mut Expr, scope: &Scope<'_>) -> Result<()> {
+    replace_parts(value, &|part| {
+        let Expr::Cast(own) = part else { return None };
+        let text = ScalarValue::from(string_literal(&own.expr)?);
+        cast_constant(&text, own.field.data_type()).map(lit)
+    })?;
+    let target = match scope.type_of(value) {
+        Ok(DataType::Timestamp(_, zone)) => DataType::Timestamp(TimeUnit::Nanosecond, zone),
+        Ok(own) if own.is_integer() && own != DataType::Int64 => DataType::Int64,
+        _ => return Ok(()),
+    };
+    *value = cast(std::mem::take(value), target);
+    Ok(())
 }
 
 /// The column of `range(3) AS t` can also be called `range` or `t`.

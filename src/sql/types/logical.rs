@@ -1,10 +1,12 @@
 //! Logical types: SQL types whose values are Arrow strings, and nested types that contain them. The
 //! binder tracks them beside the plan, so they work in string functions and arrive as strings.
 
+use std::sync::Arc;
+
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 use datafusion::execution::{FunctionRegistry, SessionState};
-use datafusion::logical_expr::{Expr, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, Projection, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::implicit_casts::string_literal;
@@ -177,6 +179,26 @@ impl LogicalType {
         let (_, args) = annotation::parts(value, annotation::TYPE)?;
         serde_json::from_str(string_literal(args.last()?)?).ok()
     }
+}
+
+/// Converts the columns of a plan to their logical types, as an assignment does.
+pub(crate) fn convert_columns(
+    plan: LogicalPlan,
+    types: &[Option<LogicalType>],
+    state: &SessionState,
+) -> Result<LogicalPlan> {
+    if types.iter().all(Option::is_none) {
+        return Ok(plan);
+    }
+    let mut columns = Vec::new();
+    for (position, column) in plan.schema().columns().into_iter().enumerate() {
+        let name = column.name.clone();
+        columns.push(match types.get(position) {
+            Some(Some(own)) => own.convert(Expr::Column(column), false, state)?.alias(name),
+            _ => Expr::Column(column),
+        });
+    }
+    Projection::try_new(columns, Arc::new(plan)).map(LogicalPlan::Projection)
 }
 
 /// Declares the logical type of a value, if it has one.

@@ -150,10 +150,10 @@ async fn evaluate(
     query: Query,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let (plan, headers) = planner
+    let (plan, headers, types) = planner
         .plan_with(&build::statement(query), request, async |planner, bound| {
-            let plan = planner.logical(&bound.statement).await?;
-            Ok((planner.plan_in_order(&plan).await?, bound.headers.clone()))
+            let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+            Ok((planner.plan_in_order(&plan).await?, bound.headers.clone(), types))
         })
         .await?;
     let (schema, mut spool) = (plan.schema(), new_spool(planner));
@@ -166,7 +166,7 @@ async fn evaluate(
     let columns = (0..schema.fields().len()).collect();
     let rows: Arc<dyn ExecutionPlan> =
         spool.to_table(&schema).scan(&state, Some(&columns), &[], None).await?;
-    Ok(Planned::from_plan(rows, headers))
+    Ok(planner.embed_json(Planned::from_plan(rows, headers), &types))
 }
 
 impl Applier {

@@ -48,6 +48,7 @@ use crate::output::commit::{IfExists, Version};
 #[cfg(feature = "delta")]
 use crate::output::delta::DeltaWrite;
 use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions, StoreDirectory};
+use crate::sql::types::logical::convert_columns;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format;
 
@@ -243,6 +244,13 @@ async fn plan_written_rows(
     let logical = match &target.load {
         Some(load) => load.put_in_order(logical, &mut headers)?,
         None => logical,
+    };
+    let logical = match target.has_columns() {
+        true => {
+            types = target.declared_logical_types(&logical);
+            convert_columns(logical, &types, &planner.catalog.context().state())?
+        }
+        false => logical,
     };
     let physical = planner.runnable(&logical, bound.keeps_order).await?;
     let mut planned = Planned::from_plan(physical, headers);
@@ -476,12 +484,11 @@ impl Target {
                 && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
     }
 
-    /// Rows that are cast to the columns of a directory have the types of those columns instead.
+    /// A column that a directory declares as JSON would read a quoted number back as a string.
     fn embeds_json(&self, runtime: &SessionRuntime) -> bool {
+        let is_asked = || self.file.embeds_json.unwrap_or_else(|| runtime.settings().embed_json);
         matches!(self.format, OutputFormat::Json | OutputFormat::Jsonl)
-            && !self.has_columns()
-            && self.load.is_none()
-            && self.file.embeds_json.unwrap_or_else(|| runtime.settings().embed_json)
+            && (self.has_columns() || self.load.is_none() && is_asked())
     }
 
     /// Whether COPY adds CSV files to a directory whose columns it has not looked at.

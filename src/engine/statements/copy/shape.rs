@@ -6,12 +6,20 @@ use datafusion::prelude::SessionConfig;
 
 use super::Target;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::logical_type::LogicalTypes;
 use crate::common::notes::{NoteKind, Notes};
 use crate::engine::planner::assignment::{self, AssignedQuery, Conversion, Writes};
 use crate::engine::statements::append_check::{DirectoryColumn, are_reordered, cast_to};
 use crate::sql::parser::token_rewrite::BY_NAME;
 
 impl Target {
+    /// For rows with the columns of the directory, the logical types that its view declares.
+    pub(super) fn declared_logical_types(&self, rows: &LogicalPlan) -> LogicalTypes {
+        let declared = self.stored.as_ref().map(|stored| &stored.options.logical_types);
+        let fields = rows.schema().fields().iter();
+        fields.map(|field| declared?.get(&field.name().to_lowercase()).cloned()).collect()
+    }
+
     /// The columns that a query with these names is written to. `loaded` has those of a COPY INTO.
     pub(super) fn assign(
         &self,
