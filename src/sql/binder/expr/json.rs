@@ -29,7 +29,7 @@ use crate::sql::binder::identifiers::written_name;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::types::logical::{LogicalType, with_logical_type};
-use crate::sql::types::type_names;
+use crate::sql::types::{implicit_casts, type_names};
 
 impl Binder<'_> {
     /// `None` for any other function.
@@ -39,7 +39,7 @@ impl Binder<'_> {
         call: &ast::Function,
         scope: &Scope<'_>,
     ) -> Result<Option<Expr>> {
-        let args = match name {
+        let mut args = match name {
             "from_json" | "json_transform" => {
                 return self.bind_from_json(FROM_JSON, call, scope).map(Some);
             }
@@ -51,6 +51,7 @@ impl Binder<'_> {
             }
             _ => return Ok(None),
         };
+        args.iter_mut().for_each(|arg| implicit_casts::decode(arg, scope.schema()));
         Ok(Some(match (name, &args[..]) {
             ("json_object", _) => {
                 self.convert_to_json(self.call_builtin("named_struct", args)?, scope)?
