@@ -24,7 +24,7 @@ const VALUES: [(i64, f64, &str); 6] = [
 ];
 
 /// Queries of `t(id, x)`, which has each value three times. `pairs(id, x, y)` has all pairs of them,
-/// and `$n` is the value with that id. A result column named `v` holds values of the type of `x`.
+/// and in `x1` to `x4` the values with those ids. A result column named `v` holds values of the type of `x`.
 const PLACES: &[&str] = &[
     // Sorting
     "SELECT id FROM t ORDER BY x, id",
@@ -33,12 +33,12 @@ const PLACES: &[&str] = &[
     "SELECT x AS v FROM t ORDER BY x DESC LIMIT 5",
     // Operators and scalar functions
     "SELECT x = y, x <> y, x < y, x <= y, x > y, x >= y, x IS DISTINCT FROM y FROM pairs ORDER BY id",
-    "SELECT x BETWEEN y AND $2, x NOT BETWEEN $1 AND y, x IN (y, $4), x IN ($1, $2, $3, $3), \
-     CASE x WHEN y THEN 1 WHEN $4 THEN 2 END FROM pairs ORDER BY id",
-    "SELECT id FROM t WHERE x > $1 ORDER BY id",
+    "SELECT x BETWEEN y AND x2, x NOT BETWEEN x1 AND y, x IN (y, x4), x IN (x1, x2, x3, x3), \
+     CASE x WHEN y THEN 1 WHEN x4 THEN 2 END FROM pairs ORDER BY id",
+    "SELECT id FROM t WHERE x > (SELECT x FROM t WHERE id = 1) ORDER BY id",
     "SELECT nullif(x, y) AS v FROM pairs ORDER BY id",
     "SELECT greatest(x, y) AS v FROM pairs ORDER BY id",
-    "SELECT least(x, y, $2) AS v FROM pairs ORDER BY id",
+    "SELECT least(x, y, x2) AS v FROM pairs ORDER BY id",
     "SELECT hash(x) = hash(y) FROM pairs ORDER BY id",
     // Subqueries
     "SELECT id FROM t WHERE x IN (SELECT x FROM t WHERE id IN (1, 2)) ORDER BY id",
@@ -96,16 +96,16 @@ const PLACES: &[&str] = &[
     "SELECT mode(x) OVER w AS v, count(DISTINCT x) OVER w, len(list(DISTINCT x) OVER ()) FROM t \
      WINDOW w AS (ORDER BY id ROWS 5 PRECEDING) ORDER BY id",
     // Lists and maps
-    "SELECT list_contains([x, $3], y), list_position([$3, x], y), list_has_any([x], [y, $2]), \
-     [x, $1] @> [y], x = ANY ([y]), x < ALL ([y, $2]), list_grade_up([x, y]), list_unique([x, y]), \
-     len(list_intersect([x, $1], [y])), len(list_except([x], [y])), len(list_union([x], [y])), \
+    "SELECT list_contains([x, x3], y), list_position([x3, x], y), list_has_any([x], [y, x2]), \
+     [x, x1] @> [y], x = ANY ([y]), x < ALL ([y, x2]), list_grade_up([x, y]), list_unique([x, y]), \
+     len(list_intersect([x, x1], [y])), len(list_except([x], [y])), len(list_union([x], [y])), \
      len(list_remove_all([x, y, x], y)), len(list_remove([x, x], y)), \
      len(list_filter([x], e -> e < y)) FROM pairs ORDER BY id",
     "SELECT unnest(list_sort(list(x), 'DESC', 'NULLS FIRST')) AS v FROM t",
     "SELECT list_max([x, y]) AS v FROM pairs ORDER BY id",
     "SELECT list_min([x, y]) AS v FROM pairs ORDER BY id",
-    "SELECT list_mode([x, y, $4]) AS v FROM pairs ORDER BY id",
-    "SELECT list_replace_n([x, x], y, $3, 2)[2] AS v FROM pairs ORDER BY id",
+    "SELECT list_mode([x, y, x4]) AS v FROM pairs ORDER BY id",
+    "SELECT list_replace_n([x, x], y, x3, 2)[2] AS v FROM pairs ORDER BY id",
     "SELECT map([x], [1])[y], map_contains(map([x], [1]), y) FROM pairs WHERE x IS NOT NULL ORDER BY id",
     // Changing rows
     "CREATE OR REPLACE TABLE u AS SELECT x, 0 AS n FROM t WHERE id IN (1, 2); \
@@ -146,13 +146,12 @@ fn results(session: &Session, value: &str, rank: &str) -> Vec<Result<Vec<Vec<Str
     ));
     query(
         "CREATE OR REPLACE TABLE pairs AS \
-         SELECT a.id * 8 + b.id AS id, a.x, b.x AS y FROM t a, t b WHERE a.id < 8 AND b.id < 8",
+         SELECT a.id * 8 + b.id AS id, a.x, b.x AS y, c.x AS x1, d.x AS x2, e.x AS x3, f.x AS x4 \
+         FROM t a, t b, t c, t d, t e, t f \
+         WHERE a.id < 8 AND b.id < 8 AND c.id = 1 AND d.id = 2 AND e.id = 3 AND f.id = 4",
     );
     let run = |place: &&str| -> Result<Vec<Vec<String>>, String> {
-        let sql = (1..5).fold(place.to_string(), |sql, id| {
-            sql.replace(&format!("${id}"), &format!("(SELECT x FROM t WHERE id = {id})"))
-        });
-        let results = sql.split("; ").map(|statement| session.query(statement));
+        let results = place.split("; ").map(|statement| session.query(statement));
         let results = results.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
         let result = results.last().expect("a statement");
         let mut found = rows(result);
@@ -182,19 +181,13 @@ fn check(rank: &str, values: &[&str]) {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-const NESTED_RANK: &str = "CASE WHEN i < 7 THEN coalesce(r, 5) END";
-
 #[test]
 fn scalars() {
     check("r", &["d", "l[1]::REAL", "arrow_cast(d, 'Dictionary(Int32, Float64)')", "span"]);
 }
 
 #[test]
-fn lists() {
-    check(NESTED_RANK, &["l", "[span]", "[{'a': 1, 'b': r}]"]);
-}
-
-#[test]
-fn structs_and_maps() {
-    check(NESTED_RANK, &["{'a': r, 'b': 'x'}", "{'a': l, 'b': {'c': span}}", "MAP {'k': d}"]);
+fn nested_values() {
+    let values = ["l", "[{'a': 1, 'b': r}]", "{'a': r, 'b': 'x'}", "{'a': [span]}", "MAP {'k': d}"];
+    check("CASE WHEN i < 7 THEN coalesce(r, 5) END", &values);
 }

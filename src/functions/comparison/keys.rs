@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListArray};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::{
@@ -15,7 +15,8 @@ use datafusion::logical_expr::{
 use crate::common::comparison_key::{
     ASCENDING, equality_key, equality_key_type, rows_as_binary, sort_key, sort_key_type,
 };
-use crate::functions::polymorphic_function::{cast_strictly, gather};
+use crate::common::nested_types::trim_elements;
+use crate::functions::polymorphic_function::{cast_strictly, element_type, gather, list_of};
 
 /// One of the functions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -24,6 +25,8 @@ pub(crate) enum KeyFunction {
     Equality,
     /// The [`sort_key`] of a value.
     Sort,
+    /// A list with the sort keys of the elements of a list, which are nested.
+    Elements,
     /// The bytes of the key of a value, followed by those of the value itself.
     Encode,
     /// The value in a result of `Encode`. The second argument is a NULL of its type.
@@ -35,6 +38,7 @@ impl KeyFunction {
         match self {
             KeyFunction::Equality => "swath_equality_key",
             KeyFunction::Sort => "swath_sort_key",
+            KeyFunction::Elements => "swath_element_keys",
             KeyFunction::Encode => "swath_encode_with_key",
             KeyFunction::Decode => "swath_decode_with_key",
         }
@@ -52,7 +56,8 @@ impl KeyFunction {
 }
 
 pub(super) fn by_name(name: &str) -> Option<ScalarUDF> {
-    [KeyFunction::Equality, KeyFunction::Sort, KeyFunction::Encode, KeyFunction::Decode]
+    use KeyFunction::{Decode, Elements, Encode, Equality, Sort};
+    [Equality, Sort, Elements, Encode, Decode]
         .into_iter()
         .find(|kind| kind.name() == name)
         .map(KeyFunction::function)
@@ -77,6 +82,7 @@ impl ScalarUDFImpl for KeyUdf {
         Ok(match (self.kind, types) {
             (KeyFunction::Equality, [value]) => equality_key_type(value),
             (KeyFunction::Sort, [value]) => sort_key_type(value),
+            (KeyFunction::Elements, [_]) => list_of(DataType::Binary),
             (KeyFunction::Encode, [_]) => DataType::Binary,
             (KeyFunction::Decode, [_, value]) => value.clone(),
             _ => return internal_err!("{} got the wrong number of arguments", self.name()),
@@ -99,10 +105,20 @@ impl ScalarUDFImpl for KeyUdf {
         Ok(ColumnarValue::Array(match self.kind {
             KeyFunction::Equality => equality_key(&values)?,
             KeyFunction::Sort => sort_key(&values)?,
+            KeyFunction::Elements => element_keys(&values)?,
             KeyFunction::Encode => encode(&values)?,
             KeyFunction::Decode => decode(&values, args.return_type())?,
         }))
     }
+}
+
+fn element_keys(lists: &ArrayRef) -> Result<ArrayRef> {
+    let element = element_type(KeyFunction::Elements.name(), lists.data_type())?;
+    let lists = cast_strictly(lists, &list_of(element))?;
+    let lists = lists.as_list::<i32>();
+    let (offsets, elements) = trim_elements(lists.offsets(), lists.values().as_ref());
+    let field = Arc::new(Field::new_list_field(DataType::Binary, true));
+    Ok(Arc::new(ListArray::try_new(field, offsets, sort_key(&elements)?, lists.nulls().cloned())?))
 }
 
 fn key_and_value_converter(data_type: &DataType) -> Result<RowConverter> {

@@ -101,6 +101,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ReturnsUuid]),
     function("version()", "Returns the version of DataFusion that swath is built on.",
         "SELECT version()"),
+    unlisted("swath_element_keys").properties(&[Property::HiddenInExplain]),
     unlisted("swath_encode_with_key").properties(&[Property::HiddenInExplain]),
     unlisted("swath_equality_key").properties(&[Property::HiddenInExplain]),
     unlisted("swath_sized").properties(&[Property::HiddenInExplain]),

@@ -20,7 +20,6 @@ use datafusion::physical_expr::expressions::{Column, Literal};
 use super::frames::{self, Frame, Frames};
 use super::keys;
 use super::selection::{Selection, take_rows};
-use crate::common::error::Error;
 use crate::functions::aggregate::moving::MovingAggregate;
 use crate::functions::bounds::frames::check_frame;
 use crate::functions::bounds::size::{Views, scalar_bytes};
@@ -31,13 +30,6 @@ const FANOUT: usize = 32;
 
 /// The type of an aggregate of arguments that have been coerced.
 pub(super) fn result_type(function: &AggregateUDF, args: &[FieldRef]) -> Result<DataType> {
-    // These would compare the bits of intervals instead of their lengths.
-    if matches!(function.name(), "histogram" | "max" | "min" | "mode")
-        && args.iter().any(|arg| matches!(arg.data_type(), DataType::Interval(_)))
-    {
-        let error = Error::unsupported(format!("{}(...) OVER on intervals", function.name()));
-        return Err(error.hint("to convert an interval to seconds: epoch(i)").into());
-    }
     Ok(function.return_field(args)?.data_type().clone())
 }
 

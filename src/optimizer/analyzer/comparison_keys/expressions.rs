@@ -15,6 +15,7 @@ use crate::common::nested_types::element_of;
 use crate::common::units::HIDDEN;
 use crate::formats::canonical_nan::has_nan;
 use crate::functions::comparison::keyed::{self, Comparison};
+use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::analyzer::decorrelate::builders::{columns_of, projected};
 use crate::optimizer::analyzer::decorrelate::of_a_table;
@@ -120,13 +121,13 @@ fn rewrite_subquery(
 
 fn rewrite_scalar_call(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
     let Some(definition) = keyed::find(call.name()) else {
-        return has_property(call.name(), Property::SearchesList)
-            && use_keys(call.args.iter_mut().take(2), Comparison::Equality, schema);
+        return has_property(call.name(), Property::SearchesList) && rewrite_search(call, schema);
     };
     let Some(Ok(first)) = call.args.first().map(|arg| arg.get_type(schema)) else { return false };
     let compared = if definition.compares_elements { element_of(&first) } else { Some(&first) };
     let is_needed = compared.is_some_and(|own| match definition.comparison {
-        Comparison::Equality => needs_key(own, Comparison::Equality),
+        // DataFusion has no reliable equality for nested elements.
+        Comparison::Equality => needs_key(own, Comparison::Order),
         // Either zero may come first.
         Comparison::Order => needs_key_unless_float(own, Comparison::Order),
     });
@@ -134,6 +135,25 @@ fn rewrite_scalar_call(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
         call.func = Arc::new(definition.function());
     }
     is_needed
+}
+
+/// Rewrites a function that looks for a value, or for the elements of a list, in a list.
+fn rewrite_search(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
+    let takes_two_lists = matches!(call.name(), "array_has_all" | "array_has_any");
+    let [list, wanted, ..] = &mut call.args[..] else { return false };
+    let has_nested = |list: &Expr| {
+        list.get_type(schema).is_ok_and(|own| element_of(&own).is_some_and(DataType::is_nested))
+    };
+    if !has_nested(list) {
+        return use_keys([list, wanted], Comparison::Equality, schema);
+    }
+    *list = KeyFunction::Elements.call(vec![std::mem::take(list)]);
+    if !takes_two_lists {
+        use_key(wanted, Comparison::Order, schema);
+    } else if has_nested(wanted) {
+        *wanted = KeyFunction::Elements.call(vec![std::mem::take(wanted)]);
+    }
+    true
 }
 
 fn rewrite_aggregate_call(call: &mut AggregateFunction, schema: &DFSchema) -> bool {
