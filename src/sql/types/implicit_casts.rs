@@ -162,10 +162,6 @@ pub(crate) fn match_aggregate(
     args: &mut [Expr],
     schema: &DFSchema,
 ) -> Result<()> {
-    // Its arguments must remain the group keys.
-    if function.name() == "grouping" {
-        return Ok(());
-    }
     if matches!(args, [only] if only.get_type(schema).is_ok_and(|own| own == DataType::Boolean))
         && !accepts(function, &[DataType::Boolean])
     {

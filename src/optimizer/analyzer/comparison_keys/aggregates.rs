@@ -185,5 +185,15 @@ fn add_representative(input: &mut Arc<LogicalPlan>, value: Expr, groups: &[Expr]
     use_keys(&mut keys, Comparison::Order, input.schema());
     let mut first = WindowFunction::new(first_value_udwf(), vec![value]);
     first.params.partition_by = keys;
-    add_column(input, Expr::from(first))
+    let first = Expr::from(first);
+    // DataFusion cannot plan the same call in adjacent window nodes.
+    let mut node = input.as_ref();
+    while let LogicalPlan::Window(window) = node {
+        if let Some(known) = window.window_expr.iter().find(|own| (*own).clone().unalias() == first)
+        {
+            return Ok(column(&known.qualified_name().1));
+        }
+        node = window.input.as_ref();
+    }
+    add_column(input, first)
 }
