@@ -47,6 +47,15 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "list_field_names",
+        files: &["src/sql/binder/expr/arguments.rs"],
+        defect: "`array_repeat` and `array_concat` fail on nested lists whose field is not named `item`.",
+        sql: "SELECT array_repeat(arrow_cast([i], 'List(Int64, field: ''element'')'), 2) FROM range(1) t(i)",
+        plain: Gives(Error(&["expected data type"])),
+        right: Rows("[[0], [0]]"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "map_key_type",
         files: &["src/optimizer/workarounds/map_key_type.rs"],
         defect: "A map lookup fails if the literal has another type than the keys.",

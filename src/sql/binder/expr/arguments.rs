@@ -37,6 +37,9 @@ impl Binder<'_> {
         } else {
             self.unify_with_items(name, &mut args, scope)?;
         }
+        if matches!(function.name(), "array_concat" | "array_repeat") {
+            args.iter_mut().for_each(|list| rename_item_fields(list, scope));
+        }
         implicit_casts::match_signature(function.as_ref(), &mut args, scope.schema())?;
         Ok(self.in_session_zone(ScalarFunction::new_udf(function, args), scope))
     }
@@ -132,4 +135,20 @@ pub(super) fn check_assigned(args: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr>
         check_assignment(&scope.type_of(value)?, &Field::new(name, scope.type_of(column)?, true))?;
     }
     Ok(args.into_iter().next().unwrap_or_default())
+}
+
+/// Some of DataFusion's functions fail unless the fields of nested lists have Arrow's default name.
+/// Those of lists from Parquet are named `element`.
+fn rename_item_fields(list: &mut Expr, scope: &Scope<'_>) {
+    fn renamed(own: &DataType) -> DataType {
+        match own {
+            DataType::List(item) => DataType::new_list(renamed(item.data_type()), true),
+            other => other.clone(),
+        }
+    }
+    if let Ok(own) = scope.type_of(list)
+        && renamed(&own) != own
+    {
+        *list = implicit_casts::cast_implicitly(std::mem::take(list), renamed(&own));
+    }
 }
