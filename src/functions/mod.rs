@@ -182,7 +182,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         .chain(struct_map::structs::functions())
         .chain(aggregate::binned_histogram::functions())
         .chain(list::append::functions())
-        .chain([list::flatten::function(), list::length::array_length()])
+        .chain([list::flatten::function(), list::length::array_length(), list::slice::function()])
         .chain(single)
         .collect()
 });

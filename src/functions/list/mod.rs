@@ -10,5 +10,6 @@ pub(crate) mod push_front;
 pub(crate) mod range;
 pub(crate) mod select;
 pub(crate) mod set_ops;
+pub(crate) mod slice;
 mod totals;
 pub(crate) mod vector;

@@ -46,7 +46,11 @@ impl Binder<'_> {
 
     pub(super) fn with_casts(&self, planned: Expr, scope: &Scope<'_>) -> Result<Expr> {
         match planned {
-            Expr::ScalarFunction(ScalarFunction { func, mut args }) => {
+            Expr::ScalarFunction(ScalarFunction { mut func, mut args }) => {
+                // The planners of operators call DataFusion's functions, not our corrected ones.
+                if matches!(func.name(), "array_append" | "array_prepend" | "array_slice") {
+                    func = self.state.udf(func.name())?;
+                }
                 implicit_casts::decode_arguments(func.name(), &mut args, scope.schema());
                 self.call_with_casts(func, args, scope)
             }
