@@ -143,6 +143,7 @@ SHAPES = {
     # Computed keys and join conditions
     "spanning_key": Shape("SELECT a.id, d, count(*) FROM $returns a CROSS JOIN range(«2|4») b(d) JOIN $returns c ON a.qty «+|-» d = c.qty AND a.id + «0|1» = c.id GROUP BY a.id, d", SMALL),
     "computed_sort_key": Shape("SELECT id, rank() OVER (ORDER BY «abs(qty - id)|abs(id + qty)») FROM $returns", SMALL),
+    "shifted_sums": Shape("SELECT sum(id + 1), sum(id + «2|3»), sum(id::DOUBLE) FROM $returns", SMALL),
     "exists_on_field": Shape("WITH t AS (SELECT id, {'x': qty} AS s FROM $returns ORDER BY id LIMIT 50) SELECT id FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE u.id = t.id + 40) OR EXISTS (SELECT 1 FROM t u WHERE u.s['x'] «<|>» t.id - 20)", SMALL),
     "volatile_join": Shape("SELECT count(*), count(b.id) FROM $returns a LEFT JOIN $returns b ON a.id = b.id + 1 AND random() BETWEEN «-1|1.5» AND 2", SMALL),
 }  # fmt: skip
