@@ -26,6 +26,7 @@ use crate::sql::binder::{Binder, Interrupt, Result, error_at};
 use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE, COUNTED_ROW};
 use crate::sql::macros::MacroPart;
 use crate::sql::parser::markers::{ASSIGNED, IN_ZONE_OF};
+use crate::sql::types::explicit_casts::explicit_cast;
 use crate::sql::types::implicit_casts;
 
 /// The clauses of a call other than OVER.
@@ -196,6 +197,14 @@ impl Binder<'_> {
         };
         if let Some(overload) = self.list_overload(function.name(), &args, scope)? {
             return Ok(overload);
+        }
+        // DataFusion would use Arrow's casts, which truncate where CAST rounds.
+        if let (name @ ("cast_to_type" | "try_cast_to_type"), [value, reference]) =
+            (function.name(), &args[..])
+            && !is_a(reference, DataType::is_null)
+        {
+            let (target, is_try) = (scope.type_of(reference)?, name != "cast_to_type");
+            return Ok(explicit_cast(value.clone(), target, is_try, scope.schema())?);
         }
         // These names serve both strings and lists.
         match (function.name(), &args[..]) {
