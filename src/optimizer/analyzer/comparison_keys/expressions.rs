@@ -144,14 +144,15 @@ fn rewrite_search(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
     let has_nested = |list: &Expr| {
         list.get_type(schema).is_ok_and(|own| element_of(&own).is_some_and(DataType::is_nested))
     };
-    if !has_nested(list) {
+    // The second list may be an untyped NULL.
+    if !has_nested(list) || takes_two_lists && !has_nested(wanted) {
         return use_keys([list, wanted], Comparison::Equality, schema);
     }
     *list = KeyFunction::Elements.call(vec![std::mem::take(list)]);
-    if !takes_two_lists {
-        use_key(wanted, Comparison::Order, schema);
-    } else if has_nested(wanted) {
+    if takes_two_lists {
         *wanted = KeyFunction::Elements.call(vec![std::mem::take(wanted)]);
+    } else {
+        use_key(wanted, Comparison::Order, schema);
     }
     true
 }

@@ -195,7 +195,7 @@ impl Binder<'_> {
         };
         let known_count = self.call_builtin("array_length", vec![of_list("array_compact")?])?;
         let are_known = value.clone().is_not_null().and(known_count.eq(of_list("array_length")?));
-        let is_empty = of_list("cardinality")?.eq(lit(0_u64));
+        let is_empty = of_list("array_length")?.eq(lit(0_u64));
         Ok(searched_case([(has_match, lit(true)), (are_known.or(is_empty), lit(false))], None))
     }
 }
