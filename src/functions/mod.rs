@@ -157,6 +157,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         random::seeded_random(),
         datetime::age(),
         datetime::at_time_zone(),
+        datetime::checked_format(),
         datetime::date_bin(),
         datetime::date_part(),
         datetime::date_trunc(),

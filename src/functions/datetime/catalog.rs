@@ -251,8 +251,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("strftime(timestamp, format)", "Formats a date or timestamp with % specifiers.",
         "SELECT strftime(DATE '2024-03-15', '%d/%m/%Y')")
         .macros(&[
-            "strftime_value(x, format) AS to_char(x, replace(replace(format, '%f', '%6f'), \
-             '%g', '%3f'))",
+            "strftime_value(x, format) AS swath_strftime(x, replace(replace(format, '%f', \
+             '%6f'), '%g', '%3f'))",
             "strftime(a, b) AS swath_by_type(b, 'datetime', strftime_value(b, a), \
              strftime_value(a, b))",
         ]),
@@ -291,7 +291,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("to_centuries(n)", "Returns an interval of n centuries.", "SELECT to_centuries(2)")
         .macros(&["to_centuries(n) AS INTERVAL '100 years' * n"]),
     function("to_char(timestamp, format)",
-        "Formats a date or time with % specifiers or a pattern such as 'YYYY-MM-DD'.",
+        "Formats a date or time with % specifiers, or a literal such as 'YYYY-MM-DD'.",
         "SELECT to_char(DATE '2024-03-15', 'DD.MM.YYYY')"),
     function("to_date(value [, format, ...])",
         "Converts a value to a date, trying each format in turn.",
@@ -371,5 +371,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&[
             "yearweek(x) AS CAST(date_part('isoyear', x) * 100 + date_part('week', x) AS BIGINT)",
         ]),
+    unlisted("swath_checked_format").properties(&[HiddenInExplain]),
     unlisted("swath_within_reach").properties(&[HiddenInExplain]),
 ];

@@ -29,7 +29,7 @@ pub(crate) use make_time::make_time;
 pub(crate) use normalize::{clock_of, date_of, instant_in_zone, time_of, with_late_offsets};
 pub(crate) use parse::{strptime, try_strptime};
 pub(crate) use time_zone::{AT_ROW_ZONE, at_row_zone, at_time_zone, start_of_day};
-pub(crate) use to_char::to_char;
+pub(crate) use to_char::{CHECKED_FORMAT, checked_format, to_char};
 pub(crate) use zoned_series::zoned_series;
 
 /// The Arrow type of the SQL type TIMESTAMP.

@@ -17,9 +17,12 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::calendar::SECONDS_PER_DAY;
+use crate::common::error::Error;
 use crate::common::time_zone::{is_utc, ticks_per_second};
 use crate::common::zone::{array_formatter, exceeds_tables};
 use crate::common::zone_offsets::ZoneOffsets;
+use crate::functions::array_udf;
+use crate::functions::errors::quote_value;
 
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 /// 1970-01-01 as a day of the common era.
@@ -35,6 +38,26 @@ pub(super) const MONTHS: [&str; 12] = [
 /// `to_char(time, format)`, under the name of the function that it replaces.
 pub(crate) fn to_char() -> ScalarUDF {
     ScalarUDF::new_from_impl(ToChar { inner: ToCharFunc::new() })
+}
+
+/// The name of [`checked_format`].
+pub(crate) const CHECKED_FORMAT: &str = "swath_checked_format";
+
+/// Returns a computed format of `to_char`, unless it is a template such as `YYYY-MM`. Only literal
+/// templates are translated, so any other would be copied to the result.
+pub(crate) fn checked_format() -> ScalarUDF {
+    array_udf(CHECKED_FORMAT, vec![DataType::Utf8], DataType::Utf8, |arrays| {
+        let is_template =
+            |format: &&str| !format.contains('%') && format.contains(char::is_alphabetic);
+        match arrays[0].as_string::<i32>().iter().flatten().find(is_template) {
+            None => Ok(Arc::clone(&arrays[0])),
+            Some(template) => {
+                Err(Error::unsupported(format!("the computed template {}", quote_value(template)))
+                    .hint("write it as a literal, or use % specifiers such as '%Y-%m-%d'")
+                    .into())
+            }
+        }
+    })
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

@@ -14,6 +14,7 @@ use super::access::round_slice_bound;
 use super::arguments::check_assigned;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
+use crate::functions::datetime::CHECKED_FORMAT;
 use crate::functions::list::push_front;
 use crate::functions::{adapt_arguments, annotation};
 use crate::sql::ast::build;
@@ -104,6 +105,11 @@ impl Binder<'_> {
             }
             adapt_arguments(function.name(), &mut args, scope.schema());
             self.convert_json_source(function.name(), &mut args, scope)?;
+            if let ("to_char", [_, format]) = (function.name(), &mut args[..])
+                && format.as_literal().is_none()
+            {
+                *format = self.call_builtin(CHECKED_FORMAT, vec![std::mem::take(format)])?;
+            }
             if function.name() == "array_slice" {
                 args.iter_mut().skip(1).take(2).for_each(|bound| round_slice_bound(bound, scope));
             }
@@ -169,6 +175,12 @@ impl Binder<'_> {
                     ASSIGNED => check_assigned(args, scope)?,
                     _ => self.in_zone_of(args, scope)?,
                 }
+            }
+            // The format of `strftime` is never a template, so it needs no check.
+            "swath_strftime" => {
+                let mut args = self.bind_exprs(positional_arguments(call)?, scope)?;
+                implicit_casts::decode_arguments(name, &mut args, scope.schema());
+                self.call_with_casts(self.state.udf("to_char")?, args, scope)?
             }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
             COUNTED_ROW => self.bind_counted_row(call, scope)?,
