@@ -79,6 +79,8 @@ pub(crate) enum Property {
     SortsItems,
     /// Builds a list or a struct from its arguments.
     Constructor,
+    /// A list function of DataFusion that fails unless the fields of its lists are named `item`.
+    NeedsDefaultListField,
     /// A string function to which DataFusion would pass a list after casting it to a string.
     RejectsLists,
     /// An aggregate that treats all NaN bit patterns alike.

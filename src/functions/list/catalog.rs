@@ -2,8 +2,8 @@
 
 use crate::functions::registry::Parameter::{Item, List, Other};
 use crate::functions::registry::Property::{
-    CombinesLists, ComparesArguments, Constructor, ListsArguments, PicksItem, PicksValue,
-    SearchesList, SortsItems, TakesLambda, UnifiesArguments,
+    CombinesLists, ComparesArguments, Constructor, ListsArguments, NeedsDefaultListField,
+    PicksItem, PicksValue, SearchesList, SortsItems, TakesLambda, UnifiesArguments,
 };
 use crate::functions::registry::{Entry, function, unlisted};
 
@@ -11,7 +11,7 @@ use crate::functions::registry::{Entry, function, unlisted};
 pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_add(a, b)", "Adds two lists of numbers element by element.",
         "SELECT array_add([1, 2], [10, 20])")
-        .aliases(&["list_add"]),
+        .aliases(&["list_add"]).properties(&[NeedsDefaultListField]),
     function("array_any_match(list, x -> condition)",
         "Tests whether any element satisfies a condition.",
         "SELECT array_any_match([1, 5], x -> x > 3)")
@@ -49,7 +49,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_concat([1], [2, 3])")
         .generic(&[List])
         .aliases(&["array_cat", "list_cat", "list_concat"])
-        .properties(&[CombinesLists]),
+        .properties(&[CombinesLists, NeedsDefaultListField]),
     function("array_cross_product(a, b)", "Returns the cross product of two vectors of length 3.",
         "SELECT array_cross_product([1, 0, 0], [0, 1, 0])"),
     function("array_dims(list)", "Returns the length of each dimension of a nested list.",
@@ -148,7 +148,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_ndims"]),
     function("array_normalize(list)", "Scales a vector to a Euclidean length of 1.",
         "SELECT array_normalize([3, 4])")
-        .aliases(&["list_normalize"]),
+        .aliases(&["list_normalize"]).properties(&[NeedsDefaultListField]),
     function("array_pop_back(list)", "Removes the last element.",
         "SELECT array_pop_back([1, 2, 3])")
         .aliases(&["list_pop_back"]).properties(&[PicksValue]),
@@ -197,7 +197,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[PicksValue]),
     function("array_repeat(element, n)", "Builds a list of n copies of an element.",
         "SELECT array_repeat('a', 3)")
-        .aliases(&["list_repeat"]),
+        .aliases(&["list_repeat"]).properties(&[NeedsDefaultListField]),
     function("array_replace(list, old, new)", "Replaces the first occurrence of an element.",
         "SELECT array_replace([1, 2, 1], 1, 9)")
         .generic(&[List, Item])
@@ -261,7 +261,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .aliases(&["list_stddev_pop"]),
     function("array_subtract(a, b)", "Subtracts b from a element by element.",
         "SELECT array_subtract([10, 20], [1, 2])")
-        .aliases(&["list_subtract"]),
+        .aliases(&["list_subtract"]).properties(&[NeedsDefaultListField]),
     function("array_sum(list)", "Adds up the elements.", "SELECT array_sum([1, 2, 3])")
         .aliases(&["list_sum"]),
     function("array_to_string(list, separator [, null_string])",

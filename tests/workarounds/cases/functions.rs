@@ -49,7 +49,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "list_field_names",
         files: &["src/sql/binder/expr/arguments.rs"],
-        defect: "`array_repeat` and `array_concat` fail on nested lists whose field is not named `item`.",
+        defect: "`array_repeat`, `array_add` and others fail on lists whose field is not named `item`.",
         sql: "SELECT array_repeat(arrow_cast([i], 'List(Int64, field: ''element'')'), 2) FROM range(1) t(i)",
         plain: Gives(Error(&["expected data type"])),
         right: Rows("[[0], [0]]"),

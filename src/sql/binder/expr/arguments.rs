@@ -37,9 +37,6 @@ impl Binder<'_> {
         } else {
             self.unify_with_items(name, &mut args, scope)?;
         }
-        if matches!(function.name(), "array_concat" | "array_repeat") {
-            args.iter_mut().for_each(|list| rename_item_fields(list, scope));
-        }
         implicit_casts::match_signature(function.as_ref(), &mut args, scope.schema())?;
         Ok(self.in_session_zone(ScalarFunction::new_udf(function, args), scope))
     }
@@ -65,6 +62,9 @@ impl Binder<'_> {
         args: &mut [Expr],
         scope: &Scope<'_>,
     ) -> Result<()> {
+        if has_property(name, Property::NeedsDefaultListField) {
+            args.iter_mut().for_each(|list| rename_item_fields(list, scope));
+        }
         let parameters = generic_parameters(name).zip(args.iter()).enumerate();
         let (positions, mut operands): (Vec<usize>, Vec<Operand>) = parameters
             .filter_map(|(position, (parameter, arg))| match parameter {
@@ -141,8 +141,7 @@ pub(super) fn check_assigned(args: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr>
     Ok(args.into_iter().next().unwrap_or_default())
 }
 
-/// Some of DataFusion's functions fail unless the fields of nested lists have Arrow's default name.
-/// Those of lists from Parquet are named `element`.
+/// Gives the fields of a list and of the lists in it Arrow's default name. In Parquet it is `element`.
 fn rename_item_fields(list: &mut Expr, scope: &Scope<'_>) {
     fn renamed(own: &DataType) -> DataType {
         match own {
