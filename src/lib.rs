@@ -84,6 +84,7 @@ pub use {arrow, chrono, datafusion, object_store};
 pub mod parts {
     pub use crate::common::zone::{Zone, array_formatter};
     pub use crate::engine::granted;
+    pub use crate::formats::canonical_nan::one_nan;
     pub use crate::formats::csv;
     pub use crate::storage::disk_cache::DiskCache as Store;
     pub use crate::storage::object_store::Objects;

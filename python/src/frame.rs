@@ -20,6 +20,7 @@ use swath::datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use swath::datafusion::physical_plan::ExecutionPlan;
 use swath::datafusion::physical_plan::projection::ProjectionExec;
 use swath::datafusion::physical_plan::streaming::StreamingTableExec;
+use swath::parts::one_nan;
 
 use crate::error::call_python;
 use crate::frame_stream::FrameStream;
@@ -165,5 +166,5 @@ pub(crate) fn copy_array(array: &ArrayRef, data_type: &DataType) -> Result<Array
     if !owns_strings && let Some(views) = copy.as_string_view_opt() {
         return Ok(Arc::new(views.gc()));
     }
-    Ok(copy)
+    Ok(if data_type.is_floating() { one_nan(&copy) } else { copy })
 }

@@ -170,3 +170,8 @@ def test_ordered_categories_are_enums(con, frame, largest):
     relation = con.query("FROM frame")
     for name in ("frame", "registered", "relation"):
         assert con.sql(f"SELECT max(c), count(c) FROM {name}").fetchall() == [(largest, 2)]
+
+
+def test_a_negative_nan_is_the_greatest_value():
+    frame = pa.table({"x": pa.array([-float("nan"), float("nan"), 1.0], from_pandas=False)})
+    assert swath.sql("SELECT count(*) FILTER (x > 0), count(DISTINCT x) FROM frame").fetchall() == [(3, 2)]

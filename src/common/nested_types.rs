@@ -6,14 +6,21 @@ use datafusion::arrow::array::{Array, ArrayRef, OffsetSizeTrait};
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 
-/// The type of the elements, if this is a list type.
-pub(crate) fn element_of(data_type: &DataType) -> Option<&DataType> {
+/// The item of a list of any layout.
+pub(crate) fn list_item(data_type: &DataType) -> Option<&FieldRef> {
     match data_type {
-        DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
-            Some(item.data_type())
-        }
+        DataType::List(item)
+        | DataType::LargeList(item)
+        | DataType::ListView(item)
+        | DataType::LargeListView(item)
+        | DataType::FixedSizeList(item, _) => Some(item),
         _ => None,
     }
+}
+
+/// The type of the elements, if this is a list type.
+pub(crate) fn element_of(data_type: &DataType) -> Option<&DataType> {
+    list_item(data_type).map(|item| item.data_type())
 }
 
 /// Whether a type matches, or any scalar type in its lists, maps, structs and dictionaries.

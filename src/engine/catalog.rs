@@ -105,7 +105,8 @@ impl Session {
         self.register_table(name, Arc::new(table))
     }
 
-    /// Registers a DataFusion table provider.
+    /// Registers a DataFusion table provider. Its floats are compared as it returns them, so a NaN
+    /// must have the bits of [`f64::NAN`] or [`f32::NAN`].
     ///
     /// # Errors
     /// When a table of that name exists.

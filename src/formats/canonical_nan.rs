@@ -55,7 +55,7 @@ pub(crate) fn argument(expr: &Arc<dyn PhysicalExpr>) -> Option<&Arc<dyn Physical
 }
 
 /// The same floats or lists of floats, with one NaN.
-pub(crate) fn one_nan(array: &ArrayRef) -> ArrayRef {
+pub fn one_nan(array: &ArrayRef) -> ArrayRef {
     match array.data_type() {
         DataType::Float64 => canonical::<Float64Type>(array, f64::NAN, |value| {
             if value.is_nan() { value.to_bits() ^ f64::NAN.to_bits() } else { 0 }

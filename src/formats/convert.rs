@@ -18,6 +18,8 @@ use datafusion::arrow::util::display::FormatOptions;
 
 use super::csv::decode::strict_cast;
 
+use crate::common::nested_types::list_item;
+
 /// Converts a column. A value that does not fit is an error.
 pub(crate) fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
     if array.data_type() == to {
@@ -107,18 +109,6 @@ pub(crate) fn find_field(fields: &Fields, name: &str, siblings: &Fields) -> Opti
         matches.next().filter(|_| matches.next().is_none())
     };
     only_match(fields).filter(|_| only_match(siblings).is_some())
-}
-
-/// The item of a list of any layout.
-pub(crate) fn list_item(data_type: &DataType) -> Option<&FieldRef> {
-    match data_type {
-        DataType::List(item)
-        | DataType::LargeList(item)
-        | DataType::ListView(item)
-        | DataType::LargeListView(item)
-        | DataType::FixedSizeList(item, _) => Some(item),
-        _ => None,
-    }
 }
 
 fn convert_struct(array: &StructArray, fields: &Fields) -> Result<ArrayRef, ArrowError> {

@@ -9,7 +9,8 @@ use datafusion::arrow::datatypes::{
     TimeUnit,
 };
 
-use crate::formats::convert::{find_field, list_item};
+use crate::common::nested_types::list_item;
+use crate::formats::convert::find_field;
 use crate::formats::parquet::viewed;
 
 /// The narrowest type that holds all values of two types unchanged, if there is one.

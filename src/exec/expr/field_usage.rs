@@ -9,9 +9,9 @@ use datafusion::physical_expr::expressions::{
 use datafusion::physical_expr::{HigherOrderFunctionExpr, ScalarFunctionExpr};
 
 use super::kernel::KernelExpr;
+use crate::common::nested_types::list_item;
 use crate::common::units::STRUCT_FIELD;
 use crate::exec::Expr;
-use crate::formats::convert::list_item;
 use crate::formats::parquet::decode::Usage;
 
 /// The value and the names in `value.a.b`. A name may also be the key of a map.

@@ -28,7 +28,7 @@ use super::raw_types::{RawType, decoded_type, map_leaves};
 use super::table_view::rebuild;
 use super::{int96, viewed};
 use crate::common::logical_type;
-use crate::formats::convert::list_item;
+use crate::common::nested_types::list_item;
 
 const DECIMAL_LEN_MAX_BYTES: i32 = 32;
 

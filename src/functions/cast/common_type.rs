@@ -11,7 +11,8 @@ use datafusion::logical_expr::binary::binary_numeric_coercion;
 
 use super::nested::is_unnamed;
 use super::table::{CastLevel, TypeClass, decoded};
-use crate::formats::convert::{find_field, list_item};
+use crate::common::nested_types::list_item;
+use crate::formats::convert::find_field;
 
 /// Why values need one type. It matters only where a string meets another type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -17,8 +17,9 @@ use uuid::Uuid;
 
 use super::plan::Column;
 use super::splice::Rows;
+use crate::common::nested_types::list_item;
 use crate::common::sql_type::sql_type_name;
-use crate::formats::convert::{convert_column, list_item};
+use crate::formats::convert::convert_column;
 use crate::formats::parquet::original::value_field;
 
 const JULIAN_DAY_OF_EPOCH: i64 = 2_440_588;

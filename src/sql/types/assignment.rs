@@ -7,8 +7,8 @@ use datafusion::prelude::SessionConfig;
 
 use super::postgres_literals::read_bytea;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::nested_types::list_item;
 use crate::common::sql_type::sql_type_name;
-use crate::formats::convert::list_item;
 use crate::functions::cast::table::{CastLevel, TypeClass, cast_level};
 
 /// Casts a value to the type of a column.

@@ -11,11 +11,12 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast};
 
 use super::Target;
 use crate::common::error::Result;
+use crate::common::nested_types::list_item;
 use crate::common::time_zone::UTC;
 use crate::dataset::Dataset;
 use crate::engine::planner::Planner;
 use crate::engine::statements::append_check::open_stored;
-use crate::formats::convert::{find_field, list_item};
+use crate::formats::convert::find_field;
 
 /// The rows that a COPY adds to a directory, with the casts. `names` are those of its columns.
 pub(super) async fn cast_appended_times(

@@ -12,7 +12,7 @@ use parquet::file::metadata::ParquetMetaData;
 
 use super::FlatColumn;
 use super::levels::{LEVEL_MAX, Nesting};
-use crate::formats::convert::list_item;
+use crate::common::nested_types::list_item;
 
 /// What is used of a value. For a list, it applies to the elements.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,10 +11,9 @@ use datafusion::logical_expr::{Expr, LogicalPlan, lit};
 use uuid::Uuid;
 
 use crate::common::error::{Error, ErrorCode};
-use crate::common::nested_types::map_scalar_types;
+use crate::common::nested_types::{list_item, map_scalar_types};
 use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::{UTC, is_utc, skips_midnight};
-use crate::formats::convert::list_item;
 use crate::functions::annotation;
 use crate::functions::cast::common_type::{Context, common_type};
 use crate::functions::cast::from_string::cast_constant;
