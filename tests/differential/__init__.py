@@ -9,9 +9,13 @@
 | `expressions`, `aggregates`, `windows`, `queries` | The random grammar |
 | `clock_changes` | Adding a day to an instant so that the result is unambiguous |
 | `shapes` | Templates for rules and edge cases that the grammar rarely reaches; it collects those of `*_shapes` |
+| `samples` | A small table of awkward values of every type |
+| `registry`, `signatures` | The functions that swath lists, the operators, and what their parameters take |
+| `calls` | Typed expression trees over `samples` |
+| `equivalents`, `exclusions` | DuckDB macros for functions that only swath has; what is not compared, and why |
 | `cases` | Query number n of a seed, with its settings and DuckDB's result |
 | `settings`, `runner` | The ways to run swath, and its processes |
-| `comparison`, `coverage` | Whether a result is right; which rules and operators ran |
+| `comparison`, `values`, `coverage` | Whether a result is right; which rules and operators ran |
 
 Every generated query has exactly one right result: whatever depends on the order of rows gets an order
 in which only equal rows tie, and sums of doubles are exact.

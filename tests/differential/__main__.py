@@ -6,43 +6,71 @@ import concurrent.futures
 import heapq
 import math
 import pathlib
+import random
 import sys
 import tempfile
+from collections.abc import Sequence
 
-from . import settings
-from .cases import make_case
-from .comparison import difference
+import duckdb
+
+from . import registry, settings
+from .cases import Case, function_of, make_case
 from .coverage import Coverage
 from .runner import Runner
 from .workspace import Workspace
 
 # The results of a batch are in memory together, and its queries share one process for each setting.
-BATCH_QUERIES_MAX = 200
+BATCH_QUERIES_MAX = 500
+DEFAULT_QUERIES, DEFAULT_SEED = 1000, 1
+OVERLOAD_ATTEMPTS_MAX = 30
 
 
-def check_batch(arguments: argparse.Namespace, workspace: Workspace, runner: Runner, numbers: range) -> list[int]:
-    """Prints each difference, and returns the numbers of the queries that have one."""
-    problems = collections.defaultdict(list)
+def check_cases(only: str | None, duck: duckdb.DuckDBPyConnection, runner: Runner, cases: list[Case]) -> tuple[dict[int, list[str]], set[int]]:
+    """Runs each case under its settings, or `only` under this one. Returns the differences, and the cases with errors."""
+    problems, errors = collections.defaultdict(list), set()
+    duck.execute("SET SESSION TimeZone = 'UTC'")
+    for setting in settings.BY_NAME.values():
+        if only:
+            own = [case for case in cases if setting.name == only and setting.allows(case.needs_file_order)]
+        else:
+            own = [case for case in cases if setting in case.settings]
+        own = [case for case in own for _ in range(setting.repeats)]
+        for turn in range(setting.passes):
+            for case, found in zip(own, runner.run(setting, own), strict=True):
+                problem = found if isinstance(found, str) else case.difference(duck, found)
+                if isinstance(found, str):
+                    errors.add(case.number)
+                if problem:
+                    problems[case.number].append(f"under {setting}{', warm' if turn else ''}: {problem}")
+    return problems, errors
+
+
+def check_batch(
+    arguments: argparse.Namespace, workspace: Workspace, functions: list[registry.Function], runner: Runner, numbers: Sequence[int]
+) -> list[int]:
+    """Prints each difference, and returns the numbers of the queries that have one.
+
+    A call is replaced if swath lacks the overload, that is, if it also rejects plain columns of those types.
+    """
+    failed = []
     with workspace.connect() as duck:
-        cases = [make_case(workspace, duck, number) for number in numbers]
-        duck.execute("SET SESSION TimeZone = 'UTC'")
-        for setting in settings.BY_NAME.values():
-            if arguments.setting:
-                own = [case for case in cases if setting.name == arguments.setting and setting.allows(case.needs_file_order)]
-            else:
-                own = [case for case in cases if setting in case.settings]
-            own = [case for case in own for _ in range(setting.repeats)]
-            for turn in range(setting.passes):
-                for case, found in zip(own, runner.run(setting, own), strict=True):
-                    problem = found if isinstance(found, str) else difference(duck, case.query, case.expected, found)
-                    if problem:
-                        problems[case.number].append(f"under {setting}{', warm' if turn else ''}: {problem}")
-    for case in cases:
-        if case.number in problems:
-            again = f"to repeat: --seed {arguments.seed} --first {case.number} --queries 1 --no-coverage"
-            comments = "".join(f"-- {line}\n" for line in [*problems[case.number], again])
-            print(f"-- query {case.number}\n{case.script()}{comments}", flush=True)
-    return list(problems)
+        for attempt in range(OVERLOAD_ATTEMPTS_MAX + 1):
+            cases = [make_case(workspace, duck, functions, number, attempt) for number in numbers]
+            problems, errors = check_cases(arguments.setting, duck, runner, cases)
+            numbers = []
+            for case in cases:
+                if case.number not in problems:
+                    continue
+                if case.number in errors and case.probes and attempt < OVERLOAD_ATTEMPTS_MAX and runner.rejects(case.probes):
+                    numbers.append(case.number)
+                    if arguments.overloads:
+                        print(f"-- no such overload: {problems[case.number][0]}\n{case.query.sql};", flush=True)
+                    continue
+                again = f"to repeat: --seed {arguments.seed} --first {case.number} --queries 1 --no-coverage"
+                comments = "".join(f"-- {line}\n" for line in [*problems[case.number], again])
+                print(f"-- query {case.number}\n{case.script()}{comments}", flush=True)
+                failed.append(case.number)
+    return failed
 
 
 def print_times(times: list[tuple[float, int, str]]) -> None:
@@ -56,40 +84,52 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.differential", description=__doc__)
     add = parser.add_argument
     add("program", type=pathlib.Path, help="the swath program to test")
-    add("--seed", type=int, default=1, help="decides the tables and the queries (default: %(default)s)")
-    add("--queries", type=int, default=400, metavar="COUNT", help="how many queries to run (default: %(default)s)")
+    add("--seed", type=int, help=f"decides the tables and the queries (default: {DEFAULT_SEED}, or a new one with --queries)")
+    add("--queries", type=int, metavar="COUNT", help=f"how many queries to run (default: {DEFAULT_QUERIES})")
     add("--first", type=int, default=0, metavar="NUMBER", help="the number of the first query")
     add("--setting", choices=settings.BY_NAME, help="run every query under this setting alone")
-    add("--no-coverage", action="store_true", help="do not check which rules and operators ran")
+    add("--no-coverage", action="store_true", help="do not check which rules, operators and functions ran")
+    add("--overloads", action="store_true", help="print the calls that DuckDB binds and swath does not")
     add("--keep", type=pathlib.Path, metavar="DIR", help="keep the files and the SQL scripts in this new directory")
     add("--jobs", type=int, default=2, metavar="COUNT", help="batches that run at once (default: %(default)s)")
     add("--port", type=int, default=0, help="listen on this port and the next, instead of on free ones")
-    return parser.parse_args()
+    arguments = parser.parse_args()
+    if arguments.seed is None:
+        arguments.seed = DEFAULT_SEED if arguments.queries is None else random.randrange(10**9)
+    if arguments.queries is None:
+        arguments.queries = DEFAULT_QUERIES
+    return arguments
 
 
 def main() -> int:
     arguments = parse_arguments()
+    print(f"seed: {arguments.seed}", flush=True)
     numbers = range(arguments.first, arguments.first + arguments.queries)
     step = max(min(BATCH_QUERIES_MAX, math.ceil(len(numbers) / arguments.jobs / 2)), 25)
     batches = [numbers[start : start + step] for start in range(0, len(numbers), step)]
-    coverage = None if arguments.no_coverage else Coverage()
     with tempfile.TemporaryDirectory() as scratch:
         directory = (arguments.keep or pathlib.Path(scratch)).resolve()
         directory.mkdir(exist_ok=not arguments.keep)
         workspace = Workspace(directory, arguments.seed)
+        functions = registry.load(arguments.program.resolve(), workspace)
+        coverage = None if arguments.no_coverage else Coverage()
         with (
             Runner(arguments.program.resolve(), workspace, coverage, arguments.port) as runner,
             concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool,
         ):
-            failed = sorted(set().union(*pool.map(lambda it: check_batch(arguments, workspace, runner, it), batches)))
+            failed = sorted(set().union(*pool.map(lambda it: check_batch(arguments, workspace, functions, runner, it), batches)))
     print_times(runner.times)
     missing = coverage.missing() if coverage else []
     if coverage:
         print(coverage.summary())
     if missing:
         print(f"never ran: {', '.join(missing)}; add a shape to tests/differential/shapes.py")
-    print(f"{len(numbers) - len(failed)} of {len(numbers)} queries passed" + (f"; failed: {failed}" if failed else ""))
-    return 1 if failed or missing else 0
+    uncalled = set(functions) - {function_of(functions, number) for number in numbers} if coverage else set()
+    if uncalled:
+        print(f"{len(uncalled)} of {len(functions)} functions and operators were never called; run more queries")
+    passed = f"{len(numbers) - len(failed)} of {len(numbers)} queries passed with seed {arguments.seed}"
+    print(passed + (f"; failed: {failed}" if failed else ""))
+    return 1 if failed or missing or uncalled else 0
 
 
 if __name__ == "__main__":

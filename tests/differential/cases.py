@@ -5,16 +5,25 @@ A case depends only on the seed and its number, so any one of them can be run al
 
 import dataclasses
 import random
+from collections.abc import Sequence
 
 import duckdb
 import pyarrow
 
 from . import queries, settings, shapes, tables
+from .calls import Builder
+from .comparison import difference
 from .model import LARGE, SMALL, TINY, Draw, Relation, Shape, oracle_sql
+from .registry import Function
 from .settings import Setting
+from .values import values_difference
 from .workspace import Workspace
 
-# Every third query is a shape. Most queries use small tables, which find as much in far less time.
+# Of every five queries, three call a function. The functions take turns.
+ROUND, CALLS_PER_ROUND = 5, 3
+# On one thread, aggregates such as `first` see the rows in the same order as in DuckDB.
+CALL_SETTING = settings.BY_NAME["threads-1"]
+# Every third of the others is a shape. Most queries use small tables, which find as much in far less time.
 SHAPE_EVERY = 3
 SIZE_WEIGHTS = {LARGE: 1, SMALL: 7, TINY: 2}
 REJECTIONS = (duckdb.BinderException, duckdb.NotImplementedException, duckdb.DataError)
@@ -29,16 +38,46 @@ class Case:
     needs_file_order: bool
     settings: list[Setting]
     expected: pyarrow.Table
+    function: Function | None = None
+    probes: tuple[str, ...] = ()
+
+    def difference(self, duck: duckdb.DuckDBPyConnection, found: pyarrow.Table) -> str | None:
+        return values_difference(self.expected, found) if self.function else difference(duck, self.query, self.expected, found)
 
     def script(self) -> str:
         return f"SET TimeZone = '{self.time_zone}';\n{self.query.sql};\n"
 
 
-def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int) -> Case:
+def function_of(functions: Sequence[Function], number: int) -> Function | None:
+    """The function that the query with this number calls, unless it comes from the grammar or a shape."""
+    rounds, position = divmod(number, ROUND)
+    return functions[(rounds * CALLS_PER_ROUND + position) % len(functions)] if position < CALLS_PER_ROUND else None
+
+
+def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, functions: Sequence[Function], number: int, attempt: int = 0) -> Case:
+    if function := function_of(functions, number):
+        return make_call(workspace, duck, functions, function, number, attempt)
+    return make_query(workspace, duck, number, number - (number // ROUND + 1) * CALLS_PER_ROUND)
+
+
+def make_call(
+    workspace: Workspace, duck: duckdb.DuckDBPyConnection, functions: Sequence[Function], function: Function, number: int, attempt: int
+) -> Case:
+    draw = Draw(random.Random(f"{workspace.seed} call {number} {attempt}"), TINY)
+    time_zone = draw.pick(*tables.TIME_ZONES)
+    duck.execute(f"SET SESSION TimeZone = '{time_zone}'")
+    query = Builder(draw, duck, functions).query(function)
+    if not query:
+        raise RuntimeError(f"DuckDB runs no call of {function.names[0]}; describe its parameters in signatures.py, or list it in exclusions.py")
+    expected = duck.sql(query.sql).to_arrow_table()
+    return Case(number, Relation(query.sql, [], 0, []), time_zone, False, [CALL_SETTING], expected, function, query.probes)
+
+
+def make_query(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int, turn: int) -> Case:
     """A random query is replaced if DuckDB rejects it, and most often if it has no rows."""
-    rng = random.Random(f"{workspace.seed} {number}")
+    rng = random.Random(f"{workspace.seed} {turn}")
     known = list(shapes.SHAPES.values())
-    shape = known[number // SHAPE_EVERY % len(known)] if number % SHAPE_EVERY == 0 else None
+    shape = known[turn // SHAPE_EVERY % len(known)] if turn % SHAPE_EVERY == 0 else None
     size = (shape and shape.size) or rng.choices(list(SIZE_WEIGHTS), list(SIZE_WEIGHTS.values()))[0]
     time_zone = rng.choice(tables.TIME_ZONES)
     duck.execute(f"SET SESSION TimeZone = '{time_zone}'")

@@ -19,6 +19,10 @@ def family(kind: pyarrow.DataType) -> str:
         return "timestamp with time zone" if kind.tz else "timestamp"
     if pyarrow.types.is_list(kind) or pyarrow.types.is_large_list(kind):
         return f"list of {family(kind.value_type)}"
+    if pyarrow.types.is_struct(kind):
+        return f"struct of {', '.join(f'{field.name} {family(field.type)}' for field in kind)}"
+    if pyarrow.types.is_dictionary(kind):
+        return family(kind.value_type)
     return str(kind).removeprefix("large_").removesuffix("_view")
 
 

@@ -4,7 +4,7 @@ import dataclasses
 from collections.abc import Sequence
 
 from .clock_changes import DAY, next_day
-from .model import SCALARS, Column, Draw, Relation, of_kinds
+from .model import COMPARABLE, Column, Draw, Relation, of_kinds
 
 # In ascending order, by domain or else by kind. A quoted one without a type takes that of the column.
 LITERALS = {
@@ -26,6 +26,9 @@ LITERALS = {
     "timestamp": ["TIMESTAMP '2024-01-26'", "TIMESTAMP '2024-02-29 12:00:00.0005'", "'2024-04-01 08:00:00'"],
     "timestamptz": ["TIMESTAMPTZ '2024-02-29 23:00:00+00'", "'2024-03-31 02:30:00'", "TIMESTAMPTZ '2024-11-03'"],
     "bool": ["false", "true"],
+    "blob": ["''::BLOB", "'\\x00\\x07'::BLOB", "'A'::BLOB", "'more than twelve bytes0'::BLOB", "'\\xFF'::BLOB"],
+    "list": ["[]::BIGINT[]", "[3]", "[3, NULL]", "[7, 2]", "[19]"],
+    "struct": [f"{{'x': '{x}'::DOUBLE, 'n': {n}}}" for x, n in [("-0.0", 1), ("0.5", 7), ("0.5", "NULL::BIGINT"), ("nan", 2)]],
 }  # fmt: skip
 CALENDAR = [
     ("day({})", "int", 20), ("month({})", "int", 12), ("dayofweek({})", "int", 7), ("week({})", "int", 20),
@@ -49,6 +52,8 @@ FUNCTIONS: dict[str, Sequence[tuple[str, str, int | None]]] = {
                     ("date_trunc('day', {})", "timestamptz", 70), (next_day("{}"), "timestamptz", None),
                     ("{} - INTERVAL 1 MONTH", "timestamptz", None), ("{} + INTERVAL 24 HOUR", "timestamptz", None),
                     ("{} AT TIME ZONE 'Europe/Berlin'", "timestamp", None)],
+    "blob": [("hex({})", "text", None), ("octet_length({})", "int", 4)],
+    "list": [("{}[1]", "int", 20), ("{}[2:]", "list", None)],
     "bool": [("NOT {}", "bool", 2)],
 }  # fmt: skip
 PATTERNS = ["LIKE 'a%'", "LIKE '%e%1%'", "NOT LIKE '%a%'", "ILIKE '%A_%'", "LIKE '%7'", "SIMILAR TO '.*[0-3]{2}'"]
@@ -72,7 +77,7 @@ def column(draw: Draw, source: Relation) -> Column:
     return draw.pick(*of_kinds(source.columns))
 
 
-def value(draw: Draw, source: Relation, kinds: Sequence[str] = SCALARS) -> Column:
+def value(draw: Draw, source: Relation, kinds: Sequence[str] = COMPARABLE) -> Column:
     """A column of one of these kinds, which the source must have, or a function of one."""
     chosen = draw.pick(*of_kinds(source.columns, kinds))
     if draw.chance(0.7):

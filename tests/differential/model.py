@@ -9,10 +9,10 @@ from typing import TypeVar
 T = TypeVar("T")
 
 # The kinds of column. "int", "decimal" and "double" have exact sums. "wide" has extreme integers, and
-# "odd" has NaN, infinities and -0.0; these are not summed. Besides the scalars there are "list", and
-# "inexact" for rounded results, which occur only in the final select list.
+# "odd" has NaN, infinities and -0.0; these are not summed. Besides the kinds that are compared there are
+# "nested", and "inexact" for rounded results, which occur only in the final select list.
 NUMBERS = ("int", "decimal", "double")
-SCALARS = (*NUMBERS, "wide", "odd", "text", "date", "timestamp", "timestamptz", "bool")
+COMPARABLE = (*NUMBERS, "wide", "odd", "text", "date", "timestamp", "timestamptz", "bool", "blob", "list", "struct")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -82,7 +82,7 @@ class Draw:
         return f"{prefix}{next(self.numbers)}"
 
 
-def of_kinds(columns: Iterable[Column], kinds: Sequence[str] = SCALARS) -> list[Column]:
+def of_kinds(columns: Iterable[Column], kinds: Sequence[str] = COMPARABLE) -> list[Column]:
     return [column for column in columns if column.kind in kinds]
 
 

@@ -8,11 +8,7 @@ MEASURES = ", ".join(f"nullif(qty, {number}) AS m{number}" for number in range(1
 
 SHAPES = {
     "json_paths": Shape(f"SELECT id, j ->> '«qty|id|z»' AS a, j -> 'o' ->> 'tag' AS b, «j|j::JSON» ->> '/o/l/«0|1|2»' AS c FROM {DOCUMENTS}", SMALL),
-    "json_selection": Shape(f"SELECT id, json_array_length(j, '$.o.«l|z»') AS a, len(j ->> '$.o.l[*]') AS b, json_exists(j, '$.o.l[«1|2»]') AS c, len(json_keys(j)) AS d FROM {DOCUMENTS}", SMALL),
     "computed_structs": Shape(f"SELECT id, s.qty, s.o.tag, «s.z|s.o.l[2]» AS c FROM (SELECT id, from_json(j, {STRUCTURE}) AS s FROM {DOCUMENTS}) «|WHERE s.qty > 2»", SMALL),
     "subscripts": Shape("SELECT id, ([{'t': tag, 'q': qty}, NULL, {'t': 'x', 'q': item}][«1|-1|id % 9 - 4»]).«t|q» AS a, (MAP {'a': qty, 'b': item})['«a|b|z»'] AS b FROM $returns", SMALL),
-    "list_statistics": Shape("SELECT id, list_«median|mad|var_pop|entropy»(list_filter([qty, item]::«BIGINT|DOUBLE»[], lambda x: x > 2 «|OR x IS NULL»))::DOUBLE FROM $returns", SMALL),
-    "greatest_least": Shape("SELECT id, «greatest|least»(nullif(qty, 2), «item|3|qty - 1») AS a, cardinality(MAP {'a': qty, 'b': item})::BIGINT AS b FROM $returns", SMALL),
-    "list_totals": Shape("SELECT id, list_«sum|avg»(list_filter([qty, item]::«BIGINT|DOUBLE|DECIMAL(18,0)»[], lambda x: x > 2 «|OR x IS NULL»))::DOUBLE FROM $returns", SMALL),
     "wide_unpivot": Shape(f"SELECT id, k, v FROM (UNPIVOT (SELECT id, {MEASURES}, item::«BIGINT|DOUBLE» AS m17 FROM $returns) ON COLUMNS('^m') INTO NAME k VALUE v) «|WHERE v > 2|WHERE k = 'm3'»", SMALL),
 }  # fmt: skip

@@ -7,7 +7,7 @@ from . import tables
 from .aggregates import aggregate
 from .clock_changes import is_ambiguous, next_day
 from .expressions import OFFSETS, column, comparison, literals, order, predicate, value
-from .model import NUMBERS, SCALARS, Column, Draw, Relation, for_oracle, of_kinds
+from .model import COMPARABLE, NUMBERS, Column, Draw, Relation, for_oracle, of_kinds
 from .windows import window_call
 
 # No join of large tables is generated that is estimated to have more rows.
@@ -168,10 +168,10 @@ def from_where(draw: Draw, depth: int) -> Relation:
 
 
 def query(draw: Draw, depth: int, is_final: bool = False) -> Relation:
-    form = draw.pick(*[plain] * 3, *[grouped] * 5, *[windowed] * 3, combined, unnested)
+    form = draw.pick(*[plain] * 3, *[grouped] * 5, *[windowed] * 3, distinct_on, combined, unnested)
     result = form(draw, from_where(draw, depth), is_final)
     unique = result.key or result.columns
-    if all(it.kind in SCALARS for it in unique) and draw.chance(0.35):
+    if all(it.kind in COMPARABLE for it in unique) and draw.chance(0.35):
         first = draw.some(of_kinds(result.columns), 2, 0)
         count = draw.pick(1, 10, 100, 256, 600, 5_000, 30_000)
         offset = draw.pick(3, draw.size.scale(900))
@@ -207,6 +207,14 @@ def plain(draw: Draw, rows: Relation, is_final: bool) -> Relation:
         return select(draw, values(draw, rows, 2), rows.sql, rows.rows, modifier="DISTINCT ")
     columns = rows.columns if draw.chance(0.25) else values(draw, rows, 4)
     return select(draw, rows.key + columns, rows.sql, rows.rows, rows.key)
+
+
+def distinct_on(draw: Draw, rows: Relation, is_final: bool) -> Relation:
+    """The sort keys include each result column, so only equal rows tie."""
+    keys, others = [value(draw, rows) for _ in range(draw.pick(1, 1, 2))], values(draw, rows, 2)
+    rest = f"{rows.sql} ORDER BY {order(draw, keys * draw.chance(0.7) + others[::-1] + keys)}"
+    inner = select(draw, keys + others, rest, rows.rows, keys, f"DISTINCT ON ({', '.join(it.sql for it in keys)}) ")
+    return dataclasses.replace(inner, sql=f"SELECT * FROM ({inner.sql})")
 
 
 def unnested(draw: Draw, rows: Relation, is_final: bool) -> Relation:

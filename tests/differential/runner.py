@@ -8,7 +8,7 @@ import pathlib
 import socket
 import subprocess
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import pyarrow
 
@@ -51,6 +51,12 @@ class Runner(contextlib.ExitStack):
             answers = self._run_process(setting, cases)
             yield from answers
             cases = cases[len(answers) :]
+
+    def rejects(self, statements: Sequence[str]) -> bool:
+        """Whether swath reports one of the statements as invalid."""
+        command = [str(self._program), "--notes", "json", "--format", "csv", "-c", ";".join(statements)]
+        done = subprocess.run(command, env=self._environment, capture_output=True, text=True, check=False)
+        return done.returncode == 1 and json.loads(done.stderr.splitlines()[-1])["error_code"] != "internal_error"
 
     def _run_process(self, setting: Setting, cases: list[Case]) -> list[pyarrow.Table | str]:
         queries = "".join(case.script() for case in cases)

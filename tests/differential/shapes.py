@@ -66,7 +66,6 @@ SHAPES = {
     "zone_casts": Shape("SELECT cust, moment::«DATE|TIMESTAMP», clock::TIMESTAMPTZ, due < moment, clock >= moment FROM $customers c WHERE $where(c:customers)"),
     "far_dates": Shape("SELECT id FROM $events WHERE moment < CASE WHEN qty > «0|20» THEN DATE '9999-12-31' ELSE DATE '2024-03-31' END"),
     "other_zone": Shape("SELECT cust, «clock AT TIME ZONE 'Asia/Kolkata'|hour(clock AT TIME ZONE 'America/New_York')», clock AT TIME ZONE 'Pacific/Auckland' FROM $customers"),
-    "durations": Shape("SELECT cust, extract(«day|hour|minute» FROM clock - ts) FROM $customers"),
     "interval_keys": Shape("SELECT count(*), min(id) FROM $sales GROUP BY to_days(store) + to_hours(qty * «6|24»)"),
     # NULL, NaN and -0.0
     "not_in_nullable": Shape("SELECT count(*) FROM (SELECT coalesce(qty, 0) AS n FROM $sales) WHERE «nullif(n, 1)|CASE WHEN n > 2 THEN n END» NOT IN (SELECT m FROM range(«7|20», 23) r(m))"),
@@ -82,7 +81,7 @@ SHAPES = {
     "nan_pruning": Shape("SELECT id FROM $sales WHERE «odd|weight»::DOUBLE «<|<=|=» «-30|0»::DOUBLE"),
     # Types and functions
     "string_literals": Shape("SELECT cust, coalesce(«due|day|clock», '1900-01-01'), «coalesce(zip, '00000')|greatest(zip, '00500')|nullif(zip, '00041')» FROM $customers"),
-    "string_casts": Shape("SELECT cust, zip::«INTEGER|DOUBLE», clock::VARCHAR::TIMESTAMP, due::VARCHAR FROM $customers"),
+    "shifted_sums": Shape("SELECT sum(id + 1), sum(id + «2|7»), sum(id::DOUBLE) FROM $returns"),
     "lossy_cast": Shape("SELECT id FROM $sales WHERE «price::INTEGER = 2|price::INTEGER <= 0|price::DECIMAL(9, 1) = 2.5»"),
     "nested_order": Shape("SELECT id, parts «<|>=» [«3|7», 2], parts IS DISTINCT FROM [store] FROM $sales WHERE list_count(parts) = len(parts)"),
     "map_lookup": Shape("SELECT id, m[«1|7»] FROM (SELECT id, map([item], [«tag|price»]) AS m FROM $sales WHERE item IS NOT NULL)"),

@@ -3,7 +3,7 @@
 import itertools
 import pathlib
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 import deltalake
 import duckdb
@@ -20,6 +20,7 @@ DRIFT = [
     "code, tag, odd, weight, price, moment, ts, qty, store::TINYINT AS store, cust, id::INTEGER AS id",
     "* EXCLUDE (qty)",
 ]
+DICTIONARIES = {"returns": ("tag", "bytes"), "events": ("tag",), "items": ("code", "zip"), "stores": ("tag",)}
 
 
 def parts(duck: Duck, name: str) -> list[tuple[str, str]]:
@@ -42,8 +43,14 @@ def stored_columns(name: str) -> str:
     return "* EXCLUDE (year, region)" if name.endswith("returns") else "*"
 
 
+def with_dictionaries(rows: pyarrow.Table, names: Collection[str]) -> pyarrow.Table:
+    """The Arrow schema in a Parquet file makes swath read these columns as dictionaries."""
+    columns = {name: rows[name].dictionary_encode() if name in names else rows[name] for name in rows.column_names}
+    return pyarrow.table(columns)
+
+
 def write_parquet(duck: Duck, rng: random.Random, name: str, directory: pathlib.Path) -> str:
-    size = tables.BY_NAME[name][1]
+    table, size = tables.BY_NAME[name]
     for number, (stem, condition) in enumerate(parts(duck, name)):
         path = directory / f"{stem}.parquet"
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -53,8 +60,10 @@ def write_parquet(duck: Duck, rng: random.Random, name: str, directory: pathlib.
             # DuckDB's writer adds Bloom filters and distinct counts.
             duck.execute(f"COPY ({query}) TO '{path}' (ROW_GROUP_SIZE 4096)")
             continue
+        # Only some files of `events` have a dictionary.
+        dictionaries = DICTIONARIES.get(table.name, ()) if table.name != "events" or number % 2 else ()
         pyarrow.parquet.write_table(
-            duck.sql(query).to_arrow_table(),
+            with_dictionaries(duck.sql(query).to_arrow_table(), dictionaries),
             path,
             row_group_size=size.scale(rng.choice([2_000, 7_001, 30_000, 1_000_000])),
             data_page_size=rng.choice([2_000, 1 << 20]),
@@ -79,9 +88,9 @@ def write_csv(duck: Duck, rng: random.Random, name: str, directory: pathlib.Path
         query = f"SELECT {stored_columns(name)} FROM {name} WHERE {condition} ORDER BY rowid"
         duck.execute(f"COPY ({query}) TO '{path}' (DELIMITER '{delimiter}')")
     types = {column: kind for column, kind, *_ in duck.execute(f"DESCRIBE {name}").fetchall()}
-    nested = {column: kind for column, kind in types.items() if kind.endswith("[]") or kind.startswith(("STRUCT", "MAP"))}
-    declared = types | dict.fromkeys(nested, "VARCHAR")
-    columns = ", ".join(f"{column}::{nested[column]} AS {column}" if column in nested else column for column in types)
+    casts = {column: kind for column, kind in types.items() if kind.endswith("[]") or kind.startswith(("STRUCT", "MAP", "BLOB"))}
+    declared = types | dict.fromkeys(casts, "VARCHAR")
+    columns = ", ".join(f"{column}::{casts[column]} AS {column}" if column in casts else column for column in types)
     return f"SELECT {columns} FROM read_csv('csv/{name}/**/*.csv', types => {declared})"
 
 

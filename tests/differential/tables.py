@@ -15,6 +15,10 @@ TAGS = (
 )
 WIDE = "[-9223372036854775808, 9223372036854775807, -9223372036854775807, 0, -1, 4294967296, NULL]"
 ODD = "(['nan', '-nan', 'inf', '-inf', '-0.0', '0.0', '1e300', NULL]::DOUBLE[])"
+SPOT_X = f"CASE WHEN r(3) = 0 THEN {ODD}[r(8) + 1] ELSE r(20) / 8 END"
+BYTES = r"(['', '\x00', '\xFF', 'more than twelve bytes']::BLOB[])"
+# The fields that queries use like columns.
+FIELDS = {"spot": [Column("spot.x", "odd", 15, "odd"), Column("spot.n", "int", 14, "store")]}
 
 # The session time zones. Lord Howe moves its clocks by half an hour, and Santiago does so at midnight.
 TIME_ZONES = ["UTC", "UTC", "America/New_York", "Europe/Berlin", "Australia/Lord_Howe", "America/Santiago"]
@@ -51,7 +55,9 @@ def definitions(size: Size) -> dict[str, tuple[str, int, str | None, str]]:
         "zip": ("text", 300, "zip", "CASE WHEN r(8) > 0 THEN lpad((r(300) * 41)::VARCHAR, 5, '0') END"),
         "note": ("text", 200_000, None, "md5(r(1000000)::VARCHAR) || ' ' || r(100)"),
         "flag": ("bool", 2, None, "[true, false, false, NULL][r(4) + 1]"),
-        "parts": ("list", 1_000, None, f"CASE WHEN r(9) > 0 THEN [r(20), nullif(r(5), 0), r({items})][1:r(4)] END"),
+        "bytes": ("blob", 300, "bytes", f"CASE WHEN r(20) > 0 THEN {BYTES}[r(4) + 1] || unhex(hex(r(120))) END"),
+        "spot": ("struct", 100, "spot", f"CASE WHEN r(20) > 0 THEN {{'x': {SPOT_X}, 'n': nullif(r(15), 4)}} END"),
+        "parts": ("list", 40, "parts", f"CASE WHEN r(9) > 0 THEN [r(20), nullif(r(5), 0), r({items})][1:r(4)] END"),
         "buyer": ("nested", 1_000, None, "CASE WHEN r(9) > 0 THEN {'age': nullif(r(60), 7), 'home': CASE WHEN r(7) > 0 THEN {'city': 'c' || nullif(r(30), 3), 'area': r(900) / 4} END, 'visits': [r(5), r(9)][1:r(3)]} END"),
         "lines": ("nested", 1_000, None, "CASE WHEN r(9) > 0 THEN [{'sku': 'k' || r(50), 'units': nullif(r(9), 0), 'sizes': [r(4), NULL][1:r(3)]}, CASE WHEN r(5) > 0 THEN {'sku': 'a longer name ' || r(9), 'units': r(9), 'sizes': NULL} END][1:r(3)] END"),
         "labels": ("nested", 100, None, "CASE WHEN r(9) > 0 THEN MAP {'os': 'v' || nullif(r(6), 0), 'k' || r(3): 'x'} END"),
@@ -77,10 +83,10 @@ ID = Column("id", "int", domain="id")
 RATE_TIME = f"{EDGES}[i % 16 + 1] + to_minutes((i // 16 * 7919 % 400 - 140) * 7)"
 TABLES = [
     Table("sales", 150_000, 5, ID, "i", "cust item store qty day ts due price total weight wide odd tag code note flag parts"),
-    Table("returns", 40_000, 3, ID, "i * 5 - n // 3", "cust item qty day clock price serial tag code flag year region"),
+    Table("returns", 40_000, 3, ID, "i * 5 - n // 3", "cust item qty day clock price serial tag code flag bytes spot parts year region"),
     Table("events", 80_000, 3, ID, "(i * 7919) % n", "cust store qty ts moment price weight odd tag code"),
     Table("customers", 12_000, 3, Column("cust", "int", domain="cust"), "i - 2", "store day ts due clock moment price wide serial tag code zip note flag year"),
-    Table("items", 2_000, 2, Column("item", "int", domain="item"), "i::INTEGER", "store qty price weight wide odd tag code zip"),
+    Table("items", 2_000, 2, Column("item", "int", domain="item"), "i::INTEGER", "store qty price weight wide odd tag code zip bytes spot parts"),
     Table("rates", 6_400, 1, Column("clock", "timestamp", domain="calendar"), RATE_TIME, "store price odd"),
     Table("baskets", 40_000, 0, ID, "i", "qty buyer lines labels"),
     Table("stores", 10, 1, Column("store", "int", domain="store"), "(i - 1)::SMALLINT", "qty day due tag flag year"),
@@ -98,7 +104,9 @@ def relation(name: str) -> Relation:
     table, size = BY_NAME[name]
     rows, known = size.scale(table.rows), definitions(size)
     key = dataclasses.replace(table.key, distinct=rows)
-    return Relation(name, [key, *(Column(it, *known[it][:3]) for it in table.columns.split())], rows, [key])
+    columns = [Column(it, *known[it][:3]) for it in table.columns.split()]
+    fields = [field for it in columns for field in FIELDS.get(it.sql, [])]
+    return Relation(name, [key, *columns, *fields], rows, [key])
 
 
 def create(duck: duckdb.DuckDBPyConnection, name: str, seed: int) -> None:

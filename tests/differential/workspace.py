@@ -7,7 +7,7 @@ import threading
 
 import duckdb
 
-from . import storage, tables
+from . import equivalents, exclusions, samples, storage, tables
 from .settings import Setting
 
 # swath does not cache what it learns about a file that was modified a moment ago.
@@ -23,6 +23,10 @@ class Workspace:
         self._lock = threading.Lock()
         self._tables: set[str] = set()
         self._views: dict[tuple[str, str], str] = {}
+        for macro in equivalents.MACROS + exclusions.MACROS:
+            self._duck.execute(f"CREATE MACRO {macro}")
+        samples.create(self._duck, seed)
+        self._samples = samples.write(self._duck, directory / "parquet" / samples.NAME)
 
     def connect(self) -> duckdb.DuckDBPyConnection:
         """A connection for one thread."""
@@ -37,7 +41,7 @@ class Workspace:
 
     def views(self, sql: str, setting: Setting) -> list[str]:
         """The statements that define, in swath, the tables which some SQL names."""
-        statements = []
+        statements = [f"CREATE TABLE {samples.NAME} AS {self._samples}"] if samples.NAME in sql else []
         for name in tables.named_in(sql):
             query = self._write(name, setting.format)
             if setting.is_in_store:

@@ -1,0 +1,55 @@
+"""Macros that give DuckDB the functions that only swath has, as docs/functions.md describes them."""
+
+# `strict(a, b, value)` is NULL if `a` or `b` is.
+MACROS = [
+    "strict(a, b, value) AS CASE WHEN a IS NOT NULL AND b IS NOT NULL THEN value END",
+    "pairwise(a, b) AS [[a[i], b[i]] FOR i IN range(1, len(a || b) // 2 + 1)]",
+    "json_if(j, key, types) AS CASE WHEN json_type(j, key) SIMILAR TO types THEN j ->> key END",
+
+    "iszero(x DOUBLE) AS x = 0",
+    "nanvl(x DOUBLE, y DOUBLE) AS CASE WHEN isnan(x) THEN y ELSE x END",
+    "signum(x DOUBLE) AS CASE WHEN isnan(x) THEN x ELSE sign(x) END",
+    "shift_left(x BIGINT, n BIGINT) AS x << n",
+    "nvl2(x, a, b) AS CASE WHEN x IS NOT NULL THEN a ELSE b END",
+
+    "digest(x VARCHAR, algorithm) AS unhex(CASE algorithm WHEN 'md5' THEN md5(x) ELSE sha256(x) END)",
+    "find_in_set(s VARCHAR, items VARCHAR) AS strict(s, items, coalesce(list_position(string_split(items, ','), s), 0))",
+    "regexp_count(s, pattern) AS len(regexp_extract_all(s, pattern))",
+    "text_slice(s VARCHAR, a, b) AS s[a:b]",
+
+    "at_time_zone(t, zone) AS timezone(zone, t)",
+    "date_bin(width, t TIMESTAMP) AS time_bucket(width, t, TIMESTAMP '1970-01-01')",
+    "date_format(t, format) AS strftime(t, format)",
+    "to_char(t, format) AS strftime(t, format)",
+    "to_date(t TIMESTAMP) AS t::DATE",
+    "to_local_time(t) AS t::TIMESTAMP",
+    "to_time(s VARCHAR) AS s::TIME",
+    "to_unixtime(t TIMESTAMP) AS trunc(epoch(t))::BIGINT",
+
+    "json_as_text(j, key) AS j ->> key",
+    "json_get_bool(j, key) AS json_if(j, key, 'BOOLEAN')::BOOLEAN",
+    "json_get_float(j, key) AS json_if(j, key, 'U?BIGINT|DOUBLE')::DOUBLE",
+    "json_get_int(j, key) AS json_if(j, key, 'U?BIGINT')::BIGINT",
+    "json_get_json(j, key) AS j -> key",
+    "json_get_str(j, key) AS json_if(j, key, 'VARCHAR')",
+    "json_length(j) AS CASE json_type(j) WHEN 'ARRAY' THEN json_array_length(j) WHEN 'OBJECT' THEN len(json_keys(j)) END",
+
+    "array_add(a DOUBLE[], b DOUBLE[]) AS [p[1] + p[2] FOR p IN pairwise(a, b)]",
+    "array_subtract(a DOUBLE[], b DOUBLE[]) AS [p[1] - p[2] FOR p IN pairwise(a, b)]",
+    "array_scale(l DOUBLE[], factor DOUBLE) AS strict(l, factor, [x * factor FOR x IN l])",
+    "array_compact(l) AS [x FOR x IN l IF x IS NOT NULL]",
+    "array_except(a, b) AS strict(a, b, list_filter(a, lambda x, i: list_position(a, x) = i AND list_position(b, x) IS NULL))",
+    "array_union(a, b) AS strict(a, b, list_filter(a || b, lambda x, i: list_position(a || b, x) = i))",
+    "array_positions(l, e) AS [i FOR i IN range(1, len(l) + 1) IF l[i] IS NOT DISTINCT FROM e]",
+    "array_remove_n(l, e, n) AS strict(e, n, list_filter(l, lambda x, i: i NOT IN array_positions(l, e)[:greatest(n, 0)]))",
+    "array_remove(l, e) AS array_remove_n(l, e, 1)",
+    "array_remove_all(l, e) AS array_remove_n(l, e, len(l))",
+    "array_replace_n(l, e, f, n) AS strict(l, n, list_transform(l, lambda x, i: if(i IN array_positions(l, e)[:greatest(n, 0)], f, x)))",
+    "array_replace(l, e, f) AS array_replace_n(l, e, f, 1)",
+    "array_replace_all(l, e, f) AS array_replace_n(l, e, f, len(l))",
+    "array_repeat(e, n) AS [e FOR i IN range(n)]",
+    "cosine_distance(a, b) AS list_cosine_distance(a, b)",
+    "inner_product(a, b) AS list_inner_product(a, b)",
+    "empty(l) AS len(l) = 0",
+    "make_list(a, b) AS [a, b]",
+]  # fmt: skip

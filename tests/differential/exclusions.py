@@ -1,0 +1,133 @@
+"""The functions and calls that are not compared with DuckDB, each with its reason."""
+
+import re
+
+# By reason: patterns for the names of the functions that are never called. One alias stands for all.
+EXCLUDED = {
+    "depends on the time or on chance": "random uuid uuidv7 now ago current_.*",
+    "describes the system, or has no value": "version typeof has_.*_privilege getvariable error assert_true columns",
+    "reads files or runs a query": """
+        read_.* parquet_.* sniff.* check files glob partitions rejects query query_table summary file_row_index input_file_name
+    """,
+    "has another algorithm, as documented": "hash approx_(distinct|quantile|top_k)",
+    "is not in DuckDB, and has no short equivalent there": """
+        approx_(median|percentile_.*) array_(any_match|dims|first|ndims|normalize) arrow_.* distribution from_unixtime get_field
+        initcap json_(from_scalar|get|get_array|union_to_text) named_struct regexp_(instr|match) seeded_random sha(224|384|512)
+        sparkline struct substr_index to_timestamp_.* try_cast_to_type union_.* with_metadata
+    """,
+}
+
+# For the conditions below.
+MACROS = [
+    "has_type(x, pattern) AS regexp_matches(typeof(x), pattern)",
+    "shows(x, pattern) AS regexp_matches(x::VARCHAR, pattern)",
+    "number(x) AS TRY_CAST(x::VARCHAR AS DOUBLE)",
+    "utc_offset(x) AS timezone(TRY_CAST(x::VARCHAR AS TIMESTAMPTZ))",
+    "is_skipped_time(x) AS x::VARCHAR::TIMESTAMPTZ::TIMESTAMP <> x::VARCHAR::TIMESTAMP",
+    "has_equal_interval(x) AS has_type(x, 'INTERVAL') AND x::VARCHAR <> normalized_interval(x::VARCHAR::INTERVAL)::VARCHAR",
+]
+TO_STRING = "cast to string|concatenate|concat(_ws)?|format|printf|(list_)?string_agg|listagg|array_to_string"
+TO_JSON = "to_json|json_(array|object|group_array|group_object)"
+STATISTICS = "corr|covar_.*|regr_.*|stddev.*|var.*|sem|skewness|kurtosis.*|fill|wavg|lttb"
+
+# The rows in which a call is not compared: a pattern for the function or operator, and a condition that
+# DuckDB evaluates. `$1` is the first argument, `$*` any argument, and `$0` the result.
+DIFFERENCES = [
+    # Several results are right.
+    ("arg_?m(in|ax).*", "row_number() OVER (PARTITION BY $2 ORDER BY id) > 1"),
+    ("lttb", "row_number() OVER (PARTITION BY $1 ORDER BY id) > 1 OR $1 = $2"),
+    ("list_mode", "list_mode($1) IS DISTINCT FROM list_mode(list_sort($1))"),
+    ("min|max|greatest|least|median|quantile_disc|histogram|entropy|set operation", "has_equal_interval($*)"),
+    ("age", "is_skipped_time($*)"),
+    ("avg|median|mad|quantile_cont|list_(avg|median|mad)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
+    ("signbit", "isnan($1)"),
+    # The rounding errors are large.
+    ("avg", "has_type($1, 'TIMESTAMP_MS')"),
+    (STATISTICS, "abs(number($*)) > 1e6"),
+
+    # docs/duckdb-differences.md lists these.
+    ("sum|wavg", "abs(number($*)) > 1e16"),
+    ("corr|regr_slope", "isnan($0)"),
+    ("json_keys", "json_type($1) <> 'OBJECT'"),
+    ("json_keys", "json_type($1, $2) <> 'OBJECT'"),
+    ("list_(concat|zip|intersect|resize)|concat(enate)?|add", "$* IS NULL"),
+    ("string_split|string_to_array|array_to_string|(list_)?string_agg|listagg", "$2 IS NULL"),
+    ("string_split|string_to_array|regexp_split_to_.*", "$1 = ''"),
+    ("array_to_string", "list_count($1) = 0"),
+    ("split_part|string_to_array", "$2 = ''"),
+    ("overlay", "$4 < 0"),
+    ("nth_value", "$2 < 0"),
+    ("levenshtein|damerau_levenshtein|jaro_.*|jaccard|hamming", "shows($*, '[^ -~]|^$')"),
+    ("regexp_.*|match", "shows($1, '[^ -~]') AND shows($2, '\\\\w')"),
+    ("format", "has_type($*, 'DECIMAL')"),
+    (TO_STRING, "has_type($*, 'BLOB|TIME ZONE|MAP|STRUCT') OR shows($*, 'nan')"),
+    (TO_JSON, "has_type($*, 'DECIMAL|BLOB|TIME|INTERVAL') OR shows($*, 'nan|inf')"),
+    ("subtract", "has_type($*, 'TIME ZONE') AND utc_offset($1) <> utc_offset($2)"),
+    ("date_?sub", "has_type($*, 'TIME ZONE') AND utc_offset($2) <> utc_offset($3)"),
+    ("date_format|to_char", "shows($2, '%f')"),
+    ("less|greatest|least", "has_type($*, 'ENUM') AND 'VARCHAR' IN (typeof($1), typeof($2))"),
+    ("less|greatest|least", "has_type($*, 'ENUM') AND typeof($3) = 'VARCHAR'"),
+    ("any_value", "$1 IS NULL"),
+    ("count_if", "$0 IS NULL"),
+    ("array_(remove|replace).*", "has_type($1, 'DATE|STRUCT') AND typeof([$2]) <> typeof($1)"),
+    ("cosine_distance", "isnan($0)"),
+    ("concat_ws", "has_type($*, '\\[3')"),
+    ("list_resize", "typeof([$3]) <> typeof($1)"),
+    ("cardinality", "has_type($1, '\\]\\[')"),
+
+    # swath reports an error where DuckDB returns something.
+    ("gcd|lcm|xor|bitwise|divide|mod", "has_type($*, 'UBIGINT')"),
+    ("sqrt", "$1 < 0"),
+    ("power", "$1 = 0 AND $2 < 0"),
+    ("binom", "$* < 0"),
+    ("overlay", "$3 < 1"),
+    ("split_part", "$3 = 0"),
+    ("list_resize", "$2 < 0"),
+    ("map|time_bucket", "$* IS NULL"),
+    ("regexp_(like|replace)", "$*::VARCHAR = 'c'"),
+    ("format|printf", "has_type($*, 'BOOLEAN')"),
+    ("array_(add|subtract)", "len($1) <> len($2)"),
+    ("sign", "isnan($1)"),
+    ("round(_even)?", "has_type($1, 'INT') AND abs(number($1)) > 100 AND $2 < 0"),
+    ("arg_?m(in|ax).*", "has_type($*, 'ENUM')"),
+    ("regexp_extract_all", "$3 > length($2) - length(replace($2, '(', '')) - shows($2, '\\(\\?')::INT"),
+
+    # DuckDB is wrong.
+    ("in subquery", "has_type($1, 'TIME ZONE') <> has_type($2, 'TIME ZONE')"),
+    ("json_merge_patch", "json_type($*) <> 'OBJECT'"),
+    ("epoch_ms", "shows($1, '\\.\\d{4}')"),
+    ("reservoir_quantile", "isnan($1)"),
+    ("bar", "$2 >= $3 OR NOT isfinite(number($*))"),
+    ("map_contains.*|array_has", "$2 IS NULL"),
+    # Its Arrow results have no unsigned 128-bit integers.
+    ("md5_number", "$0 >= 2 ** 126"),
+
+    # Differences without a good reason.
+    ("array_to_string|list_string_agg|list_aggregate", "has_type($1, 'DOUBLE|\\]\\[')"),
+    ("fill", "has_type($1, '^TIME$')"),
+    ("array_slice", "$4 < 0 AND (0 IN ($2, $3) OR greatest(abs($2), abs($3)) > len($1))"),
+    ("regexp_(count|extract_all|split_to_.*)", "$2 <> '' AND regexp_matches('', $2)"),
+    ("array_(push_front|prepend|append)", "has_type($*, '\\[3') AND $* IS NULL"),
+    ("formatreadabledecimalsize|format_bytes", "abs($1::DOUBLE) >= 1e18"),
+    ("regexp_extract", "$1 IS NULL AND has_type($3, '\\]')"),
+    ("cosh|sinh|exp", "has_type($1, 'FLOAT') AND $1 > 80"),
+]  # fmt: skip
+
+# These results are compared after a step that removes an unspecified order or a documented difference.
+NORMALIZED = {
+    "(array|list)_(distinct|intersect)": "list_sort({})",
+    "to_hex": "upper({})",
+    "json_pretty": "replace({}, '  ', '')",
+}
+
+
+def is_excluded(name: str) -> bool:
+    return any(re.fullmatch(pattern, name) for patterns in EXCLUDED.values() for pattern in patterns.split())
+
+
+def conditions(names: tuple[str, ...]) -> list[str]:
+    return [condition for pattern, condition in DIFFERENCES if any(re.fullmatch(pattern, name) for name in names)]
+
+
+def normalized(name: str, call: str) -> str:
+    return next((it for pattern, it in NORMALIZED.items() if re.fullmatch(pattern, name)), "{}").format(call)
