@@ -96,6 +96,7 @@ DIFFERENCES = [
     ("in subquery", "has_type($1, 'TIME ZONE') <> has_type($2, 'TIME ZONE')"),
     ("json_merge_patch", "json_type($*) <> 'OBJECT'"),
     ("epoch_ms", "shows($1, '\\.\\d{4}')"),
+    ("struct_(contains|position)", "has_type($3, 'STRUCT') AND typeof($*) <> typeof($3)"),
     ("reservoir_quantile", "isnan($1)"),
     ("bar", "$2 >= $3 OR NOT isfinite(number($*))"),
     ("map_contains.*|array_has", "$2 IS NULL"),

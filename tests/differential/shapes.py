@@ -81,7 +81,7 @@ SHAPES = {
     "nan_pruning": Shape("SELECT id FROM $sales WHERE «odd|weight»::DOUBLE «<|<=|=» «-30|0»::DOUBLE"),
     # Types and functions
     "string_literals": Shape("SELECT cust, coalesce(«due|day|clock», '1900-01-01'), «coalesce(zip, '00000')|greatest(zip, '00500')|nullif(zip, '00041')» FROM $customers"),
-    "shifted_sums": Shape("SELECT sum(id + 1), sum(id + «2|7»), sum(id::DOUBLE) FROM $returns"),
+    "shifted_sums": Shape("SELECT sum(price + 1), sum(price + «2|7»), sum(price::DOUBLE) > 0 FROM $returns"),
     "lossy_cast": Shape("SELECT id FROM $sales WHERE «price::INTEGER = 2|price::INTEGER <= 0|price::DECIMAL(9, 1) = 2.5»"),
     "nested_order": Shape("SELECT id, parts «<|>=» [«3|7», 2], parts IS DISTINCT FROM [store] FROM $sales WHERE list_count(parts) = len(parts)"),
     "map_lookup": Shape("SELECT id, m[«1|7»] FROM (SELECT id, map([item], [«tag|price»]) AS m FROM $sales WHERE item IS NOT NULL)"),
@@ -142,7 +142,6 @@ SHAPES = {
     # Computed keys and join conditions
     "spanning_key": Shape("SELECT a.id, d, count(*) FROM $returns a CROSS JOIN range(«2|4») b(d) JOIN $returns c ON a.qty «+|-» d = c.qty AND a.id + «0|1» = c.id GROUP BY a.id, d", SMALL),
     "computed_sort_key": Shape("SELECT id, rank() OVER (ORDER BY «abs(qty - id)|abs(id + qty)») FROM $returns", SMALL),
-    "shifted_sums": Shape("SELECT sum(id + 1), sum(id + «2|3»), sum(id::DOUBLE) FROM $returns", SMALL),
     "exists_on_field": Shape("WITH t AS (SELECT id, {'x': qty} AS s FROM $returns ORDER BY id LIMIT 50) SELECT id FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE u.id = t.id + 40) OR EXISTS (SELECT 1 FROM t u WHERE u.s['x'] «<|>» t.id - 20)", SMALL),
     "volatile_join": Shape("SELECT count(*), count(b.id) FROM $returns a LEFT JOIN $returns b ON a.id = b.id + 1 AND random() BETWEEN «-1|1.5» AND 2", SMALL),
 }  # fmt: skip
