@@ -243,6 +243,7 @@ impl FileLayout {
 
 /// One column that a reader is to produce.
 #[derive(Debug, Clone)]
+#[expect(clippy::large_enum_variant, reason = "nearly all values are columns")]
 pub enum Wanted {
     /// A column of the file; NULL where the file has none of that name.
     Column(ColumnSpec),
