@@ -105,10 +105,7 @@ DIFFERENCES = [
 
     # Differences without a good reason.
     ("array_to_string|list_string_agg|list_aggregate", "has_type($1, 'DOUBLE|\\]\\[')"),
-    ("fill", "has_type($1, '^TIME$')"),
-    ("array_slice", "$4 < 0 AND (0 IN ($2, $3) OR greatest(abs($2), abs($3)) > len($1))"),
     ("regexp_(count|extract_all|split_to_.*)", "$2 <> '' AND regexp_matches('', $2)"),
-    ("array_(push_front|prepend|append)", "has_type($*, '\\[3') AND $* IS NULL"),
     ("formatreadabledecimalsize|format_bytes", "abs($1::DOUBLE) >= 1e18"),
     ("regexp_extract", "$1 IS NULL AND has_type($3, '\\]')"),
     ("cosh|sinh|exp", "has_type($1, 'FLOAT') AND $1 > 80"),
