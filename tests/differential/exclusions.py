@@ -67,6 +67,7 @@ DIFFERENCES = [
     ("date_format|to_char", "shows($2, '%f')"),
     ("less|greatest|least", "has_type($*, 'ENUM') AND 'VARCHAR' IN (typeof($1), typeof($2))"),
     ("less|greatest|least", "has_type($*, 'ENUM') AND typeof($3) = 'VARCHAR'"),
+    ("time_bucket", "shows($1, 'month|year') AND shows($3, '^\\d{4}-\\d\\d-(0[2-9]|[1-3])')"),
     ("any_value", "$1 IS NULL"),
     ("count_if", "$0 IS NULL"),
     ("array_(remove|replace).*", "has_type($1, 'DATE|STRUCT') AND typeof([$2]) <> typeof($1)"),
