@@ -100,6 +100,7 @@ CONTEXTS = [
     Context("equality", "using", f"SELECT count(*) = 1 AS x FROM {sides('JOIN')} USING (k)", False),
     Context("equality", "intersect", "SELECT count(*) = 1 AS x FROM (SELECT {a} FROM t INTERSECT SELECT {b} FROM t)", False),
     expression("order", "less", "{a} < {b}"),
+    expression("order", "less_than_all", "{a} < ALL (SELECT {b} FROM t)", False),
     # The value of `b` in the common type. `a` is converted too, so that a value that does not fit fails everywhere.
     expression("arguments", "coalesce", "[coalesce({a}, {b}), coalesce(CASE WHEN no THEN {a} END, {b})][2]", False),
     expression("arguments", "greatest", "[greatest({a}, {b}), greatest(CASE WHEN no THEN {a} END, {b})][2]", False),

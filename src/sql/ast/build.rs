@@ -360,11 +360,10 @@ pub(crate) fn argument_list(args: impl IntoIterator<Item = FunctionArg>) -> Func
     }
 }
 
-/// `count(*)`, with `FILTER (WHERE filter)` if there is one.
-pub(crate) fn count_star(filter: Option<Expr>) -> Expr {
+/// `count(*)`
+pub(crate) fn count_star() -> Expr {
     let args = argument_list([FunctionArg::Unnamed(FunctionArgExpr::Wildcard)]);
-    let count = function_with("count", FunctionArguments::List(args));
-    Expr::Function(Function { filter: filter.map(Box::new), ..count })
+    Expr::Function(function_with("count", FunctionArguments::List(args)))
 }
 
 /// `get_field(value, 'field')`
@@ -566,7 +565,7 @@ mod tests {
         check(is_null(and(a(), b())), "(a AND b) IS NULL");
         check(case([(a(), null())], Some(array([]))), "CASE WHEN a THEN NULL ELSE [] END");
         check(call("f", [lambda("a", a())]), "f(a -> a)");
-        check(count_star(Some(a())), "count(*) FILTER (WHERE a)");
+        check(count_star(), "count(*)");
 
         check(cast(a(), timestamp_ns_type()), "CAST(a AS TIMESTAMP_NS)");
         check(interval("1 day"), "INTERVAL '1 day'");

@@ -120,6 +120,11 @@ pub(crate) fn rewrite(statement: &mut ast::Statement, state: &SessionState) -> R
     Ok(rewriter.numbers_rows)
 }
 
+/// Whether copies of an expression agree, if the same SELECT evaluates them for the same row.
+pub(crate) fn is_repeatable(expr: &ast::Expr, state: &SessionState) -> bool {
+    Functions(state).is_repeatable(expr)
+}
+
 /// Rewrites an expression whose operands the binder has unpacked from `*COLUMNS(..)`.
 pub(crate) fn rewrite_unpacked(expr: &mut ast::Expr, state: &SessionState) {
     if let Some(rewritten) = expr::rewrite_expr(expr, Functions(state)) {
@@ -205,7 +210,7 @@ impl Rewriter<'_> {
                 .hint("compute its inner parts in a subquery: WITH a AS (SELECT ...) SELECT ..."));
             }
         }
-        subqueries::check_quantified_comparison(expr)
+        Ok(())
     }
 }
 

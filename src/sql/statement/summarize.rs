@@ -132,7 +132,7 @@ fn column_statistics(field: &Field, is_small: bool) -> [Expr; STATISTICS.len()] 
         quantile("0.25"),
         quantile("0.5"),
         quantile("0.75"),
-        build::count_star(None),
+        build::count_star(),
         build::call("count", [column()]),
         match is_number || is_time {
             true => build::call("distribution", [measure()]),

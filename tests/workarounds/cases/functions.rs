@@ -123,7 +123,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "position_of_null_list",
-        files: &["src/sql/desugar/expr/workarounds.rs"],
+        files: &["src/optimizer/analyzer/comparison_keys/expressions.rs"],
         defect: "`array_position` does not find NULL in a list of lists.",
         sql: "SELECT array_position([[1], NULL], NULL) IS NULL",
         plain: Gives(Rows("true")),

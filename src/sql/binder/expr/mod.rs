@@ -16,6 +16,7 @@ mod names;
 mod numbered_columns;
 mod operators;
 mod overloads;
+mod quantified;
 mod string_literals;
 mod subquery;
 pub(super) mod unify;

@@ -9,6 +9,8 @@ use datafusion::sql::sqlparser::ast;
 
 use super::call::positional_arguments;
 use super::unsupported_syntax;
+use crate::common::nested_types::element_of;
+use crate::functions::cast::table::decoded;
 use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use crate::functions::json::lookup::{JSON_MATCHES, TEXT_AT};
 use crate::sql::ast::inspect::text_in;
@@ -22,10 +24,7 @@ impl Binder<'_> {
             return Err(unsupported_syntax(call));
         };
         let value = self.bind_expr(value, scope)?;
-        let own = match scope.type_of(&value)? {
-            DataType::Dictionary(_, values) => *values,
-            own => own,
-        };
+        let own = decoded(&scope.type_of(&value)?).clone();
         let is_interval = matches!(own, DataType::Interval(_) | DataType::Duration(_));
         let has_kind = match text_in(kind) {
             Some("list") => own.is_list(),
@@ -66,7 +65,18 @@ impl Binder<'_> {
                 let args = vec![self.call_builtin("array_concat", lists)?, separator.clone()];
                 self.call_with_casts(self.state.udf("array_to_string")?, args, scope)?
             }
+            ("array_to_string", [list, options @ ..]) if has_records(list, scope) => {
+                let strings = cast(list.clone(), DataType::new_list(DataType::Utf8View, true));
+                let args = [&[strings], options].concat();
+                self.call_with_casts(self.state.udf(function)?, args, scope)?
+            }
             _ => return Ok(None),
         }))
     }
+}
+
+/// Whether a value is a list of structs or maps, which DataFusion cannot join.
+fn has_records(list: &Expr, scope: &Scope<'_>) -> bool {
+    let is_record = |own: &DataType| matches!(own, DataType::Struct(_) | DataType::Map(..));
+    scope.type_of(list).is_ok_and(|own| element_of(&own).is_some_and(is_record))
 }

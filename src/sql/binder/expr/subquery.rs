@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::execution::FunctionRegistry;
-use datafusion::logical_expr::Subquery;
-use datafusion::logical_expr::expr::{
-    AggregateFunction, Exists, InSubquery, SetComparison, SetQuantifier,
-};
+use datafusion::logical_expr::expr::{AggregateFunction, Exists, InSubquery, SetQuantifier};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Operator, binary_expr, lit};
 use datafusion::sql::sqlparser::ast;
 
@@ -17,6 +14,7 @@ use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
 use crate::functions::cast::common_type::Context;
+use crate::functions::cast::enums::EnumConversion;
 use crate::functions::operators::compares;
 use crate::sql::ast::inspect::{arguments, positional};
 use crate::sql::binder::plans::{as_subquery, column_at, project};
@@ -35,23 +33,32 @@ impl Binder<'_> {
         Ok(rows)
     }
 
-    /// The subquery of IN, ANY or ALL, and the value, with one type. The subquery is read again to
-    /// tell false from NULL, so a volatile one is computed once.
-    fn bind_members(
+    /// The value of IN, ANY or ALL and the rows of its subquery, with one type. If `op` orders values
+    /// of an ENUM, they are replaced by their sort keys.
+    pub(super) fn bind_members(
         &mut self,
-        value: Expr,
+        value: &ast::Expr,
+        op: Operator,
         query: &ast::Query,
         scope: &Scope<'_>,
-    ) -> Result<(Box<Expr>, Subquery)> {
+    ) -> Result<(Expr, LogicalPlan)> {
+        let value = self.bind_expr(value, scope)?;
         let rows = self.bind_column_subquery(query, scope)?;
         let logical_type = rows.columns[0].logical_type.clone();
+        let ordered = logical_type.clone().filter(|own| {
+            !matches!(op, Operator::Eq | Operator::NotEq)
+                && (string_literal(&value).is_some()
+                    || scope.logical_type_of(&value).as_ref() == Some(own))
+        });
         let rows = rows.into_rows()?;
         let mut operands = [Operand::new(value, scope), Operand::column(&rows, 0, logical_type)];
         self.unify_operands(&mut operands, Context::Comparison, "")?;
-        let [value, member] = operands.map(|operand| operand.value);
+        let [value, member] = operands.map(|operand| match &ordered {
+            Some(own) => own.convert_enums(EnumConversion::ToKey, operand.value),
+            None => operand.value,
+        });
         let names = field_names(&rows);
-        let rows = project_as(rows, vec![member], &names)?;
-        Ok((Box::new(value), as_subquery(self.mark_if_volatile(rows)?)))
+        Ok((value, project_as(rows, vec![member], &names)?))
     }
 
     pub(super) fn bind_scalar_subquery(
@@ -82,9 +89,10 @@ impl Binder<'_> {
         negated: bool,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
-        let value = self.bind_expr(value, scope)?;
-        let (expr, subquery) = self.bind_members(value, query, scope)?;
-        Ok(Expr::InSubquery(InSubquery { expr, subquery, negated }))
+        let (value, rows) = self.bind_members(value, Operator::Eq, query, scope)?;
+        // The subquery is read again to tell false from NULL, so a volatile one is computed once.
+        let subquery = as_subquery(self.mark_if_volatile(rows)?);
+        Ok(Expr::InSubquery(InSubquery { expr: Box::new(value), subquery, negated }))
     }
 
     /// The form of a row comparison that fits the columns of its subquery, which are in scope.
@@ -141,11 +149,10 @@ impl Binder<'_> {
             .negate()
             .filter(|_| compares(op))
             .ok_or_else(|| Error::unsupported(format!("`{op}` with ANY or ALL")))?;
-        let value = self.bind_expr(value, scope)?;
         if let ast::Expr::Subquery(query) = set {
-            let (value, rows) = self.bind_members(value, query, scope)?;
-            return Ok(Expr::SetComparison(SetComparison::new(value, rows, operator, quantifier)));
+            return self.compare_with_subquery(value, operator, quantifier, query, scope);
         }
+        let value = self.bind_expr(value, scope)?;
         // ALL holds if the opposite comparison holds for no element.
         let is_all = quantifier == SetQuantifier::All;
         let exists = match marker_args(set, LISTED).as_deref() {

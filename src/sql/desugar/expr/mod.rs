@@ -72,12 +72,6 @@ pub(super) fn rewrite_expr(expr: &Expr, functions: Functions<'_>) -> Option<Expr
         Expr::AllOp { left, compare_op: BinaryOperator::NotEq, right } => {
             operators::rewrite_membership(left, right, true)
         }
-        Expr::AnyOp { left, compare_op, right, .. } => {
-            subqueries::rewrite_quantified_comparison(left, compare_op, right, false, functions)
-        }
-        Expr::AllOp { left, compare_op, right } => {
-            subqueries::rewrite_quantified_comparison(left, compare_op, right, true, functions)
-        }
         Expr::Subquery(subquery) => subqueries::inline_scalar_subquery(subquery, functions),
         Expr::Like { negated, any: false, expr, pattern, escape_char }
         | Expr::ILike { negated, any: false, expr, pattern, escape_char } => {
@@ -134,9 +128,6 @@ fn rewrite_call(function: &Function, functions: Functions<'_>) -> Option<Expr> {
         }),
         "list_transform" | "array_transform" | "array_filter" => {
             nested::rewrite_indexed_lambda(function)
-        }
-        "array_position" | "array_indexof" | "list_position" | "list_indexof" => {
-            workarounds::position_of_null(function)
         }
         "regr_count" => workarounds::count_distinct_pairs(function),
         "lag" | "lead" => workarounds::shift_without_offset(function)

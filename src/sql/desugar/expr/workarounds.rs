@@ -49,19 +49,6 @@ pub(super) fn negate_interval(interval: &Expr) -> Expr {
     nested(build::binary(interval.clone(), BinaryOperator::Multiply, build::minus_one()))
 }
 
-/// `array_position(list, NULL)` as a search for the first element that is NULL. DataFusion does not
-/// find it in a list of lists.
-pub(super) fn position_of_null(function: &Function) -> Option<Expr> {
-    const ELEMENT: &str = "swath_element";
-    let [list, Expr::Value(value)] = positional_args(function)[..] else { return None };
-    let is_null_list = matches!(list, Expr::Value(_));
-    (value.value == Value::Null && !is_null_list).then(|| {
-        let is_null = build::lambda(ELEMENT, build::is_null(build::identifier(ELEMENT)));
-        let flags = build::call("list_transform", [list.clone(), is_null]);
-        build::call("array_position", [flags, build::boolean(true)])
-    })
-}
-
 /// `lag` or `lead` with the offset 0 or NULL, which are the current row and no row. DataFusion
 /// takes NULL for 0, and with IGNORE NULLS returns the default for a current row that is NULL.
 pub(super) fn shift_without_offset(function: &Function) -> Option<Expr> {
