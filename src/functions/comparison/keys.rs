@@ -1,19 +1,21 @@
 //! Scalar functions that compute comparison keys.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, ListArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::arrow::row::{RowConverter, SortField};
-use datafusion::common::{Result, internal_err};
+use datafusion::arrow::util::display::array_value_to_string;
+use datafusion::common::{Result, exec_err, internal_err};
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
     Volatility,
 };
 
 use crate::common::comparison_key::{
-    ASCENDING, equality_key, equality_key_type, rows_as_binary, sort_key, sort_key_type,
+    ASCENDING, equality_key, equality_key_type, key_rows, rows_as_binary, sort_key, sort_key_type,
 };
 use crate::common::nested_types::trim_elements;
 use crate::functions::polymorphic_function::{cast_strictly, element_type, gather, list_of};
@@ -31,6 +33,8 @@ pub(crate) enum KeyFunction {
     Encode,
     /// The value in a result of `Encode`. The second argument is a NULL of its type.
     Decode,
+    /// A list of map keys, unchanged. It is an error if two of them are equal.
+    Unique,
 }
 
 impl KeyFunction {
@@ -41,6 +45,7 @@ impl KeyFunction {
             KeyFunction::Elements => "swath_element_keys",
             KeyFunction::Encode => "swath_encode_with_key",
             KeyFunction::Decode => "swath_decode_with_key",
+            KeyFunction::Unique => "swath_unique_keys",
         }
     }
 
@@ -56,8 +61,8 @@ impl KeyFunction {
 }
 
 pub(super) fn by_name(name: &str) -> Option<ScalarUDF> {
-    use KeyFunction::{Decode, Elements, Encode, Equality, Sort};
-    [Equality, Sort, Elements, Encode, Decode]
+    use KeyFunction::{Decode, Elements, Encode, Equality, Sort, Unique};
+    [Equality, Sort, Elements, Encode, Decode, Unique]
         .into_iter()
         .find(|kind| kind.name() == name)
         .map(KeyFunction::function)
@@ -84,7 +89,7 @@ impl ScalarUDFImpl for KeyUdf {
             (KeyFunction::Sort, [value]) => sort_key_type(value),
             (KeyFunction::Elements, [_]) => list_of(DataType::Binary),
             (KeyFunction::Encode, [_]) => DataType::Binary,
-            (KeyFunction::Decode, [_, value]) => value.clone(),
+            (KeyFunction::Decode, [_, value]) | (KeyFunction::Unique, [value]) => value.clone(),
             _ => return internal_err!("{} got the wrong number of arguments", self.name()),
         })
     }
@@ -108,6 +113,7 @@ impl ScalarUDFImpl for KeyUdf {
             KeyFunction::Elements => element_keys(&values)?,
             KeyFunction::Encode => encode(&values)?,
             KeyFunction::Decode => decode(&values, args.return_type())?,
+            KeyFunction::Unique => check_unique(values)?,
         }))
     }
 }
@@ -119,6 +125,24 @@ fn element_keys(lists: &ArrayRef) -> Result<ArrayRef> {
     let (offsets, elements) = trim_elements(lists.offsets(), lists.values().as_ref());
     let field = Arc::new(Field::new_list_field(DataType::Binary, true));
     Ok(Arc::new(ListArray::try_new(field, offsets, sort_key(&elements)?, lists.nulls().cloned())?))
+}
+
+fn check_unique(keys: ArrayRef) -> Result<ArrayRef> {
+    let element = element_type(KeyFunction::Unique.name(), keys.data_type())?;
+    let lists = cast_strictly(&keys, &list_of(element))?;
+    let lists = lists.as_list::<i32>();
+    let (offsets, elements) = trim_elements(lists.offsets(), lists.values().as_ref());
+    let (rows, mut seen) = (key_rows(&elements)?, HashSet::new());
+    for (_, bounds) in offsets.windows(2).enumerate().filter(|(row, _)| lists.is_valid(*row)) {
+        seen.clear();
+        let mut positions = bounds[0] as usize..bounds[1] as usize;
+        if let Some(at) = positions.find(|at| elements.is_valid(*at) && !seen.insert(rows.row(*at)))
+        {
+            let key = array_value_to_string(&elements, at)?;
+            return exec_err!("map key must be unique, duplicate key found: {key}");
+        }
+    }
+    Ok(keys)
 }
 
 fn key_and_value_converter(data_type: &DataType) -> Result<RowConverter> {

@@ -10,7 +10,7 @@ use datafusion::logical_expr::expr::{AggregateFunction, Between, Case, InList, S
 use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, Subquery, cast, lit};
 
 use super::{needs_key, needs_key_unless_float, use_key, use_keys, use_sort_keys};
-use crate::common::comparison_key::has_intervals;
+use crate::common::comparison_key::{has_intervals, needs_equality_key};
 use crate::common::nested_types::element_of;
 use crate::common::units::HIDDEN;
 use crate::formats::canonical_nan::has_nan;
@@ -46,6 +46,7 @@ pub(super) fn rewrite(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<E
             let candidates = when_then_expr.iter_mut().map(|(when, _)| &mut **when);
             use_keys(once(&mut **value).chain(candidates), Equality, schema)
         }
+        Expr::ScalarFunction(call) if call.name() == "map" => check_map_keys(call, schema),
         Expr::ScalarFunction(call) => rewrite_scalar_call(call, schema),
         Expr::AggregateFunction(call) => rewrite_aggregate_call(call, schema),
         Expr::WindowFunction(call) => {
@@ -117,6 +118,19 @@ fn rewrite_subquery(
     let keys = projected(rows, vec![member.alias(format!("{HIDDEN}member"))])?;
     *subquery = of_a_table(subquery_from(keys))?;
     Ok(true)
+}
+
+/// DataFusion's `map` finds only the repeated keys that have the same bits.
+fn check_map_keys(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
+    let Some(keys) = call.args.first_mut() else { return false };
+    let is_checked =
+        matches!(keys, Expr::ScalarFunction(inner) if inner.name() == KeyFunction::Unique.name());
+    let is_needed = !is_checked
+        && keys.get_type(schema).is_ok_and(|own| element_of(&own).is_some_and(needs_equality_key));
+    if is_needed {
+        *keys = KeyFunction::Unique.call(vec![std::mem::take(keys)]);
+    }
+    is_needed
 }
 
 fn rewrite_scalar_call(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
