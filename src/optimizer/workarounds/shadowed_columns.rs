@@ -4,9 +4,12 @@
 //! its column names differ from those of the new input. With `x + 1 AS x` they do not, and `x` is
 //! returned unchanged. The rule goes on into the projections below by itself, so field accesses stay
 //! above such a projection at any depth.
+//!
+//! The same comparison ignores qualifiers, so the rule can also lose one of `a.x` and `b.x`. A result
+//! that lacks a column is discarded.
 
-use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;
+use datafusion::common::{Column, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
@@ -29,7 +32,24 @@ pub(crate) fn rewrite(
         crate::optimizer::trace::record_rule("shadowed_columns");
         return Ok(Transformed::no(plan));
     }
-    rewritten
+    match rewritten {
+        Ok(new) if is_unchanged || has_all_columns(&new.data, &plan)? => Ok(new),
+        _ => Ok(Transformed::no(plan)),
+    }
+}
+
+/// Whether a plan has the columns of the `original`, and each of its nodes finds those that it reads.
+fn has_all_columns(plan: &LogicalPlan, original: &LogicalPlan) -> Result<bool> {
+    let lacks_input = |node: &LogicalPlan| {
+        let inputs = node.inputs();
+        let is_missing =
+            |column: &Column| !inputs.iter().any(|input| input.schema().has_column(column));
+        let expressions = if inputs.is_empty() { Vec::new() } else { node.expressions() };
+        Ok(!matches!(node, LogicalPlan::Extension(_) | LogicalPlan::Unnest(_))
+            && expressions.iter().flat_map(Expr::column_refs).any(is_missing))
+    };
+    Ok(original.schema().columns().iter().all(|column| plan.schema().has_column(column))
+        && !crate::optimizer::any_node(plan, lacks_input)?)
 }
 
 fn shadows_input(projection: &Projection) -> bool {
