@@ -228,6 +228,22 @@ const ZONED_EXPRESSIONS: &[&str] = &[
     "generate_series(@t - INTERVAL 2 DAY, @t + INTERVAL 2 DAY, INTERVAL 1 DAY)",
 ];
 
+#[test]
+fn an_offset_with_seconds_is_written_as_the_same_instant() {
+    let fixture = Fixture::new();
+    fixture.run("SET TimeZone = 'Africa/Monrovia'");
+    let sql = "SELECT t, [t] AS l, t::VARCHAR::TIMESTAMPTZ = t AS same, strftime(t, '%T') AS clock \
+               FROM (SELECT TIMESTAMPTZ '1970-01-01 00:00:00+00' AS t)";
+    let answer = fixture.session.query(sql).expect(sql);
+    let mut output = Vec::new();
+    for format in [OutputFormat::Csv, OutputFormat::Jsonl] {
+        answer.write_to(&mut output, format).expect(sql);
+    }
+    let output = String::from_utf8_lossy(&output);
+    assert_eq!(output.matches("23:15:00-00:45").count(), 4, "{output}");
+    assert!(output.contains(",true,23:15:30"), "{output}");
+}
+
 /// The tables of chrono-tz end with 2099, and 2101 has the calendar of 2095.
 #[test]
 fn daylight_saving_continues_after_2099() {

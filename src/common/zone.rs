@@ -9,7 +9,8 @@ use std::ops::{Range, RangeBounds};
 use std::str::FromStr;
 
 use chrono::{
-    DateTime, Datelike, MappedLocalTime, NaiveDate, NaiveDateTime, Offset, SecondsFormat, TimeZone,
+    DateTime, Datelike, FixedOffset, MappedLocalTime, NaiveDate, NaiveDateTime, Offset,
+    SecondsFormat, TimeZone,
 };
 use datafusion::arrow::array::timezone::{Tz, TzOffset};
 use datafusion::arrow::array::{Array, AsArray, Int64Array};
@@ -24,6 +25,8 @@ use super::time_zone::{is_utc, ticks_per_second};
 
 /// The start of 2100 in seconds since 1970.
 pub(crate) const TABLES_END: i64 = 4_102_444_800;
+/// The start of 1973. Since then, all offsets are whole minutes.
+const WHOLE_MINUTES_START: i64 = 94_694_400;
 /// These years have only regular transitions, and March starts on each day of the week.
 const REGULAR_YEARS: Range<i32> = 2088..2099;
 
@@ -98,6 +101,12 @@ pub(crate) fn exceeds_tables(times: &dyn Array) -> bool {
         && has_time_outside(times, ..TABLES_END)
 }
 
+/// Whether Arrow could show a wrong offset for a timestamp of an array.
+pub(crate) fn has_irregular_offsets(times: &dyn Array) -> bool {
+    matches!(times.data_type(), DataType::Timestamp(_, Some(zone)) if is_named(zone))
+        && has_time_outside(times, WHOLE_MINUTES_START..TABLES_END)
+}
+
 /// Whether an array has a timestamp outside a range of seconds since 1970.
 pub(crate) fn has_time_outside(times: &dyn Array, seconds: impl RangeBounds<i64>) -> bool {
     let DataType::Timestamp(unit, _) = times.data_type() else { return false };
@@ -111,7 +120,8 @@ fn ticks_of(times: &dyn Array) -> Result<Int64Array, ArrowError> {
     Ok(cast(times, &DataType::Int64)?.as_primitive::<Int64Type>().clone())
 }
 
-/// Arrow's formatter, with the right offsets for timestamps after 2099 at any depth.
+/// Arrow's formatter, with the right offsets for timestamps at any depth: those after 2099, and those
+/// whose offset has seconds.
 ///
 /// # Errors
 /// When Arrow cannot format the type, or its time zone is unknown.
@@ -119,17 +129,17 @@ pub fn array_formatter<'a>(
     array: &'a dyn Array,
     options: &FormatOptions<'a>,
 ) -> Result<ArrayFormatter<'a>, ArrowError> {
-    let options = options.clone().with_formatter_factory(Some(&LateTimestamps));
-    match LateTimestamps.create_array_formatter(array, &options, None)? {
+    let options = options.clone().with_formatter_factory(Some(&IrregularOffsets));
+    match IrregularOffsets.create_array_formatter(array, &options, None)? {
         Some(formatter) => Ok(formatter),
         None => ArrayFormatter::try_new(array, &options),
     }
 }
 
 #[derive(Debug)]
-struct LateTimestamps;
+struct IrregularOffsets;
 
-impl ArrayFormatterFactory for LateTimestamps {
+impl ArrayFormatterFactory for IrregularOffsets {
     fn create_array_formatter<'a>(
         &self,
         array: &'a dyn Array,
@@ -137,7 +147,7 @@ impl ArrayFormatterFactory for LateTimestamps {
         _: Option<&'a Field>,
     ) -> Result<Option<ArrayFormatter<'a>>, ArrowError> {
         let DataType::Timestamp(unit, Some(zone)) = array.data_type() else { return Ok(None) };
-        if !exceeds_tables(array) {
+        if !has_irregular_offsets(array) {
             return Ok(None);
         }
         let times = ZonedTimes {
@@ -169,6 +179,14 @@ impl DisplayIndex for ZonedTimes<'_> {
         let time = DateTime::from_timestamp(tick.div_euclid(self.per_second), nanos as u32)
             .ok_or_else(|| ArrowError::CastError(format!("timestamp {tick} is out of range")))?
             .with_timezone(&self.zone);
+        // ISO 8601 has no seconds in an offset. The time of day moves with the rounded offset, so that
+        // the string still denotes the instant.
+        let mut offset = time.offset().fix().local_minus_utc();
+        if self.format.is_none_or(|format| format.ends_with("%:z")) {
+            offset = (offset + offset.signum() * 30) / 60 * 60;
+        }
+        let time =
+            time.with_timezone(&FixedOffset::east_opt(offset).unwrap_or(time.offset().fix()));
         match self.format {
             Some(format) => write!(out, "{}", time.format(format))?,
             None => out.write_str(&time.to_rfc3339_opts(SecondsFormat::AutoSi, true))?,
