@@ -269,6 +269,25 @@ fn an_insert_into_files_obeys_their_declared_types() {
 }
 
 #[test]
+fn strings_of_a_json_file_keep_their_quotes_in_json_values() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("a.json");
+    std::fs::write(&path, "{\"j\": \"a\", \"m\": {\"k\": \"a\", \"l\": [1]}}\n{\"j\": \"a\"}\n")
+        .expect("written");
+    let path = path.display();
+    let csv = |sql: String| swath(&["--format", "csv", &sql]).stdout;
+    let copied = csv(format!(
+        "CREATE TABLE t (j JSON); COPY t (j) FROM '{path}'; SELECT DISTINCT j::VARCHAR = '\"a\"' AS x FROM t"
+    ));
+    assert!(copied.ends_with("x\ntrue\n"), "{copied}");
+    let declared = csv(format!(
+        "SELECT m['k']::VARCHAR = '\"a\"' AS x, m['l'] AS l \
+         FROM read_json('{path}', columns = {{m: 'MAP(VARCHAR, JSON)'}})"
+    ));
+    assert_eq!(declared, "x,l\ntrue,[1]\n,\n");
+}
+
+#[test]
 fn json_output_embeds_json_only_on_request() {
     let query = "SELECT j, j::VARCHAR AS s, [j, NULL] AS l, {'a': j, 'b': '1'} AS r, MAP {j: j} AS m, \
         NULL::JSON AS n FROM (SELECT ('[1,' || chr(10) || '2]')::JSON AS j)";

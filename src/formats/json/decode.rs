@@ -9,7 +9,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, ListArray, NullBufferBuilder, StructArray};
+use datafusion::arrow::array::{
+    ArrayRef, ListArray, NullBufferBuilder, StringViewBuilder, StructArray,
+};
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::arrow::error::ArrowError;
@@ -21,8 +23,9 @@ use super::records::Records;
 use super::tokenizer::{Kind, Value};
 use super::unescape::Unescaper;
 use super::{is_null_word, json_notation};
-use crate::common::logical_type::LogicalType;
+use crate::common::logical_type::{LogicalType, VALUE};
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
+use crate::formats::text::nested::{build_maps, entry_types};
 use crate::formats::text::parse::Conversion;
 
 /// Further keys of one path are not remembered, which bounds the memory for map-like objects.
@@ -71,6 +74,15 @@ enum Values {
     Json(Box<ColumnBuilder>),
     List { field: FieldRef, items: Box<Decoder>, offsets: Vec<i32>, nulls: NullBufferBuilder },
     Struct { fields: Fields, members: Box<ObjectDecoder>, nulls: NullBufferBuilder },
+    Map(Box<MapDecoder>),
+}
+
+/// Decodes objects as maps from strings to values that contain JSON. Other maps are parsed from text.
+struct MapDecoder {
+    keys: StringViewBuilder,
+    values: Decoder,
+    lengths: Vec<usize>,
+    nulls: NullBufferBuilder,
 }
 
 impl Decoder {
@@ -100,6 +112,16 @@ impl Decoder {
                     members.add(field.name(), true, decoder);
                 }
                 Values::Struct { fields: fields.clone(), members: Box::new(members), nulls }
+            }
+            map if let Ok((key_type, value_type)) = entry_types(map)
+                && key_type.is_string()
+                && let Some(LogicalType::Map(entry)) = logical_type
+                && let Some(own) =
+                    entry.field(VALUE).filter(|own| !own.json_paths().is_empty()) =>
+            {
+                let values = child(format!("{path}.*"), value_type, Some(own.clone()));
+                let (keys, lengths) = (StringViewBuilder::new(), Vec::new());
+                Values::Map(Box::new(MapDecoder { keys, values, lengths, nulls }))
             }
             data_type => {
                 // JSON has its own NULL, and one notation for numbers whatever other files use.
@@ -197,6 +219,17 @@ impl Decoder {
                 }
                 nulls.append_non_null();
             }
+            (Values::Map(map), Kind::Object) => {
+                let mut len = 0;
+                for member in value.children() {
+                    let key = context.unescaper.decode(member.key());
+                    map.keys.append_value(String::from_utf8_lossy(key));
+                    map.values.push(member, records, context);
+                    len += 1;
+                }
+                map.lengths.push(len);
+                map.nulls.append_non_null();
+            }
             _ => return false,
         }
         true
@@ -234,6 +267,10 @@ impl Decoder {
                 members.decoders.iter_mut().for_each(Decoder::push_null);
                 nulls.append_null();
             }
+            Values::Map(map) => {
+                map.lengths.push(0);
+                map.nulls.append_null();
+            }
         }
     }
 
@@ -255,6 +292,13 @@ impl Decoder {
                 let array =
                     StructArray::try_new_with_length(fields.clone(), arrays, nulls.finish(), len)?;
                 Ok(Arc::new(array))
+            }
+            Values::Map(map) => {
+                let keys = strict_cast(&map.keys.finish(), entry_types(&self.data_type)?.0)?;
+                let entries = [keys, map.values.finish(events)?];
+                let offsets = OffsetBuffer::from_lengths(std::mem::take(&mut map.lengths));
+                let nulls = map.nulls.finish();
+                Ok(build_maps(&self.data_type, &offsets, nulls.as_ref(), entries, false)?)
             }
         }
     }

@@ -171,7 +171,7 @@ pub(crate) fn use_table_types(
         if listed.is_empty() { all().collect() } else { listed.iter().map_while(named).collect() };
     let fields: Vec<&Field> = columns.iter().map(|&(_, field)| field.as_ref()).collect();
     let logical_types = columns.iter().map(|(idx, _)| logical_types.get(*idx)?.as_ref());
-    declare_columns(options, fields.iter().copied().zip(logical_types));
+    declare_columns(options, fields.iter().copied().zip(logical_types.clone()));
     match options.format.format {
         Some(InputFormat::Csv | InputFormat::Excel) => {
             options.types_in_order = fields.iter().map(|field| viewed(field.data_type())).collect();
@@ -181,6 +181,11 @@ pub(crate) fn use_table_types(
             let types =
                 scalars.map(|field| (field.name().to_lowercase(), viewed(field.data_type())));
             options.types.extend(types);
+            // A string keeps its quotes in a JSON column.
+            let json = fields.iter().zip(logical_types);
+            let json = json.filter(|(_, own)| *own == Some(&LogicalType::Json));
+            let json = json.map(|(field, _)| (field.name().to_lowercase(), LogicalType::Json));
+            options.logical_types.extend(json);
             options.allows_unused_types = true;
         }
         _ => {}
