@@ -6,6 +6,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{DdlStatement, LogicalPlan};
 
 use crate::formats::parquet::viewed;
+use crate::functions::cast::table::decoded;
 
 /// The column of a table that a value is assigned to.
 #[derive(Debug, Clone)]
@@ -27,11 +28,7 @@ pub(in crate::engine) enum Conversion {
 
 impl Target {
     pub(in crate::engine) fn new(data_type: &DataType, conversion: Conversion) -> Self {
-        let data_type = match data_type {
-            DataType::Dictionary(_, values) => viewed(values),
-            other => viewed(other),
-        };
-        Target { data_type, conversion }
+        Target { data_type: viewed(decoded(data_type)), conversion }
     }
 }
 

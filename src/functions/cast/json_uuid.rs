@@ -89,12 +89,12 @@ struct ValidatingCast {
 
 impl ValidatingCast {
     fn convert(&self, strings: &ArrayRef) -> Result<ArrayRef> {
-        let texts = as_string_view_array(strings)?;
-        if self.kind == Kind::Json && texts.iter().flatten().all(scan::accepts) {
+        let views = as_string_view_array(strings)?;
+        if self.kind == Kind::Json && views.iter().flatten().all(scan::accepts) {
             return Ok(Arc::clone(strings));
         }
-        let mut written = Vec::with_capacity(texts.len());
-        for text in texts {
+        let mut written = Vec::with_capacity(views.len());
+        for text in views {
             let converted = text.map(|text| self.kind.written(text)).transpose();
             written.push(match (converted, self.on_invalid) {
                 (Ok(text), _) => text,
@@ -142,8 +142,8 @@ impl ScalarUDFImpl for ValidatingCast {
         if !given.is_string() && !given.is_null() && self.kind == Kind::Json {
             return nested_to_string::to_json().invoke_with_args(args);
         }
-        let texts = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
-        self.convert(&texts).map(ColumnarValue::Array)
+        let views = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
+        self.convert(&views).map(ColumnarValue::Array)
     }
 }
 

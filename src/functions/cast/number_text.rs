@@ -80,7 +80,7 @@ fn plain_digits(text: &str, radix: u32) -> Option<String> {
 }
 
 /// Fails if a string has more decimal places than an integer or decimal type.
-pub(super) fn check_not_rounded(texts: &StringViewArray, target: &DataType) -> Result<()> {
+pub(super) fn check_not_rounded(strings: &StringViewArray, target: &DataType) -> Result<()> {
     let scale = match target {
         DataType::Decimal128(_, scale) | DataType::Decimal256(_, scale) => i64::from(*scale),
         _ => 0,
@@ -94,7 +94,7 @@ pub(super) fn check_not_rounded(texts: &StringViewArray, target: &DataType) -> R
         zero_count < digits().count()
             && exponent.parse().is_ok_and(|exponent| places.saturating_sub(exponent) > scale)
     };
-    let Some(text) = texts.iter().flatten().find(is_rounded) else { return Ok(()) };
+    let Some(text) = strings.iter().flatten().find(is_rounded) else { return Ok(()) };
     let message = format!(
         "cannot convert {} to {} without rounding",
         quote_value(text),

@@ -18,6 +18,7 @@ use serde::de::IgnoredAny;
 
 use super::truncation::is_truncated;
 use super::{children, index};
+use crate::functions::cast::table::decoded;
 use crate::functions::errors::invalid_json;
 use crate::functions::polymorphic_function::polymorphic_udf;
 
@@ -73,12 +74,14 @@ impl ScalarUDFImpl for StrictJsonFunction {
         if let Some(found) = scanned {
             return Ok(ColumnarValue::Array(found));
         }
-        let (texts, row_count) = (args.args.first().cloned(), args.number_rows);
+        let (documents, row_count) = (args.args.first().cloned(), args.number_rows);
         let found = self.inner.invoke_with_args(args)?;
-        if let Some(texts) = texts.filter(|texts| has_strings(&texts.data_type())) {
+        if let Some(documents) =
+            documents.filter(|documents| decoded(&documents.data_type()).is_string())
+        {
             let nulls = found.to_array(row_count)?.logical_nulls();
             let is_missing = |row| nulls.as_ref().is_some_and(|nulls| nulls.is_null(row));
-            check_documents(&texts.to_array(row_count)?, is_missing)?;
+            check_documents(&documents.to_array(row_count)?, is_missing)?;
         }
         Ok(found)
     }
@@ -87,7 +90,7 @@ impl ScalarUDFImpl for StrictJsonFunction {
 /// Makes `json_get` or `json_get_array` reject a truncated document. Other invalid JSON gives NULL
 /// there, and the rewrites of their crate would not recognize a wrapper.
 pub(crate) fn reject_truncated(document: &mut Expr, schema: &DFSchema) {
-    if document.get_type(schema).is_ok_and(|own| has_strings(&own)) {
+    if document.get_type(schema).is_ok_and(|own| decoded(&own).is_string()) {
         *document = complete().call(vec![std::mem::take(document)]);
     }
 }
@@ -98,25 +101,17 @@ pub(crate) fn complete() -> ScalarUDF {
         &[1],
         |_, types| Ok(types[0].clone()),
         |call| {
-            let texts = call.array(0)?;
-            check_documents(&texts, |_| false)?;
-            Ok(texts)
+            let documents = call.array(0)?;
+            check_documents(&documents, |_| false)?;
+            Ok(documents)
         },
     )
 }
 
-/// The other kind of argument is a result of `json_get`, whose document has been checked.
-fn has_strings(data_type: &DataType) -> bool {
-    match data_type {
-        DataType::Dictionary(_, values) => values.is_string(),
-        other => other.is_string(),
-    }
-}
-
 /// Fails if a document is truncated, or is invalid in a row that `needs_validation`.
-fn check_documents(texts: &ArrayRef, needs_validation: impl Fn(usize) -> bool) -> Result<()> {
-    let texts = cast(texts, &DataType::Utf8View)?;
-    for (row, text) in texts.as_string_view().iter().enumerate() {
+fn check_documents(documents: &ArrayRef, needs_validation: impl Fn(usize) -> bool) -> Result<()> {
+    let documents = cast(documents, &DataType::Utf8View)?;
+    for (row, text) in documents.as_string_view().iter().enumerate() {
         if let Some(text) = text.filter(|text| needs_validation(row) || is_truncated(text))
             && let Err(error) = serde_json::from_str::<IgnoredAny>(text)
         {

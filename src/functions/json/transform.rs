@@ -89,16 +89,16 @@ impl ScalarUDFImpl for FromJson {
             _ => None,
         };
         let (shape, types) = shape_of(structure, &args.arg_fields)?;
-        let texts = json_texts(&args, 0)?;
+        let strings = json_texts(&args, 0)?;
         let converter = Converter { is_strict: self.is_strict, types: &types };
         with_stack(|| {
             // The errors of strict mode show whole values.
             if !self.is_strict
-                && let Some(column) = projection::parse(texts.iter(), &shape)
+                && let Some(column) = projection::parse(strings.iter(), &shape)
             {
                 return converter.convert_column(column).map(ColumnarValue::Array);
             }
-            let documents = texts.iter().map(|text| text.map_or(Ok(Json::Null), Json::parse));
+            let documents = strings.iter().map(|text| text.map_or(Ok(Json::Null), Json::parse));
             let documents = documents.collect::<Result<Vec<_>, Error>>()?;
             let values: Vec<_> = documents.iter().collect();
             converter.convert(&values, &shape).map(ColumnarValue::Array)
@@ -165,8 +165,8 @@ impl Converter<'_> {
         Ok(match shape {
             Shape::Null => Arc::new(NullArray::new(values.len())),
             Shape::Json => {
-                let texts = values.iter().map(|it| (!it.is_null()).then(|| it.to_string()));
-                Arc::new(texts.collect::<StringViewArray>())
+                let strings = values.iter().map(|it| (!it.is_null()).then(|| it.to_string()));
+                Arc::new(strings.collect::<StringViewArray>())
             }
             Shape::Scalar(idx) => self.convert_scalars(values, &self.types[*idx])?,
             Shape::Struct(fields) => self.convert_structs(values, fields)?,
@@ -242,16 +242,16 @@ impl Converter<'_> {
         if let Some(numbers) = numbers {
             return Ok(numbers);
         }
-        let mut texts = Vec::with_capacity(values.len());
+        let mut strings = Vec::with_capacity(values.len());
         for value in values {
             let text = scalar_text(value, target);
             if text.is_none() && self.is_strict {
                 self.reject(value, &format!("expected {}", sql_type_name(target)))?;
             }
-            texts.push(text);
+            strings.push(text);
         }
-        let texts: ArrayRef = Arc::new(texts.into_iter().collect::<StringViewArray>());
-        from_string::cast_array(&texts, target, !self.is_strict)
+        let strings: ArrayRef = Arc::new(strings.into_iter().collect::<StringViewArray>());
+        from_string::cast_array(&strings, target, !self.is_strict)
     }
 
     /// Fails in strict mode for a value that does not fit, unless it is `null`.
@@ -311,9 +311,9 @@ mod tests {
 
     #[test]
     fn projected_columns_agree_with_whole_documents() {
-        let mut texts = scan::sample_documents();
-        texts.retain(|text| scan::accepts(text));
-        let documents: Vec<_> = texts.iter().map(|it| Json::parse(it).expect("valid")).collect();
+        let mut strings = scan::sample_documents();
+        strings.retain(|text| scan::accepts(text));
+        let documents: Vec<_> = strings.iter().map(|it| Json::parse(it).expect("valid")).collect();
         let values: Vec<_> = documents.iter().collect();
         let converter = Converter { is_strict: false, types: &[DataType::Float64] };
         for structure in [
@@ -321,7 +321,7 @@ mod tests {
             r#"[["DOUBLE"]]"#,
         ] {
             let (shape, _) = Shape::parse(structure).expect("a structure");
-            let column = projection::parse(texts.iter().map(|it| Some(it.as_str())), &shape);
+            let column = projection::parse(strings.iter().map(|it| Some(it.as_str())), &shape);
             let found = converter.convert_column(column.expect("valid")).expect("converts");
             assert_eq!(&found, &converter.convert(&values, &shape).expect("converts"));
         }

@@ -19,6 +19,7 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{ColumnarValue, Expr, ExprSchemable, ScalarUDF, lit};
 
 use super::TEXT;
+use crate::functions::cast::table::decoded;
 use crate::functions::polymorphic_function::{Call, polymorphic_udf};
 
 pub(crate) const NAME: &str = "swath_from_re2";
@@ -28,10 +29,7 @@ const COUNT_MAX: u32 = 1000;
 
 /// Translates a literal pattern, and wraps any other in a call that translates its values.
 pub(crate) fn adapt_pattern(pattern: &mut Expr, schema: &DFSchema) {
-    let has_strings = |own: DataType| match own {
-        DataType::Dictionary(_, values) => values.is_string(),
-        own => own.is_string(),
-    };
+    let has_strings = |own: DataType| decoded(&own).is_string();
     if let Some(value) = pattern.as_literal() {
         if let Some(translated) = value.try_as_str().flatten().and_then(translate_if_needed) {
             *pattern = lit(translated);

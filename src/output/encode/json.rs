@@ -21,7 +21,7 @@ use super::parallel_encoder::ParallelEncoder;
 use super::scalar_text::{Scalars, TimestampStyle};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::unique_names;
-use crate::common::zone::{array_formatter, exceeds_tables};
+use crate::common::zone::{array_formatter, has_irregular_offsets};
 use crate::output::format::RowWriter;
 use crate::output::value::{span_at, span_text};
 
@@ -74,7 +74,7 @@ impl EncoderFactory for OwnTexts {
             DataType::Date32 | DataType::Timestamp(..) => {
                 let formatter = array_formatter(array, &FormatOptions::new())?;
                 let scalars = Scalars::new(array, TimestampStyle::Iso);
-                Ok((scalars.is_some() || exceeds_tables(array)).then(|| {
+                Ok((scalars.is_some() || has_irregular_offsets(array)).then(|| {
                     let dates = Box::new(Dates(scalars, formatter));
                     NullableEncoder::new(dates, array.nulls().cloned())
                 }))

@@ -22,6 +22,7 @@ use super::assignment::{AssignedQuery, Target};
 use crate::dataset::Dataset;
 use crate::dataset::provider::DatasetTable;
 use crate::formats::csv::decode::ColumnSpec;
+use crate::functions::cast::table::decoded;
 use crate::sql::binder::inferred_types::{Context, item_type};
 
 /// A column of a dataset.
@@ -510,8 +511,5 @@ fn basis_of(dataset: &Dataset, column: usize) -> Basis {
 
 /// The type of the values of a column, or of the items of its lists, however they are encoded.
 fn value_type(data_type: &DataType) -> &DataType {
-    match item_type(data_type) {
-        DataType::Dictionary(_, values) => values,
-        other => other,
-    }
+    decoded(item_type(data_type))
 }

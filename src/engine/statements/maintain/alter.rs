@@ -113,8 +113,7 @@ async fn validate_rows(
 ) -> Result<()> {
     let args = vec![build::argument(build::text(table.location()))];
     let rows = build::table(build::object_name("delta_scan"), Some(args), None);
-    let mut select =
-        build::select([build::item(build::count_star(None), build::name("rows"))], [rows]);
+    let mut select = build::select([build::item(build::count_star(), build::name("rows"))], [rows]);
     select.selection = Some(Expr::IsNotTrue(Box::new(build::nested(condition.clone()))));
     let count = query_value(planner, select, request).await?.unwrap_or_default();
     if count == "0" {
