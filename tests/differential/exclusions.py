@@ -68,6 +68,9 @@ DIFFERENCES = [
     ("less|greatest|least", "has_type($*, 'ENUM') AND 'VARCHAR' IN (typeof($1), typeof($2))"),
     ("less|greatest|least", "has_type($*, 'ENUM') AND typeof($3) = 'VARCHAR'"),
     ("time_bucket", "shows($1, 'month|year') AND shows($3, '^\\d{4}-\\d\\d-(0[2-9]|[1-3])')"),
+    ("time_bucket", "has_type($2, 'DATE') AND has_type($3, 'INTERVAL') AND shows($3, ':')"),
+    ("array_to_string|list_string_agg|list_aggregate", "has_type($1, 'DOUBLE|\\]\\[')"),
+    ("list_aggregate", "has_type($1, 'STRUCT|MAP') AND shows($2, 'string_agg')"),
     ("any_value", "$1 IS NULL"),
     ("count_if", "$0 IS NULL"),
     ("array_(remove|replace).*", "has_type($1, 'DATE|STRUCT') AND typeof([$2]) <> typeof($1)"),
@@ -105,7 +108,6 @@ DIFFERENCES = [
     ("md5_number", "$0 >= 2 ** 126"),
 
     # Differences without a good reason.
-    ("array_to_string|list_string_agg|list_aggregate", "has_type($1, 'DOUBLE|\\]\\[')"),
     ("regexp_(count|extract_all|split_to_.*)", "$2 <> '' AND regexp_matches('', $2)"),
     ("formatreadabledecimalsize|format_bytes", "abs($1::DOUBLE) >= 1e18"),
     ("regexp_extract", "$1 IS NULL AND has_type($3, '\\]')"),
