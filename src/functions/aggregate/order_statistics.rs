@@ -1,16 +1,18 @@
 //! Quantile selection for values of any orderable type, in the order of ORDER BY.
 //!
 //! Times and intervals are interpolated in integer arithmetic, so the result keeps the unit and the
-//! time zone of its input. Other types have no values in between; the lower neighbor is taken.
+//! time zone of its input. Types without values in between give the lower neighbor.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Int64Array, IntervalMonthDayNanoArray, UInt64Array, make_array,
+    Array, ArrayRef, AsArray, Float64Array, Int64Array, IntervalMonthDayNanoArray, UInt64Array,
+    make_array,
 };
 use datafusion::arrow::compute::{cast, take};
 use datafusion::arrow::datatypes::{
-    DataType, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit, TimeUnit,
+    DataType, Float64Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
+    TimeUnit,
 };
 use datafusion::common::Result;
 
@@ -79,7 +81,27 @@ pub(super) fn interpolate(lows: ArrayRef, highs: &ArrayRef, weights: &[f64]) -> 
                 .collect();
             Ok(Arc::new(intervals))
         }
+        float @ (DataType::Float32 | DataType::Float64) => {
+            let (from, to) = (cast(&lows, &DataType::Float64)?, cast(highs, &DataType::Float64)?);
+            let pairs =
+                from.as_primitive::<Float64Type>().iter().zip(to.as_primitive::<Float64Type>());
+            let doubles: Float64Array = pairs
+                .zip(weights)
+                .map(|((low, high), weight)| Some(double_between(low?, high?, *weight)))
+                .collect();
+            Ok(cast(&doubles, float)?)
+        }
         _ => Ok(lows),
+    }
+}
+
+/// Interpolates between two doubles, which may be infinite or too far apart to subtract.
+pub(super) fn double_between(low: f64, high: f64, weight: f64) -> f64 {
+    match high - low {
+        _ if weight == 0.0 => low,
+        _ if weight == 0.5 => low.midpoint(high),
+        distance if distance.is_finite() => low + distance * weight,
+        _ => low * (1.0 - weight) + high * weight,
     }
 }
 

@@ -21,6 +21,7 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr::expressions::Literal;
 
 use super::compensated_sum::for_each;
+use super::order_statistics::double_between;
 use super::value_lists::ValueLists;
 
 /// `percentile_cont`, under the name of the one it replaces.
@@ -56,7 +57,7 @@ impl AggregateUDFImpl for Percentile {
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         match part_of(&args) {
-            Some(part) => Ok(Box::new(PercentileAccumulator { part, values: VecDeque::new() })),
+            Some(part) => Ok(accumulator(part)),
             None => self.inner.accumulator(args),
         }
     }
@@ -88,9 +89,12 @@ pub(crate) fn percentile(values: &mut [f64], part: f64) -> Option<f64> {
     if weight == 0.0 {
         return Some(low);
     }
-    let high = above.iter().copied().min_by(f64::total_cmp)?;
-    // Both equal or infinite: their difference says nothing.
-    Some(if low == high { low } else { low + (high - low) * weight })
+    Some(double_between(low, above.iter().copied().min_by(f64::total_cmp)?, weight))
+}
+
+/// An accumulator for one quantile of DOUBLE values.
+pub(super) fn accumulator(part: f64) -> Box<dyn Accumulator> {
+    Box::new(PercentileAccumulator { part, values: VecDeque::new() })
 }
 
 fn single_list(values: Vec<f64>) -> ListArray {
@@ -154,6 +158,8 @@ mod tests {
         check(&[40.0, 10.0, 30.0, 20.0], 0.3, Some(19.0));
         check(&[1e12, 0.0], 0.123456789, Some(123_456_789_000.0));
         check(&[f64::INFINITY, f64::INFINITY], 0.5, Some(f64::INFINITY));
+        check(&[f64::NEG_INFINITY, 1.0], 0.3, Some(f64::NEG_INFINITY));
+        check(&[f64::MIN, f64::MAX], 0.5, Some(0.0));
         check(&[1.0, 2.0, 3.0], 1.0, Some(3.0));
         check(&[7.0], 0.9, Some(7.0));
         check(&[], 0.5, None);

@@ -4,8 +4,6 @@
 //! function or to [`super::value_lists`]; other values are collected and then selected by
 //! [`super::order_statistics`]. As in DuckDB, strings have a median but no interpolated quantile.
 
-use std::cmp::Ordering;
-
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Decimal128Type, FieldRef, Float64Type, IntervalUnit,
     TimeUnit,
@@ -23,9 +21,9 @@ use datafusion::physical_expr::expressions::Literal;
 use datafusion::prelude::SessionContext;
 
 use super::collector::{Collector, SingleGroup, Summary};
-use super::mad;
 use super::order_statistics::invalid_fraction;
 use super::value_lists::ValueLists;
+use super::{mad, percentile};
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::wrong_argument_type;
 
@@ -44,16 +42,8 @@ pub(crate) fn register(context: &mut SessionContext) {
     }
 }
 
-/// The median, with the arithmetic of DataFusion's accumulator.
 pub(crate) fn median_of_doubles(values: &mut [f64]) -> Option<f64> {
-    let is_odd = values.len() % 2 == 1;
-    let rank = values.len().checked_sub(1)?.div_ceil(2);
-    let (below, high, _) = values.select_nth_unstable_by(rank, f64::total_cmp);
-    if is_odd {
-        return Some(*high);
-    }
-    let low = below.iter().copied().max_by(|a, b| a.partial_cmp(b).unwrap_or(Ordering::Less))?;
-    Some((low + *high) / 2.0)
+    percentile::percentile(values, 0.5)
 }
 
 /// The median, rounded towards zero.
@@ -87,10 +77,16 @@ impl ContinuousQuantile {
         }
     }
 
-    /// The accumulator for values that are not numbers.
+    /// The accumulator for values that are not numbers, and for the floats that DataFusion would
+    /// interpolate: it keeps six digits of the weight.
     fn collector(&self, args: &AccumulatorArgs) -> Result<Option<Collector>> {
         let data_type = args.expr_fields[0].data_type().clone();
-        if data_type.is_numeric() {
+        let is_imprecise = match data_type {
+            DataType::Float32 => self.has_fraction,
+            DataType::Float64 => args.is_distinct,
+            _ => false,
+        };
+        if data_type.is_numeric() && !is_imprecise {
             return Ok(None);
         }
         let fraction = match args.exprs.get(1) {
@@ -154,6 +150,9 @@ impl AggregateUDFImpl for ContinuousQuantile {
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         match self.collector(&args)? {
             Some(collector) => Ok(Box::new(SingleGroup(collector))),
+            None if !self.has_fraction && *args.return_type() == DataType::Float64 => {
+                Ok(percentile::accumulator(0.5))
+            }
             None => self.inner.accumulator(args),
         }
     }

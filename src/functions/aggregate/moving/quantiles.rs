@@ -15,7 +15,7 @@ use super::rank_set::RankSet;
 use super::{Frame, NO_VALUE, map_frames};
 use crate::formats::canonical_nan::one_nan;
 use crate::functions::aggregate::frame_quantile;
-use crate::functions::aggregate::order_statistics::interpolate;
+use crate::functions::aggregate::order_statistics::{double_between, interpolate};
 
 /// The sorted values without NULLs, and the position of each row among them.
 fn rank(values: &dyn Array) -> Result<(ArrayRef, Vec<u32>)> {
@@ -42,7 +42,6 @@ pub(super) fn median<const N: usize>(
 ) -> Result<ArrayRef> {
     match values.data_type() {
         DataType::Float32 => select::<Float32Type, N>(values, 0.5, frames, |a, b, _| (a + b) / 2.0),
-        DataType::Float64 => select::<Float64Type, N>(values, 0.5, frames, |a, b, _| (a + b) / 2.0),
         DataType::Decimal128(..) => {
             select::<Decimal128Type, N>(values, 0.5, frames, |a, b, _| i128::midpoint(a, b))
         }
@@ -56,8 +55,7 @@ pub(super) fn quantile<const N: usize>(
     frames: impl Iterator<Item = Frame<N>>,
 ) -> Result<ArrayRef> {
     if *values.data_type() == DataType::Float64 {
-        let between = |a: f64, b: f64, weight: f64| if a == b { a } else { a + (b - a) * weight };
-        return select::<Float64Type, N>(values, fraction, frames, between);
+        return select::<Float64Type, N>(values, fraction, frames, double_between);
     }
     let (sorted, ranks) = rank(values.as_ref())?;
     let (mut lows, mut highs) = (UInt32Builder::new(), UInt32Builder::new());
