@@ -28,6 +28,7 @@ use datafusion::optimizer::AnalyzerRule;
 
 use super::time_zones::is_utc;
 use crate::common::traverse::TraverseSubqueries;
+use crate::functions::cast::table::decoded;
 use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::datetime::nanos_per;
 use crate::functions::operators::NANOS_PER_DAY;
@@ -53,17 +54,17 @@ impl AnalyzerRule for RangeFrames {
 /// DataFusion rejects RANGE for some key types, even in the default frame. Times and intervals become
 /// numbers. For the others, which have no offsets, GROUPS is the same frame.
 fn avoid_rejected_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    use DataType::{Binary, BinaryView, Duration, FixedSizeBinary, Interval, LargeBinary, Time64};
+    use DataType::{Duration, Interval, Time32, Time64};
     let LogicalPlan::Window(window) = &plan else { return Ok(Transformed::no(plan)) };
     let schema = window.input.schema().clone();
-    let is_rejected = |key: DataType| {
-        key.is_nested() || matches!(key, Binary | LargeBinary | BinaryView | FixedSizeBinary(_))
-    };
+    let type_of = |key: &Expr| key.get_type(&schema).map(|own| decoded(&own).clone());
+    let is_rejected =
+        |key: DataType| key.is_nested() || key.is_binary() || matches!(key, Time32(_));
     with_expressions(plan, |mut expr| {
         let mut is_changed = false;
         if let Expr::WindowFunction(call) = &mut expr {
             for key in call.params.order_by.iter_mut().map(|key| &mut key.expr) {
-                *key = match key.get_type(&schema) {
+                *key = match type_of(key) {
                     Ok(Duration(_) | Time64(_)) => cast(std::mem::take(key), DataType::Int64),
                     Ok(Interval(_)) => KeyFunction::Equality.call(vec![std::mem::take(key)]),
                     _ => continue,
@@ -75,7 +76,7 @@ fn avoid_rejected_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
             && call.params.window_frame.units == WindowFrameUnits::Range
             && offsets_of(call).next().is_none()
             && let Some(key) = call.params.order_by.first()
-            && key.expr.get_type(&schema).is_ok_and(is_rejected)
+            && type_of(&key.expr).is_ok_and(is_rejected)
         {
             call.params.window_frame.units = WindowFrameUnits::Groups;
             is_changed = true;
