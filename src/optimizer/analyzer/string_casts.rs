@@ -53,6 +53,8 @@ fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transforme
 fn needs_parsing(source: &DataType, target: &DataType) -> bool {
     use DataType::{FixedSizeList, LargeList, List};
     match (source, target) {
+        // Arrow takes the wrong elements from a slice of lists.
+        (List(_) | LargeList(_), FixedSizeList(..)) => true,
         (
             List(source) | LargeList(source) | FixedSizeList(source, _),
             List(target) | LargeList(target) | FixedSizeList(target, _),

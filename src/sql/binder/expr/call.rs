@@ -14,6 +14,7 @@ use super::access::round_slice_bound;
 use super::arguments::check_assigned;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
+use crate::functions::cast::implicit;
 use crate::functions::datetime::CHECKED_FORMAT;
 use crate::functions::list::push_front;
 use crate::functions::{adapt_arguments, annotation};
@@ -189,7 +190,10 @@ impl Binder<'_> {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
                 let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|own| own.is_list());
                 match name == "map" && args.len() == 2 && args.iter().all(is_list) {
-                    true => self.call_builtin("map", args)?,
+                    true => {
+                        let lists = args.into_iter().map(|arg| as_plain_list(arg, scope));
+                        self.call_builtin("map", lists.collect::<Result<_>>()?)?
+                    }
                     false => self.build_map(args, scope)?,
                 }
             }
@@ -428,4 +432,14 @@ fn invalid_argument(call: &ast::Function, argument: &ast::FunctionArg) -> Interr
         .with_code(ErrorCode::UndefinedFunction)
         .hint(format!(".functions {name} shows the accepted arguments"))
         .into()
+}
+
+/// DataFusion's `map` needs keys and values in the same layout.
+fn as_plain_list(list: Expr, scope: &Scope<'_>) -> Result<Expr> {
+    Ok(match scope.type_of(&list)? {
+        DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
+            implicit::cast(list, DataType::List(item))
+        }
+        _ => list,
+    })
 }
