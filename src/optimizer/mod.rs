@@ -123,6 +123,9 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
         };
         *rule = Arc::new(rule::GuardedRule { rule: Arc::clone(rule), rewrite });
     }
+    if let Some(leaf) = rules.iter().position(|rule| rule.name() == "push_down_leaf_projections") {
+        rules.insert(leaf + 1, Arc::new(workarounds::stale_schemas::StaleSchemas));
+    }
     if purpose != PlanTarget::Plain {
         // DataFusion's rule handles the aggregates that ours leaves.
         let single = "single_distinct_aggregation_to_group_by";

@@ -30,6 +30,7 @@ pub(crate) mod shifted_sum_names;
 pub(crate) mod sort_properties;
 pub(crate) mod sort_pushdown;
 pub(crate) mod spanning_join_keys;
+pub(crate) mod stale_schemas;
 pub(crate) mod unmet_distribution;
 pub(crate) mod unwrap_lossy_cast;
 pub(crate) mod volatile_predicates;

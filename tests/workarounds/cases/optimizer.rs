@@ -302,6 +302,31 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "stale_schemas",
+        files: &["src/optimizer/workarounds/stale_schemas.rs"],
+        defect: "In a plan with a subquery, moving a field access below a join leaves stale schemas.",
+        setup: &[
+            "CREATE TABLE a AS SELECT 1 AS i, 2 AS p, 9 AS q",
+            "CREATE TABLE b AS SELECT 1 AS i, named_struct('x', 5) AS s, 3 AS d",
+            "CREATE TABLE c AS SELECT 7 AS o",
+        ],
+        sql: "SELECT a.p FROM a JOIN b ON a.i = b.i LEFT ANTI JOIN c ON b.s['x'] = c.o \
+              WHERE b.d >= (SELECT max(d) FROM b)",
+        plain: Gives(Error(&["No field named"])),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
+        name: "sliced_list_to_fixed_size",
+        dependency: "arrow",
+        files: &["src/optimizer/analyzer/string_casts.rs"],
+        defect: "A cast from a slice of lists to lists of a fixed size takes the wrong elements.",
+        sql: "SELECT l::BIGINT[1] FROM (SELECT * FROM (VALUES ([1]), ([2])) t(l) OFFSET 1)",
+        plain: Gives(Rows("[1]")),
+        right: Rows("[2]"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "lead_ignore_nulls_unordered",
         files: &["src/functions/window/shift.rs"],
         defect: "The streaming evaluator of `lead` with IGNORE NULLS loses the rows after a \
