@@ -9,7 +9,7 @@ EXCLUDED = {
     "reads files or runs a query": """
         read_.* parquet_.* sniff.* check files glob partitions rejects query query_table summary file_row_index input_file_name
     """,
-    "has another algorithm, as documented": "hash approx_(distinct|quantile|top_k)",
+    "has another algorithm, as documented": "hash approx_(distinct|quantile|top_k) list_approx_count_distinct",
     "is not in DuckDB, and has no short equivalent there": """
         approx_(median|percentile_.*) array_(any_match|dims|first|ndims|normalize) arrow_.* distribution from_unixtime get_field
         initcap json_(from_scalar|get|get_array|union_to_text) named_struct regexp_(instr|match) seeded_random sha(224|384|512)
@@ -39,10 +39,12 @@ DIFFERENCES = [
     ("list_mode", "list_mode($1) IS DISTINCT FROM list_mode(list_sort($1))"),
     ("min|max|greatest|least|median|quantile_disc|histogram|entropy|set operation", "has_equal_interval($*)"),
     ("age", "is_skipped_time($*)"),
-    ("avg|median|mad|quantile_cont|list_(avg|median|mad)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
+    ("median|mad|quantile_cont|list_(median|mad)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
     ("signbit", "isnan($1)"),
+    ("add|subtract", "has_type($1, 'INTERVAL') AND has_equal_interval($0)"),
     # The rounding errors are large.
     ("avg", "has_type($1, 'TIMESTAMP_MS')"),
+    ("mad", "has_type($1, 'TIME') AND shows($1, '\\.\\d{6}')"),
     (STATISTICS, "abs(number($*)) > 1e6"),
 
     # docs/duckdb-differences.md lists these.
@@ -72,6 +74,7 @@ DIFFERENCES = [
     ("array_to_string|list_string_agg|list_aggregate", "has_type($1, 'DOUBLE|\\]\\[')"),
     ("list_aggregate", "has_type($1, 'STRUCT|MAP') AND shows($2, 'string_agg')"),
     ("any_value", "$1 IS NULL"),
+    ("bitwise", "$1 < 0 AND $2 >= 8 AND typeof($1) <> typeof($2)"),
     ("count_if", "$0 IS NULL"),
     ("array_(remove|replace).*", "has_type($1, 'DATE|STRUCT') AND typeof([$2]) <> typeof($1)"),
     ("cosine_distance", "isnan($0)"),
@@ -92,6 +95,10 @@ DIFFERENCES = [
     ("format|printf", "has_type($*, 'BOOLEAN')"),
     ("array_(add|subtract)", "len($1) <> len($2)"),
     ("sign", "isnan($1)"),
+    ("array_slice|subscript", "$4 = 0"),
+    ("make_timestamptz", "$3 IS NOT NULL AND TRY(make_date($1, $2, $3)) IS NULL"),
+    # DuckDB reports these errors too, unless an argument is a constant NULL.
+    ("yearweek|isoyear|week|date_?(diff|sub)", "has_type($*, '^(INTERVAL|TIME)$') AND $0 IS NULL"),
     ("round(_even)?", "has_type($1, 'INT') AND abs(number($1)) > 100 AND $2 < 0"),
     ("arg_?m(in|ax).*", "has_type($*, 'ENUM')"),
     ("regexp_extract_all", "$3 > length($2) - length(replace($2, '(', '')) - shows($2, '\\(\\?')::INT"),
@@ -99,6 +106,7 @@ DIFFERENCES = [
     # DuckDB is wrong.
     ("in subquery", "has_type($1, 'TIME ZONE') <> has_type($2, 'TIME ZONE')"),
     ("json_merge_patch", "json_type($*) <> 'OBJECT'"),
+    ("avg|list_avg", "has_type($1, 'INTERVAL')"),
     ("epoch_ms", "shows($1, '\\.\\d{4}')"),
     ("struct_(contains|position)", "has_type($3, 'STRUCT') AND typeof($*) <> typeof($3)"),
     ("reservoir_quantile", "isnan($1)"),
