@@ -18,8 +18,10 @@ use super::session_runtime::SessionRuntime;
 use super::statements::copy::Target;
 use crate::common::error::{Error, Result};
 use crate::common::notes::Notes;
+use crate::common::scan_budget::ScanBudget;
 use crate::dataset::file_selection::FileSelection;
 use crate::exec::progress::RemoteProgress;
+use crate::explain::stages;
 use crate::formats::parquet::InFlight;
 use crate::functions::bounds::Bounds;
 
@@ -29,6 +31,7 @@ pub(super) struct Executor {
     pub(super) runtime: Arc<SessionRuntime>,
     pub(super) cancellation: Cancellation,
     pub(super) bounds: Bounds,
+    pub(super) scan_budget: Arc<ScanBudget>,
     pub(super) timer: PlanningTimer,
     pub(super) started: std::time::Instant,
     /// Where plans run.
@@ -48,6 +51,7 @@ impl Executor {
             runtime: Arc::clone(runtime),
             cancellation: Cancellation::default(),
             bounds: runtime.bounds(),
+            scan_budget: Arc::default(),
             timer: PlanningTimer::new(None, Handle::default()),
             started: std::time::Instant::now(),
             remote: Remote::default(),
@@ -60,7 +64,7 @@ impl Executor {
 
     /// What the plans of the statement are executed with.
     pub(super) fn task_context(&self) -> Arc<TaskContext> {
-        self.runtime.task_context_within(self.bounds.clone())
+        self.runtime.task_context_within(self.bounds.clone(), Arc::clone(&self.scan_budget))
     }
 
     /// The point of no return for a change of the session. Fails if the statement was canceled.
@@ -107,13 +111,26 @@ impl Executor {
         Ok(AnswerStream::finished(written.schema(), kind, vec![written], self))
     }
 
+    /// Starts the scan budget of a plan, and charges it with the scans of datasets.
+    pub(super) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
+        let max_bytes = self.runtime.settings().max_scan_bytes;
+        self.scan_budget.start(max_bytes);
+        if max_bytes.is_none() {
+            return Ok(());
+        }
+        let graph = stages::split(plan, false);
+        let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
+        let len_bytes = scans().map(|scan| scan.len_bytes).sum();
+        self.scan_budget.charge(len_bytes, scans().map(|scan| scan.file_count).sum())
+    }
+
     /// Checks the scan limit of a plan, attaches progress reporting, and sends it to the cluster if
     /// there is one.
     async fn prepare_to_run(
         &self,
         physical: Arc<dyn ExecutionPlan>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
-        self.runtime.check_scan(&physical)?;
+        self.check_scan(&physical)?;
         let progress = RemoteProgress::default();
         self.cancellation.handle.watch(Some(Running {
             plan: Arc::clone(&physical),

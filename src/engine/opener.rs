@@ -14,6 +14,7 @@ use super::planner::open::reads_stdin;
 use super::read_set::ReadSet;
 use crate::common::error::{Error, Place, Result, TypeMismatch};
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use crate::common::scan_budget::ScanBudget;
 #[cfg(feature = "delta")]
 use crate::dataset::delta::{self, DeltaTable};
 use crate::dataset::file_selection::ScanHints;
@@ -221,6 +222,13 @@ impl DatasetOpener {
         if let Some(reads) = read_set {
             reads.add_files(dataset.files.iter().map(|file| &file.source));
             reads.add_dataset(&source.locations, &dataset);
+        }
+        if matches!(source.purpose, Purpose::Check | Purpose::Rejects) {
+            // These read all rows now, before the statement has a plan.
+            let budget = ScanBudget::default();
+            budget.start(executor.runtime.settings().max_scan_bytes);
+            let len_bytes = dataset.files.iter().map(|file| file.source.identity.len).sum();
+            budget.charge(len_bytes, dataset.files.len())?;
         }
         Ok(dataset_table(source.purpose, dataset, thread_count)?)
     }

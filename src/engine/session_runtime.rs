@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
 
@@ -15,11 +14,11 @@ use super::remote::Remote;
 use super::session_options::SessionOptions;
 use super::settings::Settings;
 use super::watchdog::held_max_bytes;
-use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::units::{format_bytes, format_counted};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::scan_budget::ScanBudget;
+use crate::common::units::format_bytes;
 use crate::dataset::listing::StorageContext;
 use crate::exec::spill::Frugal;
-use crate::explain::stages;
 use crate::functions::bounds::Bounds;
 
 pub(super) struct SessionRuntime {
@@ -127,13 +126,18 @@ impl SessionRuntime {
 
     /// What plans are executed with.
     pub(super) fn task_context(&self) -> Arc<TaskContext> {
-        self.task_context_within(self.bounds())
+        self.task_context_within(self.bounds(), Arc::default())
     }
 
-    pub(super) fn task_context_within(&self, bounds: Bounds) -> Arc<TaskContext> {
+    pub(super) fn task_context_within(
+        &self,
+        bounds: Bounds,
+        scan_budget: Arc<ScanBudget>,
+    ) -> Arc<TaskContext> {
         let context = &self.context;
         let (mut task, mut config) = (TaskContext::from(context), context.copied_config());
         config.options_mut().extensions.insert(bounds);
+        config.set_extension(scan_budget);
         if self.settings().frugal {
             config.set_extension(Arc::new(Frugal));
         }
@@ -179,24 +183,6 @@ impl SessionRuntime {
     pub(super) fn settings(&self) -> Settings {
         let config = self.context.copied_config();
         config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
-    }
-
-    /// Rejects a plan that would scan more bytes than allowed.
-    pub(super) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
-        let Some(max) = self.settings().max_scan_bytes else { return Ok(()) };
-        let graph = stages::split(plan, false);
-        let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
-        let len_bytes: u64 = scans().map(|scan| scan.len_bytes).sum();
-        if len_bytes <= max {
-            return Ok(());
-        }
-        let file_count: usize = scans().map(|scan| scan.file_count).sum();
-        let (len, max) = (format_bytes(len_bytes), format_bytes(max));
-        let files = format_counted(file_count as u64, "file");
-        let message =
-            format!("the statement would read {len} in {files}, which exceeds the limit of {max}");
-        Err(Error::new(ErrorKind::Limit, message)
-            .hint("filter on a partition key, or raise the limit with --max-scan-bytes 10GB"))
     }
 
     /// The value of `current_user`. A restricted session serves a client whose name only the server

@@ -23,6 +23,7 @@ use super::json_objects::{Framing, read_values};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place};
 use crate::common::forward_scan::forward_scan;
 use crate::common::notes::{NoteKind, Notes};
+use crate::common::scan_budget::ScanBudget;
 use crate::common::units::format_counted;
 use crate::dataset::provider::FILENAME;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
@@ -117,10 +118,16 @@ impl PartitionStream for ContentScan {
         &self.schema
     }
 
-    fn execute(&self, _context: Arc<TaskContext>) -> SendableRecordBatchStream {
+    fn execute(&self, context: Arc<TaskContext>) -> SendableRecordBatchStream {
         let mut builder = RecordBatchReceiverStreamBuilder::new(Arc::clone(&self.schema), 1);
         let (scan, sender) = (self.clone(), builder.tx());
         builder.spawn_blocking(move || {
+            if let Some(budget) = context.session_config().get_extension::<ScanBudget>()
+                && scan.opens_files()
+            {
+                let files = &scan.table.files;
+                budget.charge(files.iter().map(|file| file.identity.len).sum(), files.len())?;
+            }
             let send = |batch: Result<RecordBatch>| {
                 let is_ok = batch.is_ok();
                 sender.blocking_send(batch).is_ok() && is_ok
@@ -139,6 +146,11 @@ impl PartitionStream for ContentScan {
 type Sink<'a> = &'a dyn Fn(Result<RecordBatch>) -> bool;
 
 impl ContentScan {
+    fn opens_files(&self) -> bool {
+        matches!(self.table.content, Content::Json(_))
+            || self.schema.field_with_name(CONTENT).is_ok()
+    }
+
     fn batch(
         &self,
         row_count: usize,

@@ -74,7 +74,7 @@ async fn render_plan(
     let mut remote_stages = executor.remote.stages(&physical, options.options())?;
     let mut run = None;
     if analyze {
-        executor.runtime.check_scan(&physical)?;
+        executor.check_scan(&physical)?;
         let progress = RemoteProgress::default();
         physical = executor.remote.submit(physical, &executor.notes, &progress).await?;
         let context = executor.task_context();
