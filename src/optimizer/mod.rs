@@ -21,7 +21,9 @@ use std::sync::Arc;
 use datafusion::common::Result;
 #[cfg(feature = "cluster")]
 use datafusion::common::config::ConfigOptions;
-use datafusion::optimizer::{Analyzer, AnalyzerRule, Optimizer, OptimizerRule};
+use datafusion::optimizer::analyzer::resolve_grouping_function::ResolveGroupingFunction;
+use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
+use datafusion::optimizer::{AnalyzerRule, Optimizer, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 #[cfg(feature = "cluster")]
@@ -64,29 +66,30 @@ use tree::replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 pub(crate) use tree::{any_expr, any_node, compares, schema_within};
 
-/// The analyzer rules: DataFusion's, with ours before and after its type coercion.
+/// The analyzer rules in their order. `ResolveGroupingFunction` and `TypeCoercion` are DataFusion's.
 pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
-    let mut rules = Analyzer::new().rules;
-    rules.insert(0, Arc::new(volatile_calls::VolatileCalls));
-    let position = rules.iter().position(|rule| rule.name() == "type_coercion").unwrap_or(0);
-    rules.insert(position, Arc::new(workarounds::grouping_set_names::GroupingSetNames));
-    rules.insert(position + 1, Arc::new(range_frames::RangeFrames));
-    rules.insert(position, Arc::new(string_casts::EXPLICIT_RULE));
-    rules.insert(position, Arc::new(regex_match_all::RULE));
-    rules.push(Arc::new(workarounds::map_key_type::RULE));
-    rules.push(Arc::new(decorrelate::Decorrelate));
-    rules.push(Arc::new(string_casts::RULE));
-    rules.push(Arc::new(interval_extract::RULE));
-    rules.push(Arc::new(clamp_timestamps::RULE));
-    rules.push(Arc::new(time_zones::RULE));
-    rules.push(Arc::new(join_literal_order::JoinLiteralOrder));
-    rules.push(Arc::new(checked_arithmetic::RULE));
-    rules.push(Arc::new(checked_casts::RULE));
-    rules.push(Arc::new(comparison_keys::ComparisonKeys));
-    rules.push(Arc::new(workarounds::null_struct_fields::RULE));
-    rules.push(Arc::new(unwrap_lossy_cast::RULE));
-    rules.push(Arc::new(analyzer::bounded_calls::BoundedCalls));
-    rules
+    vec![
+        Arc::new(volatile_calls::VolatileCalls),
+        Arc::new(ResolveGroupingFunction::new()),
+        Arc::new(regex_match_all::RULE),
+        Arc::new(string_casts::EXPLICIT_RULE),
+        Arc::new(workarounds::grouping_set_names::GroupingSetNames),
+        Arc::new(range_frames::RangeFrames),
+        Arc::new(TypeCoercion::new()),
+        Arc::new(workarounds::map_key_type::RULE),
+        Arc::new(decorrelate::Decorrelate),
+        Arc::new(string_casts::RULE),
+        Arc::new(interval_extract::RULE),
+        Arc::new(clamp_timestamps::RULE),
+        Arc::new(time_zones::RULE),
+        Arc::new(join_literal_order::JoinLiteralOrder),
+        Arc::new(checked_arithmetic::RULE),
+        Arc::new(checked_casts::RULE),
+        Arc::new(comparison_keys::ComparisonKeys),
+        Arc::new(workarounds::null_struct_fields::RULE),
+        Arc::new(unwrap_lossy_cast::RULE),
+        Arc::new(analyzer::bounded_calls::BoundedCalls),
+    ]
 }
 
 /// Where a plan will run, which decides the rules that apply.
@@ -231,6 +234,15 @@ pub(crate) fn apply_executor_rules(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A new version of DataFusion may add a rule, which then needs a place in the list.
+    #[test]
+    fn the_analyzers_include_those_of_datafusion() {
+        let ours = super::analyzers();
+        for rule in datafusion::optimizer::Analyzer::new().rules {
+            assert!(ours.iter().any(|own| own.name() == rule.name()), "{}", rule.name());
+        }
+    }
 
     #[test]
     fn every_rule_is_in_the_table_of_its_directory() {
