@@ -19,15 +19,33 @@ const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
 /// The rule for casts that round, unescape or match fields. It also removes the mark of implicit
 /// casts, which do not round: in the comparison `s > 2`, the string `2.4` must not become 2.
-pub(crate) const EXPLICIT_RULE: ExprRule =
-    ExprRule { name: "string_casts_explicit", is_wanted: is_cast, change: rewrite_explicit_cast };
+pub(crate) const EXPLICIT_RULE: ExprRule = ExprRule {
+    name: "string_casts_explicit",
+    is_wanted: is_any_cast,
+    change: rewrite_explicit_cast,
+};
 
 /// The rule for the other casts. It runs after type coercion, so that the casts of arguments and of
 /// `||` are present.
 pub(crate) const RULE: ExprRule =
     ExprRule { name: "string_casts", is_wanted: is_cast, change: rewrite_cast };
 
+fn is_any_cast(expr: &Expr) -> bool {
+    is_cast(expr)
+        || matches!(expr, Expr::ScalarFunction(call) if matches!(call.name(), "arrow_cast" | "arrow_try_cast"))
+}
+
 fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    // `arrow_cast` keeps Arrow's rules, except in the one cast that Arrow gets wrong.
+    if let Expr::ScalarFunction(call) = &expr {
+        return match (call.args[0].get_type(schema)?, expr.get_type(schema)?) {
+            (DataType::List(_) | DataType::LargeList(_), target @ DataType::FixedSizeList(..)) => {
+                let is_try = call.name() == "arrow_try_cast";
+                from_string::call(call.args[0].clone(), &target, is_try).map(Transformed::yes)
+            }
+            _ => Ok(Transformed::no(expr)),
+        };
+    }
     let is_implicit = implicit::is_cast(&expr);
     let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
     let source = inner.get_type(schema).ok().filter(|source| needs_parsing(source, target));
