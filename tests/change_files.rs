@@ -49,11 +49,12 @@ impl Lake {
 }
 
 #[test]
-fn a_qualifier_of_an_assigned_column_must_be_the_target() {
+fn a_qualifier_of_an_assigned_column_is_the_target_or_a_struct() {
     for format in FORMATS {
         let lake = Lake::new("n, {'n': 5} AS s", &format!("FORMAT {format}"));
         lake.check("UPDATE '$/t' SET t.n = n + 1", "4");
-        lake.check_refused("UPDATE '$/t' SET s.n = 9", "struct field `s.n`");
+        lake.check("UPDATE '$/t' SET s.n = 9", "4");
+        lake.check("SELECT min(n), min(s.n) FROM '$/t'", "1 9");
         lake.check_refused("UPDATE '$/t' SET other.n = 9", "is not a column");
         lake.check("UPDATE '$/t' AS u SET t.n = n + 1, u.s = struct_update(u.s, n := 6)", "4");
         lake.check("SELECT min(n), min(s.n) FROM '$/t'", "2 6");

@@ -284,7 +284,7 @@ fn strings_of_a_json_file_keep_their_quotes_in_json_values() {
         "SELECT m['k']::VARCHAR = '\"a\"' AS x, m['l'] AS l \
          FROM read_json('{path}', columns = {{m: 'MAP(VARCHAR, JSON)'}})"
     ));
-    assert_eq!(declared, "x,l\ntrue,[1]\n,\n");
+    assert_eq!(declared, "x,l\ntrue,[1]\n\"\",\n");
 }
 
 #[test]

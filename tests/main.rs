@@ -116,6 +116,7 @@ mod session_options;
 /// The shell, in a pseudo-terminal.
 #[cfg(unix)]
 mod shell;
+mod shorthands;
 /// The sqllogictest files, under several settings.
 mod slt;
 mod sorts;

@@ -587,7 +587,8 @@ fn short_statements_without_measure_are_errors() {
     let twice = |n| format!(", t{} AS (FROM t{n} UNION ALL FROM t{n})", n + 1);
     let twice: String = (0..80).map(twice).collect();
     for (sql, said) in [
-        (nested("CAST(", "1 +", " AS INT)", 60), "has a syntax error"),
+        (nested("CAST(", "1 +", " AS INT)", 60), "expected AS"),
+        (nested("POSITION(", "1 +", ")", 60), "has a syntax error"),
         (nested("CAST(", "1", " AS INT)", 1000), "too deep"),
         (nested("INTERVAL ", "1", "", 50_000), "a chain"),
         (nested("", "1", " ISNULL", 50_000), "a chain"),

@@ -18,7 +18,7 @@ use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{
     self, is_same_name, name_parts, normalize, table_reference, view_key,
 };
-use crate::sql::parser::token_rewrite::TABLE_OR_LOCATION;
+use crate::sql::parser::markers::TABLE_OR_LOCATION;
 use crate::sql::statement::copy::from_create_table;
 pub(super) use crate::sql::statement::table_names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::sql::statement::table_names::{

@@ -15,10 +15,11 @@ use datafusion::logical_expr::{
 };
 use datafusion::sql::parser::{CopyToSource, Statement};
 use datafusion::sql::sqlparser::ast::{
-    AlterTableOperation, ColumnDef, ColumnOption, Cte, DataType as SqlType, DuplicateTreatment,
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, GroupByExpr, Join,
-    JoinConstraint, JoinOperator, ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr,
-    Statement as SqlStatement, TableAlias, TableFactor, Value, Visitor, WildcardAdditionalOptions,
+    AlterTableOperation, ArgMode, ColumnDef, ColumnOption, CreateFunction, Cte,
+    DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArguments, GroupByExpr, Join, JoinConstraint, JoinOperator, ObjectName,
+    OperateFunctionArg, OrderByKind, Query, Select, SetExpr, Statement as SqlStatement, TableAlias,
+    TableFactor, Value, Visitor,
 };
 
 use super::binder::CUBE_KEYS_MAX;
@@ -47,14 +48,6 @@ pub(crate) fn check(statement: &Statement) -> Result<()> {
 }
 
 fn check_sql(statement: &SqlStatement) -> Result<()> {
-    if let SqlStatement::Insert(insert) = statement
-        && insert.overwrite
-    {
-        return Err(unsupported(
-            "INSERT OVERWRITE",
-            "recreate the table with CREATE OR REPLACE TABLE",
-        ));
-    }
     if matches!(
         statement,
         SqlStatement::StartTransaction { .. }
@@ -91,6 +84,7 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
     }
     match statement {
         SqlStatement::CreateTable(table) => table.columns.iter().try_for_each(check_column)?,
+        SqlStatement::CreateFunction(function) => check_function(function)?,
         SqlStatement::AlterTable(alter) => {
             for operation in &alter.operations {
                 if let AlterTableOperation::AddColumn { column_def, .. } = operation {
@@ -103,17 +97,89 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
     result(walk(statement, &mut UnsupportedClauses))
 }
 
-fn check_column(column: &ColumnDef) -> Result<()> {
-    use ColumnOption::{Collation, DialectSpecific, Generated, Identity};
-    if column.options.iter().any(|it| {
-        matches!(it.option, Generated { .. } | Collation(_) | DialectSpecific(_) | Identity(_))
-    }) {
-        let hint = "to compute a column: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; \
-                    to number rows: CREATE SEQUENCE ids, and DEFAULT nextval('ids'); \
-                    to compare strings case-insensitively: lower(a) = 'x'";
-        return Err(unsupported("a generated column, AUTO_INCREMENT or COLLATE", hint));
+/// Refuses the clauses of a function that would have no effect.
+fn check_function(function: &CreateFunction) -> Result<()> {
+    let CreateFunction {
+        or_alter,
+        if_not_exists,
+        args,
+        set_params,
+        using,
+        remote_connection,
+        // The macro that the function becomes has these.
+        or_replace: _,
+        temporary: _,
+        name: _,
+        return_type: _,
+        function_body: _,
+        called_on_null: _,
+        // These cannot affect a result: the body is SQL, and is expanded where it is called.
+        behavior: _,
+        determinism_specifier: _,
+        language: _,
+        options: _,
+        parallel: _,
+        security: _,
+    } = function;
+    let is_output =
+        |arg: &OperateFunctionArg| arg.mode.as_ref().is_some_and(|it| *it != ArgMode::In);
+    let clauses = [
+        (*or_alter || *if_not_exists, "OR ALTER or IF NOT EXISTS"),
+        (args.iter().flatten().any(is_output), "an OUT, INOUT or VARIADIC parameter"),
+        (!set_params.is_empty(), "SET"),
+        (using.is_some() || remote_connection.is_some(), "external code"),
+    ];
+    match clauses.into_iter().find(|(is_given, _)| *is_given) {
+        Some((_, clause)) => Err(unsupported(
+            &format!("CREATE FUNCTION with {clause}"),
+            "use CREATE OR REPLACE FUNCTION f(x INTEGER) RETURNS INTEGER RETURN x + 1",
+        )),
+        None => Ok(()),
     }
-    Ok(())
+}
+
+/// Refuses the options of a column that would have no effect.
+fn check_column(column: &ColumnDef) -> Result<()> {
+    let refusal = |option: &ColumnOption| match option {
+        ColumnOption::Generated { .. }
+        | ColumnOption::Collation(_)
+        | ColumnOption::DialectSpecific(_)
+        | ColumnOption::Identity(_)
+        | ColumnOption::Materialized(_)
+        | ColumnOption::Alias(_) => Some(unsupported(
+            "a generated column, AUTO_INCREMENT or COLLATE",
+            "to compute a column: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; \
+             to number rows: CREATE SEQUENCE ids, and DEFAULT nextval('ids'); \
+             to compare strings case-insensitively: lower(a) = 'x'",
+        )),
+        ColumnOption::OnUpdate(_) => {
+            Some(unsupported("ON UPDATE for a column", "assign the column in each UPDATE"))
+        }
+        ColumnOption::OnConflict(_) => Some(unsupported(
+            "ON CONFLICT for a column",
+            "put it in the statement: INSERT OR REPLACE, or INSERT OR IGNORE",
+        )),
+        ColumnOption::Ephemeral(_)
+        | ColumnOption::Invisible
+        | ColumnOption::Policy(_)
+        | ColumnOption::Srid(_) => {
+            Some(unsupported(&format!("the column option {option}"), "remove it"))
+        }
+        // Enforced, or reported by a note when the table is created.
+        ColumnOption::Check(_)
+        | ColumnOption::Default(_)
+        | ColumnOption::ForeignKey(_)
+        | ColumnOption::NotNull
+        | ColumnOption::Null
+        | ColumnOption::PrimaryKey(_)
+        | ColumnOption::Unique(_) => None,
+        // They cannot affect a result.
+        ColumnOption::CharacterSet(_)
+        | ColumnOption::Comment(_)
+        | ColumnOption::Options(_)
+        | ColumnOption::Tags(_) => None,
+    };
+    column.options.iter().find_map(|it| refusal(&it.option)).map_or(Ok(()), Err)
 }
 
 /// Checks a plan for what DataFusion would take for something else.
@@ -277,16 +343,12 @@ impl Visitor for UnsupportedClauses {
     type Break = Error;
 
     fn pre_visit_query(&mut self, query: &Query) -> Verdict {
-        reject_if(!query.locks.is_empty(), "FOR UPDATE", "remove it: files are never locked")?;
         let with = query.with.iter().filter(|with| with.recursive);
         reject_if(
             with.flat_map(|with| &with.cte_tables).any(is_limited_within_itself),
             "LIMIT inside a recursive CTE",
             "move it to the query that reads the CTE: SELECT * FROM r LIMIT 5",
         )?;
-        reject_if(query.for_clause.is_some(), "FOR XML / FOR JSON", "use --format json")?;
-        reject_if(query.settings.is_some(), "SETTINGS", "use SET name = value")?;
-        reject_if(query.format_clause.is_some(), "FORMAT", "use --format")?;
         if let Some(order_by) = &query.order_by {
             reject_if(order_by.interpolate.is_some(), "INTERPOLATE", "remove it")?;
             if let OrderByKind::Expressions(exprs) = &order_by.kind {
@@ -315,59 +377,20 @@ impl Visitor for UnsupportedClauses {
             "JOIN without ON or USING",
             "add a condition: JOIN u ON t.id = u.id; for all pairs, use CROSS JOIN",
         )?;
-        reject_if(select.top.is_some(), "TOP", "use LIMIT")?;
-        reject_if(select.select_modifiers.is_some(), "this SELECT modifier", "remove it")?;
-        reject_if(
-            select.exclude.is_some(),
-            "EXCLUDE in this position",
-            "use SELECT * EXCLUDE (column)",
-        )?;
-        reject_if(select.prewhere.is_some(), "PREWHERE", "use WHERE")?;
-        reject_if(!select.connect_by.is_empty(), "CONNECT BY", "use WITH RECURSIVE")?;
-        reject_if(
-            select.value_table_mode.is_some(),
-            "SELECT AS STRUCT / VALUE",
-            "use struct(...)",
-        )?;
-        reject_if(!select.lateral_views.is_empty(), "LATERAL VIEW", "use unnest(...)")?;
-        reject_if(!select.distribute_by.is_empty(), "DISTRIBUTE BY", "remove it")?;
         let (GroupByExpr::Expressions(_, modifiers) | GroupByExpr::All(modifiers)) =
             &select.group_by;
         reject_if(
             !modifiers.is_empty(),
-            "WITH ROLLUP / CUBE / TOTALS",
-            "use GROUP BY ROLLUP(a, b)",
+            "GROUPING SETS after the keys of GROUP BY",
+            "use GROUP BY GROUPING SETS ((a), (b))",
         )?;
-        for item in &select.projection {
-            if let SelectItem::Wildcard(options) | SelectItem::QualifiedWildcard(_, options) = item
-            {
-                check_wildcard(options)?;
-            }
-        }
         ControlFlow::Continue(())
     }
 
     fn pre_visit_table_factor(&mut self, table: &TableFactor) -> Verdict {
         match table {
-            TableFactor::Table {
-                alias,
-                with_hints,
-                version,
-                partitions,
-                json_path,
-                index_hints,
-                ..
-            } => {
-                reject_if(version.is_some(), "a table version", "remove it")?;
-                reject_if(!with_hints.is_empty(), "WITH (hints)", "remove it")?;
-                reject_if(!index_hints.is_empty(), "an index hint", "remove it")?;
-                reject_if(!partitions.is_empty(), "PARTITION (...)", "use WHERE key = value")?;
-                reject_if(json_path.is_some(), "a JSON path after a table", "use get_field")?;
+            TableFactor::Table { alias, .. } | TableFactor::Derived { alias, .. } => {
                 check_alias(alias.as_ref())
-            }
-            TableFactor::Derived { alias, .. } => check_alias(alias.as_ref()),
-            TableFactor::UNNEST { with_offset, .. } => {
-                reject_if(*with_offset, "WITH OFFSET", "use WITH ORDINALITY")
             }
             _ => ControlFlow::Continue(()),
         }
@@ -442,10 +465,6 @@ fn counts_all_once(function: &Function) -> bool {
     let FunctionArguments::List(list) = &function.args else { return false };
     list.duplicate_treatment == Some(DuplicateTreatment::Distinct)
         && matches!(list.args[..], [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)])
-}
-
-fn check_wildcard(options: &WildcardAdditionalOptions) -> Verdict {
-    reject_if(options.opt_alias.is_some(), "an alias for *", "list the columns explicitly")
 }
 
 /// Words that other engines know as joins, and this parser reads as a table's alias.

@@ -23,7 +23,7 @@ use crate::sql::ast::build;
 use crate::sql::ast::inspect::is_subquery;
 use crate::sql::ast::visit::has;
 use crate::sql::binder::has_columns;
-use crate::sql::parser::token_rewrite::as_written;
+use crate::sql::parser::markers::as_written;
 use crate::sql::types::logical::LogicalTypes;
 
 /// The compiled CHECK constraints of a table.

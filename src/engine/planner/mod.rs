@@ -52,6 +52,7 @@ use super::statements::copy::Target;
 use crate::common::error::{Error, Result};
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::ast::build;
+use crate::sql::binder::HiddenColumns;
 use crate::sql::binder::identifiers::written_name;
 
 /// What a statement is planned with.
@@ -231,10 +232,12 @@ impl<'a> Planner<'a> {
         &mut self,
         table: Arc<dyn TableProvider>,
         visible_count: usize,
+        need_qualifier: bool,
     ) -> ObjectName {
         let (schema, name) = (table.schema(), self.add_hidden_table(table));
         let columns = schema.fields().iter().skip(visible_count).map(|field| field.name().clone());
-        self.inputs.virtual_columns.insert(written_name(&name), columns.collect());
+        let hidden = HiddenColumns { virtual_columns: columns.collect(), need_qualifier };
+        self.inputs.virtual_columns.insert(written_name(&name), hidden);
         name
     }
 

@@ -28,7 +28,7 @@ use crate::formats::InputFormat;
 use crate::formats::csv::reject::OnError;
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::tables::{Purpose, Source};
-use crate::sql::binder::{VirtualColumns, identifiers};
+use crate::sql::binder::{HiddenColumns, VirtualColumns, identifiers};
 
 /// The named pipes that an attempt has opened, by location. Opening one again, to bind the statement
 /// with other types, would lose what was read of it.
@@ -78,7 +78,11 @@ impl<'a> Registered<'a> {
     }
 
     pub(super) fn virtual_columns(&self) -> VirtualColumns {
-        self.tables.iter().map(|table| (table.name.clone(), table.hidden.clone())).collect()
+        let hidden = |table: &OpenTable| HiddenColumns {
+            virtual_columns: table.hidden.clone(),
+            need_qualifier: false,
+        };
+        self.tables.iter().map(|table| (table.name.clone(), hidden(table))).collect()
     }
 
     /// The bytes of the files of all tables.

@@ -20,7 +20,7 @@ use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{view_key, written_name};
 use crate::sql::binder::tables::Source;
 use crate::sql::binder::view_location::only_table;
-use crate::sql::parser::token_rewrite::BY_NAME;
+use crate::sql::parser::markers::BY_NAME;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format::check_outside_table;
 

@@ -18,6 +18,7 @@ pub(super) mod regexp_cache;
 pub(crate) mod regexp_catalog;
 mod regexp_extract;
 pub(crate) mod regexp_fast_path;
+pub(crate) mod regexp_options;
 mod reverse;
 mod shift_left;
 pub(crate) mod similar_to;
@@ -56,6 +57,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     all.push(glob::function());
     all.push(re2::function());
     all.push(regexp_extract::function());
+    all.push(regexp_options::function());
     all.push(similar_to::function());
     all.push(substring::function());
     all.extend(byte_size::functions());

@@ -68,9 +68,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              struct_position(s, v) IS NOT NULL END",
             "struct_has(s, v) AS struct_contains(s, v)",
         ]),
-    function("struct_extract(struct, name)", "Returns a field of a struct.",
+    function("struct_extract(struct, field)", "Returns a field of a struct, by name or position.",
         "SELECT struct_extract({'id': 1}, 'id')")
-        .macros(&["struct_extract(x, field) AS get_field(x, field)"]),
+        .macros(&["struct_extract(x, field) AS x[field]"]),
     function("struct_extract_at(struct, n)", "Returns the nth field of a struct, starting at 1.",
         "SELECT struct_extract_at({'id': 1, 'name': 'x'}, 2)")
         .macros(&["struct_extract_at(x, n) AS struct_values(x)[n]"])

@@ -17,13 +17,13 @@ use std::sync::LazyLock;
 use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    Array, BinaryOperator, CaseWhen, CastKind, DataType, DollarQuotedString, Expr, Function,
-    FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, GroupByExpr, Ident,
-    Interval, LambdaFunction, LambdaFunctionParameter, LambdaSyntax, ObjectName,
-    OneOrManyWithParens, OrderByExpr, Query, Select, SelectFlavor, SelectItem, SetExpr,
-    SetOperator, SetQuantifier, Statement, TableAlias, TableAliasColumnDef, TableFactor,
-    TableFunctionArgs, TableWithJoins, TypedString, UnaryOperator, Value, ValueWithSpan, VisitMut,
-    VisitorMut, WildcardAdditionalOptions,
+    Array, BinaryOperator, CaseWhen, CastKind, CreateTableOptions, CreateView, DataType,
+    DollarQuotedString, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
+    FunctionArguments, GroupByExpr, Ident, Insert, Interval, LambdaFunction,
+    LambdaFunctionParameter, LambdaSyntax, ObjectName, OneOrManyWithParens, OrderByExpr, Query,
+    Select, SelectFlavor, SelectItem, SetExpr, SetOperator, SetQuantifier, Statement, TableAlias,
+    TableAliasColumnDef, TableFactor, TableFunctionArgs, TableObject, TableWithJoins, TypedString,
+    UnaryOperator, Value, ValueWithSpan, VisitMut, VisitorMut, WildcardAdditionalOptions,
 };
 use regex::{Captures, Regex};
 
@@ -467,6 +467,61 @@ pub(crate) fn derived(query: Query, alias: Option<TableAlias>) -> TableFactor {
 /// `SELECT * FROM table`
 pub(crate) fn select_all(table: TableFactor) -> Query {
     select_from([wildcard()], table)
+}
+
+/// `INSERT INTO table DEFAULT VALUES`
+pub(crate) fn insert(table: ObjectName) -> Insert {
+    Insert {
+        insert_token: AttachedToken::empty(),
+        optimizer_hints: Vec::new(),
+        or: None,
+        ignore: false,
+        into: true,
+        table: TableObject::TableName(table),
+        table_alias: None,
+        columns: Vec::new(),
+        overwrite: false,
+        source: None,
+        assignments: Vec::new(),
+        partitioned: None,
+        after_columns: Vec::new(),
+        has_table_keyword: false,
+        on: None,
+        returning: None,
+        output: None,
+        replace_into: false,
+        priority: None,
+        insert_alias: None,
+        settings: None,
+        format_clause: None,
+        multi_table_insert_type: None,
+        multi_table_into_clauses: Vec::new(),
+        multi_table_when_clauses: Vec::new(),
+        multi_table_else_clause: None,
+    }
+}
+
+/// `CREATE VIEW name AS query`
+pub(crate) fn view(name: ObjectName, query: Box<Query>) -> CreateView {
+    CreateView {
+        or_alter: false,
+        or_replace: false,
+        materialized: false,
+        secure: false,
+        name,
+        name_before_not_exists: false,
+        columns: Vec::new(),
+        query,
+        options: CreateTableOptions::None,
+        cluster_by: Vec::new(),
+        comment: None,
+        with_no_schema_binding: false,
+        if_not_exists: false,
+        temporary: false,
+        copy_grants: false,
+        to: None,
+        params: None,
+    }
 }
 
 /// A sqlparser statement or query as a DataFusion statement.

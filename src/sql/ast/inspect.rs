@@ -1,8 +1,8 @@
 //! Predicates and accessors for syntax nodes.
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, SelectItem,
-    SetQuantifier,
+    Expr, ExprWithAlias, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
+    SelectItem, SetQuantifier,
 };
 
 use super::build;
@@ -80,4 +80,24 @@ pub(crate) fn as_identifier(expr: &Expr) -> Option<&Ident> {
 pub(crate) fn is_by_name(quantifier: SetQuantifier) -> bool {
     use SetQuantifier::{AllByName, ByName, DistinctByName};
     matches!(quantifier, ByName | AllByName | DistinctByName)
+}
+
+/// The fields of a row such as `(a, b)`. Any other expression is a row of one field.
+pub(crate) fn row_fields(expr: &Expr) -> &[Expr] {
+    match expr {
+        Expr::Tuple(fields) => fields,
+        other => std::slice::from_ref(other),
+    }
+}
+
+/// The name that a listed value of a PIVOT gives to its column.
+pub(crate) fn pivot_value_name(value: &ExprWithAlias) -> String {
+    let name = |field: &Expr| match field {
+        Expr::Identifier(name) => name.value.clone(),
+        other => text_in(other).map_or_else(|| other.to_string(), str::to_string),
+    };
+    match &value.alias {
+        Some(alias) => alias.value.clone(),
+        None => Vec::from_iter(row_fields(&value.expr).iter().map(name)).join("_"),
+    }
 }

@@ -27,7 +27,7 @@ use super::windows::add_window;
 use super::{Binder, Result};
 use crate::common::error::Error;
 use crate::sql::ast::inspect::text_in;
-use crate::sql::parser::token_rewrite::ASOF_INNER;
+use crate::sql::parser::markers::ASOF_INNER;
 
 /// The conditions of an ASOF join by their roles.
 #[derive(Default)]

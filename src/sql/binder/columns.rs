@@ -28,7 +28,7 @@ use crate::sql::ast::inspect::{
 };
 use crate::sql::ast::visit::{change_own, has_own};
 use crate::sql::desugar;
-use crate::sql::parser::token_rewrite::UNPACK;
+use crate::sql::parser::markers::UNPACK;
 
 /// An expression with one column in place of its `COLUMNS(..)`.
 struct Instance {
@@ -102,11 +102,16 @@ impl Binder<'_> {
                 self.instantiate(condition, input)?.into_iter().map(|instance| instance.expr),
             );
         }
+        if let Some(ast::Distinct::On(keys)) = &mut select.distinct {
+            for key in std::mem::take(keys) {
+                keys.extend_from_slice(&self.expand_key(&key, input)?);
+            }
+        }
         select.projection = self.expand_items(select.projection, input)?;
         Ok(Cow::Owned(select))
     }
 
-    /// The keys that one item of ORDER BY stands for.
+    /// The keys that one item of ORDER BY or DISTINCT ON stands for.
     pub(super) fn expand_key<'q>(
         &mut self,
         key: &'q ast::Expr,
@@ -144,6 +149,8 @@ impl Binder<'_> {
                             .into());
                     }
                     build::item(expr, build::name(name))
+                } else if is_columns(template) && matches!(expr, ast::Expr::Nested(_)) {
+                    build::item(expr, build::name(column))
                 } else if is_columns(template) {
                     ast::SelectItem::UnnamedExpr(expr)
                 } else {
@@ -224,7 +231,8 @@ impl Binder<'_> {
             forget_call_sites(&mut expr);
             change_own(&mut expr, |part| -> Result<()> {
                 if is_columns(part) {
-                    *part = reference.clone();
+                    *part =
+                        replacement(part, columns[position]).unwrap_or_else(|| reference.clone());
                 }
                 Ok(())
             })?;
@@ -262,12 +270,13 @@ impl Binder<'_> {
             ast::FunctionArgExpr::QualifiedWildcard(table) => {
                 columns.iter().map(|column| column.is_in(&name_parts(table))).collect()
             }
-            ast::FunctionArgExpr::WildcardWithOptions(options)
-                if options.opt_replace.is_some() || options.opt_rename.is_some() =>
-            {
+            ast::FunctionArgExpr::WildcardWithOptions(options) if options.opt_rename.is_some() => {
                 return Err(invalid().into());
             }
             ast::FunctionArgExpr::WildcardWithOptions(options) => {
+                for item in options.opt_replace.iter().flat_map(|replace| &replace.items) {
+                    find_listed(columns, &[], &item.column_name)?;
+                }
                 filter_wildcard(columns, options, input)?
             }
             ast::FunctionArgExpr::Expr(expr) => match unparenthesized(expr) {
@@ -310,6 +319,19 @@ impl Binder<'_> {
             selected.iter().filter_map(|name| name.try_as_str().flatten()).collect();
         Ok(columns.iter().map(|column| selected.contains(column.name.as_str())).collect())
     }
+}
+
+/// The value that `COLUMNS(* REPLACE (..))` has for a column, in parentheses.
+fn replacement(call: &ast::Expr, column: &ScopeColumn) -> Option<ast::Expr> {
+    let ast::Expr::Function(call) = call else { return None };
+    let [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::WildcardWithOptions(options))] =
+        arguments(call)
+    else {
+        return None;
+    };
+    let mut items = options.opt_replace.as_ref()?.items.iter();
+    let item = items.find(|item| is_same_name(&item.column_name.value, &column.name))?;
+    Some(ast::Expr::Nested(Box::new(item.expr.clone())))
 }
 
 fn match_pattern(pattern: &str, columns: &[&ScopeColumn]) -> Result<Vec<Option<Vec<String>>>> {

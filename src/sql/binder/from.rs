@@ -155,7 +155,11 @@ impl<'a> Binder<'a> {
         }
         match table {
             Factor::Table { sample: Some(sample), .. }
-            | Factor::Derived { sample: Some(sample), .. } => self.bind_sample(input, sample),
+            | Factor::Derived { sample: Some(sample), .. } => {
+                let (ast::TableSampleKind::BeforeTableAlias(sample)
+                | ast::TableSampleKind::AfterTableAlias(sample)) = sample;
+                self.bind_sample(input, sample)
+            }
             _ => Ok(input),
         }
     }
@@ -180,11 +184,13 @@ impl<'a> Binder<'a> {
             }
         };
         let rows = if with_ordinality { self.add_ordinality(rows)? } else { rows };
-        let virtual_columns = self.environment.virtual_columns.get(name.table());
+        let hidden = self.environment.virtual_columns.get(name.table());
         let mut input = rows.into_table(name, alias, outer)?;
         for column in input.columns_mut() {
-            if virtual_columns.is_some_and(|names| names.contains(&column.name)) {
+            if hidden.is_some_and(|it| it.virtual_columns.contains(&column.name)) {
                 column.visibility = Visibility::Virtual;
+            } else if hidden.is_some_and(|it| it.need_qualifier) {
+                column.visibility = Visibility::Qualified;
             }
         }
         Ok(input)

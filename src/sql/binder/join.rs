@@ -18,7 +18,7 @@ use crate::functions::cast::common_type::Context;
 use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
-use crate::sql::parser::token_rewrite::POSITIONAL;
+use crate::sql::parser::markers::POSITIONAL;
 
 /// The right side of a join.
 pub(super) struct RightSide {

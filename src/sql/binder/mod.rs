@@ -65,7 +65,16 @@ pub(crate) use self::statement::has_query_or_expressions;
 
 /// The columns that a table has only because the statement mentions them, such as `filename`, by
 /// table name. `*` omits them.
-pub(crate) type VirtualColumns = HashMap<String, Vec<String>>;
+pub(crate) type VirtualColumns = HashMap<String, HiddenColumns>;
+
+/// The columns of a table that not every reference sees.
+#[derive(Debug, Clone)]
+pub(crate) struct HiddenColumns {
+    /// Those that wildcards omit.
+    pub(crate) virtual_columns: Vec<String>,
+    /// Whether only a qualified name sees the others, as for `excluded` in ON CONFLICT.
+    pub(crate) need_qualifier: bool,
+}
 
 /// A table that a statement names.
 pub(crate) struct FoundTable {

@@ -2,6 +2,7 @@
 //! For many columns, see `wide_unpivot.rs`.
 
 use std::collections::HashSet;
+use std::slice::from_ref;
 use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
@@ -20,12 +21,12 @@ use super::scope::{Input, Outer, Scope, ScopeColumn};
 use super::{Binder, Result};
 use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::{as_identifier, expr_of, text_in};
+use crate::sql::ast::inspect::{as_identifier, expr_of, pivot_value_name, row_fields, text_in};
 use crate::sql::ast::visit::change_own;
 use crate::sql::desugar;
-use crate::sql::parser::markers::{marker_args, without_markers};
+use crate::sql::parser::grammar::parse_items;
+use crate::sql::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED, marker_args, without_markers};
 use crate::sql::parser::parse_with;
-use crate::sql::parser::token_rewrite::{GROUP_BY, PIVOT_VALUE, UNPIVOTED};
 
 /// The most combinations of values that become columns.
 const VALUES_MAX: usize = 1000;
@@ -109,20 +110,33 @@ impl Binder<'_> {
         scope: &Scope<'_>,
     ) -> Result<Vec<(Vec<String>, Vec<ast::Expr>)>> {
         let mut combinations = vec![(Vec::new(), Vec::new())];
-        for key in keys {
+        let key_count = keys.len();
+        let has_rows = key_count > 1 && matches!(source, ast::PivotValueSource::List(_));
+        for keys in keys.chunks(if has_rows { key_count } else { 1 }) {
+            let key = &keys[0];
             let values = match source {
                 ast::PivotValueSource::Any(_) => {
                     let value = self.bind_expr(key, scope)?;
                     self.distinct_values(scope.input.plan.clone(), value, key)?
                 }
-                _ if keys.len() > 1 => {
-                    return Err(Error::sql("PIVOT with IN (...) requires exactly one FOR column")
-                        .with_code(ErrorCode::FeatureNotSupported)
-                        .hint("omit IN (...) to get a column for every value")
-                        .into());
+                ast::PivotValueSource::List(values)
+                    if !has_rows
+                        || values.iter().all(|it| row_fields(&it.expr).len() == key_count) =>
+                {
+                    values.clone()
                 }
-                ast::PivotValueSource::List(values) => values.clone(),
-                ast::PivotValueSource::Subquery(query) => self.listed_values(query, key)?,
+                ast::PivotValueSource::Subquery(query) if key_count == 1 => {
+                    self.listed_values(query, key)?
+                }
+                _ => {
+                    return Err(Error::sql(
+                        "PIVOT with IN (...) requires one value for each FOR column",
+                    )
+                    .with_code(ErrorCode::FeatureNotSupported)
+                    .hint("give each column its own list: FOR a IN (1, 2) b IN ('x', 'y')")
+                    .hint("omit IN (...) to get a column for every value")
+                    .into());
+                }
             };
             if combinations.len().saturating_mul(values.len()) > VALUES_MAX {
                 return Err(Error::sql(format!(
@@ -133,11 +147,19 @@ impl Binder<'_> {
                 .into());
             }
             for before in std::mem::take(&mut combinations) {
-                for ast::ExprWithAlias { expr, alias } in &values {
+                for value in &values {
                     let (mut names, mut conditions) = before.clone();
-                    let given = alias.as_ref().map(|alias| alias.value.as_str()).or(text_in(expr));
-                    names.push(given.map_or_else(|| expr.to_string(), str::to_string));
-                    conditions.push(build::eq(key.clone(), expr.clone()));
+                    let fields =
+                        if has_rows { row_fields(&value.expr) } else { from_ref(&value.expr) };
+                    // For compatibility, a struct value is named by its text.
+                    names.push(match (&value.expr, &value.alias) {
+                        (row @ ast::Expr::Tuple(_), None) if !has_rows => row.to_string(),
+                        _ => pivot_value_name(value),
+                    });
+                    let equal = |(key, field): (&ast::Expr, _)| {
+                        build::eq(key.clone(), as_key_value(field, scope))
+                    };
+                    conditions.extend(keys.iter().zip(fields).map(equal));
                     combinations.push((names, conditions));
                 }
             }
@@ -231,29 +253,51 @@ impl Binder<'_> {
         keeps_nulls: bool,
         outer: Outer<'_>,
     ) -> Result<Relation> {
-        let value =
-            as_identifier(value).map(normalize).or_else(|| text_in(value).map(str::to_string));
-        let value = build::name(value.ok_or_else(|| Error::unsupported("this form of UNPIVOT"))?);
-        let scope = Scope::new(input, outer);
-        let columns = self.unpivoted_columns(columns, &scope)?;
-        let others = self.other_columns(columns.iter().map(|(_, expr)| expr), &scope)?;
-        let items = |label: &str, expr: &ast::Expr| -> Vec<ast::SelectItem> {
-            let pair = [
-                build::item(build::text(label), build::name(normalize(name))),
-                build::item(expr.clone(), value.clone()),
-            ];
-            others.iter().cloned().map(ast::SelectItem::UnnamedExpr).chain(pair).collect()
+        let value_name = |value: &ast::Expr| {
+            let name =
+                as_identifier(value).map(normalize).or_else(|| text_in(value).map(str::to_string));
+            name.map(build::name).ok_or_else(|| Error::unsupported("this form of UNPIVOT"))
         };
-        if let Some((label, expr)) = columns.first()
-            && let Some(rows) =
-                self.bind_wide_unpivot(input, items(label, expr), &columns, keeps_nulls, outer)?
+        let value_names = row_fields(value).iter().map(value_name);
+        let value_names = value_names.collect::<std::result::Result<Vec<_>, _>>()?;
+        let scope = Scope::new(input, outer);
+        let single = match value_names.len() {
+            1 => self.unpivoted_columns(columns, &scope)?,
+            _ => Vec::new(),
+        };
+        let rows = match value_names.len() {
+            1 => single.iter().map(|(label, expr)| (label.clone(), from_ref(expr))).collect(),
+            width => unpivoted_rows(columns, width)?,
+        };
+        let others = self.other_columns(rows.iter().flat_map(|(_, values)| *values), &scope)?;
+        let items = |label: &str, values: &[ast::Expr]| -> Vec<ast::SelectItem> {
+            let label = build::item(build::text(label), build::name(normalize(name)));
+            let values = values.iter().zip(&value_names);
+            let values = values.map(|(value, name)| build::item(value.clone(), name.clone()));
+            others
+                .iter()
+                .cloned()
+                .map(ast::SelectItem::UnnamedExpr)
+                .chain([label])
+                .chain(values)
+                .collect()
+        };
+        if let Some((label, expr)) = single.first()
+            && let Some(rows) = self.bind_wide_unpivot(
+                input,
+                items(label, from_ref(expr)),
+                &single,
+                keeps_nulls,
+                outer,
+            )?
         {
             return Ok(rows);
         }
         let mut union = None;
-        for (label, expr) in columns {
-            let mut select = build::select(items(&label, &expr), []);
-            select.selection = (!keeps_nulls).then(|| build::is_not_null(expr));
+        for (label, values) in rows {
+            let mut select = build::select(items(&label, values), []);
+            let are_known = values.iter().cloned().map(build::is_not_null);
+            select.selection = (!keeps_nulls).then(|| build::conjunction(are_known));
             let rows = self.bind_select_over(&select, input, Modifiers::default(), outer)?;
             let rows = Relation { order: Vec::new(), ..rows };
             union = Some(match union {
@@ -281,10 +325,10 @@ impl Binder<'_> {
             None => ast::SelectItem::UnnamedExpr(column.expr.clone()),
         };
         let items = match columns {
-            // The token rewriter passes a select list as a string, because the parser accepts only names.
+            // The node has no room for a wildcard, so a marker holds the text of a select list.
             [only] if let Some([list]) = marker_args(&only.expr, UNPIVOTED).as_deref() => {
                 parse_with(text_in(list).unwrap_or_default(), |parser| {
-                    let items = parser.parse_projection()?;
+                    let items = parse_items(parser)?;
                     parser.expect_token(&Token::EOF).map(|_| items)
                 })?
             }
@@ -317,6 +361,36 @@ impl Binder<'_> {
         }
         Ok(labeled)
     }
+}
+
+/// A listed value of a PIVOT. As in T-SQL, a name that is not a column stands for a string.
+fn as_key_value(value: &ast::Expr, scope: &Scope<'_>) -> ast::Expr {
+    match value {
+        ast::Expr::Identifier(name)
+            if scope.chain().all(|it| it.input.find(&[], name).is_empty()) =>
+        {
+            build::text(&name.value)
+        }
+        other => other.clone(),
+    }
+}
+
+/// The label and the values of each item of an UNPIVOT into several columns, such as `(a, b) AS p`.
+fn unpivoted_rows(
+    items: &[ast::ExprWithAlias],
+    width: usize,
+) -> Result<Vec<(String, &[ast::Expr])>> {
+    let mut rows = Vec::new();
+    for item in items {
+        let values = row_fields(&item.expr);
+        if values.len() != width {
+            return Err(Error::sql(format!("UNPIVOT into {width} values requires lists of {width} columns, got {}", item.expr))
+                .hint("example: ON (jan, feb) AS q1, (apr, may) AS q2 INTO NAME quarter VALUE first, second")
+                .into());
+        }
+        rows.push((pivot_value_name(item), values));
+    }
+    Ok(rows)
 }
 
 fn as_literals(values: &[ScalarValue]) -> Result<Vec<ast::ExprWithAlias>> {

@@ -15,8 +15,7 @@ use crate::sql::ast::build;
 use crate::sql::ast::visit::walk;
 use crate::sql::macros::is_variable;
 use crate::sql::parser::location_parameters;
-use crate::sql::parser::markers::is_marker;
-use crate::sql::parser::token_rewrite::ANSWER_OF;
+use crate::sql::parser::markers::{ANSWER_OF, is_marker};
 use crate::sql::statement::table_names::{CteScopes, is_in_main};
 
 /// The key of a parameter: its name or number without the sign before it.

@@ -21,10 +21,8 @@ impl Binder<'_> {
     pub(super) fn bind_sample(
         &mut self,
         mut input: Input,
-        sample: &ast::TableSampleKind,
+        sample: &ast::TableSample,
     ) -> Result<Input> {
-        let (ast::TableSampleKind::BeforeTableAlias(sample)
-        | ast::TableSampleKind::AfterTableAlias(sample)) = sample;
         let size = sample_size(sample).ok_or_else(|| {
             Error::sql(format!("this form of TABLESAMPLE is not supported: {sample}"))
                 .with_code(ErrorCode::FeatureNotSupported)

@@ -37,7 +37,7 @@ pub(super) struct ScopeColumn {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Visibility {
     Visible,
-    /// A key of USING: only `t.key` and `t.*` see it.
+    /// A key of USING, or a column of `excluded`: only `t.key` and `t.*` see it.
     Qualified,
     /// A virtual column, which wildcards omit.
     Virtual,

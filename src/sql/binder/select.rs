@@ -24,6 +24,7 @@ use super::windows::plan_windows;
 use super::{Binder, Result};
 use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::build;
+use crate::sql::parser::markers::sample_of_tables;
 
 /// The bound expressions of the clauses that are evaluated after grouping.
 #[derive(Default)]
@@ -66,13 +67,13 @@ impl Binder<'_> {
         modifiers: Modifiers<'_>,
         outer: Outer<'_>,
     ) -> Result<Relation> {
-        if !select.cluster_by.is_empty() || !select.sort_by.is_empty() {
-            return Err(Error::unsupported("CLUSTER BY or SORT BY").hint("use ORDER BY").into());
-        }
         if select.into.is_some() && self.query_depth > 1 {
             return Err(Error::sql("SELECT INTO is not allowed in a subquery").into());
         }
-        let input = self.bind_from(&select.from, outer)?;
+        let mut input = self.bind_from(&select.from, outer)?;
+        if let Some(sample) = sample_of_tables::find(select) {
+            input = self.bind_sample(input, &sample)?;
+        }
         if !self.take_outer_aggregates(&Scope::new(&input, outer)).is_empty() {
             return Err(Error::sql(
                 "a LATERAL subquery cannot contain an aggregate of only outer columns",

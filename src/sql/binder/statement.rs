@@ -23,7 +23,7 @@ use super::{Binder, Result};
 use crate::common::error::{Error, ErrorCode};
 use crate::formats::text::nested::find_field;
 use crate::sql::ast::build;
-use crate::sql::parser::token_rewrite::BY_NAME;
+use crate::sql::parser::markers::BY_NAME;
 use crate::sql::types::assignment::assignment_cast;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
 

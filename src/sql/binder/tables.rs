@@ -27,8 +27,7 @@ use crate::functions::annotation;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::{flow, result, walk_mut};
-use crate::sql::parser::markers::is_marker;
-use crate::sql::parser::token_rewrite::ANSWER_OF;
+use crate::sql::parser::markers::{ANSWER_OF, is_marker};
 use crate::sql::statement::table_names::{
     CteScopes, DEFAULT_SCHEMA, change_references, other_schema,
 };
@@ -480,7 +479,9 @@ fn value(expr: &Expr) -> Result<OptionValue> {
             Value::DoubleQuotedString(text) | Value::EscapedStringLiteral(text) => {
                 OptionValue::Text(text.clone())
             }
-            Value::Number(text, _) => OptionValue::Number(text.parse().map_err(|_| fail())?),
+            Value::Number(text, _) => {
+                OptionValue::Number(text.replace('_', "").parse().map_err(|_| fail())?)
+            }
             Value::Boolean(flag) => OptionValue::Flag(*flag),
             Value::Null => OptionValue::Null,
             other => OptionValue::Text(build::text_of(other).ok_or_else(fail)?.to_string()),
@@ -501,7 +502,12 @@ fn value(expr: &Expr) -> Result<OptionValue> {
         }
         Expr::Dictionary(entries) => {
             let pairs = entries.iter().map(|entry| {
-                Ok((entry.key.value.clone(), text_of(&entry.value).ok_or_else(fail)?))
+                // `types = {p: DOUBLE}`
+                let text = match entry.value.as_ref() {
+                    Expr::Identifier(name) => Some(name.value.clone()),
+                    other => text_of(other),
+                };
+                Ok((entry.key.value.clone(), text.ok_or_else(fail)?))
             });
             OptionValue::Map(pairs.collect::<Result<_>>()?)
         }

@@ -8,7 +8,7 @@ use super::set_operation::field_names;
 use super::{Result, error_at};
 use crate::common::error::{Error, ErrorCode};
 use crate::exec::recursive_cte::ColumnRole;
-use crate::sql::parser::token_rewrite::using_key::{KEY, MAX, MIN, OTHER};
+use crate::sql::parser::markers::using_key::{KEY, MAX, MIN, OTHER};
 
 /// An item of the clause.
 pub(super) type KeyItem = (ColumnRole, ast::Ident);

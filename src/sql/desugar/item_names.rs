@@ -10,6 +10,7 @@ use crate::sql::ast::inspect::{expr_of, is_by_name};
 use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::has_columns;
 use crate::sql::parser::markers::without_markers;
+use crate::sql::parser::printed_name;
 
 /// Names the items of the queries whose columns others can refer to: subqueries in FROM, common table
 /// expressions, and new tables and views.
@@ -81,8 +82,10 @@ fn name_items(body: &mut ast::SetExpr, is_wanted: fn(&ast::Expr) -> bool) {
                     && is_wanted(expr)
                     && !has_columns(expr)
                 {
-                    *item =
-                        build::item(expr.clone(), build::name(without_markers(&expr.to_string())));
+                    *item = build::item(
+                        expr.clone(),
+                        build::name(without_markers(&printed_name(expr))),
+                    );
                 }
             }
         }

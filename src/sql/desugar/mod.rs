@@ -38,7 +38,7 @@ use crate::sql::ast::call_sites::{assign_call_sites, is_nullary};
 use crate::sql::ast::inspect::{self, text_in};
 use crate::sql::ast::visit::{flow, has, result, walk_mut};
 use crate::sql::binder::has_packed_operands;
-use crate::sql::parser::token_rewrite::POSITIONAL;
+use crate::sql::parser::markers::{POSITIONAL, sample_of_tables};
 
 pub(crate) use self::expr::COUNTED_ROW;
 pub(crate) use self::item_names::{name_described, name_parts};
@@ -153,7 +153,8 @@ impl ast::VisitorMut for Rewriter<'_> {
     }
 
     fn pre_visit_select(&mut self, select: &mut ast::Select) -> ControlFlow<Error> {
-        self.numbers_rows |= select.from.iter().any(has_positional_join);
+        self.numbers_rows |= select.from.iter().any(has_positional_join)
+            || sample_of_tables::find(select).is_some_and(|sample| sample.seed.is_some());
         series::rewrite_unnested_series(select);
         if let Some(condition) = &mut select.selection {
             row_values::rewrite_in_as_exists(condition, self.functions);

@@ -36,8 +36,7 @@ use crate::sql::ast::visit::{
 use crate::sql::binder::has_columns;
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::desugar::BY_TYPE;
-use crate::sql::parser::markers::IN_ZONE_OF;
-use crate::sql::parser::token_rewrite::UNPACK;
+use crate::sql::parser::markers::{IN_ZONE_OF, UNPACK};
 use crate::sql::statement::table_names::{MAIN_SCHEMA, is_in_main};
 
 /// A statement that needs more expansions than this is assumed to call a recursive macro.

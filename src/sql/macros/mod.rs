@@ -20,7 +20,7 @@ mod variables;
 use std::collections::BTreeMap;
 
 use datafusion::sql::sqlparser::ast::{
-    CreateFunctionBody, Expr, FunctionReturnType, MacroArg, MacroDefinition,
+    CreateFunctionBody, Expr, FunctionCalledOnNull, FunctionReturnType, MacroArg, MacroDefinition,
     Statement as SqlStatement,
 };
 
@@ -96,6 +96,15 @@ pub(crate) fn define_macro(statement: &SqlStatement) -> Option<((String, usize),
                 let typed = build::cast(Expr::Identifier(name.name.clone()), arg.data_type.clone());
                 substitute_args(&mut body, std::slice::from_ref(&name), &[typed], &[]);
                 names.push(name);
+            }
+            let is_strict = matches!(
+                function.called_on_null,
+                Some(FunctionCalledOnNull::Strict | FunctionCalledOnNull::ReturnsNullOnNullInput)
+            );
+            if is_strict && !names.is_empty() {
+                let is_known =
+                    |arg: &MacroArg| build::is_not_null(Expr::Identifier(arg.name.clone()));
+                body = build::case([(build::conjunction(names.iter().map(is_known)), body)], None);
             }
             if let Some(FunctionReturnType::DataType(data_type)) = &function.return_type {
                 body = build::cast(body, data_type.clone());

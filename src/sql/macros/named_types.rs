@@ -17,6 +17,7 @@ use crate::common::units::quote_literal;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::binder::identifiers::written_name;
+use crate::sql::parser::grammar::{parse_query, parse_type};
 use crate::sql::types::type_names::plan_enum;
 
 const PREFIX: &str = "type ";
@@ -38,6 +39,8 @@ pub(crate) fn parse_type_statement(parser: &mut Parser<'_>) -> Result<Option<Sta
     if parser.parse_keywords(&[DROP, TYPE]) {
         let if_exists = parser.parse_keywords(&[IF, EXISTS]);
         let func_desc = vec![FunctionDesc { name: parse_name(parser)?, args: None }];
+        // Tables hold the type itself, so nothing depends on its name.
+        let _ = parser.parse_one_of_keywords(&[Keyword::CASCADE, Keyword::RESTRICT]);
         return Ok(Some(Statement::DropFunction(DropFunction {
             if_exists,
             func_desc,
@@ -63,11 +66,11 @@ fn parse_definition(parser: &mut Parser<'_>) -> Result<Expr> {
     };
     if has_query && parser.parse_keyword(ENUM) {
         parser.expect_token(&Token::LParen)?;
-        let query = parser.parse_query()?;
+        let query = parse_query(parser)?;
         parser.expect_token(&Token::RParen)?;
         return Ok(build::cast(Expr::Subquery(query), DataType::Enum(Vec::new(), None)));
     }
-    let data_type = parser.parse_data_type()?;
+    let data_type = parse_type(parser)?;
     if let DataType::Enum(members, _) = &data_type {
         plan_enum(members)?;
     }

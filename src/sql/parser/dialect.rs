@@ -4,12 +4,16 @@
 use std::any::TypeId;
 use std::cell::RefCell;
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, UnaryOperator, Value};
+use datafusion::sql::sqlparser::ast::{
+    BinaryOperator, DateTimeField, Expr, Statement, UnaryOperator, Value,
+};
 use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, Word};
 
+use super::cursor::Cursor;
+use super::grammar;
 use super::names::{self, ends_operand, is_keyword, is_unreserved};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
@@ -69,39 +73,9 @@ fn peek_glob(parser: &Parser<'_>) -> Option<bool> {
     (is_glob(word) && !is_alias).then_some(negated)
 }
 
-/// `[NOT] IN ((`, which starts a subquery or a list. The parser does not try the list if its first
-/// element starts with a subquery.
-fn parse_in(parser: &mut Parser<'_>, value: &Expr, negated: bool) -> Result<Expr, ParserError> {
-    let _ = parser.parse_keyword(Keyword::NOT);
-    parser.expect_keyword_is(Keyword::IN)?;
-    parser.expect_token(&Token::LParen)?;
-    let expr = Box::new(value.clone());
-    let subquery = parser.maybe_parse(|parser| {
-        let subquery = parser.parse_query()?;
-        parser.expect_token(&Token::RParen).map(|_| subquery)
-    })?;
-    if let Some(subquery) = subquery {
-        return Ok(Expr::InSubquery { expr, subquery, negated });
-    }
-    let list = parser.parse_comma_separated(Parser::parse_expr)?;
-    parser.expect_token(&Token::RParen)?;
-    Ok(Expr::InList { expr, list, negated })
-}
-
 /// The operators that search a list or a string that is not in parentheses.
 pub(crate) const IN_VALUE: &str = "IN";
 pub(crate) const NOT_IN_VALUE: &str = "NOT IN";
-
-/// Whether `[NOT] IN` and such a value follow, and if so whether it is negated.
-fn peek_in_value(parser: &Parser<'_>) -> Option<bool> {
-    let (negated, [word, next]) = peek_negatable::<2>(parser);
-    let is_value = match next {
-        Token::LBracket | Token::Placeholder(_) | Token::SingleQuotedString(_) => true,
-        Token::Word(next) => next.keyword != Keyword::UNNEST,
-        _ => false,
-    };
-    (is_keyword(word, Keyword::IN) && is_value).then_some(negated)
-}
 
 /// `10 %` or `10 PERCENT` after LIMIT, as a number with the suffix `%`. The node for `FETCH FIRST 10
 /// PERCENT` does not fit: that clause rounds the number of rows up, and this one rounds it down.
@@ -135,7 +109,7 @@ fn parse_interval_or_name(parser: &mut Parser<'_>) -> Result<Expr, ParserError> 
         if ends_operand(&next.token) {
             return parser.expected("an interval", next);
         }
-        match parser.parse_interval()? {
+        match parse_interval_value(parser)? {
             Expr::Interval(interval)
                 if interval.leading_field.is_none() && !has_literal_start(&interval.value) =>
             {
@@ -145,6 +119,22 @@ fn parse_interval_or_name(parser: &mut Parser<'_>) -> Result<Expr, ParserError> 
         }
     })?;
     literal.map_or_else(|| parser.parse_identifier().map(Expr::Identifier), Ok)
+}
+
+/// What follows INTERVAL, with the units that sqlparser knows only in the singular.
+fn parse_interval_value(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
+    use DateTimeField::{Century, Decade, Quarter};
+    let mut literal = parser.parse_interval()?;
+    if let Expr::Interval(interval) = &mut literal
+        && interval.leading_field.is_none()
+        && text_in(&interval.value).is_none_or(|count| count.parse::<i64>().is_ok())
+    {
+        let mut units =
+            [("quarters", Quarter), ("decades", Decade), ("centuries", Century)].into_iter();
+        interval.leading_field =
+            units.find(|(plural, _)| parser.consume_word(plural)).map(|it| it.1);
+    }
+    Ok(literal)
 }
 
 /// Whether the value of an interval without a unit cannot be the rest of an expression or an alias.
@@ -159,34 +149,6 @@ fn has_literal_start(value: &Expr) -> bool {
 fn parse_typed_literal(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
     let data_type = parser.parse_data_type()?;
     Ok(build::cast(Expr::Value(parser.parse_value()?), data_type))
-}
-
-/// Whether the next tokens, `((`, start a query such as `((SELECT 1) UNION (SELECT 2))`.
-fn continues_inner_query(parser: &Parser<'_>) -> bool {
-    use Keyword::{EXCEPT, FROM, INTERSECT, LIMIT, OFFSET, ORDER, SELECT, UNION, VALUES, WITH};
-    let is_any = |token: Option<&Token>, keywords: &[Keyword]| matches!(token, Some(Token::Word(word)) if keywords.contains(&word.keyword));
-    let mut tokens = (parser.index()..)
-        .map(|at| &parser.token_at(at).token)
-        .take_while(|token| **token != Token::EOF)
-        .filter(|token| !matches!(token, Token::Whitespace(_)));
-    if !is_any(tokens.nth(2), &[FROM, SELECT, VALUES, WITH]) {
-        return false;
-    }
-    let mut depth = 1_usize;
-    let is_closed = tokens.any(|token| {
-        depth += usize::from(*token == Token::LParen);
-        depth -= usize::from(*token == Token::RParen);
-        depth == 0
-    });
-    is_closed && is_any(tokens.next(), &[EXCEPT, INTERSECT, LIMIT, OFFSET, ORDER, UNION])
-}
-
-/// `(FROM t ..)` or `(VALUES (..))` as a value. The parser expects SELECT or WITH there.
-fn parse_subquery(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
-    parser.expect_token(&Token::LParen)?;
-    let query = parser.parse_query()?;
-    parser.expect_token(&Token::RParen)?;
-    Ok(Expr::Subquery(query))
 }
 
 /// What this dialect shares with the generic one, which leaves everything else to the parser.
@@ -285,12 +247,12 @@ impl Dialect for SwathDialect {
         }
     }
 
-    fn is_table_factor(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
-        !names::ends_table_list(*keyword, parser)
-    }
-
     fn is_table_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
         GenericDialect.is_table_alias(keyword, parser) || is_unreserved(*keyword, parser)
+    }
+
+    fn parse_statement(&self, parser: &mut Parser<'_>) -> Option<Result<Statement, ParserError>> {
+        grammar::parse_statement(parser).transpose()
     }
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
@@ -303,18 +265,16 @@ impl Dialect for SwathDialect {
         if let Some(name) = names::parse_keyword_as_name(parser).transpose() {
             return Some(name);
         }
-        let [first, second, third] = [0, 1, 2].map(|at| &parser.peek_nth_token_ref(at).token);
-        if is_keyword(first, Keyword::INTERVAL)
-            && !matches!(second, Token::SingleQuotedString(_) | Token::Number(..))
-        {
-            return Some(parse_interval_or_name(parser));
+        if let Some(own) = grammar::parse_prefix(parser).transpose() {
+            return Some(own);
         }
-        if *first == Token::LParen
-            && (is_keyword(second, Keyword::FROM)
-                || is_keyword(second, Keyword::VALUES) && *third == Token::LParen
-                || *second == Token::LParen && continues_inner_query(parser))
-        {
-            return Some(parse_subquery(parser));
+        let [first, second] = [0, 1].map(|at| &parser.peek_nth_token_ref(at).token);
+        if is_keyword(first, Keyword::INTERVAL) {
+            if !matches!(second, Token::SingleQuotedString(_) | Token::Number(..)) {
+                return Some(parse_interval_or_name(parser));
+            }
+            parser.advance_token();
+            return Some(parse_interval_value(parser));
         }
         if let Token::NationalStringLiteral(text) | Token::UnicodeStringLiteral(text) = first {
             let literal = build::text(text.as_str());
@@ -336,7 +296,7 @@ impl Dialect for SwathDialect {
     }
 
     /// `x IS DISTINCT FROM y AND z`, of which the parser would compare with all that follows, and
-    /// `x ISNULL`, `<->`, GLOB, COLLATE and IN.
+    /// `x ISNULL`, `<->`, GLOB, COLLATE and the operators of the grammar.
     fn parse_infix(
         &self,
         parser: &mut Parser<'_>,
@@ -359,35 +319,19 @@ impl Dialect for SwathDialect {
             let op = BinaryOperator::LtDashGt;
             return Some(right.map(|right| Expr::BinaryOp { left: left(), op, right }));
         }
-        let custom = match (peek_glob(parser), peek_in_value(parser)) {
-            (Some(negated), _) => {
-                Some((if negated { NOT_GLOB } else { GLOB }, self.prec_value(Precedence::Like)))
-            }
-            (None, Some(negated)) => Some((
-                if negated { NOT_IN_VALUE } else { IN_VALUE },
-                self.prec_value(Precedence::DoubleColon) - 1,
-            )),
-            (None, None) => None,
-        };
-        if let Some((name, precedence)) = custom {
+        if let Some(negated) = peek_glob(parser) {
             let _ = parser.parse_keyword(NOT);
             parser.next_token();
-            let op = BinaryOperator::Custom(name.to_string());
-            let operand = parser.parse_subexpr(precedence);
-            return Some(operand.map(|right| Expr::BinaryOp {
-                left: left(),
-                op,
-                right: right.into(),
-            }));
+            let op = BinaryOperator::Custom(if negated { NOT_GLOB } else { GLOB }.to_string());
+            let right = parser.parse_subexpr(self.prec_value(Precedence::Like)).map(Box::new);
+            return Some(right.map(|right| Expr::BinaryOp { left: left(), op, right }));
         }
         if parser.parse_keyword(Keyword::COLLATE) {
             let name = parser.parse_object_name(false);
             return Some(name.map(|collation| Expr::Collate { expr: left(), collation }));
         }
-        if let (negated, [word, Token::LParen, Token::LParen]) = peek_negatable::<3>(parser)
-            && is_keyword(word, Keyword::IN)
-        {
-            return Some(parse_in(parser, expr, negated));
+        if let Some(own) = grammar::parse_infix(parser, expr, precedence).transpose() {
+            return Some(own);
         }
         let is_negated = if parser.parse_keywords(&[IS, DISTINCT, FROM]) {
             false
@@ -407,40 +351,28 @@ impl Dialect for SwathDialect {
 
     yes! {
         allow_extract_custom allow_extract_single_quotes support_map_literal_syntax
-        supports_array_join_syntax supports_array_typedef_with_brackets
-        supports_asc_desc_in_column_definition supports_bitwise_shift_operators
-        supports_comma_separated_set_assignments supports_comma_separated_trim
-        supports_comment_on supports_comment_optimizer_hint supports_connect_by
-        supports_constraint_keyword_without_name supports_create_index_with_clause
-        supports_create_view_comment_syntax supports_cte_without_as
-        supports_data_type_signed_suffix supports_detach supports_dictionary_syntax
-        supports_empty_projections supports_explain_with_utility_options
-        supports_extract_comma_syntax supports_filter_during_aggregation
-        supports_from_first_select supports_group_by_expr supports_group_by_with_modifier
-        supports_install supports_interpolate supports_interval_options
-        supports_key_column_option supports_left_associative_joins_without_parens
-        supports_limit_by supports_limit_comma supports_load_extension supports_match_against
-        supports_match_recognize
-        supports_named_fn_args_with_assignment_operator supports_nested_comments
-        supports_optimize_table supports_parens_around_table_factor
-        supports_parenthesized_set_variables supports_partition_by_after_order_by
-        supports_pipe_operator supports_prewhere supports_projection_trailing_commas
-        supports_quote_delimited_string supports_select_format
+        supports_array_typedef_with_brackets supports_asc_desc_in_column_definition
+        supports_bitwise_shift_operators supports_comma_separated_set_assignments
+        supports_comma_separated_trim supports_comment_on supports_constraint_keyword_without_name
+        supports_create_index_with_clause supports_data_type_signed_suffix supports_detach
+        supports_dictionary_syntax supports_explain_with_utility_options
+        supports_extract_comma_syntax supports_filter_during_aggregation supports_group_by_expr
+        supports_install supports_interpolate supports_interval_options supports_key_column_option
+        supports_load_extension supports_named_fn_args_with_assignment_operator
+        supports_nested_comments supports_optimize_table supports_parenthesized_set_variables
+        supports_pipe_operator supports_quote_delimited_string
         supports_select_item_multi_column_alias supports_select_wildcard_except
         supports_select_wildcard_exclude supports_select_wildcard_ilike
         supports_select_wildcard_rename supports_select_wildcard_replace supports_set_names
-        supports_settings supports_start_transaction_modifier supports_string_escape_constant
-        supports_struct_literal supports_try_convert supports_unicode_string_literal
-        supports_update_order_by supports_user_host_grantee supports_values_as_table_factor
-        supports_window_clause_named_window_reference
-        supports_window_function_null_treatment_arg supports_with_fill
-        supports_xml_expressions
+        supports_start_transaction_modifier supports_string_escape_constant supports_struct_literal
+        supports_try_convert supports_unicode_string_literal supports_user_host_grantee
+        supports_window_function_null_treatment_arg supports_with_fill supports_xml_expressions
     }
 
     // Beyond the generic dialect.
     yes! {
-        supports_alter_column_type_using supports_factorial_operator supports_from_trailing_commas
-        supports_lambda_functions supports_numeric_literal_underscores supports_order_by_all
+        supports_alter_column_type_using supports_factorial_operator supports_lambda_functions
+        supports_numeric_literal_underscores supports_order_by_all
         supports_string_literal_concatenation_with_newline supports_trailing_commas
     }
 }

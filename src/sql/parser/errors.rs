@@ -1,32 +1,25 @@
 //! Syntax errors: translation of the messages of sqlparser into errors with a code, a position and
 //! a hint.
 //!
-//! sqlparser reports only a string, so this module matches on its wording. Its positions refer to
-//! the rewritten text and are mapped back to the text that the user wrote.
+//! sqlparser reports only a string, so this module matches on its wording.
 
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::tokenizer::Location;
 
-use super::token_rewrite::RewrittenSql;
+use super::foreign_clauses::find_foreign_clause;
 use crate::common::error::{Detail, Error, ErrorCode, Place};
 use crate::sql::complexity_limits::too_deep;
-use crate::sql::error_span::Offsets;
 
 /// The error for a statement on which the parser was stopped because it backtracked too much.
-pub(super) fn backtracking_limit(
-    location: Location,
-    sql: &str,
-    rewritten: &RewrittenSql<'_>,
-) -> Error {
-    let offset = rewritten.origin(Offsets::new(&rewritten.text).of(location));
+pub(super) fn backtracking_limit(location: Location) -> Error {
     Error::sql("the enclosing expression is nested too deeply or has a syntax error")
         .with_code(ErrorCode::SyntaxError)
-        .at(place_of(sql, offset))
+        .at(place_of(location))
         .hint("to find the cause, run the inner expressions separately")
 }
 
 /// Translates an error of the parser; "at Line: 1, Column: 8" becomes a position.
-pub(super) fn translate(error: DataFusionError, sql: &str, rewritten: &RewrittenSql<'_>) -> Error {
+pub(super) fn translate(error: DataFusionError, sql: &str) -> Error {
     let is_own = matches!(error, DataFusionError::External(_));
     let error = Error::from(error);
     if is_own {
@@ -64,11 +57,12 @@ pub(super) fn translate(error: DataFusionError, sql: &str, rewritten: &Rewritten
         let number = |text: &str| {
             text.chars().take_while(char::is_ascii_digit).collect::<String>().parse::<u64>().ok()
         };
-        let place = Location { line: number(line)?, column: number(column)? };
-        let found = Offsets::new(&rewritten.text).of(place);
-        Some((text, place_of(sql, rewritten.origin(found))))
+        Some((text, Location { line: number(line)?, column: number(column)? }))
     });
-    let (text, place) = placed.map_or((message, None), |(text, place)| (text, Some(place)));
+    let (text, place) = placed.map_or((message, None), |(text, at)| (text, Some(place_of(at))));
+    if let Some(error) = placed.and_then(|(_, location)| find_foreign_clause(sql, location)) {
+        return error;
+    }
     // These are sqlparser's messages: "Expected: X, found: Y", and one for an unknown operator.
     let mismatch = match text.split_once("No infix parser for token Word(Word { value: \\\"") {
         Some((_, rest)) => Some(("an operator", rest.split('\\').next().unwrap_or_default())),
@@ -145,14 +139,8 @@ fn suggest_fix(sql: &str, place: &Option<Place>, found: &str, is_first: bool) ->
     Some(format!("did you mean {}?", alike(word, &INNER)?))
 }
 
-/// The line and the column of an offset.
-fn place_of(text: &str, offset: usize) -> Place {
-    let before = &text[..text.floor_char_boundary(offset)];
-    let line_start = before.rfind('\n').map_or(0, |at| at + 1);
-    Place::Sql {
-        line: before.matches('\n').count() as u64 + 1,
-        column: before[line_start..].chars().count() as u64 + 1,
-    }
+pub(super) fn place_of(location: Location) -> Place {
+    Place::Sql { line: location.line, column: location.column }
 }
 
 /// The place behind the last word of a text.

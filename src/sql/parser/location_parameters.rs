@@ -73,7 +73,7 @@ pub(super) fn mark(tokens: &mut [TokenWithSpan]) {
         if let Token::Placeholder(name) = &*token
             && scope.expects_location
         {
-            *token = Token::SingleQuotedString(format!("{PREFIX}{name}"));
+            *token = Token::SingleQuotedString(marked(name));
         }
         match &*token {
             Token::Whitespace(_) => {}
@@ -89,6 +89,11 @@ pub(super) fn mark(tokens: &mut [TokenWithSpan]) {
             other => scope.advance(other),
         }
     }
+}
+
+/// The string that stands for a parameter, such as `$lake`.
+pub(super) fn marked(placeholder: &str) -> String {
+    format!("{PREFIX}{placeholder}")
 }
 
 /// The key of the parameter that a marked string stands for.

@@ -3,12 +3,12 @@
 //! Their names start with [`PREFIX`], which no macro may use. Catalogs can hold them without it, so
 //! that spelling is read too, but only in the marker's position and after macros are expanded.
 
-use datafusion::sql::sqlparser::ast::{ExceptSelectItem, Expr};
+use std::sync::LazyLock;
 
-use super::token_rewrite::window::{self, EXCLUSION};
-use super::token_rewrite::{
-    ANSWER_OF, ASOF_INNER, ASOF_LEFT, GROUP_BY, PIVOT_VALUE, POSITIONAL, UNPIVOTED,
-};
+use datafusion::sql::sqlparser::ast::{ExceptSelectItem, Expr};
+use regex::Regex;
+
+use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 
 /// Starts the names that swath reserves.
@@ -19,6 +19,108 @@ pub(crate) const LISTED: &str = "__swath_listed";
 pub(crate) const ASSIGNED: &str = "__swath_assigned";
 /// Stands around two points in time, and gives the first, as a TIMESTAMPTZ if the second is one.
 pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
+
+/// Stands for the columns of `INSERT INTO t BY NAME`, which are those of the query.
+pub(crate) const BY_NAME: &str = "__swath_by_name";
+/// Stands around the text of a statement such as DESCRIBE that is used as a subquery.
+pub(crate) const ANSWER_OF: &str = "__swath_answer_of";
+/// Qualifies a string that names a table if there is one, and otherwise a location.
+pub(crate) const TABLE_OR_LOCATION: &str = "__swath_table_or_location";
+/// Stands around `COLUMNS(..)` for the `*` before it.
+pub(crate) const UNPACK: &str = "UNPACK";
+/// Stands for the GROUP BY of a PIVOT, among its aggregates.
+pub(crate) const GROUP_BY: &str = "__swath_pivot_group_by";
+/// Stands around a value of a PIVOT that is more than a call.
+pub(crate) const PIVOT_VALUE: &str = "__swath_pivot_value";
+/// Stands around the text of the columns of an UNPIVOT, unless they are names.
+pub(crate) const UNPIVOTED: &str = "__swath_unpivoted_columns";
+/// Stands for the last bound of a frame with its EXCLUDE clause: `1 FOLLOWING EXCLUDE TIES` is
+/// `marker(1, 'FOLLOWING EXCLUDE TIES') FOLLOWING`.
+pub(crate) const EXCLUSION: &str = "__swath_frame_exclusion";
+/// The MATCH_CONDITION of the ASOF JOIN that stands for a POSITIONAL JOIN.
+pub(crate) const POSITIONAL: &str = "positional";
+/// The MATCH_CONDITION of an ASOF JOIN that keeps only rows with a match.
+pub(crate) const ASOF_INNER: &str = "inner";
+/// The MATCH_CONDITION of an ASOF LEFT JOIN.
+pub(crate) const ASOF_LEFT: &str = "left";
+
+/// The short forms of MERGE.
+pub(crate) mod merge {
+    /// Stands for the columns of an action with `*` or without columns.
+    pub(crate) const ALL_COLUMNS: &str = "__swath_all_columns";
+    /// Stands for the columns of an action that takes all values from the source, in order.
+    pub(crate) const BY_POSITION: &str = "__swath_by_position";
+    /// Stands for the columns of `INSERT DEFAULT VALUES`.
+    pub(crate) const DEFAULT_VALUES: &str = "__swath_default_values";
+    /// Stands for the columns of `DO NOTHING`.
+    pub(crate) const DO_NOTHING: &str = "__swath_do_nothing";
+    /// The call that stands for `USING (columns)` as the condition.
+    pub(crate) const USING_COLUMNS: &str = "__swath_using_columns";
+}
+
+/// The items of USING KEY end the column list of their CTE, each after a marker:
+/// `t(a, b) USING KEY (a, min(b))` is `t(a, b, __swath_key, a, __swath_min, b)`.
+pub(crate) mod using_key {
+    /// Precedes a key column.
+    pub(crate) const KEY: &str = "__swath_key";
+    /// Precedes the argument of `min`.
+    pub(crate) const MIN: &str = "__swath_min";
+    /// Precedes the argument of `max`.
+    pub(crate) const MAX: &str = "__swath_max";
+    /// Stands for any other item, which the binder rejects.
+    pub(crate) const OTHER: &str = "__swath_other";
+}
+
+/// A sample of all tables of a SELECT is its PREWHERE clause, `marker(size, 'unit' [, seed])`.
+pub(crate) mod sample_of_tables {
+    use datafusion::sql::sqlparser::ast::{
+        Expr, Select, TableSample, TableSampleMethod, TableSampleModifier, TableSampleQuantity,
+        TableSampleSeed, TableSampleSeedModifier, TableSampleUnit,
+    };
+
+    use crate::sql::ast::build;
+    use crate::sql::ast::inspect::{args_of_call, text_in};
+
+    pub(in crate::sql::parser) const NAME: &str = "__swath_sample";
+
+    pub(in crate::sql::parser) fn to_marker(sample: &TableSample) -> Expr {
+        let size = sample.quantity.as_ref();
+        let unit = match size.and_then(|size| size.unit) {
+            _ if sample.name.is_some() => "BLOCK",
+            Some(TableSampleUnit::Percent) => "PERCENT",
+            _ => "ROWS",
+        };
+        let size = size.map_or_else(build::null, |size| size.value.clone());
+        let seed = sample.seed.as_ref().map(|seed| Expr::Value(seed.value.clone()));
+        build::call(NAME, [size, build::text(unit)].into_iter().chain(seed))
+    }
+
+    pub(crate) fn find(select: &Select) -> Option<TableSample> {
+        let args = args_of_call(select.prewhere.as_ref()?, NAME)?;
+        let (value, unit) = ((*args.first()?).clone(), text_in(args.get(1)?)?);
+        let seed = args.get(2).and_then(|seed| match seed {
+            Expr::Value(value) => Some(value.clone()),
+            _ => None,
+        });
+        let modifier = TableSampleSeedModifier::Repeatable;
+        Some(TableSample {
+            modifier: TableSampleModifier::TableSample,
+            name: (unit == "BLOCK").then_some(TableSampleMethod::Block),
+            quantity: Some(TableSampleQuantity {
+                parenthesized: true,
+                value,
+                unit: Some(if unit == "ROWS" {
+                    TableSampleUnit::Rows
+                } else {
+                    TableSampleUnit::Percent
+                }),
+            }),
+            seed: seed.map(|value| TableSampleSeed { modifier, value }),
+            bucket: None,
+            offset: None,
+        })
+    }
+}
 
 /// An operator that selects the columns of a wildcard by name. It is carried as
 /// `* EXCEPT (marker, 'pattern')`.
@@ -93,7 +195,42 @@ pub(crate) fn without_markers(printed: &str) -> String {
         let start = format!("EXCEPT ({}, ", filter.marker());
         replace_calls(&mut text, &start, |pattern| format!("{} {pattern}", filter.keywords()));
     }
-    if text.contains(EXCLUSION) { window::as_written(&text) } else { text }
+    replace_calls(&mut text, &format!("PREWHERE {}(", sample_of_tables::NAME), |arguments| {
+        let mut parts = arguments.split(", ").map(|part| part.trim_matches('\''));
+        let size = Vec::from_iter(parts.by_ref().take(2)).join(" ");
+        let seed = parts.next().map(|seed| format!(" REPEATABLE ({seed})"));
+        format!("USING SAMPLE {size}{}", seed.unwrap_or_default())
+    });
+    if text.contains(EXCLUSION) { restore_windows(&text) } else { text }
+}
+
+/// A printed expression as it was written, which is the name of its column.
+pub(crate) fn as_written(printed: &str) -> String {
+    without_markers(&build::in_plain_quotes(&restore_type_names(&restore_windows(printed))))
+}
+
+fn restore_windows(printed: &str) -> String {
+    static MARKER: LazyLock<Option<Regex>> = LazyLock::new(|| {
+        Regex::new(&format!(r"{EXCLUSION}\((?:(.*?),( ))??'([A-Z ]+)'\) FOLLOWING")).ok()
+    });
+    let printed = printed.replace("(* ORDER BY ", "(ORDER BY ");
+    match printed.contains(EXCLUSION).then(|| MARKER.as_ref()).flatten() {
+        Some(marker) => marker.replace_all(&printed, "$1$2$3").into_owned(),
+        None => printed,
+    }
+}
+
+fn restore_type_names(printed: &str) -> String {
+    let mut pieces: Vec<String> = printed.split('\'').map(str::to_string).collect();
+    // Every other piece is a string literal.
+    for piece in pieces.iter_mut().step_by(2).filter(|piece| piece.contains('(')) {
+        for (parsed, written) in [("Tuple(", "STRUCT("), ("Map(", "MAP(")] {
+            for before in ["::", " ", "("] {
+                *piece = piece.replace(&format!("{before}{parsed}"), &format!("{before}{written}"));
+            }
+        }
+    }
+    pieces.join("'")
 }
 
 /// Replaces each `start`, the arguments after it, and the parentheses that close it.
@@ -164,6 +301,7 @@ mod tests {
         check("SELECT 1 FROM t ASOF LEFT JOIN (SELECT 1 FROM u POSITIONAL JOIN v) ON a > b");
         check("SELECT 1 FROM t ASOF JOIN u MATCH_CONDITION (a > b)");
         check("SELECT * NOT LIKE 'a%', t.* EXCLUDE (b) SIMILAR TO '(a)', a <-> b FROM t");
+        check("SELECT a FROM t, u USING SAMPLE 5 ROWS REPEATABLE (1) WHERE b");
         check("SELECT sum(a) OVER (ROWS 1 PRECEDING EXCLUDE TIES)");
     }
 }

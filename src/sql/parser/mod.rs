@@ -1,24 +1,29 @@
 //! SQL parser: turns text into statements, or into a syntax error with a position.
 //!
-//! It wraps the DataFusion parser with the token rewrite, the complexity limits, and the statements
-//! that DataFusion lacks or spells differently: `COPY`, `SUMMARIZE`, `SET VARIABLE` and `EXPLAIN
-//! STAGES`. All statements of a text are parsed before any of them runs.
+//! The lexer gives tokens, and the grammar builds sqlparser's syntax tree from them, within the
+//! complexity limits. All statements of a text are parsed before any of them runs.
 
+pub(crate) mod cursor;
 pub(crate) mod dialect;
 mod errors;
+mod explain;
+mod foreign_clauses;
+pub(crate) mod grammar;
+mod lexer;
 pub(crate) mod location_parameters;
 pub(crate) mod markers;
 mod names;
 mod split;
-pub(crate) mod token_rewrite;
 
-use datafusion::common::format::ExplainStatementOptions;
+use std::ops::ControlFlow;
+
 use datafusion::error::DataFusionError;
 use datafusion::sql::parser::{
-    CopyToSource, CopyToStatement, DFParser, DFParserBuilder, ExplainStatement, Statement,
+    CopyToSource, CopyToStatement, DFParser, DFParserBuilder, Statement,
 };
 use datafusion::sql::sqlparser::ast::{
-    Expr, Query, Select, SelectItem, SetExpr, SetQuantifier, Statement as SqlStatement, VisitMut,
+    Array, BinaryOperator, Expr, Query, Select, SelectItem, SetExpr, SetQuantifier,
+    Statement as SqlStatement, VisitMut,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
@@ -28,10 +33,12 @@ use super::complexity_limits::{DEPTH_MAX, check_chains};
 use crate::common::error::{Detail, Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{arguments, is_called};
-use crate::sql::statement::ddl::{parse_create_sequence, parse_no_data};
+use crate::sql::ast::visit::{has, visit_expressions_mut};
+use crate::sql::statement::ddl::parse_create_sequence;
+use cursor::Cursor;
 use dialect::SwathDialect;
+pub(crate) use explain::ExplainView;
 pub(crate) use split::split_statements;
-use token_rewrite::rewrite_tokens;
 
 /// Walking the deepest tree that is let through needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
@@ -47,64 +54,44 @@ pub(crate) struct Parsed {
     pub summarize: bool,
 }
 
-/// How EXPLAIN shows a plan.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) enum ExplainView {
-    /// As a tree of operators; measured, as stages.
-    #[default]
-    Tree,
-    /// `EXPLAIN STAGES`: cut at its exchanges.
-    Stages,
-    /// `EXPLAIN (FORMAT json)`: the stages as JSON.
-    Json,
-}
-
 /// Reads all statements of a text; none runs if one cannot be parsed.
 ///
 /// # Errors
 /// When the text is not SQL; the place is the line and column of what was unexpected.
 pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
     let dialect = SwathDialect::default();
-    // What cannot be cut into tokens is the parser's to report.
-    let tokens = Tokenizer::new(&dialect, sql).tokenize_with_location().unwrap_or_default();
+    let translate = |error: DataFusionError| errors::translate(error, sql);
+    let mut tokens =
+        lexer::tokenize(sql).map_err(|error| translate(ParserError::from(error).into()))?;
     check_chains(&tokens)?;
-    let rewritten = rewrite_tokens(sql, &tokens).ok_or_else(|| {
-        Error::sql("the statement has too many clauses")
-            .with_code(ErrorCode::LimitExceeded)
-            .hint("move parts of it into views: CREATE VIEW v AS ...")
-    })?;
     let has_arrows = tokens.iter().any(|found| found.token == Token::Arrow);
-    let has_parameters = tokens.iter().any(|found| matches!(found.token, Token::Placeholder(_)));
-    let marked = || {
-        let mut tokens = Tokenizer::new(&dialect, &rewritten.text).tokenize_with_location().ok()?;
-        if has_arrows {
-            super::desugar::json_operators::mark_operators(&mut tokens);
-        }
+    if has_arrows {
+        super::desugar::json_operators::mark_operators(&mut tokens);
+    }
+    if tokens.iter().any(|found| matches!(found.token, Token::Placeholder(_))) {
         location_parameters::mark(&mut tokens);
-        Some(DFParserBuilder::new(tokens))
-    };
-    let builder = (has_arrows || has_parameters).then(marked).flatten();
-    let builder = builder.unwrap_or_else(|| DFParserBuilder::new(rewritten.text.as_ref()));
-    let parser = builder.with_dialect(&dialect).with_recursion_limit(DEPTH_MAX).build();
-    let all = parser.and_then(|mut parser| parse_all(&mut parser, &dialect));
+    }
+    let parser =
+        DFParserBuilder::new(tokens).with_dialect(&dialect).with_recursion_limit(DEPTH_MAX);
+    let all = parser.build().and_then(|mut parser| parse_all(&mut parser, &dialect));
     // Whatever the parser has made of the rest.
     if let Some(location) = dialect.retries.borrow().given_up_at() {
-        return Err(errors::backtracking_limit(location, sql, &rewritten));
+        return Err(errors::backtracking_limit(location));
     }
-    let mut all = all.map_err(|error| errors::translate(error, sql, &rewritten))?;
+    let mut all = all.map_err(translate)?;
     all.iter_mut().for_each(|parsed| finish(&mut parsed.statement, has_arrows));
     Ok(all)
 }
 
-/// Parses a fragment of SQL, without the token rewrites that a whole statement gets.
+/// Parses a fragment of SQL.
 pub(crate) fn parse_with<T>(
     text: &str,
     parse: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError>,
 ) -> Result<T> {
     let dialect = SwathDialect::default();
-    Parser::new(&dialect)
-        .try_with_sql(text)
-        .and_then(|mut parser| parse(&mut parser))
+    lexer::tokenize(text)
+        .map_err(ParserError::from)
+        .and_then(|tokens| parse(&mut Parser::new(&dialect).with_tokens_with_locations(tokens)))
         .map_err(|error| Error::sql(error.to_string()).with_code(ErrorCode::SyntaxError))
 }
 
@@ -132,7 +119,6 @@ fn finish(mut statement: &mut Statement, has_arrows: bool) {
         }
         Statement::Statement(sql) => {
             super::statement::leading_with::move_into_source(sql);
-            super::statement::on_conflict::split_insert_alias(sql);
             finish_tree(sql, has_arrows);
         }
         _ => {}
@@ -150,58 +136,54 @@ fn parse_all(
             return Ok(all);
         }
         dialect.retries.borrow_mut().next_statement();
-        let mut parsed = match parse_explain_options(&mut parser.parser) {
-            Some((view, analyze)) => {
-                let options = ExplainStatementOptions { analyze, ..Default::default() };
-                let statement = Box::new(statement(parser)?);
-                let statement = Statement::Explain(ExplainStatement { statement, options });
-                Parsed { statement, view, summarize: false }
-            }
-            None => {
-                let summarize = consume_word(&mut parser.parser, "summarize");
-                let statement = if summarize && !starts_query(&parser.parser) {
-                    let table = parser.parser.parse_table_factor()?;
-                    build::statement(build::select_all(table))
-                } else if !summarize && consume_word(&mut parser.parser, "refresh") {
-                    super::statement::refresh::parse(&mut parser.parser)?
-                } else if !summarize
-                    && let Some(command) = super::statement::maintain::parse(&mut parser.parser)?
-                {
-                    command
-                } else if let Some(definition) =
-                    super::macros::parse_type_statement(&mut parser.parser)?
-                {
-                    build::statement(definition)
-                } else if let Some(sequence) = parse_create_sequence(&mut parser.parser)? {
-                    build::statement(sequence)
-                } else if let Some(alter) =
-                    super::statement::rename_view::parse(&mut parser.parser)?
-                {
-                    build::statement(alter)
-                } else if parser.parser.parse_keywords(&[Keyword::ANALYZE, Keyword::VERBOSE]) {
-                    build::statement(SqlStatement::Analyze(parser.parser.parse_analyze()?))
-                } else if let Some(variable) = parse_set_variable(&mut parser.parser)? {
-                    Statement::Statement(Box::new(variable))
-                } else {
-                    statement(parser)?
-                };
-                Parsed { statement, view: ExplainView::Tree, summarize }
-            }
-        };
-        parse_no_data(&mut parser.parser, &mut parsed.statement);
-        all.push(parsed);
-        let next = parser.parser.peek_token();
-        if !matches!(next.token, Token::SemiColon | Token::EOF) {
-            parser.parser.expected("end of statement", next)?;
+        all.push(parse_top_level(parser)?);
+        if !parser.parser.is_at_end() {
+            parser.parser.fail::<()>("end of statement")?;
         }
     }
 }
 
-fn statement(parser: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
-    reject_secret(&parser.parser)?;
-    match parser.parser.parse_keyword(Keyword::COPY) {
-        true => super::statement::copy::parse(&mut parser.parser),
-        false => parser.parse_statement(),
+fn parse_top_level(outer: &mut DFParser<'_>) -> Result<Parsed, DataFusionError> {
+    if outer.parser.peek_keyword(Keyword::EXPLAIN) {
+        let (statement, view) = explain::parse_explain(outer)?;
+        return Ok(Parsed { statement, view, summarize: false });
+    }
+    let parser = &mut outer.parser;
+    let summarize = parser.consume_word("summarize");
+    let statement = if summarize {
+        build::statement(grammar::parse_query_or_tables(parser)?)
+    } else if parser.consume_word("refresh") {
+        super::statement::refresh::parse(parser)?
+    } else if let Some(command) = super::statement::maintain::parse(parser)? {
+        command
+    } else if let Some(definition) = super::macros::parse_type_statement(parser)? {
+        build::statement(definition)
+    } else if let Some(sequence) = parse_create_sequence(parser)? {
+        build::statement(sequence)
+    } else if let Some(alter) = super::statement::rename_view::parse(parser)? {
+        build::statement(alter)
+    } else if parser.parse_keywords(&[Keyword::ANALYZE, Keyword::VERBOSE]) {
+        build::statement(SqlStatement::Analyze(parser.parse_analyze()?))
+    } else if let Some(variable) = parse_set_variable(parser)? {
+        build::statement(variable)
+    } else {
+        parse_explainable(outer)?
+    };
+    Ok(Parsed { statement, view: ExplainView::Tree, summarize })
+}
+
+/// A statement that may follow EXPLAIN.
+fn parse_explainable(outer: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
+    let parser = &mut outer.parser;
+    reject_secret(parser)?;
+    if parser.parse_keyword(Keyword::COPY) {
+        super::statement::copy::parse(parser)
+    } else if let Some(table) = super::statement::external_table::parse(parser)? {
+        Ok(Statement::CreateExternalTable(table))
+    } else if let Some(statement) = grammar::parse_statement(parser)? {
+        Ok(build::statement(statement))
+    } else {
+        outer.parse_statement()
     }
 }
 
@@ -221,27 +203,6 @@ fn reject_secret(parser: &Parser<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Takes in a word that is no keyword of the parser's, if a statement begins with it.
-pub(super) fn consume_word(parser: &mut Parser<'_>, wanted: &str) -> bool {
-    let is_word = matches!(parser.peek_token().token, Token::Word(word)
-        if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted));
-    if is_word {
-        parser.next_token();
-    }
-    is_word
-}
-
-fn starts_query(parser: &Parser<'_>) -> bool {
-    match parser.peek_token_ref().token {
-        Token::LParen => true,
-        Token::Word(ref word) => {
-            let starts = [Keyword::SELECT, Keyword::FROM, Keyword::WITH, Keyword::VALUES];
-            starts.contains(&word.keyword)
-        }
-        _ => false,
-    }
-}
-
 /// `SET VARIABLE name = value`, as a macro that `getvariable('name')` calls.
 fn parse_set_variable(parser: &mut Parser<'_>) -> Result<Option<SqlStatement>, DataFusionError> {
     let is_variable = matches!(parser.peek_token().token, Token::Word(ref word) if word.keyword == Keyword::SET)
@@ -258,78 +219,6 @@ fn parse_set_variable(parser: &mut Parser<'_>) -> Result<Option<SqlStatement>, D
     }
     let value = parser.parse_expr()?;
     Ok(Some(super::macros::variable(&name.value, value)))
-}
-
-/// Takes in `EXPLAIN [ANALYZE] STAGES` and `EXPLAIN (FORMAT json, ANALYZE)`, in whatever order, which the parser
-/// does not know; returns how to show the plan, and whether to run it.
-fn parse_explain_options(parser: &mut Parser<'_>) -> Option<(ExplainView, bool)> {
-    let word_at = |at: usize| match parser.peek_nth_token(at).token {
-        Token::Word(word) if word.quote_style.is_none() => word.value.to_lowercase(),
-        Token::LParen => "(".to_string(),
-        Token::RParen => ")".to_string(),
-        Token::Comma => ",".to_string(),
-        _ => String::new(),
-    };
-    if word_at(0) != "explain" {
-        return None;
-    }
-    let (mut view, mut analyze) = (None, false);
-    // Behind the last option; within brackets it is not known yet whether they hold options.
-    let (mut len, mut at, mut in_brackets) = (1, 1, false);
-    loop {
-        let (word, next) = (word_at(at), word_at(at + 1));
-        at += match (word.as_str(), next.as_str()) {
-            ("(", _) if !in_brackets => {
-                in_brackets = true;
-                1
-            }
-            (",", _) if in_brackets => 1,
-            (")", _) if in_brackets => {
-                view.get_or_insert(ExplainView::Tree);
-                len = at + 1;
-                break;
-            }
-            ("analyze", "true" | "on") => {
-                analyze = true;
-                2
-            }
-            ("analyze", "false" | "off") => 2,
-            ("analyze", _) => {
-                analyze = true;
-                1
-            }
-            ("stages", _) => {
-                view = Some(ExplainView::Stages);
-                1
-            }
-            ("format", "json") => {
-                view = Some(ExplainView::Json);
-                2
-            }
-            ("format", "text") => {
-                view = Some(ExplainView::Tree);
-                2
-            }
-            _ => break,
-        };
-        if !in_brackets {
-            len = at;
-        }
-    }
-    if in_brackets && len != at + 1 {
-        // A query in brackets.
-        return None;
-    }
-    // The parser knows the rest, but for COPY as we write it.
-    let view = view.or_else(|| (word_at(len) == "copy").then_some(ExplainView::Tree))?;
-    // `EXPLAIN stages` alone describes a table of that name.
-    if matches!(parser.peek_nth_token(len).token, Token::SemiColon | Token::EOF) {
-        return None;
-    }
-    for _ in 0..len {
-        parser.next_token();
-    }
-    Some((view, analyze))
 }
 
 /// Runs work on a statement's tree with stack enough for it, whatever the caller's thread has.
@@ -380,12 +269,10 @@ pub(crate) fn following(text: &str) -> Following {
 
 /// Whether a name needs no quotes where a column stands.
 pub(crate) fn is_plain_name(name: &str) -> bool {
-    let parsed = Parser::new(&SwathDialect::default())
-        .try_with_sql(&format!("SELECT {name} FROM a"))
-        .and_then(|mut parser| parser.parse_select());
-    parsed.is_ok_and(|select| {
-        matches!(&select.projection[..], [SelectItem::UnnamedExpr(Expr::Identifier(ident))]
-            if ident.value == name)
+    parse_with(&format!("SELECT {name} FROM a"), grammar::parse_query).is_ok_and(|query| {
+        matches!(query.body.as_select().map(|select| &select.projection[..]),
+            Some([SelectItem::UnnamedExpr(Expr::Identifier(ident))])
+                if ident.value == name && ident.quote_style.is_none())
     })
 }
 
@@ -398,7 +285,6 @@ pub(crate) fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
         .iter()
         .map(|item| match item {
             SelectItem::UnnamedExpr(expr) => {
-                use datafusion::sql::sqlparser::ast::Expr;
                 match expr {
                     // Many columns, named when they are known.
                     expr if super::binder::has_columns(expr) => None,
@@ -415,13 +301,41 @@ pub(crate) fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
                         Some(Some(parts.join(".")))
                     }
                     Expr::Identifier(_) | Expr::CompoundIdentifier(_) => Some(None),
-                    other => Some(Some(token_rewrite::as_written(&other.to_string()))),
+                    other => Some(Some(markers::as_written(&printed_name(other)))),
                 }
             }
             SelectItem::ExprWithAlias { .. } => Some(None),
             _ => None,
         })
         .collect()
+}
+
+/// The text of an expression in the name of its column. `x IN [a, NULL]` is named `x IN (a)`.
+pub(crate) fn printed_name(expr: &Expr) -> String {
+    fn as_in_list(expr: &Expr) -> Option<Expr> {
+        let Expr::BinaryOp { left, op: BinaryOperator::Custom(op), right } = expr else {
+            return None;
+        };
+        let Expr::Array(Array { elem, named: false }) = right.as_ref() else { return None };
+        let list = Vec::from_iter(elem.iter().filter(|item| **item != build::null()).cloned());
+        let negated = op == dialect::NOT_IN_VALUE;
+        (!list.is_empty() && (negated || op == dialect::IN_VALUE)).then(|| Expr::InList {
+            expr: left.clone(),
+            list,
+            negated,
+        })
+    }
+    if !has(expr, |part| as_in_list(part).is_some()) {
+        return expr.to_string();
+    }
+    let mut named = expr.clone();
+    let _ = visit_expressions_mut(&mut named, |part| {
+        if let Some(in_list) = as_in_list(part) {
+            *part = in_list;
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    named.to_string()
 }
 
 /// The SELECT that names the columns: of set operations the first one.

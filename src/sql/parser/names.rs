@@ -8,6 +8,8 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
+use super::cursor::{is_any_keyword, is_word};
+
 /// Whether a character is outside ASCII and may be part of a name. Invisible characters,
 /// typographic quotes and full-width separators are typing mistakes, so they are syntax errors.
 pub(super) fn is_extended_part(ch: char) -> bool {
@@ -38,7 +40,15 @@ pub(super) fn ends_operand(token: &Token) -> bool {
         AND, AS, ASC, BETWEEN, DESC, ELSE, END, EXCEPT, FROM, GROUP, HAVING, IN, INTERSECT, IS,
         JOIN, LIKE, LIMIT, NOT, OR, ORDER, THEN, UNION, WHEN, WHERE,
     ];
-    matches!(token, Token::Word(word) if words.contains(&word.keyword))
+    is_any_keyword(token, &words)
+}
+
+/// Whether a word is an operator or a keyword that only follows an operand.
+pub(super) fn continues_operand(token: &Token) -> bool {
+    const OPERATORS: [&str; 7] = ["at", "collate", "glob", "ilike", "isnull", "notnull", "similar"];
+    use Keyword::{AND, AS, BETWEEN, IN, IS, LIKE, NOT, OR};
+    is_any_keyword(token, &[AND, AS, BETWEEN, IN, IS, LIKE, NOT, OR])
+        || OPERATORS.iter().any(|operator| is_word(token, operator))
 }
 
 /// Whether a keyword that the parser reserves is a name here, because its clause does not follow. The

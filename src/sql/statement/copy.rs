@@ -23,6 +23,7 @@ use crate::formats::InputFormat;
 use crate::formats::compression::Compression;
 use crate::sql::ast::build;
 use crate::sql::binder::tables::takes_locations;
+use crate::sql::parser::grammar::parse_query;
 use crate::sql::parser::normalize;
 
 /// The option that marks COPY INTO. It is `true` if the target is a location. Otherwise it occurs
@@ -35,7 +36,7 @@ pub(crate) const INTO: &str = "copy into";
 /// When it is neither a COPY ... TO nor a COPY ... FROM.
 pub(crate) fn parse(parser: &mut Parser<'_>) -> Result<Statement, DataFusionError> {
     if parser.consume_token(&Token::LParen) {
-        let query = parser.parse_query()?;
+        let query = parse_query(parser)?;
         parser.expect_token(&Token::RParen)?;
         return parse_to(parser, CopyToSource::Query(query)).map(Statement::CopyTo);
     }
@@ -90,7 +91,7 @@ fn parse_into(parser: &mut Parser<'_>) -> Result<CopyToStatement, ParserError> {
 /// A query in parentheses, a call such as `read_csv(..)`, a location or a view.
 fn parse_loaded_query(parser: &mut Parser<'_>) -> Result<Box<Query>, ParserError> {
     if parser.consume_token(&Token::LParen) {
-        let query = parser.parse_query()?;
+        let query = parse_query(parser)?;
         parser.expect_token(&Token::RParen)?;
         return Ok(query);
     }
@@ -314,8 +315,8 @@ fn options(
             }
             _ if is_partitions => *partitioned_by = vec![word(parser)?],
             Token::Number(..) => {
-                let number = parser.parse_number_value()?.value;
-                given.push((name, number));
+                let digits = parser.parse_number_value()?.to_string().replace('_', "");
+                given.push((name, Value::Number(digits, false)));
             }
             Token::Minus => {
                 parser.next_token();

@@ -9,7 +9,6 @@
 //! read with the types of the table, so that no inferred type changes a value on its way.
 
 use datafusion::arrow::datatypes::{Field, Schema};
-use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, Insert, ObjectName, Query,
     SelectItem, SetExpr, Statement, TableFactor, TableObject, Value,
@@ -24,7 +23,7 @@ use crate::formats::{FORMATS, InputFormat};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::parser::location_parameters::key_of;
-use crate::sql::parser::token_rewrite::BY_NAME;
+use crate::sql::parser::markers::BY_NAME;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
 
 /// The alias of the file, which marks an INSERT as a COPY.
@@ -56,7 +55,8 @@ pub(super) fn as_insert(
     } else if format == InputFormat::Json {
         items = columns.into_iter().map(Expr::Identifier).map(SelectItem::UnnamedExpr).collect();
     }
-    Ok(Statement::Insert(insert(table, names, build::select_from(items, file))))
+    let source = Some(Box::new(build::select_from(items, file)));
+    Ok(Statement::Insert(Insert { columns: names, source, ..build::insert(table) }))
 }
 
 /// The format and the table function for a FORMAT option, or else for the extension of a location.
@@ -91,37 +91,6 @@ fn read_option(name: String, value: Value) -> Result<FunctionArg> {
     };
     let (name, arg) = (Ident::new(name), FunctionArgExpr::Expr(value));
     Ok(FunctionArg::Named { name, arg, operator: FunctionArgOperator::RightArrow })
-}
-
-fn insert(table: ObjectName, columns: Vec<ObjectName>, source: Query) -> Insert {
-    Insert {
-        insert_token: AttachedToken::empty(),
-        optimizer_hints: Vec::new(),
-        or: None,
-        ignore: false,
-        into: true,
-        table: TableObject::TableName(table),
-        table_alias: None,
-        columns,
-        overwrite: false,
-        source: Some(Box::new(source)),
-        assignments: Vec::new(),
-        partitioned: None,
-        after_columns: Vec::new(),
-        has_table_keyword: false,
-        on: None,
-        returning: None,
-        output: None,
-        replace_into: false,
-        priority: None,
-        insert_alias: None,
-        settings: None,
-        format_clause: None,
-        multi_table_insert_type: None,
-        multi_table_into_clauses: Vec::new(),
-        multi_table_when_clauses: Vec::new(),
-        multi_table_else_clause: None,
-    }
 }
 
 /// The target table and the listed columns of a statement, if it was written as a COPY FROM.

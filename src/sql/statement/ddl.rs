@@ -1,41 +1,14 @@
-//! DDL that sqlparser lacks: the options of CREATE SEQUENCE in any order, and WITH NO DATA.
+//! CREATE SEQUENCE with its options in any order, which sqlparser lacks.
 
 use datafusion::error::Result;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{
-    CreateTable, LimitClause, PipeOperator, SequenceOptions, Statement,
-};
+use datafusion::sql::sqlparser::ast::{SequenceOptions, Statement};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
-use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::sql::ast::build;
-use crate::sql::binder::identifiers::sql_of_mut;
 
-/// Stands for WITH NO DATA, after a semicolon that keeps it out of the query's last clause.
-pub(crate) const NO_DATA: &str = "__swath_no_data";
 /// Stands for OR REPLACE as the owner of a sequence, which cannot have another one.
 const OR_REPLACE: &str = "__swath_or_replace";
-
-/// Limits the query of a CREATE TABLE to no rows if [`NO_DATA`] follows.
-pub(crate) fn parse_no_data(parser: &mut Parser<'_>, statement: &mut DfStatement) {
-    if let Some(Statement::CreateTable(CreateTable { query: Some(query), .. })) =
-        sql_of_mut(statement)
-        && parser.consume_tokens(&[Token::SemiColon, Token::make_word(NO_DATA, None)])
-    {
-        let zero = build::number(0);
-        if query.pipe_operators.is_empty() {
-            query.fetch = None;
-            query.limit_clause = Some(LimitClause::LimitOffset {
-                limit: Some(zero),
-                offset: None,
-                limit_by: Vec::new(),
-            });
-        } else {
-            query.pipe_operators.push(PipeOperator::Limit { expr: zero, offset: None });
-        }
-    }
-}
 
 /// Parses a CREATE SEQUENCE, if one follows. With OR REPLACE, the statement has an owner.
 pub(crate) fn parse_create_sequence(parser: &mut Parser<'_>) -> Result<Option<Statement>> {

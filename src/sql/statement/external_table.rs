@@ -6,17 +6,56 @@
 //!   ->  CREATE VIEW t AS SELECT a FROM read_csv(['d'], types => {'a': 'INT'}, delim => ';')
 //! ```
 
-use datafusion::sql::parser::{CreateExternalTable, Statement};
+use datafusion::error::DataFusionError;
+use datafusion::sql::parser::{CreateExternalTable, DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::{
-    Array, ColumnDef, CreateTableOptions, CreateView, DictionaryField, Expr, FunctionArg,
-    FunctionArgExpr, FunctionArgOperator, Ident, SelectItem, Value,
+    Array, ColumnDef, CreateView, DictionaryField, Expr, FunctionArg, FunctionArgExpr,
+    FunctionArgOperator, Ident, SelectItem, Value,
 };
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, OptionValue};
 use crate::formats::FORMATS;
 use crate::sql::ast::build;
+use crate::sql::parser::cursor::Cursor;
+use crate::sql::parser::dialect::SwathDialect;
+use crate::sql::parser::grammar::parse_columns;
 use crate::sql::parser::normalize;
+
+/// Parses a CREATE EXTERNAL TABLE with a list of columns, or consumes nothing. The columns need swath's
+/// grammar for their types. DataFusion parses the tokens around them.
+pub(crate) fn parse(
+    parser: &mut Parser<'_>,
+) -> Result<Option<CreateExternalTable>, DataFusionError> {
+    use Keyword::{CREATE, EXISTS, EXTERNAL, IF, NOT, OR, REPLACE, TABLE, UNBOUNDED};
+    let start = parser.index();
+    let head = parser.maybe_parse(|parser| {
+        parser.expect_keyword_is(CREATE)?;
+        let _ = (parser.parse_keywords(&[OR, REPLACE]), parser.parse_keyword(UNBOUNDED));
+        parser.expect_keywords(&[EXTERNAL, TABLE])?;
+        let _ = parser.parse_keywords(&[IF, NOT, EXISTS]);
+        parser.parse_object_name(true)?;
+        if *parser.ahead(0) == Token::LParen { Ok(parser.index()) } else { parser.fail("columns") }
+    })?;
+    let Some(head_end) = head else { return Ok(None) };
+    let (columns, constraints) = parse_columns(parser)?;
+    let mut tokens = Vec::from_iter((start..head_end).map(|at| parser.token_at(at).clone()));
+    while !parser.is_at_end() {
+        tokens.push(parser.next_token());
+    }
+    let dialect = SwathDialect::default();
+    let mut rest = DFParserBuilder::new(tokens).with_dialect(&dialect).build()?;
+    let Statement::CreateExternalTable(mut table) = rest.parse_statement()? else {
+        return Err(Error::internal("expected CREATE EXTERNAL TABLE").into());
+    };
+    rest.parser.expect_token(&Token::EOF)?;
+    // Those of PARTITIONED BY come last.
+    table.columns.splice(..0, columns);
+    Ok(Some(CreateExternalTable { constraints, ..table }))
+}
 
 /// The view that reads what the table describes.
 ///
@@ -56,25 +95,9 @@ pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
             Box::new(build::select_query(build::select(table.columns.iter().map(item), [source])))
         }
     };
-    Ok(normalize(build::statement(CreateView {
-        or_alter: false,
-        or_replace: table.or_replace,
-        materialized: false,
-        secure: false,
-        name: table.name.clone(),
-        name_before_not_exists: false,
-        columns: Vec::new(),
-        query,
-        options: CreateTableOptions::None,
-        cluster_by: Vec::new(),
-        comment: None,
-        with_no_schema_binding: false,
-        if_not_exists: table.if_not_exists,
-        temporary: false,
-        copy_grants: false,
-        to: None,
-        params: None,
-    })))
+    let (or_replace, if_not_exists) = (table.or_replace, table.if_not_exists);
+    let view = CreateView { or_replace, if_not_exists, ..build::view(table.name.clone(), query) };
+    Ok(normalize(build::statement(view)))
 }
 
 /// The arguments of the table function: the locations, the options, and the declared columns.

@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{arguments, is_called, positional};
 use crate::sql::binder::identifiers::{name_parts, written_name};
-use crate::sql::parser::consume_word;
+use crate::sql::parser::cursor::Cursor;
 
 /// A kind of statement. The comments list the arguments after the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub(crate) fn parse(parser: &mut Parser<'_>) -> Parsed<Option<DfStatement>> {
         parse_vacuum(parser)?
     } else if parser.parse_keyword(Keyword::OPTIMIZE) {
         (Command::Optimize, vec![parse_table(parser)?])
-    } else if consume_word(parser, "restore") {
+    } else if parser.consume_word("restore") {
         let table = parse_table(parser)?;
         let _ = parser.parse_keyword(Keyword::TO);
         let command =
@@ -103,7 +103,7 @@ fn parse_vacuum(parser: &mut Parser<'_>) -> Parsed<(Command, Vec<Expr>)> {
     let (mut command, mut args) =
         (Command::Vacuum, vec![parse_table(parser)?, build::boolean(false)]);
     loop {
-        if args.len() == 2 && consume_word(parser, "retain") {
+        if args.len() == 2 && parser.consume_word("retain") {
             args.push(parser.parse_expr()?);
             parser.expect_one_of_keywords(&[Keyword::HOURS, Keyword::HOUR])?;
         } else if parser.parse_keywords(&[Keyword::DRY, Keyword::RUN]) {

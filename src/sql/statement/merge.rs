@@ -2,25 +2,17 @@
 
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Merge, MergeAction, MergeClause,
-    MergeClauseKind, MergeInsertKind, ObjectName, OutputClause, TableFactor,
+    MergeClauseKind, MergeInsertKind, ObjectName, TableFactor,
 };
 
 use super::dml::{Action, Assignments, Clause, Rows, lower_assignments, unless_default};
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::written_name;
-use crate::sql::parser::token_rewrite::BY_NAME;
-
-/// Stands for the columns of an action with `*` or without columns.
-pub(crate) const ALL_COLUMNS: &str = "__swath_all_columns";
-/// Stands for the columns of an action that takes all values from the source, in order.
-pub(crate) const BY_POSITION: &str = "__swath_by_position";
-/// Stands for the columns of `INSERT DEFAULT VALUES`.
-pub(crate) const DEFAULT_VALUES: &str = "__swath_default_values";
-/// Stands for the columns of `DO NOTHING`.
-pub(crate) const DO_NOTHING: &str = "__swath_do_nothing";
-/// The call that stands for `USING (columns)` as the condition.
-pub(crate) const USING_COLUMNS: &str = "__swath_using_columns";
+use crate::sql::parser::markers::BY_NAME;
+use crate::sql::parser::markers::merge::{
+    ALL_COLUMNS, BY_POSITION, DEFAULT_VALUES, DO_NOTHING, USING_COLUMNS,
+};
 
 /// The target or the source, as the statement sees it.
 #[derive(Debug)]
@@ -29,6 +21,8 @@ pub(crate) struct Side {
     /// Set for a table outside the default schema that has no explicit alias.
     pub schema: Option<Ident>,
     pub columns: Vec<String>,
+    /// Whether a name without the alias never refers to one of its columns.
+    pub needs_qualifier: bool,
 }
 
 impl Side {
@@ -82,9 +76,6 @@ impl LoweredMerge {
         source: &Side,
         is_star_by_name: bool,
     ) -> Result<Self> {
-        if matches!(merge.output, Some(OutputClause::Output { .. })) {
-            return Err(Error::unsupported("MERGE with OUTPUT").hint("use RETURNING"));
-        }
         if merge.clauses.is_empty() {
             return Err(Error::sql("MERGE requires a WHEN clause")
                 .hint("add WHEN MATCHED THEN UPDATE WHEN NOT MATCHED THEN INSERT"));

@@ -1,51 +1,110 @@
-//! Resolves the name on the left of an assignment, or in the column list of a MERGE.
+//! Resolves the names on the left of assignments, or in the column list of a MERGE.
 //!
-//! A qualifier must name the target table. In other systems `company.name` assigns a field of a
-//! struct, so ignoring the qualifier would overwrite another column.
+//! `a.b` is the column `b` if `a` names the target table, and otherwise the field `b` of the column `a`.
+//! Assignments to fields become one assignment to their column.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
-use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
+use datafusion::sql::sqlparser::ast::{DictionaryField, Expr, Ident, ObjectName};
 
 use super::{Change, alias_of};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::planner::Planner;
+use crate::engine::statements::dml::positions;
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{is_same_name, name_parts, written_name};
-use crate::sql::statement::dml::{Action, written_table};
+use crate::sql::statement::dml::{Action, Clause, written_table};
 use crate::sql::statement::table_names::{
     DEFAULT_SCHEMA, MAIN_SCHEMA, is_database_name, other_schema,
 };
 
-/// The unqualified name of the column that a clause assigns.
+/// A path from a column through the fields of structs, and the value for its end.
+type FieldValue = (Vec<Ident>, Option<Expr>);
+
+/// The columns that a clause assigns, each with its value. `None` stands for DEFAULT.
 ///
 /// # Errors
-/// When the qualifier is not the target table, or the name can also mean a field of a struct.
-pub(super) fn resolve_assigned_column(
+/// When a name does not exist, is ambiguous, or is assigned twice.
+pub(super) fn resolve_assignments(
+    planner: &Planner<'_>,
+    change: &Change<'_>,
+    clause: &Clause,
+) -> Result<Vec<(usize, Option<Expr>)>> {
+    let schema = &change.table.schema;
+    let (mut whole, mut fields) = (Vec::new(), Vec::<FieldValue>::new());
+    for (name, value) in &clause.assignments {
+        match resolve_path(planner, change, name)? {
+            path if path.len() > 1 => fields.push((path, value.clone())),
+            path => whole.push((written_name(&path.into()), value.clone())),
+        }
+    }
+    for column in schema.fields() {
+        let old = (clause.action != Action::Insert)
+            .then(|| change.side.column(build::name(column.name())));
+        if let Some(value) = assemble(column, 0, &fields.iter().collect::<Vec<_>>(), old)? {
+            whole.push((column.name().clone(), Some(value)));
+        }
+    }
+    let (names, values): (Vec<_>, Vec<_>) = whole.into_iter().unzip();
+    Ok(positions(&names, schema)?.into_iter().zip(values).collect())
+}
+
+/// The new value of a field at some depth of the paths, if one of them leads through it. As in
+/// PostgreSQL, assigning a field of a NULL struct gives a struct whose other fields are NULL.
+fn assemble(
+    field: &FieldRef,
+    depth: usize,
+    assigned: &[&FieldValue],
+    old: Option<Expr>,
+) -> Result<Option<Expr>> {
+    let is_own = |(path, _): &&FieldValue| is_same_name(&path[depth].value, field.name());
+    let own: Vec<&FieldValue> = assigned.iter().copied().filter(is_own).collect();
+    match (own.iter().find(|(path, _)| path.len() == depth + 1), field.data_type()) {
+        (Some((_, value)), _) if own.len() == 1 => {
+            Ok(Some(value.clone().unwrap_or_else(build::null)))
+        }
+        (Some((path, _)), _) => {
+            let name = written_name(&path.clone().into());
+            Err(Error::sql(format!("field `{name}` is assigned more than once"))
+                .hint("remove one of the assignments"))
+        }
+        (None, DataType::Struct(inner)) if !own.is_empty() => {
+            let entry = |inner: &FieldRef| {
+                let old = old.clone().map(|old| build::get_field(old, inner.name()));
+                let value = assemble(inner, depth + 1, &own, old.clone())?.or(old);
+                let value = Box::new(value.unwrap_or_else(build::null));
+                Ok(DictionaryField { key: build::name(inner.name()), value })
+            };
+            Ok(Some(Expr::Dictionary(inner.iter().map(entry).collect::<Result<_>>()?)))
+        }
+        (None, _) => Ok(None),
+    }
+}
+
+/// A name without the qualifier of the target table.
+fn resolve_path(
     planner: &Planner<'_>,
     change: &Change<'_>,
     name: &ObjectName,
-    action: Action,
-) -> Result<String> {
+) -> Result<Vec<Ident>> {
     let (parts, written) = (name_parts(name), written_name(name));
-    let Some((column, qualifier @ [_, ..])) = parts.split_last() else { return Ok(written) };
+    let Some((column, qualifier @ [_, ..])) = parts.split_last() else { return Ok(parts) };
     let columns = change.table.schema.fields();
     let is_target = |qualifier: &[Ident]| names_target(planner, change, qualifier);
     let to_assign_column = format!("to assign a column, write only its name: {column}");
     if is_target(qualifier) {
         if !is_field(columns, &parts) {
-            return Ok(column.value.clone());
+            return Ok(vec![column.clone()]);
         }
         return Err(Error::sql(format!("`{written}` can mean a column or a field of a struct"))
             .with_code(ErrorCode::AmbiguousColumn)
             .hint(to_assign_column)
-            .hint(field_hint(change, &parts, action)));
+            .hint(format!("to assign the field, qualify it: {}.{written}", change.side.alias)));
     }
     let mut splits = (0..qualifier.len()).map(|at| parts.split_at(at));
     let field = splits
         .find(|(table, path)| (table.is_empty() || is_target(table)) && is_field(columns, path));
     if let Some((_, path)) = field {
-        return Err(Error::unsupported(format!("assigning to the struct field `{written}`"))
-            .hint(field_hint(change, path, action)));
+        return Ok(path.to_vec());
     }
     let error = Error::sql(format!("`{written}` is not a column of {}", change.name))
         .with_code(ErrorCode::UndefinedColumn);
@@ -94,26 +153,12 @@ fn find<'a>(fields: &'a Fields, name: &str) -> Option<&'a FieldRef> {
     fields.iter().find(|field| is_same_name(field.name(), name))
 }
 
-/// Whether a path leads from a column through the fields of structs.
+/// Whether a path leads from a column through the fields of structs, and no two match it.
 fn is_field(fields: &Fields, path: &[Ident]) -> bool {
     let Some((first, rest)) = path.split_first() else { return false };
-    match find(fields, &first.value).map(|field| field.data_type()) {
+    let mut found = fields.iter().filter(|field| is_same_name(field.name(), &first.value));
+    match found.next().filter(|_| found.next().is_none()).map(|field| field.data_type()) {
         Some(DataType::Struct(inner)) if !rest.is_empty() => is_field(inner, rest),
         found => found.is_some() && rest.is_empty(),
     }
-}
-
-/// How to assign the whole column instead of the field at `path`.
-fn field_hint(change: &Change<'_>, path: &[Ident], action: Action) -> String {
-    let (table, column) = (&change.side.alias, &path[0]);
-    if action == Action::Insert {
-        return format!(
-            "list the column {column}, and give it a struct such as {{'field': value}}"
-        );
-    }
-    let value = (1..path.len()).rev().fold("value".to_string(), |value, at| {
-        let parent = ObjectName::from(path[..at].to_vec());
-        format!("struct_update({table}.{parent}, {} := {value})", path[at])
-    });
-    format!("to change a field: SET {column} = {value}")
 }

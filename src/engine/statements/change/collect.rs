@@ -19,7 +19,7 @@ use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast::{self, Query};
 use futures::TryStreamExt;
 
-use super::assigned_column::resolve_assigned_column;
+use super::assigned_column::resolve_assignments;
 use super::merge::Matches;
 use super::{Change, new_spool};
 use crate::common::error::{Error, Result};
@@ -27,7 +27,7 @@ use crate::common::row_edits::ROW_ID;
 use crate::engine::logical_types::convert_rows;
 use crate::engine::planner::Planner;
 use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
-use crate::engine::statements::dml::{conform, positions};
+use crate::engine::statements::dml::conform;
 use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::build;
 use crate::sql::statement::dml::{Action, Clause, Rows};
@@ -59,6 +59,8 @@ pub(super) struct Layout {
     pub(super) clauses: Vec<Clause>,
     /// For each clause, the columns that it assigns.
     pub(super) assigned: Vec<Vec<usize>>,
+    /// Their values. `None` stands for DEFAULT.
+    values: Vec<Vec<Option<ast::Expr>>>,
     /// The columns that some UPDATE assigns, ascending.
     pub(super) updated: Vec<usize>,
     /// Whether an edit has all columns of its row, and not only the updated ones.
@@ -73,14 +75,10 @@ pub(super) struct Layout {
 impl Layout {
     fn new(planner: &Planner<'_>, change: &Change<'_>, clauses: Vec<Clause>) -> Result<Self> {
         let table = &change.table;
-        let assigned = clauses.iter().map(|clause| {
-            let names = clause
-                .assignments
-                .iter()
-                .map(|(name, _)| resolve_assigned_column(planner, change, name, clause.action));
-            positions(&names.collect::<Result<Vec<_>>>()?, &table.schema)
-        });
-        let assigned = assigned.collect::<Result<Vec<_>>>()?;
+        let resolved = clauses.iter().map(|clause| resolve_assignments(planner, change, clause));
+        let resolved = resolved.collect::<Result<Vec<_>>>()?.into_iter();
+        let (assigned, values): (Vec<Vec<usize>>, _) =
+            resolved.map(|own| own.into_iter().unzip()).unzip();
         let updates = clauses.iter().zip(&assigned).filter(|(it, _)| it.action == Action::Update);
         let updated: BTreeSet<usize> = updates.flat_map(|(_, columns)| columns).copied().collect();
         let mut moving = table.partition_columns.clone();
@@ -98,7 +96,7 @@ impl Layout {
         let types = types.chain([&DataType::UInt32, &DataType::UInt64]).enumerate();
         let fields = types.map(|(idx, own)| Field::new(format!("c{idx}"), own.clone(), true));
         let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
-        Ok(Layout { clauses, assigned, updated, has_whole_rows, carried, moving, schema })
+        Ok(Layout { clauses, assigned, values, updated, has_whole_rows, carried, moving, schema })
     }
 }
 
@@ -155,7 +153,7 @@ impl SelectList {
             let field = schema.field(column);
             let is_new = clause.action == Action::Insert || at < layout.carried.len();
             let given = layout.assigned[idx].iter().position(|it| is_new && *it == column);
-            let value = match given.map(|given| clause.assignments[given].1.clone()) {
+            let value = match given.map(|given| layout.values[idx][given].clone()) {
                 Some(Some(value)) => value,
                 None if clause.action != Action::Insert => {
                     let old = change.side.column(build::name(field.name()));

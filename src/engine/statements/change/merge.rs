@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use futures::TryStreamExt;
 
-use super::assigned_column::resolve_assigned_column;
+use super::assigned_column::resolve_assignments;
 use super::collect::Changes;
 use super::{Change, alias_of, new_spool, register, schema_of};
 use crate::common::error::Result;
@@ -22,7 +22,6 @@ use crate::common::units::unique_names;
 use crate::engine::planner::Planner;
 use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
 use crate::engine::planner::rebind::Planning;
-use crate::engine::statements::dml::positions;
 use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::build;
 use crate::sql::binder::BoundPlan;
@@ -75,7 +74,12 @@ pub(super) async fn collect_merge(
             let rows = planner.bind_plan(&bound.statement).await?;
             let fields = rows.plan.schema().fields().iter();
             let columns = unique_names(fields.map(|field| field.name().clone()));
-            let side = Side { alias: alias.clone(), schema: schema.clone(), columns };
+            let side = Side {
+                alias: alias.clone(),
+                schema: schema.clone(),
+                columns,
+                needs_qualifier: false,
+            };
             // As for INSERT: a directory has its partition keys last, wherever they were in its source.
             let is_star_by_name =
                 change.is_files() && sorted_names(&side) == sorted_names(&change.side);
@@ -111,12 +115,10 @@ async fn bind_clauses(
             let test = |it: Expr| build::case([(it, build::boolean(true))], None);
             values.extend(clause.condition.clone().map(test));
             targets.resize(values.len(), None);
-            for (name, value) in &clause.assignments {
+            for (column, value) in resolve_assignments(planner, change, clause)? {
                 let Some(value) = value else { continue };
-                let name = resolve_assigned_column(planner, change, name, clause.action)?;
-                let column = positions(&[name], &change.table.schema)?[0];
                 let data_type = change.table.schema.field(column).data_type();
-                values.push(value.clone());
+                values.push(value);
                 targets.push(Some(Target::new(data_type, Conversion::Cast)));
             }
         }

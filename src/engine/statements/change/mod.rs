@@ -127,7 +127,12 @@ async fn open_target<'a>(
         .logical_types
         .get(template.as_ref().unwrap_or(&table.rows));
     let columns = table.schema.fields().iter().map(|field| field.name().clone()).collect();
-    let side = Side { alias: alias_of(planner, &relation), schema: schema_of(&relation), columns };
+    let side = Side {
+        alias: alias_of(planner, &relation),
+        schema: schema_of(&relation),
+        columns,
+        needs_qualifier: false,
+    };
     Ok(Change { statement, request, verb, name, table, side, template, types })
 }
 
@@ -160,7 +165,8 @@ fn register(
     let mut types = types.clone();
     types.resize(table.schema().fields().len(), None);
     planner.catalog.default_schema().logical_types.set(&table, types);
-    let name = planner.add_table_with_virtual_columns(table, side.columns.len());
+    let name =
+        planner.add_table_with_virtual_columns(table, side.columns.len(), side.needs_qualifier);
     build::table(name, None, Some(build::alias_in_schema(side.alias.clone(), side.schema.clone())))
 }
 

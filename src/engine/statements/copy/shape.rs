@@ -10,7 +10,7 @@ use crate::common::logical_type::LogicalTypes;
 use crate::common::notes::{NoteKind, Notes};
 use crate::engine::planner::assignment::{self, AssignedQuery, Conversion, Writes};
 use crate::engine::statements::append_check::{DirectoryColumn, are_reordered, cast_to};
-use crate::sql::parser::token_rewrite::BY_NAME;
+use crate::sql::parser::markers::BY_NAME;
 
 impl Target {
     /// For rows with the columns of the directory, the logical types that its view declares.

@@ -204,10 +204,11 @@ impl Binder<'_> {
     fn bind_scalar_call(
         &mut self,
         function: &Arc<ScalarUDF>,
-        args: Vec<Expr>,
+        mut args: Vec<Expr>,
         call: &ast::Function,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
+        self.apply_regexp_options(function.name(), &mut args)?;
         let is_a = |arg: &Expr, is_wanted: fn(&DataType) -> bool| {
             scope.type_of(arg).is_ok_and(|own| is_wanted(&own))
         };
@@ -259,14 +260,18 @@ impl Binder<'_> {
         self.call_builtin(annotation::NAME, vec![expr, lit(annotation::CALL_SITE), lit(id as i64)])
     }
 
-    /// Whether a list contains a value, or a string another. Unlike in DataFusion's `array_has`, a NULL
-    /// element never makes the result NULL.
+    /// Whether a list contains a value, a map a key, or a string another. Unlike in DataFusion's
+    /// `array_has`, a NULL element never makes the result NULL.
     pub(super) fn list_contains(
         &self,
         list: &Expr,
         value: &Expr,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
+        if matches!(scope.type_of(list)?, DataType::Map(..)) {
+            let keys = self.call_builtin("map_keys", vec![list.clone()])?;
+            return self.list_contains(&keys, value, scope);
+        }
         let name = if scope.type_of(list)?.is_string() { "contains" } else { "array_has" };
         let found =
             self.call_with_casts(self.state.udf(name)?, vec![list.clone(), value.clone()], scope)?;

@@ -8,14 +8,16 @@ use datafusion::logical_expr::{Expr, cast, lit};
 use datafusion::sql::sqlparser::ast;
 
 use super::call::positional_arguments;
-use super::unsupported_syntax;
+use super::{searched_case, unsupported_syntax};
 use crate::common::nested_types::element_of;
 use crate::functions::cast::table::decoded;
 use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT};
 use crate::functions::json::lookup::{JSON_MATCHES, TEXT_AT};
+use crate::functions::string::regexp_options;
 use crate::sql::ast::inspect::text_in;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
+use crate::sql::types::implicit_casts::string_literal;
 
 impl Binder<'_> {
     /// Binds one form of [`crate::sql::desugar::BY_TYPE`].
@@ -34,6 +36,29 @@ impl Binder<'_> {
             _ => return Err(unsupported_syntax(call)),
         };
         self.bind_expr(if has_kind { then } else { otherwise }, scope)
+    }
+
+    /// Moves the options of a regular expression into its pattern, unless the function takes them itself.
+    pub(super) fn apply_regexp_options(&self, function: &str, args: &mut Vec<Expr>) -> Result<()> {
+        let has_foreign_option = |options: &Expr| {
+            string_literal(options).is_some_and(|it| it.contains(regexp_options::NOT_FLAGS))
+        };
+        let is_moved = match (function, &args[..]) {
+            ("regexp_extract" | "regexp_extract_all", [_, _, _, _])
+            | ("regexp_split_to_array", [_, _, _]) => true,
+            ("regexp_like" | "regexp_match", [_, _, options])
+            | ("regexp_replace", [_, _, _, options]) => has_foreign_option(options),
+            _ => false,
+        };
+        let Some(mut options) = args.pop_if(|_| is_moved) else { return Ok(()) };
+        if let Some(text) =
+            string_literal(&options).filter(|it| function == "regexp_replace" && it.contains('g'))
+        {
+            args.push(lit("g"));
+            options = lit(text.replace('g', ""));
+        }
+        args[1] = self.call_builtin(regexp_options::NAME, vec![args[1].clone(), options])?;
+        Ok(())
     }
 
     /// The call of a function of strings, if lists among its arguments give it another meaning.
@@ -64,6 +89,13 @@ impl Binder<'_> {
                 }
                 let args = vec![self.call_builtin("array_concat", lists)?, separator.clone()];
                 self.call_with_casts(self.state.udf("array_to_string")?, args, scope)?
+            }
+            ("repeat", [list, _]) if is_list(list) => {
+                let copies =
+                    self.call_with_casts(self.state.udf("array_repeat")?, args.to_vec(), scope)?;
+                let joined =
+                    self.call_with_casts(self.state.udf("flatten")?, vec![copies], scope)?;
+                searched_case([(list.clone().is_not_null(), joined)], None)
             }
             ("array_to_string", [list, options @ ..]) if has_records(list, scope) => {
                 let strings = cast(list.clone(), DataType::new_list(DataType::Utf8View, true));

@@ -18,8 +18,7 @@ use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
 use crate::sql::ast::visit::has;
 use crate::sql::desugar::Functions;
-use crate::sql::parser::markers::is_marker;
-use crate::sql::parser::token_rewrite::window::EXCLUSION;
+use crate::sql::parser::markers::{EXCLUSION, is_marker};
 
 /// Stands around the wildcard of a general `count`, with its DISTINCT.
 pub(crate) const COUNTED_ROW: &str = "__swath_counted_row";
@@ -144,7 +143,7 @@ fn split_arguments(args: &FunctionArguments) -> Option<(Vec<Expr>, Vec<OrderByEx
     Some((values, order))
 }
 
-/// Restores the last bound of a frame, in which the token rewrite has stored an EXCLUDE clause.
+/// Restores the last bound of a frame, in which the parser has stored an EXCLUDE clause.
 fn take_exclusion(frame: &mut WindowFrame) -> Exclude {
     let last = frame.end_bound.as_mut().unwrap_or(&mut frame.start_bound);
     let Some((bound, exclude)) = read_exclusion(last) else { return Exclude::NoOthers };

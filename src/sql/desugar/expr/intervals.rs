@@ -22,7 +22,7 @@ pub(super) fn rewrite_interval(interval: &Interval) -> Option<Expr> {
         }
         Expr::Value(value) => match &value.value {
             Value::SingleQuotedString(text) if unit.is_none() => in_basic_units(text)?,
-            Value::Number(number, _) => number.clone(),
+            Value::Number(number, _) => number.replace('_', ""),
             _ => return None,
         },
         value => return Some(multiply_interval(&format!("1 {}", unit?), value.clone())),

@@ -1,0 +1,174 @@
+//! Statements that inspect tables or settings and are other names for a query, a DESCRIBE or a SET:
+//! `DESCRIBE HISTORY`, `SHOW COLUMNS`, `SHOW PARTITIONS`, `PRAGMA table_info`, and DuckDB's settings.
+
+use datafusion::sql::sqlparser::ast::{
+    DescribeAlias, DropFunction, Expr, FunctionDesc, Ident, ObjectName, Query, Set, SetExpr,
+    Statement,
+};
+use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::from::{parse_table_name, table_argument};
+use super::query::{
+    Enclosed, enclosed, parse_query_or_tables, parse_rest, starts_query, starts_table_name,
+};
+use super::select::parse_select_all;
+use crate::sql::ast::build;
+use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
+use crate::sql::parser::markers::{ANSWER_OF, TABLE_OR_LOCATION};
+
+/// The settings that DuckDB has without the prefix `swath.`: their names there, here, and their defaults.
+const SETTINGS: [(&str, &str, &str); 3] = [
+    ("default_order", "default_order", "asc"),
+    ("default_null_order", "default_null_order", "nulls_last"),
+    ("null_order", "default_null_order", "nulls_last"),
+];
+
+/// Whether tokens start a DESCRIBE, SHOW or SUMMARIZE, and not an expression with a column of that name.
+pub(super) fn starts_inspection<'t>(mut tokens: impl Iterator<Item = &'t Token> + Clone) -> bool {
+    use Keyword::{DESC, DESCRIBE, SHOW};
+    let is_verb = |it| is_any_keyword(it, &[DESC, DESCRIBE, SHOW]) || is_word(it, "summarize");
+    tokens.next().is_some_and(is_verb)
+        && match tokens.clone().next() {
+            // Not through `enclosed` again, so that the lookahead does not recurse.
+            Some(Token::LParen) => starts_query(tokens.skip_while(|it| **it == Token::LParen)),
+            next => next.is_some_and(starts_table_name),
+        }
+}
+
+/// Such a statement up to the closing parenthesis of a subquery. A marker holds its text.
+pub(super) fn parse_as_query(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
+    let (start, mut depth) = (parser.index(), 0_usize);
+    while !parser.is_at_end() && (depth > 0 || *parser.ahead(0) != Token::RParen) {
+        depth += usize::from(*parser.ahead(0) == Token::LParen);
+        depth -= usize::from(*parser.ahead(0) == Token::RParen);
+        parser.advance_token();
+    }
+    Ok(Box::new(select_from_call(ANSWER_OF, build::text(parser.text_since(start)))))
+}
+
+fn select_from_call(function: &str, argument: Expr) -> Query {
+    let args = vec![build::argument(argument)];
+    build::select_all(build::table(build::object_name(function), Some(args), None))
+}
+
+/// A query over a table function, which ORDER BY and LIMIT may follow.
+fn parse_call_query(parser: &mut Parser<'_>, function: &str) -> Parse<Statement> {
+    let table = table_argument(parse_table_name(parser)?);
+    let mut query = select_from_call(function, table);
+    if let SetExpr::Select(select) = query.body.as_mut() {
+        select.selection = parser.parse_where()?;
+    }
+    Ok(Statement::Query(parse_rest(parser, *query.body)?))
+}
+
+/// `DESCRIBE {query | table | HISTORY table}`
+pub(super) fn parse_describe(parser: &mut Parser<'_>) -> Parse<Statement> {
+    let is_short = parser.is_ahead(0, Keyword::DESC);
+    parser.advance_token();
+    if is_history(parser) {
+        parser.advance_token();
+        return parse_call_query(parser, "history");
+    }
+    let is_query =
+        starts_query(parser.remaining()) || enclosed(parser.remaining()) != Enclosed::Other;
+    let alias = if is_short && is_query { DescribeAlias::Desc } else { DescribeAlias::Describe };
+    Ok(describe(alias, parse_query_or_tables(parser)?))
+}
+
+/// Whether `HISTORY table` follows. Otherwise `history` is the name of a table.
+fn is_history(parser: &Parser<'_>) -> bool {
+    let name_end = (2..).step_by(2).find(|at| *parser.ahead(*at) != Token::Period).unwrap_or(2);
+    is_word(parser.ahead(0), "history")
+        && starts_table_name(parser.ahead(1))
+        && (matches!(parser.ahead(name_end), Token::SemiColon | Token::EOF)
+            || parser.is_ahead(name_end, Keyword::LIMIT))
+}
+
+fn describe(describe_alias: DescribeAlias, query: Box<Query>) -> Statement {
+    Statement::Explain {
+        describe_alias,
+        statement: Box::new(Statement::Query(query)),
+        analyze: false,
+        verbose: false,
+        query_plan: false,
+        estimate: false,
+        format: None,
+        options: None,
+    }
+}
+
+/// Parses a PRAGMA, RESET, SET or SHOW that is another name for a statement, or consumes nothing.
+pub(super) fn parse_alias_statement(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
+    use Keyword::{COLUMNS, FROM, IN, PRAGMA, RESET, SHOW, VARIABLE};
+    if parser.parse_keywords(&[SHOW, COLUMNS, FROM]) || parser.parse_keywords(&[SHOW, COLUMNS, IN])
+    {
+        let first = SetExpr::Select(parse_select_all(parser)?);
+        return Ok(Some(describe(DescribeAlias::Describe, parse_rest(parser, first)?)));
+    }
+    let is_partitions = parser.is_ahead(0, SHOW)
+        && is_word(parser.ahead(1), "partitions")
+        && matches!(parser.ahead(2), Token::SingleQuotedString(_));
+    let is_table_info = parser.is_ahead(0, PRAGMA) && is_word(parser.ahead(1), "table_info");
+    let is_variable = parser.is_ahead(0, RESET)
+        && parser.is_ahead(1, VARIABLE)
+        && matches!(parser.ahead(2), Token::Word(_));
+    if !(is_partitions || is_table_info || is_variable) {
+        return parse_setting(parser);
+    }
+    parser.advance_token();
+    parser.advance_token();
+    Ok(Some(if is_partitions {
+        parse_call_query(parser, "partitions")?
+    } else if is_table_info {
+        parser.in_parens(parse_table_info)?
+    } else {
+        // A variable is the macro `$name`.
+        let name = format!("${}", parser.parse_identifier()?.value.to_lowercase());
+        let func_desc =
+            vec![FunctionDesc { name: Ident::with_quote('"', name).into(), args: None }];
+        Statement::DropFunction(DropFunction { if_exists: false, func_desc, drop_behavior: None })
+    }))
+}
+
+fn parse_table_info(parser: &mut Parser<'_>) -> Parse<Statement> {
+    let is_string = matches!(parser.ahead(0), Token::SingleQuotedString(_));
+    let mut name = parser.parse_object_name(false)?;
+    if is_string && name.0.len() == 1 {
+        name.0.splice(..0, build::object_name(TABLE_OR_LOCATION).0);
+    }
+    let query = build::select_all(build::table(name, None, None));
+    Ok(describe(DescribeAlias::Describe, Box::new(query)))
+}
+
+/// SET, PRAGMA, RESET or SHOW of one of [`SETTINGS`], if that follows.
+fn parse_setting(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
+    use Keyword::{GLOBAL, RESET, SESSION, SHOW, TO};
+    let name_at = 1 + usize::from(is_any_keyword(parser.ahead(1), &[GLOBAL, SESSION]));
+    let Some((_, name, default)) =
+        SETTINGS.into_iter().find(|(it, ..)| is_word(parser.ahead(name_at), it))
+    else {
+        return Ok(None);
+    };
+    let (is_shown, is_reset) = (parser.is_ahead(0, SHOW), parser.is_ahead(0, RESET));
+    (0..=name_at).for_each(|_| parser.advance_token());
+    let variable = vec![Ident::new("swath"), Ident::new(name)];
+    if is_shown {
+        return Ok(Some(Statement::ShowVariable { variable }));
+    }
+    let value = if is_reset {
+        build::text(default)
+    } else if parser.consume_token(&Token::Eq) || parser.parse_keyword(TO) {
+        parser.parse_expr()?
+    } else {
+        return parser.fail("= or TO");
+    };
+    let (variable, values) = (ObjectName::from(variable), vec![value]);
+    Ok(Some(Statement::Set(Set::SingleAssignment {
+        scope: None,
+        hivevar: false,
+        variable,
+        values,
+    })))
+}
