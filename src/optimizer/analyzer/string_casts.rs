@@ -7,6 +7,7 @@
 use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 
 use crate::functions::cast::nested_to_string::{self, has_own_format};
@@ -31,13 +32,18 @@ pub(crate) const RULE: ExprRule =
     ExprRule { name: "string_casts", is_wanted: is_cast, change: rewrite_cast };
 
 fn is_any_cast(expr: &Expr) -> bool {
-    is_cast(expr)
-        || matches!(expr, Expr::ScalarFunction(call) if matches!(call.name(), "arrow_cast" | "arrow_try_cast"))
+    is_cast(expr) || matches!(expr, Expr::ScalarFunction(call) if is_arrow_cast(call))
+}
+
+fn is_arrow_cast(call: &ScalarFunction) -> bool {
+    matches!(call.name(), "arrow_cast" | "arrow_try_cast")
 }
 
 fn rewrite_explicit_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     // `arrow_cast` keeps Arrow's rules, except in the one cast that Arrow gets wrong.
-    if let Expr::ScalarFunction(call) = &expr {
+    if let Expr::ScalarFunction(call) = &expr
+        && is_arrow_cast(call)
+    {
         return match (call.args[0].get_type(schema)?, expr.get_type(schema)?) {
             (DataType::List(_) | DataType::LargeList(_), target @ DataType::FixedSizeList(..)) => {
                 let is_try = call.name() == "arrow_try_cast";
