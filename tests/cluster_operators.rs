@@ -90,6 +90,24 @@ fn a_broadcast_join_shuffles_neither_input() {
 }
 
 #[test]
+fn a_stage_does_not_rely_on_the_join_keys_of_an_earlier_one() {
+    let fixture = Fixture::new();
+    for setting in ["threshold", "threshold_rows"] {
+        let sql = format!("SET datafusion.optimizer.hash_join_single_partition_{setting} = 0");
+        fixture.cluster.query(&sql).expect(&sql);
+    }
+    for join in ["INNER", "LEFT", "RIGHT", "FULL"] {
+        let sql = format!(
+            "SELECT n, count(*), max(y.s), max(z.s) FROM 'DIR/a' x JOIN 'DIR/b.parquet' b ON x.k = b.g \
+             LEFT JOIN 'DIR/a' y ON x.k = y.g {join} JOIN 'DIR/a' z ON b.g = z.k GROUP BY n ORDER BY n"
+        );
+        let stages = fixture.explain("STAGES", &sql);
+        assert!(!stages.contains("Exchange: hash"), "{stages}");
+        fixture.check(&sql);
+    }
+}
+
+#[test]
 fn executors_spill_when_the_session_is_frugal() {
     let fixture = Fixture::new();
     assert_eq!(fixture.spilled_bytes(JOIN), 0);

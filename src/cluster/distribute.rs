@@ -32,7 +32,7 @@ use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
 
-use super::{functions, scan_codec};
+use super::{equal_keys, functions, scan_codec};
 use crate::common::traverse::Traverse;
 use crate::exec::window::calls::window_calls;
 
@@ -184,7 +184,7 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         let children = vec![Arc::clone(join.left()), right];
         Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
     });
-    remove_restoring_exchange(shaped.data()?).data()
+    remove_restoring_exchange(shaped.data()?)?.data.transform_up(equal_keys::add_exchanges).data()
 }
 
 /// Ballista plans the exchanges of a stage again, and drops a gather that no operator requires. A limit

@@ -16,6 +16,7 @@ mod codec;
 mod compact;
 mod distribute;
 mod dynamic_filters;
+mod equal_keys;
 mod executor;
 mod executor_process;
 mod explain;

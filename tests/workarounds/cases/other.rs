@@ -85,6 +85,18 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "exchange_within_stage",
+        dependency: "ballista-scheduler",
+        files: &["src/cluster/equal_keys.rs"],
+        defect: "A stage that does not know an equality from an earlier stage gets an exchange of \
+                 its own, which lacks the partitions of other tasks.",
+        plain: ByHand {
+            version: "55.0.0",
+            how: "remove `add_exchanges` and run the tests in tests/cluster_operators.rs",
+        },
+        ..DEFAULT
+    },
+    Workaround {
         name: "keyless_outer_join_gather",
         dependency: "ballista-scheduler",
         files: &["src/cluster/distribute.rs"],
