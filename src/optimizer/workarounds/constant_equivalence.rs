@@ -9,6 +9,7 @@
 //! ```
 //!
 //! Likewise, columns that are equal below grouping sets differ where only one of them is grouped.
+//! And an aggregate takes a constant key for a sorted one, but fails to compare it if it is nested.
 //!
 //! The rule hides such properties with a [`crate::exec::property_barrier`], which describes the
 //! effects. The same barrier fixes another ordering defect of DataFusion 55: a sort above an
@@ -45,12 +46,16 @@ fn replacement(
         !properties.constants().is_empty()
             || plan.is::<AggregateExec>() && !properties.eq_group().is_empty()
     };
+    let needs_barrier = |idx: usize, input: &Arc<dyn ExecutionPlan>| {
+        adds_other_values(plan, idx) && has_stale_properties(input)
+            || plan.is::<AggregateExec>() && has_nested_constant(input)
+    };
     let mut changed = false;
     let inputs: Vec<Arc<dyn ExecutionPlan>> = plan
         .children()
         .into_iter()
         .enumerate()
-        .map(|(idx, input)| match adds_other_values(plan, idx) && has_stale_properties(input) {
+        .map(|(idx, input)| match needs_barrier(idx, input) {
             true => {
                 changed = true;
                 Arc::new(PropertyBarrierExec::new(Arc::clone(input)))
@@ -66,6 +71,11 @@ fn replacement(
         return Ok(Some(Arc::new(PropertyBarrierExec::new(new))));
     }
     Ok(changed.then_some(new))
+}
+
+fn has_nested_constant(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    let (schema, constants) = (plan.schema(), plan.equivalence_properties().constants());
+    constants.iter().any(|it| it.expr.data_type(&schema).is_ok_and(|own| own.is_nested()))
 }
 
 /// An OFFSET that holds on to the order below it. Columns are computed above it: they may lack those of the order.

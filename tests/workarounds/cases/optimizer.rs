@@ -425,6 +425,17 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "nested_constant_group_key",
+        files: &["src/optimizer/workarounds/constant_equivalence.rs"],
+        defect: "An aggregate over sorted rows fails to compare a constant list of lists.",
+        options: &[("datafusion.execution.target_partitions", "1")],
+        sql: "SELECT count(*) FROM (SELECT DISTINCT * FROM \
+              (SELECT value, value % 2 AS odd, [[1], [2]] AS l FROM range(30000)))",
+        plain: Gives(Error(&["Uncomparable"])),
+        right: Rows("30000"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "offset_without_limit",
         files: &[
             "src/optimizer/workarounds/constant_equivalence.rs",
