@@ -271,7 +271,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              '2000-01-01' END)",
             "time_bucket(width, x, origin) AS swath_by_type(origin, 'interval', \
              time_bucket(width, x - origin) + origin, \
-             date_bin(width, x, CAST(origin AS TIMESTAMP)))",
+             date_bin(width, x, CAST(__swath_in_zone_of(origin, x) AS TIMESTAMP)))",
             "time_bucket_in_zone(width, x, zone) AS CAST(CASE WHEN year(width) = 0 AND \
              month(width) = 0 AND day(width) = 0 THEN date_bin(width, CAST(x AS TIMESTAMPTZ), \
              at_time_zone(TIMESTAMP '2000-01-03', zone)) ELSE at_time_zone(time_bucket(width, \
