@@ -12,9 +12,7 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions_aggregate::percentile_cont::PercentileCont;
-use datafusion::logical_expr::function::{
-    AccumulatorArgs, AggregateFunctionSimplification, StateFieldsArgs,
-};
+use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature,
 };
@@ -52,7 +50,6 @@ impl AggregateUDFImpl for Percentile {
         fn return_type(&self, arg_types: &[DataType]) -> Result<DataType>;
         fn state_fields(&self, args: StateFieldsArgs) -> Result<Vec<FieldRef>>;
         fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool;
-        fn simplify(&self) -> Option<AggregateFunctionSimplification>;
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {

@@ -3,6 +3,8 @@
 //! DataFusion accepts only numbers, and truncates the median of HUGEINT. Numbers go to the wrapped
 //! function or to [`super::value_lists`]; other values are collected and then selected by
 //! [`super::order_statistics`]. As in DuckDB, strings have a median but no interpolated quantile.
+//!
+//! The fractions 0 and 1 do not become DataFusion's `min` and `max`, which mishandle NaN and infinities.
 
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Decimal128Type, FieldRef, Float64Type, IntervalUnit,
@@ -10,11 +12,9 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::common::{Result, ScalarValue};
 use datafusion::execution::FunctionRegistry;
-use datafusion::logical_expr::function::{
-    AccumulatorArgs, AggregateFunctionSimplification, StateFieldsArgs,
-};
+use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{
-    Accumulator, AggregateUDF, AggregateUDFImpl, Documentation, Expr, GroupsAccumulator, Signature,
+    Accumulator, AggregateUDF, AggregateUDFImpl, Documentation, GroupsAccumulator, Signature,
     TypeSignature,
 };
 use datafusion::physical_expr::expressions::Literal;
@@ -174,16 +174,5 @@ impl AggregateUDFImpl for ContinuousQuantile {
                 _ => self.inner.create_groups_accumulator(args),
             },
         }
-    }
-
-    // The fractions 0 and 1 become DataFusion's `min` and `max`, which misorder intervals.
-    fn simplify(&self) -> Option<AggregateFunctionSimplification> {
-        let simplify = self.inner.simplify()?;
-        Some(Box::new(move |call, info| {
-            match info.get_data_type(&call.params.args[0])?.is_numeric() {
-                true => simplify(call, info),
-                false => Ok(Expr::AggregateFunction(call)),
-            }
-        }))
     }
 }
