@@ -27,6 +27,8 @@ USABLE = {
     signatures.DATE: "year({0}) BETWEEN 1950 AND 2090",
     r"DOUBLE\[.*": "false",
 }
+# For a constant NULL, DuckDB does not notice that these types lack a date part.
+TYPES_WITHOUT_CONSTANT_NULL = ("INTERVAL", "TIME")
 # The widths of these types differ between the engines, so a result is cast before it is passed on.
 CAST = rf"({signatures.NUMBER}|{signatures.DATE})(\[\])?"
 
@@ -75,6 +77,8 @@ class Builder:
         unusable = [f"NOT ({it.format(call.sql)})" for types, it in USABLE.items() if re.fullmatch(types, call.type)]
         sql = f"{call.sql}::{call.type}" if re.fullmatch(CAST, call.type) else call.sql
         skipped = self._skip(call.skipped, unusable)
+        if call.type in TYPES_WITHOUT_CONSTANT_NULL and len(self._skip(skipped, [f"({call.sql}) IS NULL"])) == samples.ROWS:
+            return []
         return [dataclasses.replace(call, sql=sql, skipped=skipped)] if len(skipped) < samples.ROWS else []
 
     def _call(self, function: Function, inner: list[Expression]) -> tuple[Expression, bool]:
@@ -91,6 +95,12 @@ class Builder:
         form = form.replace("@", name)
         sql = exclusions.normalized(name, fill(form, [it.sql for it in arguments]))
 
+        conditions = [f"NOT ({it.condition.format(value.sql)})" for it, value in zip(parameters, arguments) if it.condition != "true"]
+        skipped = self._skip(frozenset().union(*(it.skipped for it in arguments)), conditions)
+        if len(skipped) == samples.ROWS:
+            # DuckDB would evaluate constants even without rows, and the result may be huge.
+            raise duckdb.BinderException("no row has valid arguments")
+
         type_name, is_scalar = "", False
         window = " OVER (ORDER BY id)" * function.is_window
         if is_query(sql):
@@ -101,8 +111,6 @@ class Builder:
             # An aggregate returns a row.
             is_scalar = not function.is_window and not empty.fetchall()
 
-        conditions = [f"NOT ({it.condition.format(value.sql)})" for it, value in zip(parameters, arguments) if it.condition != "true"]
-        skipped = self._skip(frozenset().union(*(it.skipped for it in arguments)), conditions)
         # A list is NULL only if its element fails.
         conditions = [f"TRY([{sql}]) IS NULL"] if is_scalar else []
         for known in exclusions.conditions(function.names):
@@ -126,7 +134,8 @@ class Builder:
         type_name = draw.pick(*[it for it in types if it in samples.TYPES] or ["BIGINT"])
         if draw.chance(0.75):
             return samples.column(type_name, draw.pick(1, 2))
-        return Expression(samples.literal(draw.pick(*samples.TYPES[type_name][1], None), type_name), type_name, is_constant=True)
+        null = [] if type_name in TYPES_WITHOUT_CONSTANT_NULL else [None]
+        return Expression(samples.literal(draw.pick(*samples.TYPES[type_name][1], *null), type_name), type_name, is_constant=True)
 
     def _skip(self, skipped: frozenset[int], conditions: list[str]) -> frozenset[int]:
         """Adds the rows that meet one of the conditions."""

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import duckdb
 import pyarrow
 
-from . import queries, settings, shapes, tables
+from . import exclusions, queries, settings, shapes, tables
 from .calls import Builder
 from .comparison import difference
 from .model import LARGE, SMALL, TINY, Draw, Relation, Shape, oracle_sql
@@ -42,7 +42,9 @@ class Case:
     probes: tuple[str, ...] = ()
 
     def difference(self, duck: duckdb.DuckDBPyConnection, found: pyarrow.Table) -> str | None:
-        return values_difference(self.expected, found) if self.function else difference(duck, self.query, self.expected, found)
+        if not self.function:
+            return difference(duck, self.query, self.expected, found)
+        return values_difference(self.expected, found, exclusions.is_interpolating(self.function.names))
 
     def script(self) -> str:
         return f"SET TimeZone = '{self.time_zone}';\n{self.query.sql};\n"

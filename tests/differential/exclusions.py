@@ -28,6 +28,7 @@ MACROS = [
 ]
 TO_STRING = "cast to string|concatenate|concat(_ws)?|format|printf|(list_)?string_agg|listagg|array_to_string"
 TO_JSON = "to_json|json_(array|object|group_array|group_object)"
+INTERPOLATING = "(list_)?(avg|median|mad)|quantile_cont|percentile_cont|fill"
 STATISTICS = "corr|covar_.*|regr_.*|stddev.*|var.*|sem|skewness|kurtosis.*|fill|wavg|lttb"
 
 # The rows in which a call is not compared: a pattern for the function or operator, and a condition that
@@ -38,13 +39,13 @@ DIFFERENCES = [
     ("lttb", "row_number() OVER (PARTITION BY $1 ORDER BY id) > 1 OR $1 = $2"),
     ("list_mode", "list_mode($1) IS DISTINCT FROM list_mode(list_sort($1))"),
     ("min|max|greatest|least|median|quantile_disc|histogram|entropy|set operation", "has_equal_interval($*)"),
+    ("case|if", "has_type($2, 'STRUCT') AND typeof($2) <> typeof($3)"),
+    ("date_?diff", "shows($1, 'hour') AND 'TIMESTAMP WITH TIME ZONE' IN (typeof($2), typeof($3)) AND utc_offset($*) % 3600 <> 0"),
     ("age", "is_skipped_time($*)"),
-    ("median|mad|quantile_cont|list_(median|mad)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
+    ("avg|median|mad|quantile_cont|list_(avg|median|mad)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
     ("signbit", "isnan($1)"),
     ("add|subtract", "has_type($1, 'INTERVAL') AND has_equal_interval($0)"),
     # The rounding errors are large.
-    ("avg", "has_type($1, 'TIMESTAMP_MS')"),
-    ("mad", "has_type($1, 'TIME') AND shows($1, '\\.\\d{6}')"),
     (STATISTICS, "abs(number($*)) > 1e6"),
 
     # docs/duckdb-differences.md lists these.
@@ -62,6 +63,7 @@ DIFFERENCES = [
     ("levenshtein|damerau_levenshtein|jaro_.*|jaccard|hamming", "shows($*, '[^ -~]|^$')"),
     ("regexp_.*|match", "shows($1, '[^ -~]') AND shows($2, '\\\\w')"),
     ("format", "has_type($*, 'DECIMAL')"),
+    (TO_STRING, "has_type($*, '\\]') AND shows($*, '\\\\')"),
     (TO_STRING, "has_type($*, 'BLOB|TIME ZONE|MAP|STRUCT') OR shows($*, 'nan')"),
     (TO_JSON, "has_type($*, 'DECIMAL|BLOB|TIME|INTERVAL') OR shows($*, 'nan|inf')"),
     ("subtract", "has_type($*, 'TIME ZONE') AND utc_offset($1) <> utc_offset($2)"),
@@ -69,14 +71,19 @@ DIFFERENCES = [
     ("date_format|to_char", "shows($2, '%f')"),
     ("less|greatest|least", "has_type($*, 'ENUM') AND 'VARCHAR' IN (typeof($1), typeof($2))"),
     ("less|greatest|least", "has_type($*, 'ENUM') AND typeof($3) = 'VARCHAR'"),
-    ("time_bucket", "shows($1, 'month|year') AND shows($3, '^\\d{4}-\\d\\d-(0[2-9]|[1-3])')"),
+    ("time_bucket", "shows($1, 'month|year') AND shows($3, '^\\d{4}-\\d\\d-(0[2-9]|[1-3]|01 .*[1-9])')"),
+    ("time_bucket", "shows($1, 'month|year') AND has_type($2, 'TIME ZONE') AND has_type($3, 'DATE|TIMESTAMP')"),
+    ("lead|lag", "has_type($1, 'STRUCT') AND typeof($3) <> typeof($1)"),
     ("time_bucket", "has_type($2, 'DATE') AND has_type($3, 'INTERVAL') AND shows($3, ':')"),
     ("array_to_string|list_string_agg|list_aggregate", "has_type($1, 'DOUBLE|\\]\\[')"),
     ("list_aggregate", "has_type($1, 'STRUCT|MAP') AND shows($2, 'string_agg')"),
     ("any_value", "$1 IS NULL"),
+    ("subtract", "has_type($1, 'TIME ZONE') AND has_type($2, 'INTERVAL') AND utc_offset($1) <> utc_offset($1 - INTERVAL 1 DAY)"),
+    ("nullif", "has_type($1, 'DATE|TIMESTAMP') AND typeof($1) <> typeof($2)"),
+    ("f?mod|fdiv|divide", "has_type($*, 'FLOAT') AND typeof($1) <> typeof($2)"),
     ("bitwise", "$1 < 0 AND $2 >= 8 AND typeof($1) <> typeof($2)"),
     ("count_if", "$0 IS NULL"),
-    ("array_(remove|replace).*", "has_type($1, 'DATE|STRUCT') AND typeof([$2]) <> typeof($1)"),
+    ("array_(remove|replace).*", "has_type($1, 'DATE|STRUCT|\\]\\[') AND typeof([$2]) <> typeof($1)"),
     ("cosine_distance", "isnan($0)"),
     ("concat_ws", "has_type($*, '\\[3')"),
     ("list_resize", "typeof([$3]) <> typeof($1)"),
@@ -95,10 +102,9 @@ DIFFERENCES = [
     ("format|printf", "has_type($*, 'BOOLEAN')"),
     ("array_(add|subtract)", "len($1) <> len($2)"),
     ("sign", "isnan($1)"),
+    ("epoch_(ms|us)", "has_type($1, 'INTERVAL') AND shows($1, '\\d{3} year')"),
     ("array_slice|subscript", "$4 = 0"),
     ("make_timestamptz", "$3 IS NOT NULL AND TRY(make_date($1, $2, $3)) IS NULL"),
-    # DuckDB reports these errors too, unless an argument is a constant NULL.
-    ("yearweek|isoyear|week|date_?(diff|sub)", "has_type($*, '^(INTERVAL|TIME)$') AND $0 IS NULL"),
     ("round(_even)?", "has_type($1, 'INT') AND abs(number($1)) > 100 AND $2 < 0"),
     ("arg_?m(in|ax).*", "has_type($*, 'ENUM')"),
     ("regexp_extract_all", "$3 > length($2) - length(replace($2, '(', '')) - shows($2, '\\(\\?')::INT"),
@@ -106,7 +112,7 @@ DIFFERENCES = [
     # DuckDB is wrong.
     ("in subquery", "has_type($1, 'TIME ZONE') <> has_type($2, 'TIME ZONE')"),
     ("json_merge_patch", "json_type($*) <> 'OBJECT'"),
-    ("avg|list_avg", "has_type($1, 'INTERVAL')"),
+    ("date_?sub", "has_type($*, 'TIME ZONE') AND (shows($2, '-(2[89]|3.)') OR shows($3, '-(2[89]|3.)'))"),
     ("epoch_ms", "shows($1, '\\.\\d{4}')"),
     ("struct_(contains|position)", "has_type($3, 'STRUCT') AND typeof($*) <> typeof($3)"),
     ("reservoir_quantile", "isnan($1)"),
@@ -119,6 +125,7 @@ DIFFERENCES = [
     ("regexp_(count|extract_all|split_to_.*)", "$2 <> '' AND regexp_matches('', $2)"),
     ("formatreadabledecimalsize|format_bytes", "abs($1::DOUBLE) >= 1e18"),
     ("regexp_extract", "$1 IS NULL AND has_type($3, '\\]')"),
+    ("concat_ws", "$2 IS NULL"),
     ("cosh|sinh|exp", "has_type($1, 'FLOAT') AND $1 > 80"),
 ]  # fmt: skip
 
@@ -132,6 +139,10 @@ NORMALIZED = {
 
 def is_excluded(name: str) -> bool:
     return any(re.fullmatch(pattern, name) for patterns in EXCLUDED.values() for pattern in patterns.split())
+
+
+def is_interpolating(names: tuple[str, ...]) -> bool:
+    return any(re.fullmatch(INTERPOLATING, name) for name in names)
 
 
 def conditions(names: tuple[str, ...]) -> list[str]:

@@ -48,9 +48,23 @@ def plain(scalar: pyarrow.Scalar) -> Any:
     return scalar.as_py()
 
 
-def is_same(one: Any, other: Any) -> bool:
+def is_within_rounding(expected: Any, found: Any) -> bool:
+    """DuckDB rounds an interpolated value to the scale or the unit of its input, which is at most a millisecond."""
+    if isinstance(expected, decimal.Decimal) and isinstance(found, Float | decimal.Decimal):
+        number = decimal.Decimal(found.value) if isinstance(found, Float) else found
+        return number.is_finite() and abs(expected - number) <= decimal.Decimal(10) ** int(expected.as_tuple().exponent)
+    if type(expected) is int and type(found) is int:
+        return abs(expected - found) <= 1
+    if isinstance(expected, tuple) and isinstance(found, tuple):
+        return expected[:-1] == found[:-1] and abs(expected[-1] - found[-1]) < NANOSECONDS["ms"]
+    return False
+
+
+def is_same(one: Any, other: Any, is_interpolated: bool = False) -> bool:
     if isinstance(one, list) and isinstance(other, list):
-        return len(one) == len(other) and all(map(is_same, one, other))
+        return len(one) == len(other) and all(is_same(a, b, is_interpolated) for a, b in zip(one, other))
+    if is_interpolated and is_within_rounding(one, other):
+        return True
     floats = [it for it in (one, other) if isinstance(it, Float)]
     if floats and all(type(it) in (Float, int, decimal.Decimal) for it in (one, other)):
         a, b = (it.value if isinstance(it, Float) else float(it) for it in (one, other))
@@ -59,11 +73,11 @@ def is_same(one: Any, other: Any) -> bool:
     return one == other and isinstance(one, bool) == isinstance(other, bool)
 
 
-def values_difference(expected: pyarrow.Table, found: pyarrow.Table) -> str | None:
+def values_difference(expected: pyarrow.Table, found: pyarrow.Table, is_interpolated: bool) -> str | None:
     """How two results differ as multisets of rows, or None."""
     missing, surplus = ([[plain(it) for it in row] for row in zip(*table.columns)] for table in (expected, found))
     for row in list(missing):
-        match = next((number for number, it in enumerate(surplus) if is_same(row, it)), None)
+        match = next((number for number, it in enumerate(surplus) if is_same(row[:-1], it[:-1]) and is_same(row[-1], it[-1], is_interpolated)), None)
         if match is not None:
             missing.remove(row)
             del surplus[match]
