@@ -101,7 +101,7 @@ impl ExprPlanner for OperatorPlanner {
             let (left, right) = (signed(expr.left), signed(expr.right));
             return Ok(PlannerResult::Planned(binary_expr(left, Operator::Minus, right)));
         }
-        if is_shifted && right != DataType::Date32 && !is_span(&right) {
+        if is_shifted && right != DataType::Date32 && !is_span(&right) && finer(&right).is_none() {
             return Ok(PlannerResult::Original(expr));
         }
         let Ok(left) = expr.left.get_type(schema) else {
@@ -126,6 +126,17 @@ impl ExprPlanner for OperatorPlanner {
                 expr.right = instant(expr.right);
             } else if is_time(&left) && is_span(&right) {
                 expr.right = as_interval(expr.right, &right);
+            }
+            // It would also drop what is less than the unit of a time.
+            let sides = [(&left, &right, &expr.right), (&right, &left, &expr.left)];
+            let [left, right] = sides.map(|(time, span, interval)| {
+                let (unit, wide) = finer(time).filter(|_| is_span(span))?;
+                (!is_multiple_of(interval, unit, schema)).then_some(wide)
+            });
+            for (side, wide) in [(&mut expr.left, left), (&mut expr.right, right)] {
+                if let Some(wide) = wide {
+                    *side = cast(std::mem::take(side), wide);
+                }
             }
             return Ok(PlannerResult::Original(expr));
         }
@@ -253,6 +264,36 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
 fn has_hours(interval: &Expr) -> bool {
     !matches!(interval, Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _)
         if interval.nanoseconds == 0)
+}
+
+/// The unit of a time that lacks microseconds, and the type that has them.
+fn finer(time: &DataType) -> Option<(TimeUnit, DataType)> {
+    match time {
+        DataType::Time32(unit) => Some((*unit, DataType::Time64(TimeUnit::Nanosecond))),
+        DataType::Timestamp(unit @ (TimeUnit::Second | TimeUnit::Millisecond), zone) => {
+            Some((*unit, DataType::Timestamp(TimeUnit::Microsecond, zone.clone())))
+        }
+        _ => None,
+    }
+}
+
+/// Whether an interval is known to be a whole number of units, as `INTERVAL (n) DAY` is of seconds.
+fn is_multiple_of(interval: &Expr, unit: TimeUnit, schema: &DFSchema) -> bool {
+    match interval {
+        Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) => {
+            i128::from(interval.nanoseconds) % super::datetime::nanos_per(unit) == 0
+        }
+        Expr::ScalarFunction(call) if call.name() == interval_times().name() => {
+            match &call.args[..] {
+                [step, Expr::Cast(count)] => {
+                    is_multiple_of(step, unit, schema)
+                        && count.expr.get_type(schema).is_ok_and(|own| own.is_integer())
+                }
+                _ => false,
+            }
+        }
+        _ => false,
+    }
 }
 
 pub(crate) const NANOS_PER_DAY: i64 = 86_400_000_000_000;
