@@ -589,7 +589,7 @@ fn short_statements_without_measure_are_errors() {
     for (sql, said) in [
         (nested("CAST(", "1 +", " AS INT)", 60), "expected AS"),
         (nested("POSITION(", "1 +", ")", 60), "has a syntax error"),
-        (nested("CAST(", "1", " AS INT)", 1000), "too deep"),
+        (nested("CAST(", "1", " AS INT)", 1000), "levels deep"),
         (nested("INTERVAL ", "1", "", 50_000), "a chain"),
         (nested("", "1", " ISNULL", 50_000), "a chain"),
         (nested("value * ", "1", "", 50_000), "a chain"),

@@ -154,7 +154,10 @@ fn parse_asof_join(parser: &mut Parser<'_>, global: bool) -> Parse<Join> {
 
 /// Without parentheses, USING starts a clause of the statement, as in `USING SAMPLE`.
 fn parse_constraint(parser: &mut Parser<'_>) -> Parse<JoinConstraint> {
-    match parser.peek_keyword(Keyword::USING) && *parser.ahead(1) != Token::LParen {
+    // Without a list, USING belongs to a sample or to the enclosing statement.
+    match parser.peek_keyword(Keyword::USING)
+        && !matches!(parser.ahead(1), Token::LParen | Token::EOF)
+    {
         true => Ok(JoinConstraint::None),
         false => parser.parse_join_constraint(false),
     }
