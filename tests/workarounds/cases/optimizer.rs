@@ -428,10 +428,12 @@ pub(super) const CASES: &[Workaround] = &[
         name: "nested_constant_group_key",
         files: &["src/optimizer/workarounds/constant_equivalence.rs"],
         defect: "An aggregate over sorted rows fails to compare a constant list of lists.",
-        options: &[("datafusion.execution.target_partitions", "1")],
         sql: "SELECT count(*) FROM (SELECT DISTINCT * FROM \
               (SELECT value, value % 2 AS odd, [[1], [2]] AS l FROM range(30000)))",
-        plain: Gives(Error(&["Uncomparable"])),
+        plain: ByHand {
+            version: "55.2.0",
+            how: "remove `has_nested_constant` and run this statement with --threads 1",
+        },
         right: Rows("30000"),
         ..DEFAULT
     },
