@@ -37,6 +37,7 @@ const CONDITIONAL: [(&[Keyword], Operator); 14] = {
 };
 
 /// A join whose table is parsed, and whose condition may follow.
+#[expect(clippy::large_enum_variant, reason = "it is only returned, never stored")]
 enum Started {
     Complete(Join),
     Open { relation: TableFactor, global: bool, operator: Operator },
