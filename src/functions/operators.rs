@@ -277,7 +277,7 @@ fn finer(time: &DataType) -> Option<(TimeUnit, DataType)> {
     }
 }
 
-/// Whether an interval is known to be a whole number of units, as `INTERVAL (n) DAY` is of seconds.
+/// Whether an interval is known to be a multiple of a unit, as `INTERVAL (n) DAY` is of seconds.
 fn is_multiple_of(interval: &Expr, unit: TimeUnit, schema: &DFSchema) -> bool {
     match interval {
         Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) => {

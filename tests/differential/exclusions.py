@@ -40,7 +40,6 @@ DIFFERENCES = [
     ("list_mode", "list_mode($1) IS DISTINCT FROM list_mode(list_sort($1))"),
     ("min|max|greatest|least|median|quantile_disc|histogram|entropy|set operation", "has_equal_interval($*)"),
     ("case|if", "has_type($2, 'STRUCT') AND typeof($2) <> typeof($3)"),
-    ("date_?diff", "shows($1, 'hour') AND 'TIMESTAMP WITH TIME ZONE' IN (typeof($2), typeof($3)) AND utc_offset($*) % 3600 <> 0"),
     ("age", "is_skipped_time($*)"),
     ("avg|median|mad|quantile_cont|list_(avg|median|mad)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
     ("signbit", "isnan($1)"),
@@ -63,7 +62,6 @@ DIFFERENCES = [
     ("levenshtein|damerau_levenshtein|jaro_.*|jaccard|hamming", "shows($*, '[^ -~]|^$')"),
     ("regexp_.*|match", "shows($1, '[^ -~]') AND shows($2, '\\\\w')"),
     ("format", "has_type($*, 'DECIMAL')"),
-    (TO_STRING, "has_type($*, '\\]') AND shows($*, '\\\\')"),
     (TO_STRING, "has_type($*, 'BLOB|TIME ZONE|MAP|STRUCT') OR shows($*, 'nan')"),
     (TO_JSON, "has_type($*, 'DECIMAL|BLOB|TIME|INTERVAL') OR shows($*, 'nan|inf')"),
     ("subtract", "has_type($*, 'TIME ZONE') AND utc_offset($1) <> utc_offset($2)"),
@@ -122,6 +120,8 @@ DIFFERENCES = [
     ("md5_number", "$0 >= 2 ** 126"),
 
     # Differences without a good reason.
+    ("date_?diff", "shows($1, 'hour') AND 'TIMESTAMP WITH TIME ZONE' IN (typeof($2), typeof($3)) AND utc_offset($*) % 3600 <> 0"),
+    (TO_STRING, "has_type($*, '\\]') AND shows($*, '\\\\')"),
     ("regexp_(count|extract_all|split_to_.*)", "$2 <> '' AND regexp_matches('', $2)"),
     ("formatreadabledecimalsize|format_bytes", "abs($1::DOUBLE) >= 1e18"),
     ("regexp_extract", "$1 IS NULL AND has_type($3, '\\]')"),
