@@ -196,7 +196,8 @@ pub(super) fn valid_keywords(before: &str) -> impl Iterator<Item = &'static str>
         let before = before.clone();
         move |text: &str| following(&format!("{before} {text}")) != Following::Nothing
     };
-    // Where a name may stand, the parser takes many a keyword for one; a comma tells which.
+    // Where a name may stand, the parser takes many a keyword for one; a comma or a
+    // closing parenthesis after it tells which.
     let takes_names = goes_on("a_name");
     // One row needs no FETCH FIRST, and FROM begins with the same letter.
     let reads = tokenize(&before)
@@ -206,7 +207,9 @@ pub(super) fn valid_keywords(before: &str) -> impl Iterator<Item = &'static str>
     keywords.filter(move |keyword| {
         let is_value = here == Following::Value && VALUES.contains(keyword);
         let first = keyword.split(' ').next().unwrap_or_default();
-        let is_name = || takes_names && goes_on(&format!("{first}, a_name"));
+        let is_name = || {
+            takes_names && [", a_name", ")"].iter().any(|next| goes_on(&format!("{first}{next}")))
+        };
         // The parser sees this one respelled.
         let is_own = *keyword == "POSITIONAL JOIN" && here == Following::Other;
         // Without a number it is nothing yet.
