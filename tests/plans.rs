@@ -591,3 +591,20 @@ fn the_trace_names_the_rules_that_changed_a_plan_and_its_operators() {
         assert!(!found.contains(name), "{name} is in {found}");
     }
 }
+
+#[test]
+fn a_wide_unpivot_of_any_plain_type_builds_no_lists() {
+    let session = session(false, 2);
+    session.query("SET swath.trace = on").expect("is set");
+    for data_type in ["BIGINT", "DOUBLE", "REAL", "VARCHAR", "DECIMAL(12, 2)"] {
+        let columns: Vec<String> =
+            (0..20).map(|n| format!("(value + {n})::{data_type} AS m{n}")).collect();
+        let table = format!("(SELECT {} FROM range(10))", columns.join(", "));
+        let sql = format!(
+            "SELECT k, max(v) FROM (UNPIVOT {table} ON COLUMNS(*) INTO NAME k VALUE v) GROUP BY k"
+        );
+        let answer = session.query(&sql).expect("runs");
+        let is_used = answer.notes().iter().any(|note| note.message.contains("UnpivotExec"));
+        assert!(is_used, "{data_type}");
+    }
+}

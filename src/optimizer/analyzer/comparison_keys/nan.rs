@@ -99,7 +99,10 @@ fn is_float(expr: &Expr, schema: &DFSchema) -> bool {
 }
 
 fn wrap_float_list(list: &mut Expr, schema: &DFSchema) -> bool {
-    let is_needed = !is_wrapped(list)
+    // The elements of a list constructor are plain floats.
+    let is_canonical = matches!(list, Expr::ScalarFunction(call) if call.name() == "make_array");
+    let is_needed = !is_canonical
+        && !is_wrapped(list)
         && list.get_type(schema).is_ok_and(|own| element_of(&own).is_some_and(has_nan));
     if is_needed {
         *list = wrap(std::mem::take(list));
