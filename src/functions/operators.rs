@@ -23,8 +23,8 @@ use datafusion::functions::unicode::character_length;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl,
-    Signature, Volatility, binary_expr, cast, lit,
+    BinaryExpr, Cast, ColumnarValue, Expr, ExprSchemable, Operator, ScalarFunctionArgs, ScalarUDF,
+    ScalarUDFImpl, Signature, TryCast, Volatility, binary_expr, cast, lit,
 };
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
@@ -34,6 +34,8 @@ use super::errors::wrong_argument_type;
 use super::list::set_ops;
 use super::math::decimal_product;
 use crate::common::error::{Error, ErrorCode};
+
+const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
 /// Plans operators that DataFusion has not, or has with another meaning.
 #[derive(Debug)]
@@ -279,19 +281,30 @@ fn finer(time: &DataType) -> Option<(TimeUnit, DataType)> {
 
 /// Whether an interval is known to be a multiple of a unit, as `INTERVAL (n) DAY` is of seconds.
 fn is_multiple_of(interval: &Expr, unit: TimeUnit, schema: &DFSchema) -> bool {
+    let is_multiple = |part: &Expr| is_multiple_of(part, unit, schema);
     match interval {
-        Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _) => {
-            i128::from(interval.nanoseconds) % super::datetime::nanos_per(unit) == 0
+        Expr::Literal(value, _) => match value.cast_to(&INTERVAL) {
+            Ok(ScalarValue::IntervalMonthDayNano(value)) => value.is_none_or(|value| {
+                i128::from(value.nanoseconds) % super::datetime::nanos_per(unit) == 0
+            }),
+            _ => false,
+        },
+        Expr::Cast(Cast { expr, .. })
+        | Expr::TryCast(TryCast { expr, .. })
+        | Expr::Negative(expr) => is_multiple(expr),
+        Expr::BinaryExpr(BinaryExpr { left, op: Operator::Plus | Operator::Minus, right }) => {
+            is_multiple(left) && is_multiple(right)
         }
-        Expr::ScalarFunction(call) if call.name() == interval_times().name() => {
-            match &call.args[..] {
-                [step, Expr::Cast(count)] => {
-                    is_multiple_of(step, unit, schema)
-                        && count.expr.get_type(schema).is_ok_and(|own| own.is_integer())
-                }
-                _ => false,
+        Expr::Case(case) => {
+            let results = case.when_then_expr.iter().map(|(_, then)| then);
+            results.chain(&case.else_expr).all(|result| is_multiple(result))
+        }
+        Expr::ScalarFunction(call) if call.name() == INTERVAL_TIMES => match &call.args[..] {
+            [step, Expr::Cast(count)] => {
+                is_multiple(step) && count.expr.get_type(schema).is_ok_and(|own| own.is_integer())
             }
-        }
+            _ => false,
+        },
         _ => false,
     }
 }
@@ -332,15 +345,12 @@ fn is_span(data_type: &DataType) -> bool {
 }
 
 fn as_interval(span: Expr, given: &DataType) -> Expr {
-    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
-    if is_interval(given) { span } else { cast(span, interval) }
+    if is_interval(given) { span } else { cast(span, INTERVAL) }
 }
 
 /// What lies between two times as an interval: whole days, and the rest. A cast makes all of it hours.
 pub(crate) fn days_and_rest() -> ScalarUDF {
-    let (given, interval) =
-        (DataType::Duration(TimeUnit::Nanosecond), DataType::Interval(IntervalUnit::MonthDayNano));
-    array_udf(DAYS_AND_REST, vec![given], interval, |arrays| {
+    array_udf(DAYS_AND_REST, vec![DataType::Duration(TimeUnit::Nanosecond)], INTERVAL, |arrays| {
         let spans = arrays[0].as_primitive::<DurationNanosecondType>();
         let intervals: IntervalMonthDayNanoArray = spans.unary(|nanos| {
             // No such span has more days than that.
@@ -356,8 +366,7 @@ const DAYS_AND_REST: &str = "swath_days_and_rest";
 
 /// The seconds of an interval: a year has 365.25 days and a month 30, as in PostgreSQL and DuckDB.
 pub(crate) fn seconds_of_interval() -> ScalarUDF {
-    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
-    array_udf(SECONDS, vec![interval], DataType::Float64, |arrays| {
+    array_udf(SECONDS, vec![INTERVAL], DataType::Float64, |arrays| {
         let seconds: Float64Array =
             arrays[0].as_primitive::<IntervalMonthDayNanoType>().unary(|given| {
                 let (years, months) = (given.months / 12, given.months % 12);
@@ -374,8 +383,7 @@ const SECONDS: &str = "swath_seconds_of_interval";
 
 /// The seconds field of an interval with its fraction, in microseconds.
 pub(crate) fn microseconds_of_minute() -> ScalarUDF {
-    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
-    array_udf(MICROSECONDS, vec![interval], DataType::Int64, |arrays| {
+    array_udf(MICROSECONDS, vec![INTERVAL], DataType::Int64, |arrays| {
         let intervals = arrays[0].as_primitive::<IntervalMonthDayNanoType>();
         let micros: Int64Array = intervals.unary(|given| given.nanoseconds / 1_000 % 60_000_000);
         Ok(Arc::new(micros))
@@ -390,9 +398,7 @@ pub(crate) const INTERVAL_TIMES: &str = "interval_times";
 
 /// An interval, so many times. Parts of months become days of 30, parts of days become hours.
 fn interval_times() -> ScalarUDF {
-    let interval = DataType::Interval(IntervalUnit::MonthDayNano);
-    let arguments = vec![interval.clone(), DataType::Float64];
-    array_udf(INTERVAL_TIMES, arguments, interval, |arrays| {
+    array_udf(INTERVAL_TIMES, vec![INTERVAL, DataType::Float64], INTERVAL, |arrays| {
         let intervals = arrays[0].as_primitive::<IntervalMonthDayNanoType>();
         let factors = arrays[1].as_primitive::<Float64Type>();
         let products: IntervalMonthDayNanoArray = intervals
