@@ -78,11 +78,11 @@ impl ContinuousQuantile {
     }
 
     /// The accumulator for values that are not numbers, and for the floats that DataFusion would
-    /// interpolate: it keeps six digits of the weight.
+    /// interpolate: it keeps six digits of the weight, and its midpoint can overflow.
     fn collector(&self, args: &AccumulatorArgs) -> Result<Option<Collector>> {
         let data_type = args.expr_fields[0].data_type().clone();
         let is_imprecise = match data_type {
-            DataType::Float32 => self.has_fraction,
+            DataType::Float32 => true,
             DataType::Float64 => args.is_distinct,
             _ => false,
         };

@@ -41,7 +41,7 @@ pub(super) fn median<const N: usize>(
     frames: impl Iterator<Item = Frame<N>>,
 ) -> Result<ArrayRef> {
     match values.data_type() {
-        DataType::Float32 => select::<Float32Type, N>(values, 0.5, frames, |a, b, _| (a + b) / 2.0),
+        DataType::Float32 => select::<Float32Type, N>(values, 0.5, frames, |a, b, _| a.midpoint(b)),
         DataType::Decimal128(..) => {
             select::<Decimal128Type, N>(values, 0.5, frames, |a, b, _| i128::midpoint(a, b))
         }
