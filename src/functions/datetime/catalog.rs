@@ -267,11 +267,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT time_bucket(INTERVAL '1 week', TIMESTAMP '2024-03-15 10:47:30')")
         .macros(&[
             "time_bucket(width, x) AS date_bin(width, x, CASE WHEN date_part('month', width) = 0 \
-             AND date_part('year', width) = 0 THEN TIMESTAMP '2000-01-03' ELSE TIMESTAMP \
-             '2000-01-01' END)",
+             AND date_part('year', width) = 0 THEN swath_by_type(x, 'timestamptz', \
+             TIMESTAMPTZ '2000-01-03 00:00:00+00', TIMESTAMP '2000-01-03') ELSE swath_by_type(x, \
+             'timestamptz', TIMESTAMPTZ '2000-01-01 00:00:00+00', TIMESTAMP '2000-01-01') END)",
             "time_bucket(width, x, origin) AS swath_by_type(origin, 'interval', \
              time_bucket(width, x - origin) + origin, \
-             date_bin(width, x, CAST(__swath_in_zone_of(origin, x) AS TIMESTAMP)))",
+             date_bin(width, x, swath_by_type(x, 'timestamptz', origin, CAST(origin AS TIMESTAMP))))",
             "time_bucket_in_zone(width, x, zone) AS CAST(CASE WHEN year(width) = 0 AND \
              month(width) = 0 AND day(width) = 0 THEN date_bin(width, CAST(x AS TIMESTAMPTZ), \
              at_time_zone(TIMESTAMP '2000-01-03', zone)) ELSE at_time_zone(time_bucket(width, \

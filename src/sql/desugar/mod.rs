@@ -48,7 +48,7 @@ pub(crate) use self::series::series_function;
 
 /// `swath_by_type(value, 'list', a, b)` stands for `a` if the value is a list, and otherwise for `b`.
 /// It leaves an overload of a rewrite or a built-in macro to the binder. The other kinds of types are
-/// 'string', 'interval' and 'datetime'.
+/// 'string', 'interval', 'timestamptz' and 'datetime'.
 pub(crate) const BY_TYPE: &str = "swath_by_type";
 
 /// Some rewrites repeat an operand, so nested ones grow exponentially. A rewritten expression may have

@@ -32,6 +32,15 @@ impl Binder<'_> {
             function = self.state.udf("coalesce")?;
         } else if name == "make_array" {
             self.unify(&mut args, Context::Arguments, "the list", scope)?;
+        } else if name == "date_bin" && args.len() == 3 {
+            let mut times = args[1..].to_vec();
+            self.unify_with_instant(&mut times, "`date_bin`", scope)?;
+            // An instant keeps its unit.
+            for (arg, time) in args[1..].iter_mut().zip(times) {
+                if !is_instant(arg, scope) {
+                    *arg = time;
+                }
+            }
         } else if has_property(name, Property::UnifiesArguments) {
             self.unify(&mut args, Context::Arguments, &format!("`{name}`"), scope)?;
         } else {
@@ -89,27 +98,24 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The first of two points in time. Beside a TIMESTAMPTZ, it is a local time of the session.
+    /// The first of two points in time, in the type that they have together.
     pub(super) fn in_zone_of(&self, mut times: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr> {
-        if times.iter().any(|time| is_instant(time, scope)) {
-            self.unify(&mut times, Context::Arguments, "the difference", scope)?;
-        }
+        self.unify_with_instant(&mut times, "the difference", scope)?;
         Ok(times.into_iter().next().unwrap_or_default())
+    }
+
+    /// Beside a TIMESTAMPTZ, a point in time without a zone is a local time of the session.
+    fn unify_with_instant(&self, times: &mut [Expr], user: &str, scope: &Scope<'_>) -> Result<()> {
+        if times.iter().any(|time| is_instant(time, scope)) {
+            self.unify(times, Context::Arguments, user, scope)?;
+        }
+        Ok(())
     }
 
     /// The functions that make an instant in a given zone. Like any TIMESTAMPTZ, their result is seen
     /// in the session time zone.
-    fn in_session_zone(&self, mut call: ScalarFunction, scope: &Scope<'_>) -> Expr {
+    fn in_session_zone(&self, call: ScalarFunction, scope: &Scope<'_>) -> Expr {
         let call = match (call.func.name(), &call.args[..]) {
-            // `time_bucket` casts its origin to TIMESTAMP, which `date_bin` takes for UTC.
-            ("date_bin", [_, time, Expr::Cast(origin)])
-                if is_instant(time, scope)
-                    && is_instant(&origin.expr, scope)
-                    && let Ok(time_type) = scope.type_of(time) =>
-            {
-                call.args[2] = cast(origin.expr.as_ref().clone(), time_type);
-                return Expr::ScalarFunction(call);
-            }
             ("at_time_zone", [_, zone]) if zone.as_literal().is_none() => {
                 datetime::at_row_zone().call(call.args)
             }

@@ -32,6 +32,7 @@ impl Binder<'_> {
             Some("list") => own.is_list(),
             Some("string") => own.is_string(),
             Some("interval") => is_interval,
+            Some("timestamptz") => matches!(own, DataType::Timestamp(_, Some(_))),
             Some("datetime") => own.is_temporal() && !is_interval,
             _ => return Err(unsupported_syntax(call)),
         };
