@@ -194,6 +194,14 @@ fn large_inputs_are_joined_within_a_memory_limit() {
     let (a, b) = (table(3), table(2));
     for (join, expected) in [
         (format!("{a} a ASOF LEFT JOIN {b} b ON a.k = b.k AND a.x > b.x"), "300000|299999"),
+        (
+            format!("{a} a ASOF LEFT JOIN {b} b ON [a.k, NULL] = [b.k, NULL] AND a.x > b.x"),
+            "300000|299999",
+        ),
+        (
+            format!("{a} a ASOF LEFT JOIN {b} b ON {{f: a.k / 2}} = {{f: b.k / 2}} AND a.x > b.x"),
+            "300000|299999",
+        ),
         (format!("{a} a FULL JOIN {b} b ON a.x >= b.x AND a.x < b.x + 2"), "400000|300000"),
     ] {
         let found = run(&session, &format!("SELECT count(*), count(b.x) FROM {join}"));

@@ -20,6 +20,7 @@ use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter, build_joi
 use datafusion::physical_plan::joins::{HashJoinExec, JoinOnRef, NestedLoopJoinExec};
 
 use super::band::parse_band;
+use crate::common::comparison_key::sort_key;
 use crate::common::traverse::Traverse;
 use crate::exec::remap_columns;
 
@@ -117,11 +118,19 @@ impl JoinSpec {
             return Ok(None);
         };
         let (build, probe) = (build.schema(), probe.schema());
-        let can_compare = |left: &Expr, right: &Expr| {
-            let types = left.data_type(&build).ok().zip(right.data_type(&probe).ok());
-            types.is_some_and(|(left, right)| left == right && is_supported(&left))
+        let common_type = |left: &Expr, right: &Expr| {
+            left.data_type(&build)
+                .ok()
+                .filter(|own| right.data_type(&probe).is_ok_and(|it| it == *own))
         };
-        let has_supported_keys = on.iter().all(|(left, right)| can_compare(left, right));
+        let can_compare = |left: &Expr, right: &Expr| {
+            common_type(left, right).is_some_and(|own| is_supported(&own))
+        };
+        let has_supported_keys = on.iter().all(|(left, right)| {
+            common_type(left, right).is_some_and(|own| {
+                is_supported(&own) || own.is_list() || matches!(own, DataType::Struct(_))
+            })
+        });
         if !has_supported_keys || is_volatile(filter.expression()) {
             return Ok(None);
         }
@@ -170,12 +179,21 @@ impl JoinSpec {
         self.on.iter().map(move |(build, probe)| if side == JoinSide::Left { build } else { probe })
     }
 
+    /// The values of the equality keys. Lists and structs become byte strings.
     pub(super) fn keys(&self, side: JoinSide, batch: &RecordBatch) -> Result<Vec<ArrayRef>> {
-        self.key_exprs(side).map(|key| comparable_values(key, batch)).collect()
+        let values = self.key_exprs(side).map(|key| comparable_values(key, batch));
+        values
+            .map(|keys| {
+                keys.and_then(|keys| match keys.data_type().is_nested() {
+                    true => sort_key(&keys),
+                    false => Ok(keys),
+                })
+            })
+            .collect()
     }
 }
 
-/// Nested values have their own rules for NULL and zero, so they are left to DataFusion.
+/// Whether the values of a type can be hashed and sorted as they are.
 fn is_supported(data_type: &DataType) -> bool {
     match data_type {
         DataType::Dictionary(_, values) => values.is_string(),

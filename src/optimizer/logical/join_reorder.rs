@@ -25,6 +25,7 @@ use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::Traverse;
 use crate::dataset::provider::contains_subquery;
+use crate::functions::comparison::keys::KeyFunction;
 use crate::optimizer::cardinality::{self, Estimate};
 use crate::optimizer::tree::any_expr;
 
@@ -279,7 +280,7 @@ struct CostModel {
     row_bytes: OnceCell<Vec<f64>>,
     owners: HashMap<Column, usize>,
     classes: Vec<EquivalenceClass>,
-    /// Equalities of expressions that are not columns, with the inputs that each needs.
+    /// Equalities of lists and of expressions that are not columns, with the inputs that each needs.
     edges: Vec<(Set, Expr, Set, Expr)>,
     conditions: Vec<(Set, Expr)>,
     reducers: Vec<EstimatedReducer>,
@@ -316,10 +317,23 @@ impl CostModel {
         Some(field.data_type().clone())
     }
 
+    /// Whether an expression is a list column or its comparison key.
+    fn is_list(&self, expr: &Expr) -> bool {
+        match expr {
+            Expr::Column(column) => (self.owners.get(column))
+                .and_then(|owner| self.type_of(*owner, column))
+                .is_some_and(|own| own.is_list()),
+            Expr::ScalarFunction(call) if call.name() == KeyFunction::Equality.name() => {
+                call.args.iter().all(|arg| self.is_list(arg))
+            }
+            _ => false,
+        }
+    }
+
     fn equate(&mut self, left: Expr, right: Expr) -> Option<()> {
         let (of_left, of_right) = (self.needs(&left)?, self.needs(&right)?);
         let columns = left.try_as_col().cloned().zip(right.try_as_col().cloned());
-        let Some((one, other)) = columns else {
+        let Some((one, other)) = columns.filter(|_| !self.is_list(&left)) else {
             match of_left & of_right == 0 && of_left != 0 && of_right != 0 {
                 true => self.edges.push((of_left, left, of_right, right)),
                 false => self.conditions.push((of_left | of_right, left.eq(right))),
@@ -434,12 +448,14 @@ impl CostModel {
             row_count *=
                 cardinality::joined(left, right, &pairs) / (left.row_count * right.row_count);
         }
-        for _ in self
+        for (_, key, ..) in self
             .edges
             .iter()
             .filter(|(left, _, right, _)| crosses(*left, *right, one.set, other.set))
         {
-            row_count /= one.row_count.max(other.row_count);
+            let larger = one.row_count.max(other.row_count);
+            // Lists seldom identify rows: many are empty or short.
+            row_count /= if self.is_list(key) { larger.sqrt() } else { larger };
         }
         let unknown = Estimate::default();
         for (_, condition) in self.conditions_between(one.set, other.set) {
