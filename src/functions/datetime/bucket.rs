@@ -26,12 +26,9 @@ use super::parts::unit_of_date_part;
 use super::{TIMESTAMP, nanos_per};
 use crate::common::comparison_key::interval_length;
 use crate::common::error::{Error, ErrorCode};
-use crate::common::zone::{TABLES_END, has_time_outside, is_named};
+use crate::common::zone::has_irregular_offsets;
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::errors::wrong_argument_type;
-
-/// The start of 1973 in seconds since 1970. Since then all offsets have been whole minutes.
-const WHOLE_MINUTES_START: i64 = 94_694_400;
 
 /// `date_bin(width, time)`: DataFusion's, with errors for a negative width and a time out of range.
 pub(crate) fn date_bin() -> ScalarUDF {
@@ -155,9 +152,7 @@ impl DateTrunc {
             let times = args.args[1].to_array(args.number_rows)?;
             truncate_by_calendar(&times, *tick, zone.as_deref(), &unit).map(ColumnarValue::Array)
         };
-        if zone.as_deref().is_some_and(is_named)
-            && has_time_outside(&args.args[1].to_array(1)?, WHOLE_MINUTES_START..TABLES_END)
-        {
+        if has_irregular_offsets(&args.args[1].to_array(1)?) {
             return by_calendar();
         }
         by_inner().or_else(|_| by_calendar())

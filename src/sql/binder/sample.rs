@@ -64,10 +64,7 @@ impl Binder<'_> {
 }
 
 fn sample_size(sample: &ast::TableSample) -> Option<Size<'_>> {
-    if sample.bucket.is_some()
-        || sample.offset.is_some()
-        || sample.name == Some(ast::TableSampleMethod::Block)
-    {
+    if sample.name == Some(ast::TableSampleMethod::Block) {
         return None;
     }
     let quantity = sample.quantity.as_ref()?;
