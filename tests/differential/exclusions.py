@@ -46,6 +46,7 @@ DIFFERENCES = [
     ("add|subtract", "has_type($1, 'INTERVAL') AND has_equal_interval($0)"),
     # The rounding errors are large.
     (STATISTICS, "abs(number($*)) > 1e6"),
+    ("fill", "has_type($1, 'TIMESTAMP_M?S')"),
 
     # docs/duckdb-differences.md lists these.
     ("sum|wavg", "abs(number($*)) > 1e16"),
@@ -78,11 +79,12 @@ DIFFERENCES = [
     ("any_value", "$1 IS NULL"),
     ("subtract", "has_type($1, 'TIME ZONE') AND has_type($2, 'INTERVAL') AND utc_offset($1) <> utc_offset($1 - INTERVAL 1 DAY)"),
     ("nullif", "has_type($1, 'DATE|TIMESTAMP') AND typeof($1) <> typeof($2)"),
-    ("f?mod|fdiv|divide", "has_type($*, 'FLOAT') AND typeof($1) <> typeof($2)"),
+    ("f?mod|fdiv|divide|wavg", "has_type($*, 'FLOAT') AND typeof($1) <> typeof($2)"),
     ("bitwise", "$1 < 0 AND $2 >= 8 AND typeof($1) <> typeof($2)"),
     ("count_if", "$0 IS NULL"),
     ("array_(remove|replace).*", "has_type($1, 'DATE|STRUCT|\\]\\[') AND typeof([$2]) <> typeof($1)"),
     ("cosine_distance", "isnan($0)"),
+    ("cast_to_type", "has_type($2, 'TIMESTAMP_M?S') AND typeof($1) <> typeof($2)"),
     ("concat_ws", "has_type($*, '\\[3')"),
     ("list_resize", "typeof([$3]) <> typeof($1)"),
     ("cardinality", "has_type($1, '\\]\\[')"),
@@ -105,6 +107,7 @@ DIFFERENCES = [
     ("make_timestamptz", "$3 IS NOT NULL AND TRY(make_date($1, $2, $3)) IS NULL"),
     ("round(_even)?", "has_type($1, 'INT') AND abs(number($1)) > 100 AND $2 < 0"),
     ("arg_?m(in|ax).*", "has_type($*, 'ENUM')"),
+    ("min|max", "has_type($1, 'ENUM') AND $2 IS NOT NULL"),
     ("regexp_extract_all", "$3 > length($2) - length(replace($2, '(', '')) - shows($2, '\\(\\?')::INT"),
 
     # DuckDB is wrong.
@@ -114,6 +117,7 @@ DIFFERENCES = [
     ("epoch_ms", "shows($1, '\\.\\d{4}')"),
     ("struct_(contains|position)", "has_type($3, 'STRUCT') AND typeof($*) <> typeof($3)"),
     ("reservoir_quantile", "isnan($1)"),
+    ("(quantile|percentile)_cont", "has_type($1, 'FLOAT') AND isinf(number($1))"),
     ("bar", "$2 >= $3 OR NOT isfinite(number($*))"),
     ("map_contains.*|array_has", "$2 IS NULL"),
     # Its Arrow results have no unsigned 128-bit integers.
