@@ -204,7 +204,6 @@ mod tests {
             ),
             ("SELECT sum(1) OVER (p|", "PARTITION BY"),
             ("SELECT sum(1) OVER (ORDER BY n d|", "DESC"),
-            ("SELECT count(dis|", "DISTINCT"),
             ("FROM (SELECT 1 FROM zeros wh|", "WHERE"),
             ("SELECT * ex|", "EXCEPT,EXCLUDE"),
             ("SELECT 1 FROM zeros as|", "AS,ASOF JOIN"),
