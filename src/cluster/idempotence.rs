@@ -11,6 +11,7 @@ use crate::sql::ast::visit::contains_write;
 use crate::sql::macros::is_variable;
 use crate::sql::parser::{parse, with_stack};
 use crate::sql::statement::copy::from_create_table;
+use crate::sql::statement::no_effect;
 
 /// Whether running a script again cannot repeat a write that has committed.
 pub(super) fn is_idempotent(sql: &str, has_catalog: bool) -> bool {
@@ -59,8 +60,8 @@ fn is_idempotent_statement(statement: &Statement, has_catalog: bool) -> bool {
         | SqlStatement::ShowTables { .. }
         | SqlStatement::ShowVariable { .. }
         | SqlStatement::Use(_) => true,
-        // This includes every INSERT: a table name may stand for a directory.
-        _ => false,
+        // No INSERT is idempotent: a table name may stand for a directory.
+        other => no_effect::note_for(other).is_some(),
     }
 }
 

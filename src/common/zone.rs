@@ -80,6 +80,15 @@ fn day_in_tables(day: NaiveDate) -> NaiveDate {
     equivalent.unwrap_or(day)
 }
 
+/// A name as the time zone database spells it, whatever its case. Other text is returned as it is.
+pub(crate) fn canonical_name(name: &str) -> &str {
+    if name.parse::<Tz>().is_ok() {
+        return name;
+    }
+    let mut known = chrono_tz::TZ_VARIANTS.iter().map(|zone| zone.name());
+    known.find(|known| known.eq_ignore_ascii_case(name)).unwrap_or(name)
+}
+
 /// Whether the offset of a zone can depend on the date.
 pub(crate) fn is_named(zone: &str) -> bool {
     !zone.starts_with(['+', '-']) && !is_utc(zone)

@@ -14,6 +14,7 @@ use crate::sql::ast::visit::contains_write;
 use crate::sql::macros::is_variable;
 use crate::sql::parser::with_stack;
 use crate::sql::statement::maintain::Command;
+use crate::sql::statement::no_effect;
 use crate::sql::statement::prepare::{self, PreparedAction};
 
 /// What a statement can change; see [`Session::effect`].
@@ -83,7 +84,7 @@ impl SessionCatalog {
             {
                 Effect::Read
             }
-            _ if only_inspects(statement) => Effect::Read,
+            _ if only_inspects(statement) || no_effect::note_for(sql).is_some() => Effect::Read,
             SqlStatement::Analyze(_) => Effect::Read,
             SqlStatement::Set(_) | SqlStatement::Use(_) => Effect::Setting,
             SqlStatement::CreateMacro { name, .. } if is_variable(&name.to_string()) => {

@@ -130,6 +130,8 @@ impl Statement {
                 | SqlStatement::Deallocate { .. }
                 | SqlStatement::Drop { .. }
                 | SqlStatement::DropFunction(_)
+                | SqlStatement::Install { .. }
+                | SqlStatement::Load { .. }
                 | SqlStatement::Prepare { .. }
                 | SqlStatement::Set(_)
                 | SqlStatement::Use(_)

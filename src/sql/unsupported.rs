@@ -24,6 +24,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::binder::CUBE_KEYS_MAX;
 use super::desugar::to_char::unknown_pattern;
+use super::statement::no_effect::{built_in_extensions, note_for};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::operators;
@@ -68,9 +69,13 @@ fn check_sql(statement: &SqlStatement) -> Result<()> {
             "use SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'";
         return Err(unsupported("SHOW TABLES with a filter", hint));
     }
-    if matches!(statement, SqlStatement::Install { .. } | SqlStatement::Load { .. }) {
-        let hint = "remove it: all supported formats and object stores are built in";
-        return Err(unsupported("installing or loading an extension", hint));
+    if let SqlStatement::Install { extension_name } | SqlStatement::Load { extension_name } =
+        statement
+        && note_for(statement).is_none()
+    {
+        let hint =
+            format!("these are built in: {}", Vec::from_iter(built_in_extensions()).join(", "));
+        return Err(unsupported(&format!("the extension `{}`", extension_name.value), &hint));
     }
     if matches!(statement, SqlStatement::ShowDatabases { .. }) {
         let hint = "there is only one database; to read a file from any location: FROM 'path'";

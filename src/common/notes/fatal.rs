@@ -25,6 +25,9 @@ impl Notes {
 /// The other notes only report what a statement did, or had no need to do.
 fn is_warning(ScopedNote { note, tags, .. }: &ScopedNote) -> bool {
     note.kind.changes_the_answer()
-        && !matches!(note.kind, NoteKind::NotWritten | NoteKind::Replaced | NoteKind::Trace)
+        && !matches!(
+            note.kind,
+            NoteKind::NoEffect | NoteKind::NotWritten | NoteKind::Replaced | NoteKind::Trace
+        )
         && !tags.iter().any(|tag| matches!(tag, NoteTag::Routine | NoteTag::OtherSheets))
 }

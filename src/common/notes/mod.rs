@@ -66,6 +66,8 @@ pub enum NoteKind {
     Replaced,
     /// The result of a cast suggests that another conversion was meant.
     Cast,
+    /// A statement such as `LOAD json` was accepted, and had nothing to do.
+    NoEffect,
 }
 
 impl NoteKind {
@@ -93,6 +95,7 @@ impl NoteKind {
             NoteKind::Trace => "trace",
             NoteKind::Replaced => "replaced",
             NoteKind::Cast => "cast",
+            NoteKind::NoEffect => "no_effect",
         }
     }
 

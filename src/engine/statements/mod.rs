@@ -52,10 +52,11 @@ use super::stored::schemas::{create_schema, drop_schema};
 use super::stored::sequences::{create_sequence, drop_sequences};
 use super::stored::{enter_catalog, lock_written_table};
 use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
 use crate::sql::binder::identifiers;
 use crate::sql::statement::leading_with::skip_with;
 use crate::sql::statement::maintain::Command;
-use crate::sql::statement::{external_table, refresh};
+use crate::sql::statement::{external_table, no_effect, refresh};
 
 /// Plans a statement. One that only changes the session also takes effect here.
 pub(super) async fn dispatch(
@@ -81,6 +82,10 @@ pub(super) async fn dispatch(
         DfStatement::Statement(sql) => Some(sql.as_ref()),
         _ => None,
     };
+    if let Some(note) = sql.and_then(no_effect::note_for) {
+        planner.executor.notes.add(NoteKind::NoEffect, note);
+        return Ok(Planned::done());
+    }
     // Before a table is locked, and again because the effect depends on the latest catalog.
     check_read_only(planner.catalog, &planner.executor.runtime, statement)?;
     let _table_lock = lock_written_table(planner.catalog, &mut planner.executor, sql).await?;

@@ -15,8 +15,10 @@ use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{CreateTable, ObjectType, Query, Statement as SqlStatement};
 
 use super::dml::{check_not_null, is_in_memory, scan_of};
+use super::set::TIME_ZONE;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
+use crate::common::zone::canonical_name;
 use crate::engine::answer::AnswerKind;
 use crate::engine::constraints::{Declarations, RowChecks, check_unique, remove_constraints};
 use crate::engine::description::conform;
@@ -220,6 +222,11 @@ async fn plan_action(
             }
             if let Some(name) = check_setting(&command)? {
                 planner.executor.runtime.check_setting_access(&name)?;
+                if let LogicalPlan::Statement(LogicalStatement::SetVariable(set)) = &mut command
+                    && name == TIME_ZONE
+                {
+                    set.value = canonical_name(&set.value).to_string();
+                }
                 if matches!(command, LogicalPlan::Statement(LogicalStatement::ResetVariable(_)))
                     && let Some(set) = settings::reset(&name, planner.executor.runtime.engine())
                 {

@@ -15,6 +15,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use crate::common::error::Result;
 use crate::common::time_zone::UTC;
 use crate::common::units::{format_bytes, parse_bytes};
+use crate::common::zone::canonical_name;
 use crate::engine::executor::Executor;
 use crate::engine::names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::engine::planner::Planned;
@@ -26,7 +27,7 @@ use crate::sql::binder::identifiers::{name_parts, sql_of, written_name};
 use crate::sql::parser::parse_with;
 
 const TARGET_PARTITIONS: &str = "datafusion.execution.target_partitions";
-const TIME_ZONE: &str = "datafusion.execution.time_zone";
+pub(super) const TIME_ZONE: &str = "datafusion.execution.time_zone";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::engine) enum StandardSetting {
@@ -136,7 +137,7 @@ pub(super) async fn change_setting(
             set_option(executor, TARGET_PARTITIONS, &count).await?;
         }
         StandardSetting::TimeZone => {
-            let zone = value.unwrap_or(UTC);
+            let zone = value.map_or(UTC, canonical_name);
             if zone.parse::<Tz>().is_err() {
                 let valid = "a name such as 'Asia/Tokyo' or an offset such as '+09:00'";
                 return Err(invalid_value("the time zone", zone, valid));

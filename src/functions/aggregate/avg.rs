@@ -16,7 +16,13 @@ use super::sum::{DistinctTotal, GroupTotals, Total, for_each_value, of_distinct,
 
 /// Whether means of a type are of this kind.
 pub(crate) fn is_exact(data_type: &DataType) -> bool {
-    matches!(data_type, DataType::Decimal128(..) | DataType::Timestamp(..) | DataType::Duration(_))
+    matches!(
+        data_type,
+        DataType::Decimal128(..)
+            | DataType::Timestamp(..)
+            | DataType::Time64(_)
+            | DataType::Duration(_)
+    )
 }
 
 /// The mean of all rows, or of those of a window that moves on.
@@ -42,7 +48,7 @@ pub(crate) fn means(
 ) -> Result<ArrayRef> {
     let totals = totals.map(|(sum, count)| (count > 0).then_some((sum, count)));
     match given {
-        DataType::Timestamp(..) | DataType::Duration(_) => {
+        DataType::Timestamp(..) | DataType::Time64(_) | DataType::Duration(_) => {
             // The nearest of its units.
             let nearest = |(sum, count): (i128, u64)| {
                 (2 * sum + i128::from(count)).div_euclid(2 * i128::from(count)) as i64

@@ -91,13 +91,19 @@ impl AggregateUDFImpl for CompensatedAvg {
             [DataType::Date32 | DataType::Date64] => {
                 Ok(vec![DataType::Timestamp(TimeUnit::Microsecond, None)])
             }
+            [DataType::Time32(_) | DataType::Time64(_)] => {
+                Ok(vec![DataType::Time64(TimeUnit::Microsecond)])
+            }
             [DataType::Interval(_)] => Ok(vec![DataType::Interval(IntervalUnit::MonthDayNano)]),
             // Of conditions it is the share that holds.
             [DataType::Boolean | DataType::Null] => Ok(vec![DataType::Float64]),
             [data_type] if data_type.is_numeric() => Ok(vec![DataType::Float64]),
             [data_type] => {
-                let error =
-                    wrong_argument_type("avg", "a number, date, timestamp or interval", data_type);
+                let error = wrong_argument_type(
+                    "avg",
+                    "a number, date, time, timestamp or interval",
+                    data_type,
+                );
                 Err(error.hint("add a cast: x::DOUBLE").into())
             }
             _ => {
@@ -111,9 +117,7 @@ impl AggregateUDFImpl for CompensatedAvg {
 
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
         match arg_types {
-            [time @ (DataType::Timestamp(..) | DataType::Duration(_) | DataType::Interval(_))] => {
-                Ok(time.clone())
-            }
+            [time] if time.is_temporal() => Ok(time.clone()),
             // A decimal would be cut four digits behind the last one of its values.
             [data_type] if avg::is_exact(data_type) => Ok(DataType::Float64),
             _ => self.inner.return_type(arg_types),
@@ -165,7 +169,8 @@ impl AggregateUDFImpl for CompensatedAvg {
     }
 
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
-        let is_time = matches!(args.return_field.data_type(), DataType::Timestamp(..));
+        let is_time =
+            matches!(args.return_field.data_type(), DataType::Timestamp(..) | DataType::Time64(_));
         is_time && !args.is_distinct || self.inner.groups_accumulator_supported(args)
     }
 

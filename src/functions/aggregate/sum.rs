@@ -243,7 +243,7 @@ pub(crate) fn for_each_value(
         DataType::Timestamp(TimeUnit::Microsecond, _) => {
             each!(values.as_primitive::<TimestampMicrosecondType>());
         }
-        DataType::Duration(_) => {
+        DataType::Duration(_) | DataType::Time64(_) => {
             let numbers = cast(values, &DataType::Int64)?;
             each!(numbers.as_primitive::<Int64Type>());
         }

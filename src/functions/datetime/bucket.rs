@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use chrono::{DateTime, Datelike, NaiveDate, Weekday};
 use datafusion::arrow::array::{Array, ArrayRef, Int64Array, UInt64Array, new_null_array};
-use datafusion::arrow::compute::{cast, interleave, take};
+use datafusion::arrow::compute::{cast, concat, interleave, partition, take};
 use datafusion::arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
 use datafusion::common::cast::{as_int64_array, as_string_view_array};
 use datafusion::common::{Result, ScalarValue};
@@ -50,6 +50,10 @@ impl ScalarUDFImpl for DateBin {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let is_array = |arg: &ColumnarValue| matches!(arg, ColumnarValue::Array(_));
+        if args.args.iter().step_by(2).any(is_array) {
+            return self.bin_by_runs(&args).map(ColumnarValue::Array);
+        }
         if let Some(ColumnarValue::Scalar(ScalarValue::IntervalMonthDayNano(Some(width)))) =
             args.args.first()
             && interval_length(*width) <= 0
@@ -72,6 +76,29 @@ impl ScalarUDFImpl for DateBin {
             return Err(error.hint("for other years, use date_trunc('day', x)").into());
         }
         Ok(bins)
+    }
+}
+
+impl DateBin {
+    /// DataFusion takes only one width and one origin, so each run of rows with the same ones is a call.
+    fn bin_by_runs(&self, args: &ScalarFunctionArgs) -> Result<ArrayRef> {
+        let columns = ColumnarValue::values_to_arrays(&args.args)?;
+        let settings: Vec<ArrayRef> = columns.iter().step_by(2).cloned().collect();
+        let mut results = vec![new_null_array(args.return_type(), 0)];
+        let mut run = args.clone();
+        for rows in partition(&settings)?.ranges() {
+            if settings.iter().any(|values| values.is_null(rows.start)) {
+                results.push(new_null_array(args.return_type(), rows.len()));
+                continue;
+            }
+            for (arg, values) in run.args.iter_mut().step_by(2).zip(&settings) {
+                *arg = ColumnarValue::Scalar(ScalarValue::try_from_array(values, rows.start)?);
+            }
+            run.args[1] = ColumnarValue::Array(columns[1].slice(rows.start, rows.len()));
+            run.number_rows = rows.len();
+            results.push(self.invoke_with_args(run.clone())?.into_array(rows.len())?);
+        }
+        Ok(concat(&Vec::from_iter(results.iter().map(AsRef::as_ref)))?)
     }
 }
 

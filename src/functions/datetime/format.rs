@@ -5,18 +5,23 @@
 
 use chrono::format::{Fixed, Item, Numeric, Pad, Parsed, StrftimeItems, parse_and_remainder};
 use chrono::{TimeDelta, Weekday};
+use datafusion::arrow::datatypes::TimeUnit;
 
 use super::fast_parse::SimpleFormat;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::time_zone::local_to_utc;
+use crate::common::zone::{Zone, canonical_name};
 use crate::formats::text::parse::names_offset;
 use crate::functions::errors::quote_value;
 
 /// chrono reads `%f` as a count of nanoseconds, not as a fraction.
 const FRACTION: Item<'static> = Item::Numeric(Numeric::Nanosecond, Pad::Zero);
+/// chrono skips the text of `%Z`.
+const ZONE_NAME: Item<'static> = Item::Fixed(Fixed::TimezoneName);
 
 pub(super) struct Format {
     pub(super) text: String,
-    pub(super) has_offset: bool,
+    has_offset: bool,
     pub(super) simple: Option<SimpleFormat>,
     items: Vec<Item<'static>>,
     /// The positions of the items whose field a later item reads again.
@@ -52,6 +57,11 @@ impl Format {
         Ok(Format { text, has_offset, simple: SimpleFormat::new(&items), items, repeated })
     }
 
+    /// Whether it reads an offset or the name of a time zone.
+    pub(super) fn is_zoned(&self) -> bool {
+        self.has_offset || self.items.contains(&ZONE_NAME)
+    }
+
     /// Microseconds since 1970, or `None` if the string does not match.
     pub(super) fn parse(&self, text: &str) -> Option<i64> {
         let time = self.simple.as_ref().and_then(|simple| simple.parse(text.as_bytes()));
@@ -64,7 +74,7 @@ impl Format {
     /// The items at the positions `ignored` must match, but their values are not used.
     fn parse_with_chrono(&self, text: &str, ignored: &[usize]) -> Option<i64> {
         let parse = |text: &str| self.parse_parts(text, ignored);
-        let mut parts = parse(text).or_else(|| parse(text.trim_start()))?;
+        let Fields { mut parts, zone } = parse(text).or_else(|| parse(text.trim_start()))?;
         // chrono accepts a leap second in any minute.
         if parts.second() == Some(60) {
             return None;
@@ -75,37 +85,60 @@ impl Format {
         let offset = if self.has_offset { parts.offset()? } else { 0 };
         let local = parts.to_naive_datetime_with_offset(offset).ok()?;
         let utc = local.checked_sub_signed(TimeDelta::seconds(offset.into()))?;
-        Some(utc.and_utc().timestamp_micros())
+        let time = utc.and_utc().timestamp_micros();
+        match zone.filter(|_| !self.has_offset && parts.timestamp().is_none()) {
+            Some(zone) => local_to_utc(time, TimeUnit::Microsecond, &zone),
+            None => Some(time),
+        }
     }
 
-    fn parse_parts(&self, mut text: &str, ignored: &[usize]) -> Option<Parsed> {
-        let (mut parts, mut start) = (Parsed::new(), 0);
+    fn parse_parts(&self, mut text: &str, ignored: &[usize]) -> Option<Fields> {
+        let (mut fields, mut start) = (Fields::default(), 0);
         for &at in ignored {
-            text = parse_items(&mut parts, text, &self.items[start..at])?;
-            text = parse_items(&mut Parsed::new(), text, &self.items[at..=at])?;
+            text = fields.read(text, &self.items[start..at])?;
+            text = Fields::default().read(text, &self.items[at..=at])?;
             start = at + 1;
         }
-        text = parse_items(&mut parts, text, &self.items[start..])?;
-        text.trim_end().is_empty().then_some(parts)
+        text = fields.read(text, &self.items[start..])?;
+        text.trim_end().is_empty().then_some(fields)
     }
 }
 
-/// Reads the start of a string into `parts`, and returns the rest.
-fn parse_items<'a>(
-    parts: &mut Parsed,
-    mut text: &'a str,
-    items: &[Item<'static>],
-) -> Option<&'a str> {
-    for (index, items) in items.split(|item| *item == FRACTION).enumerate() {
-        if index > 0 {
-            let len = text.bytes().take(9).take_while(u8::is_ascii_digit).count();
-            let digits: i64 = text[..len].parse().ok()?;
-            parts.set_nanosecond(digits * 10_i64.pow(9 - len as u32)).ok()?;
-            text = &text[len..];
+/// What has been read of a string.
+#[derive(Default)]
+struct Fields {
+    parts: Parsed,
+    zone: Option<Zone>,
+}
+
+impl Fields {
+    /// Reads the start of a string, and returns the rest.
+    fn read<'a>(&mut self, mut text: &'a str, mut items: &[Item<'static>]) -> Option<&'a str> {
+        while let Some(at) = items.iter().position(|item| [FRACTION, ZONE_NAME].contains(item)) {
+            text = parse_and_remainder(&mut self.parts, text, items[..at].iter()).ok()?;
+            let len = if items[at] == FRACTION {
+                self.read_fraction(text)
+            } else {
+                self.read_zone(text)
+            }?;
+            (text, items) = (&text[len..], &items[at + 1..]);
         }
-        text = parse_and_remainder(parts, text, items.iter()).ok()?;
+        parse_and_remainder(&mut self.parts, text, items.iter()).ok()
     }
-    Some(text)
+
+    /// Returns the number of bytes that it has read, and so does [`Self::read_zone`].
+    fn read_fraction(&mut self, text: &str) -> Option<usize> {
+        let len = text.bytes().take(9).take_while(u8::is_ascii_digit).count();
+        let digits: i64 = text[..len].parse().ok()?;
+        self.parts.set_nanosecond(digits * 10_i64.pow(9 - len as u32)).ok().map(|()| len)
+    }
+
+    fn read_zone(&mut self, text: &str) -> Option<usize> {
+        let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_+-".contains(byte);
+        let len = text.bytes().take_while(is_part).count();
+        self.zone = Some(canonical_name(&text[..len]).parse().ok()?);
+        Some(len)
+    }
 }
 
 /// One item that stands for all those that read the same field. `None` for a separator.

@@ -1,7 +1,7 @@
 //! Timestamp parsing with format strings: `strptime` and `try_strptime`.
 //!
 //! Both accept one format or a list, of which the first that matches is used. The result has a time
-//! zone if a format reads an offset.
+//! zone if a format reads an offset or the name of a zone.
 
 use std::sync::Arc;
 
@@ -89,18 +89,7 @@ impl ScalarUDFImpl for Strptime {
             Some(formats) => formats_in(&formats.to_array()?, 0)?,
             None => Vec::new(),
         };
-        if formats.iter().any(|format| format.text.contains("%Z")) {
-            return Err(Error::unsupported(format!(
-                "parsing time zone names with `{}`",
-                self.name
-            ))
-            .hint(
-                "use %z for offsets such as +02:00; for a known time zone: \
-                     strptime(...) AT TIME ZONE 'Asia/Tokyo'",
-            )
-            .into());
-        }
-        let is_zoned = formats.iter().any(|format| format.has_offset);
+        let is_zoned = formats.iter().any(Format::is_zoned);
         let returned = DataType::Timestamp(TimeUnit::Microsecond, is_zoned.then(|| "UTC".into()));
         Ok(Arc::new(Field::new(self.name, returned, true)))
     }

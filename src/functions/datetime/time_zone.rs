@@ -18,7 +18,7 @@ use datafusion::logical_expr::{
 use crate::common::calendar::SECONDS_PER_DAY;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::time_zone;
-use crate::common::zone::Zone;
+use crate::common::zone::{Zone, canonical_name};
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::cast::timestamp_range::find_far_timestamp;
 use crate::functions::errors::{quote_value, wrong_argument_type};
@@ -69,7 +69,7 @@ impl ScalarUDFImpl for AtTimeZone {
             return Err(error.hint(ZONE_HINT).into());
         }
         let literal = args.scalar_arguments[1].and_then(|zone| zone.try_as_str().flatten());
-        let zone = literal.filter(|_| !self.is_per_row).unwrap_or("+00:00");
+        let zone = literal.filter(|_| !self.is_per_row).map_or("+00:00", canonical_name);
         parse_zone(zone)?;
         let has_zone = matches!(args.arg_fields[0].data_type(), DataType::Timestamp(_, Some(_)));
         let returned = DataType::Timestamp(TimeUnit::Nanosecond, (!has_zone).then(|| zone.into()));
@@ -144,7 +144,7 @@ fn out_of_range(what: &str) -> Error {
 }
 
 fn parse_zone(name: &str) -> Result<Zone, Error> {
-    Zone::from_str(name).or_else(|_| Zone::from_str(&name.to_uppercase())).map_err(|_| {
+    Zone::from_str(canonical_name(name)).map_err(|_| {
         Error::sql(format!("unknown time zone {}", quote_value(name)))
             .with_code(ErrorCode::InvalidParameterValue)
             .hint(ZONE_HINT)

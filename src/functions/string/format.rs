@@ -71,9 +71,10 @@ impl ScalarUDFImpl for Format {
             }
             let values: Vec<Value<'_>> = columns.iter().map(|column| column.value(row)).collect();
             let pattern = pattern.value(row);
+            let max_bytes = bounds.result_max_bytes() - len_bytes;
             let filled = match self.style {
-                Style::Braces => braces(pattern, &values, bounds.result_max_bytes() - len_bytes),
-                Style::Percent => percent(pattern, &values),
+                Style::Braces => braces(pattern, &values, max_bytes),
+                Style::Percent => percent(pattern, &values, max_bytes),
             };
             len_bytes += filled.as_ref().map_or(0, String::len);
             bounds.check_size(self.name(), len_bytes)?;
@@ -401,11 +402,14 @@ fn braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<Strin
     Ok(text)
 }
 
-/// Fills `%s`, `%5d` and `%-5.2f`; `%%` is a percent sign.
-fn percent(pattern: &str, values: &[Value<'_>]) -> Result<String, String> {
+/// Fills `%s`, `%-5.2f` and `%2$d`; `%%` is a percent sign. It stops as [`braces`] does.
+fn percent(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
     let all: Vec<char> = pattern.chars().collect();
     let (mut text, mut next, mut rest) = (String::new(), 0, &all[..]);
-    while let [first, tail @ ..] = rest {
+    let mut are_numbered = None;
+    while let [first, tail @ ..] = rest
+        && text.len() <= max_bytes
+    {
         rest = tail;
         if *first != '%' {
             text.push(*first);
@@ -415,6 +419,16 @@ fn percent(pattern: &str, values: &[Value<'_>]) -> Result<String, String> {
             text.push('%');
             rest = tail;
             continue;
+        }
+        let is_numbered = match number_in(rest) {
+            Some((number @ 1.., ['$', tail @ ..])) => {
+                (next, rest) = (number - 1, tail);
+                true
+            }
+            _ => false,
+        };
+        if *are_numbered.get_or_insert(is_numbered) != is_numbered {
+            return Err("either all placeholders must have a number, or none".to_string());
         }
         let mut shape = FormatSpec { align: Some('>'), ..FormatSpec::default() };
         while let [flag @ ('-' | '+' | ' ' | '0' | ',' | '\''), tail @ ..] = rest {
@@ -477,7 +491,7 @@ mod tests {
     #[test]
     fn percents_are_filled_as_c_does() {
         let check = |pattern: &str, expected: &str| {
-            let found = percent(pattern, &VALUES).unwrap_or_else(|_| "error".into());
+            let found = percent(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("%s|%d|%.2f|%08.1f|%%", "ä|-1234567|2.50|000012.3|%");

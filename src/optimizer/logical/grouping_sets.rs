@@ -26,7 +26,7 @@ use crate::optimizer::any_node;
 use crate::optimizer::cardinality::estimate;
 
 /// Each set is a branch of the plan, so more of them take too long to plan.
-const SETS_MAX: usize = 64;
+pub(crate) const SETS_MAX: usize = 64;
 /// Fewer rows are aggregated in less time than the additional operators take to start.
 const ROWS_MIN: f64 = 20_000.0;
 /// If no set has all keys, the finest groups must be known to have this many rows on average.
@@ -97,9 +97,7 @@ fn derive(aggregate: &Aggregate) -> Result<Option<(LogicalPlan, LogicalPlan)>> {
         if functions.is_empty() && !set.contains(&true) {
             return Ok(None);
         }
-        // See `Aggregate::INTERNAL_GROUPING_ID`.
-        let repetition = sets[..idx].iter().filter(|earlier| *earlier == set).count() as u64;
-        let id = set.iter().fold(repetition, |id, has_key| (id << 1) | u64::from(!has_key));
+        let id = grouping_id(&sets, idx);
         branches.push(Arc::new(branch(aggregate, &finest, &functions, set, id)?));
     }
     let union = LogicalPlan::Union(Union::try_new(branches)?);
@@ -110,6 +108,13 @@ fn derive(aggregate: &Aggregate) -> Result<Option<(LogicalPlan, LogicalPlan)>> {
     let derived = Projection::try_new(outputs.collect(), Arc::new(union))?;
     let is_equivalent = derived.schema.has_equivalent_names_and_types(&aggregate.schema).is_ok();
     Ok(is_equivalent.then(|| (LogicalPlan::Projection(derived), Arc::unwrap_or_clone(finest))))
+}
+
+/// The value of [`Aggregate::INTERNAL_GROUPING_ID`] for one of the sets, which tell for each key
+/// whether it is grouped by.
+pub(crate) fn grouping_id(sets: &[Vec<bool>], idx: usize) -> u64 {
+    let repetition = sets[..idx].iter().filter(|earlier| **earlier == sets[idx]).count() as u64;
+    sets[idx].iter().fold(repetition, |id, has_key| (id << 1) | u64::from(!has_key))
 }
 
 fn is_worthwhile(input: &LogicalPlan, keys: &[&Expr], sets: &[Vec<bool>]) -> bool {

@@ -113,7 +113,8 @@ impl Input {
         };
         let mut found =
             self.columns.iter().filter(|column| is_listed(column) && column.is_in(table)).collect();
-        prefer(&mut found, |column: &&ScopeColumn| has_exact_table(column, table));
+        prefer(&mut found, |column: &&ScopeColumn| has_written_schema(column, table));
+        prefer(&mut found, |column| has_exact_table(column, table));
         found
     }
 
@@ -134,6 +135,7 @@ impl Input {
             _ => column(at).is_in(qualifier),
         });
         prefer(&mut found, |at| column(at).visibility != Visibility::Synonym);
+        prefer(&mut found, |at| has_written_schema(column(at), qualifier));
         prefer(&mut found, |at| has_exact_table(column(at), qualifier));
         // `id` is ambiguous between the `ID` and the `id` of two tables, unless quotes set one apart.
         let is_one_table = found.iter().all(|at| column(at).table == column(&found[0]).table);
@@ -158,6 +160,11 @@ impl Input {
     pub(super) fn helper_name(&self, purpose: &str) -> String {
         format!("{HIDDEN}{}_{purpose}", self.qualifiers.join("_"))
     }
+}
+
+/// A table without a schema matches `s.t` only if no table of `s` does.
+fn has_written_schema(column: &ScopeColumn, qualifier: &[Ident]) -> bool {
+    qualifier.len() > 1 && column.table.as_ref().is_some_and(|own| own.schema().is_some())
 }
 
 fn has_exact_table(column: &ScopeColumn, qualifier: &[Ident]) -> bool {

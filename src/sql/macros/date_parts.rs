@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::ast::{DataType, ExactNumberInfo, Expr};
 use super::builtin::find_builtin;
 use super::switch::case_of;
 use crate::common::error::{Error, ErrorCode};
+use crate::common::zone::canonical_name;
 use crate::functions::datetime::parts::{PART_NAME, canonical_date_part, unit_of_date_part};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{text_in, unparenthesized};
@@ -126,7 +127,8 @@ fn difference_macro_of(function: &str, part: &str) -> String {
 pub(super) fn is_time_zone(start: &Expr) -> bool {
     // A misspelled name gets the error for an unknown time zone.
     text_in(unparenthesized(start)).is_some_and(|text| {
-        text.parse::<Tz>().is_ok() || text.contains('/') && text.starts_with(char::is_alphabetic)
+        canonical_name(text).parse::<Tz>().is_ok()
+            || text.contains('/') && text.starts_with(char::is_alphabetic)
     })
 }
 

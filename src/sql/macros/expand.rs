@@ -172,7 +172,11 @@ impl Expander<'_> {
         if !self.is_replaced(&function.name.to_string().to_lowercase()) {
             resolve_variadic_alias(function);
         }
-        rewrite_list_aggregate(function)?;
+        if let Some(query) = rewrite_list_aggregate(function, |call| self.calls_aggregate(call, 0))?
+        {
+            *expr = query;
+            return Ok(());
+        }
         check_binned_histogram(function)?;
         let Some((mut args, mut named)) = plain_args(function) else { return Ok(()) };
         let mut name = function.name.clone();
@@ -187,8 +191,8 @@ impl Expander<'_> {
                 *expr = rewrite_switch(&args)?;
                 return Ok(());
             }
-            ("regexp_extract", [string, pattern, Expr::Array(names)]) => {
-                *expr = extract_named_groups(string, pattern, &names.elem);
+            ("regexp_extract" | "regexp_extract_all", [_, _, Expr::Array(names), ..]) => {
+                *expr = extract_named_groups(&lower, &args, &names.elem);
                 return Ok(());
             }
             ("getvariable", [Expr::Value(name)]) => {
@@ -230,7 +234,7 @@ impl Expander<'_> {
         let position = match name.as_str() {
             _ if self.is_folding => return Ok(()),
             "date_part" | "datepart" => 0,
-            "regexp_extract" => 2,
+            "regexp_extract" | "regexp_extract_all" => 2,
             _ if has_property(&name, Property::Quantile) => {
                 usize::from(call.within_group.is_empty())
             }

@@ -2,14 +2,19 @@
 //!
 //! Every token keeps its span in the text that the user wrote.
 
-use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, TokenizerError};
+use std::borrow::Cow;
+use std::collections::HashSet;
+
+use datafusion::sql::sqlparser::tokenizer::{
+    Token, TokenWithSpan, Tokenizer, TokenizerError, Word,
+};
 
 use super::dialect::SwathDialect;
 use crate::sql::error_span::Offsets;
 
 /// The tokens of a text, including whitespace and comments.
 pub(super) fn tokenize(sql: &str) -> Result<Vec<TokenWithSpan>, TokenizerError> {
-    let raw = Tokenizer::new(&SwathDialect::default(), sql).tokenize_with_location()?;
+    let raw = tokenize_with_at_signs(sql)?;
     let mut tokens = Vec::with_capacity(raw.len());
     let (mut offsets, mut parameter_count) = (Offsets::new(sql), 0);
     let mut at = 0;
@@ -53,6 +58,33 @@ pub(super) fn tokenize(sql: &str) -> Result<Vec<TokenWithSpan>, TokenizerError> 
         tokens.push(TokenWithSpan::new(token, *span));
     }
     Ok(tokens)
+}
+
+/// sqlparser's tokens, with the operator in `@(x)` and `@-1`. Its tokenizer takes `@` and any next
+/// character for the start of a name, so it is shown a comma in that place.
+fn tokenize_with_at_signs(sql: &str) -> Result<Vec<TokenWithSpan>, TokenizerError> {
+    let (mut text, mut starts) = (Cow::Borrowed(sql), HashSet::new());
+    loop {
+        let mut tokens =
+            Tokenizer::new(&SwathDialect::default(), &text).tokenize_with_location()?;
+        let (mut offsets, known_count) = (Offsets::new(sql), starts.len());
+        for TokenWithSpan { token, span } in &mut tokens {
+            match token {
+                Token::Word(Word { value, quote_style: None, .. })
+                    if value.starts_with("@(") || value.starts_with("@-") =>
+                {
+                    let at = offsets.of(span.start);
+                    text.to_mut().replace_range(at..=at, ",");
+                    starts.insert(span.start);
+                }
+                Token::Comma if starts.contains(&span.start) => *token = Token::AtSign,
+                _ => {}
+            }
+        }
+        if starts.len() == known_count {
+            return Ok(tokens);
+        }
+    }
 }
 
 fn visible(tokens: &[TokenWithSpan]) -> impl Iterator<Item = &Token> {

@@ -9,6 +9,7 @@ pub(crate) mod external_table;
 pub(crate) mod leading_with;
 pub(crate) mod maintain;
 pub(crate) mod merge;
+pub(crate) mod no_effect;
 pub(crate) mod on_conflict;
 pub(crate) mod prepare;
 pub(crate) mod refresh;

@@ -17,6 +17,7 @@
 //! predicates, and treats NULL as false.
 
 pub(in crate::optimizer) mod builders;
+mod grouping_sets;
 mod join_conditions;
 pub(crate) mod outer_refs;
 mod scalar_subquery;
@@ -385,15 +386,20 @@ impl Decorrelator {
             LogicalPlan::Distinct(Distinct::All(input)) => {
                 LogicalPlan::Distinct(Distinct::All(Arc::new(self.dependent(input, domain)?)))
             }
+            LogicalPlan::Aggregate(aggregate)
+                if aggregate
+                    .group_expr
+                    .iter()
+                    .any(|group| matches!(group, Expr::GroupingSet(_))) =>
+            {
+                return self.dependent(&grouping_sets::as_union(aggregate)?, domain);
+            }
             LogicalPlan::Aggregate(aggregate) => {
                 let aggregates =
                     aggregate.aggr_expr.iter().map(put_named).collect::<Result<Vec<_>>>()?;
                 let mut groups =
                     aggregate.group_expr.iter().map(put_named).collect::<Result<Vec<_>>>()?;
                 let input = Arc::new(self.dependent(&aggregate.input, domain)?);
-                if groups.iter().any(|group| matches!(group, Expr::GroupingSet(_))) {
-                    return Err(unsupported_in_subquery("GROUPING SETS"));
-                }
                 let is_of_all = groups.is_empty();
                 groups.extend(domain.columns());
                 let grouped = Aggregate::try_new(input, groups, aggregates)?;

@@ -14,6 +14,7 @@ use crate::functions::cast::common_type::Context;
 use crate::sql::ast::inspect::{as_identifier, text_in};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
+use crate::sql::parser::grammar::omitted_bound;
 use crate::sql::types::implicit_casts::{decode, string_literal};
 use crate::sql::types::logical::LogicalType;
 
@@ -110,7 +111,10 @@ impl Binder<'_> {
                 lower_bound,
                 upper_bound,
                 stride,
-            }) => self.bind_slice(value, [lower_bound, upper_bound], stride.as_ref(), scope),
+            }) => {
+                let stop = upper_bound.as_ref().filter(|bound| **bound != omitted_bound());
+                self.bind_slice(value, [lower_bound.as_ref(), stop], stride.as_ref(), scope)
+            }
         })
     }
 
@@ -167,12 +171,12 @@ impl Binder<'_> {
     fn bind_slice(
         &mut self,
         value: Expr,
-        [start, stop]: [&Option<ast::Expr>; 2],
+        [start, stop]: [Option<&ast::Expr>; 2],
         step: Option<&ast::Expr>,
         scope: &Scope<'_>,
     ) -> Result<Expr> {
         let step = self.bind_exprs(step, scope)?.pop();
-        let mut bound = |given: &Option<ast::Expr>, end: i64| match (given, &step) {
+        let mut bound = |given: Option<&ast::Expr>, end: i64| match (given, &step) {
             (Some(given), _) => self.bind_expr(given, scope),
             (None, Some(step)) => {
                 Ok(searched_case([(step.clone().lt(lit(0_i64)), lit(-end))], Some(lit(end))))

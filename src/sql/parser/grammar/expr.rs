@@ -62,11 +62,19 @@ pub(in crate::sql::parser) fn parse_prefix(parser: &mut Parser<'_>) -> Parse<Opt
             return nest(|| parse_subquery(parser)).map(|query| Some(Expr::Subquery(query)));
         }
         (Token::LBracket, _) => return parse_list(parser).map(Some),
-        // Only before a space: otherwise `@` starts a name.
+        // Before a letter, `@` starts a name.
         (Token::AtSign, Token::LParen | Token::Minus) => {
             parser.advance_token();
             let level = SwathDialect::default().prec_value(Precedence::PlusMinus) - 1;
             return Ok(Some(build::call("abs", [parser.parse_subexpr(level)?])));
+        }
+        // Before a word, the second colon starts a parameter.
+        (Token::Minus, Token::Colon)
+            if parser.consumed().next() == Some(&Token::Colon)
+                && !matches!(parser.ahead(2), Token::Word(_)) =>
+        {
+            parser.advance_token();
+            return Ok(Some(omitted_bound()));
         }
         (Token::Mul, _) if is_unpack(parser) => {
             parser.advance_token();
@@ -105,6 +113,11 @@ pub(in crate::sql::parser) fn parse_prefix(parser: &mut Parser<'_>) -> Parse<Opt
         _ if keyword != Keyword::NoKeyword && is_typed_literal(parser) => return Ok(None),
         _ => parse_call(parser)?,
     }))
+}
+
+/// The `-` of `list[:-:step]`, which stands for a missing end.
+pub(crate) fn omitted_bound() -> Expr {
+    Expr::Identifier(Ident::new("-"))
 }
 
 /// Parses an operator and its right side, or consumes nothing if sqlparser parses them.

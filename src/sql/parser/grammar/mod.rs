@@ -30,9 +30,12 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::cursor::{Cursor, Parse};
+use super::cursor::{Cursor, Parse, is_word};
+use crate::sql::ast::build;
 use crate::sql::complexity_limits::DEPTH_MAX;
+use crate::sql::statement::no_effect::CHECKPOINT;
 pub(crate) use create_table::parse_columns;
+pub(crate) use expr::omitted_bound;
 pub(super) use expr::{parse_infix, parse_prefix};
 pub(super) use query::is_query_in_parens;
 pub(crate) use query::{parse_query, parse_query_or_tables};
@@ -51,6 +54,15 @@ pub(super) fn parse_statement(parser: &mut Parser<'_>) -> Parse<Option<Statement
         Keyword::DROP => create::parse_drop_macro(parser)?,
         Keyword::DELETE | Keyword::INSERT | Keyword::MERGE | Keyword::REPLACE | Keyword::UPDATE => {
             parse_change(parser)?.map(|(statement, _)| statement)
+        }
+        Keyword::FORCE if parser.is_ahead(1, Keyword::INSTALL) => {
+            parser.expect_keywords(&[Keyword::FORCE, Keyword::INSTALL])?;
+            Some(parser.parse_install()?)
+        }
+        _ if is_word(parser.ahead(usize::from(keyword == Keyword::FORCE)), CHECKPOINT) => {
+            let _ = parser.parse_keyword(Keyword::FORCE);
+            parser.advance_token();
+            Some(Statement::Call(build::function(CHECKPOINT, [])))
         }
         Keyword::DESC | Keyword::DESCRIBE => Some(inspect::parse_describe(parser)?),
         Keyword::PRAGMA | Keyword::RESET | Keyword::SET | Keyword::SHOW => {
