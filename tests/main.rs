@@ -48,6 +48,7 @@ mod duckdb_habits;
 mod examples;
 mod expression_bounds;
 /// The same rows give the same table however they are split into files, and wherever those are.
+mod file_options;
 mod file_splits;
 mod first_steps;
 #[cfg(unix)]

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use chrono::format::{Item, StrftimeItems};
 use datafusion::arrow::datatypes::DataType;
 
 use super::subset::FileSubset;
@@ -117,6 +118,8 @@ pub(crate) struct ReadOptions {
     pub logical_types: BTreeMap<String, LogicalType>,
     /// Those of `types_in_order`.
     pub logical_types_in_order: LogicalTypes,
+    /// The types that inference may choose besides VARCHAR, if not all.
+    pub type_candidates: Option<Vec<DataType>>,
     /// Whether `types` may name columns that the files lack.
     pub allows_unused_types: bool,
     /// The columns that the statement assigns fields to or compares them with, by the lower-case name
@@ -221,7 +224,7 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 42] = [
+pub(crate) const OPTIONS: [OptionDoc; 44] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -234,7 +237,7 @@ pub(crate) const OPTIONS: [OptionDoc; 42] = [
     csv("skip", "LINES", "Number of lines to skip before the header [detected]"),
     csv("skip_footer", "LINES", "Number of lines to skip at the end of each file [detected]"),
     csv("encoding", "NAME", "Character encoding, such as windows-1252 or utf-16le [detected]"),
-    csv("names", "LIST", "Column names, in order"),
+    csv("names", "LIST", "Names of the first columns, in order"),
     csv(
         "normalize_names",
         "BOOL",
@@ -269,6 +272,7 @@ pub(crate) const OPTIONS: [OptionDoc; 42] = [
         "ROWS",
         "Number of rows to sample for type inference; -1 for all [start, middle and end of the file]",
     ),
+    some("auto_type_candidates", "LIST", "Types that inference may choose, besides VARCHAR [all]"),
     some("sheet", "TEXT", "Name of the sheet, or its position from 1 [the first with values]"),
     some("range", "TEXT", "Cells to read, such as B3:F100, B:F or B3 [all]"),
     some(
@@ -325,6 +329,11 @@ pub(crate) const OPTIONS: [OptionDoc; 42] = [
         "format",
         "WORD",
         "Accepted for compatibility; the layout of a JSON file is always detected",
+    ),
+    some(
+        "records",
+        "BOOL",
+        "Accepted for compatibility; the keys of objects are always columns [true]",
     ),
     some("ignore_errors", "BOOL", "DuckDB's name for on_error => 'reject' [false]"),
     some("null_padding", "BOOL", "DuckDB's name for ragged => 'pad' [false]"),
@@ -452,6 +461,10 @@ impl ReadOptions {
                     names.iter().map(|name| parse_type(name)).collect::<Result<Vec<_>>>()?;
                 (self.types_in_order, self.logical_types_in_order) = types.into_iter().unzip();
             }
+            "auto_type_candidates" => {
+                let types = list(name, value)?.into_iter().map(|name| Ok(parse_type(&name)?.0));
+                self.type_candidates = Some(types.collect::<Result<_>>()?);
+            }
             "types" | "columns" => {
                 let OptionValue::Map(pairs) = value else {
                     return Err(wrong(name, "{'column': 'TYPE'}", value));
@@ -469,6 +482,14 @@ impl ReadOptions {
             "null_padding" if flag(name, value)? => csv.ragged = Ragged::Pad,
             "ignore_errors" | "null_padding" => {}
             "auto_detect" => _ = flag(name, value)?,
+            "records" => match value {
+                OptionValue::Flag(true) => {}
+                OptionValue::Text(word) if ["auto", "true"].contains(&word.as_str()) => {}
+                _ => {
+                    return Err(wrong(name, "true or 'auto'", value)
+                        .hint("for each object as one value: SELECT t FROM read_json(...) AS t"));
+                }
+            },
             "compression" => _ = text(name, value)?,
             "format" => match text(name, value)?.to_lowercase().as_str() {
                 "auto" | "array" | "newline_delimited" | "nd" | "unstructured" => {}
@@ -580,13 +601,16 @@ fn text<'a>(name: &str, value: &'a OptionValue) -> Result<&'a str> {
 
 /// How dates or times are written: `%d/%m/%Y`.
 fn time_format<'a>(name: &str, value: &'a OptionValue) -> Result<&'a str> {
-    use chrono::format::{Item, StrftimeItems};
     let format = text(name, value)?;
-    let is_unknown = StrftimeItems::new(format).any(|item| matches!(item, Item::Error));
-    if is_unknown || !format.contains('%') {
+    if !is_time_format(format) {
         return Err(wrong(name, "a format such as '%d/%m/%Y' or '%Y-%m-%d %H:%M:%S'", value));
     }
     Ok(format)
+}
+
+/// Whether a text has `%` specifiers, and all of them are known.
+pub(crate) fn is_time_format(text: &str) -> bool {
+    text.contains('%') && StrftimeItems::new(text).all(|item| item != Item::Error)
 }
 
 fn flag(name: &str, value: &OptionValue) -> Result<bool> {

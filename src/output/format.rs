@@ -95,6 +95,12 @@ pub(crate) struct FileOptions {
     pub escapes_formulas: bool,
     /// Whether COPY embeds JSON values in JSON, if the statement says so itself.
     pub embeds_json: Option<bool>,
+    /// Whether JSON is one array, if the statement says so itself.
+    pub is_json_array: Option<bool>,
+    /// The `strftime` format of DATE columns.
+    pub date_format: Option<String>,
+    /// The `strftime` format of timestamp columns.
+    pub timestamp_format: Option<String>,
     /// The threads that may encode rows; 0 means only the calling thread.
     pub thread_count: usize,
 }

@@ -108,7 +108,12 @@ impl Column {
                     Some(_) => self.evidence.ignore_spellings(),
                     None => self.evidence.compare_spellings(),
                 }
-                self.infer_spec(csv, notes)?
+                let candidates = options.type_candidates.as_ref().filter(|_| self.typed.is_none());
+                match candidates.and_then(|all| substitute(&self.evidence.decide().data_type, all))
+                {
+                    Some(data_type) => self.spec_for_type(&data_type, csv, notes),
+                    None => self.infer_spec(csv, notes)?,
+                }
             }
         };
         if let Some(counterpart) = options.counterparts.get(&lower) {
@@ -315,6 +320,24 @@ impl Column {
         );
         notes.add(kind, Some(NoteTag::ReadAsString), &message);
     }
+}
+
+/// The type to use in place of an inferred one that is not among the candidates.
+fn substitute(inferred: &DataType, candidates: &[DataType]) -> Option<DataType> {
+    use DataType::{Date32, Time32, Time64, Timestamp, Utf8View};
+    if *inferred == Utf8View || candidates.contains(inferred) {
+        return None;
+    }
+    let fits = |candidate: &&DataType| match (inferred, candidate) {
+        (Date32, Timestamp(..)) | (Time32(_) | Time64(_), Time32(_) | Time64(_)) => true,
+        (Timestamp(_, own), Timestamp(_, other)) => own.is_none() || other.is_some(),
+        _ if inferred.is_integer() => candidate.is_numeric(),
+        _ => inferred.is_numeric() && candidate.is_floating(),
+    };
+    // The widest integer, or else the widest other type. A TIMESTAMP comes before a TIMESTAMPTZ.
+    let rank =
+        |it: &&DataType| (it.is_integer(), it.primitive_width(), matches!(it, Timestamp(_, None)));
+    Some(candidates.iter().filter(fits).max_by_key(rank).cloned().unwrap_or(Utf8View))
 }
 
 fn is_date_or_timestamp(data_type: &DataType) -> bool {

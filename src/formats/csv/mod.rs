@@ -79,7 +79,7 @@ impl FileFormat for CsvFormat {
     }
 
     fn takes_option(&self, name: &str) -> bool {
-        !matches!(name, "sheet" | "range" | "fill_merged" | "format")
+        !matches!(name, "sheet" | "range" | "fill_merged" | "format" | "records")
     }
 
     fn detect(&self, _head: &[u8], _name: &str) -> Detection {

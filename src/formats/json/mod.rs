@@ -83,8 +83,9 @@ impl FileFormat for JsonFormat {
     }
 
     fn takes_option(&self, name: &str) -> bool {
-        const OPTIONS: [&str; 11] = [
+        const OPTIONS: [&str; 13] = [
             "all_varchar",
+            "auto_type_candidates",
             "dateformat",
             "encoding",
             "format",
@@ -93,6 +94,7 @@ impl FileFormat for JsonFormat {
             "max_rejects",
             "nullstr",
             "on_error",
+            "records",
             "sample_size",
             "timestampformat",
         ];

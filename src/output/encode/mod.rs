@@ -14,6 +14,7 @@ mod parallel_encoder;
 pub(super) mod parquet;
 pub(super) mod parquet_concat;
 mod parquet_dictionary;
+mod parquet_intervals;
 pub(super) mod parquet_lookahead;
 mod parquet_queue;
 pub(super) mod parquet_types;

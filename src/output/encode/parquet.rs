@@ -16,12 +16,14 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef, TimeUnit};
+use datafusion::arrow::datatypes::{
+    DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef, TimeUnit,
+};
 use parking_lot::Mutex;
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::{
-    ArrowColumnWriter, ArrowRowGroupWriterFactory, PageKey, PageStore, PageStoreArgs,
-    PageStoreFactory,
+    ArrowColumnWriter, ArrowRowGroupWriterFactory, ArrowWriterOptions, PageKey, PageStore,
+    PageStoreArgs, PageStoreFactory,
 };
 use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
@@ -30,11 +32,12 @@ use parquet::file::page_index::offset_index::OffsetIndexMetaData;
 use parquet::file::properties::WriterProperties;
 use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::writer::SerializedFileWriter;
+use parquet::schema::types::SchemaDescriptor;
 
 use super::parquet_dictionary::would_overflow;
+use super::parquet_intervals::{self, encode_intervals};
 use super::parquet_queue::Queue;
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
-use crate::common::error::{Error, ErrorCode};
 use crate::output::format::RowWriter;
 
 /// The limit for rows that wait to be encoded.
@@ -69,6 +72,17 @@ struct Group {
 /// The headers and bodies of a column's pages by turns, in the order in which they were encoded.
 type Blobs = Arc<Mutex<Vec<Bytes>>>;
 
+/// The writer of a file, which puts the Arrow schema into the footer, and its encoders.
+fn begin_file<W: Write + Send>(
+    out: W,
+    schema: &SchemaRef,
+    leaves: SchemaDescriptor,
+    properties: WriterProperties,
+) -> Result<(SerializedFileWriter<W>, ArrowRowGroupWriterFactory)> {
+    let options = ArrowWriterOptions::new().with_properties(properties).with_parquet_schema(leaves);
+    ArrowWriter::try_new_with_options(out, Arc::clone(schema), options)?.into_serialized_writer()
+}
+
 impl<W: Write + Send> ParquetWriter<W> {
     /// Begins a file. Where `schema` has microseconds, the rows may have nanoseconds.
     pub(super) fn new(
@@ -77,16 +91,10 @@ impl<W: Write + Send> ParquetWriter<W> {
         properties: WriterProperties,
         thread_count: usize,
     ) -> io::Result<Self> {
-        let is_interval = |field: &&FieldRef| matches!(field.data_type(), DataType::Interval(_));
-        if let Some(field) = schema.fields().iter().find(is_interval) {
-            let name = field.name();
-            return Err(Error::data(format!("cannot write INTERVAL column `{name}` to Parquet"))
-                .with_code(ErrorCode::FeatureNotSupported)
-                .hint(
-                    "to write it as a string: x::VARCHAR; to write it as seconds: \
-                     date_part('epoch', x)",
-                )
-                .into());
+        // The crate would write the signs of these, which other readers take for large values.
+        let is_partial_interval = |field: &&FieldRef| matches!(field.data_type(), DataType::Interval(unit) if *unit != IntervalUnit::MonthDayNano);
+        if let Some(field) = schema.fields().iter().find(is_partial_interval) {
+            return Err(parquet_intervals::unwritable(field.name()).into());
         }
         let (rows_max, len_max_bytes) =
             (properties.max_row_group_row_count(), properties.max_row_group_bytes());
@@ -95,10 +103,9 @@ impl<W: Write + Send> ParquetWriter<W> {
             field.as_ref().clone().with_data_type(data_type)
         };
         let fields: Vec<Field> = schema.fields().iter().map(storable).collect();
-        let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
-        // It writes the schema's description into the footer.
-        let writer = ArrowWriter::try_new(out, Arc::clone(&schema), Some(properties));
-        let (file, encoders) = writer.and_then(ArrowWriter::into_serialized_writer)?;
+        let schema = Schema::new_with_metadata(fields, schema.metadata().clone());
+        let (schema, leaves) = parquet_intervals::schemas(&schema)?;
+        let (file, encoders) = begin_file(out, &schema, leaves, properties)?;
         let pages = Arc::new(Pages::default());
         let encoders = encoders.with_page_store_factory(Arc::clone(&pages) as _);
         let (group, group_count) = (None, 0);
@@ -136,9 +143,8 @@ impl<W: Write + Send> ParquetWriter<W> {
                 // Encoders take their properties from a file, so they get one that is discarded.
                 let plain =
                     properties.as_ref().clone().into_builder().set_dictionary_enabled(false);
-                let schema = Arc::clone(&self.schema);
-                let writer = ArrowWriter::try_new(io::sink(), schema, Some(plain.build()))?;
-                let (_, encoders) = writer.into_serialized_writer()?;
+                let (_, encoders) =
+                    begin_file(io::sink(), &self.schema, leaves.clone(), plain.build())?;
                 none.insert(encoders.with_page_store_factory(Arc::clone(&self.pages) as _))
             }
         };
@@ -152,7 +158,7 @@ impl<W: Write + Send> ParquetWriter<W> {
     }
 
     /// Encodes as many rows as the group has room for; returns how many.
-    fn encode(&mut self, batch: &RecordBatch) -> Result<usize> {
+    fn encode(&mut self, batch: &RecordBatch) -> io::Result<usize> {
         let group = match self.group.take() {
             Some(group) => group,
             None => self.begin_group(batch)?,
@@ -173,7 +179,8 @@ impl<W: Write + Send> ParquetWriter<W> {
                 true => TimeUnit::Nanosecond,
                 false => TimeUnit::Microsecond,
             };
-            group.queue.push(field, storable_column(array, finest)?)?;
+            let array = storable_column(array, finest).map_err(ParquetError::from)?;
+            group.queue.push(field, encode_intervals(array, field.name())?)?;
         }
         let queue_len_max =
             if self.thread_count > 1 { QUEUE_LEN_MAX_BYTES } else { SERIAL_QUEUE_LEN_MAX_BYTES };

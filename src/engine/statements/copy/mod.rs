@@ -12,6 +12,7 @@ mod options;
 mod refused_value;
 mod replaced_rows;
 mod shape;
+mod time_formats;
 mod time_zones;
 mod type_guard;
 pub(super) mod writer;
@@ -25,6 +26,7 @@ use self::existing_files::ExistingFiles;
 use self::options::CopyOptions;
 #[cfg(feature = "shell")]
 pub(crate) use self::options::OPTION_DOCS;
+use self::time_formats::format_times;
 use self::time_zones::cast_appended_times;
 use self::type_guard::{TypeGuard, plan_type_guard};
 use super::append_check::{self, DirectoryColumn, check_appended_numbers};
@@ -228,6 +230,7 @@ async fn plan_written_rows(
     }
     let logical = tie_break::break_ties(logical, planner.ties)?;
     let logical = cast_appended_times(planner, &target, logical, &names).await?;
+    let logical = format_times(planner, &target, logical, &names)?;
     if let Some(folder) = &mut target.folder {
         folder.options.spill = Some(Arc::new(WriteSpill(planner.executor.runtime.task_context())));
     }
@@ -377,6 +380,11 @@ impl Target {
         let kind = is_directory.then(|| DirectoryKind::plain(&path, places)).transpose()?;
         let format = choose_format(format, &path, kind.as_ref())?;
         options::check_format(format, &file)?;
+        let format = match file.is_json_array {
+            Some(true) => OutputFormat::Json,
+            Some(false) => OutputFormat::Jsonl,
+            None => format,
+        };
         let mut keys = copy.partitioned_by.clone();
         if let Some(kind) = kind.as_ref().filter(|_| adds) {
             if keys.is_empty() {

@@ -4,12 +4,13 @@ use datafusion::sql::parser::CopyToStatement;
 use datafusion::sql::sqlparser::ast::Value;
 
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::options::is_time_format;
 use crate::output::commit::IfExists;
 use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions};
 use crate::sql::ast::build;
 
 /// The name, value and description of each option.
-pub(crate) const OPTION_DOCS: [(&str, &str, &str); 19] = [
+pub(crate) const OPTION_DOCS: [(&str, &str, &str); 22] = [
     (
         "FORMAT",
         "name",
@@ -37,6 +38,9 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 19] = [
         "CSV: put `'` before strings that start with `=`, `+`, `-` or `@`, for spreadsheets",
     ),
     ("EMBED_JSON", "boolean", "JSON: write values of type JSON as they are, not as strings"),
+    ("ARRAY", "boolean", "JSON: write one array, or else one object per line. Default: by format"),
+    ("DATEFORMAT", "'format'", "CSV, JSON: the `strftime` format of DATE columns"),
+    ("TIMESTAMPFORMAT", "'format'", "CSV, JSON: the `strftime` format of timestamp columns"),
 ];
 
 /// The parsed options of a COPY.
@@ -113,6 +117,11 @@ impl CopyOptions {
                 "header" | "has_header" => file.no_header = !value.flag()?,
                 "escape_formulas" => file.escapes_formulas = value.flag()?,
                 "embed_json" => file.embeds_json = Some(value.flag()?),
+                "array" => file.is_json_array = Some(value.flag()?),
+                "dateformat" | "date_format" => file.date_format = Some(value.time_format()?),
+                "timestampformat" | "timestamp_format" => {
+                    file.timestamp_format = Some(value.time_format()?);
+                }
                 "nullstr" | "null" | "null_value" => file.null_text = value.text(),
                 _ => {
                     return Err(Error::sql(format!("unknown COPY option `{name}`"))
@@ -178,6 +187,11 @@ impl OptionValue<'_> {
         }
     }
 
+    fn time_format(&self) -> Result<String> {
+        let format = Some(self.text()).filter(|format| is_time_format(format));
+        format.ok_or_else(|| self.wrong("a format such as '%d/%m/%Y'"))
+    }
+
     fn number(&self) -> Result<u64> {
         self.text().parse().map_err(|_| self.wrong("an integer"))
     }
@@ -215,9 +229,12 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
     if of_csv && !is_csv {
         return wrong("DELIMITER, HEADER, NULLSTR or ESCAPE_FORMULAS");
     }
-    if file.embeds_json == Some(true) && !matches!(format, OutputFormat::Json | OutputFormat::Jsonl)
-    {
-        return wrong("EMBED_JSON");
+    let is_json = matches!(format, OutputFormat::Json | OutputFormat::Jsonl);
+    if (file.embeds_json == Some(true) || file.is_json_array.is_some()) && !is_json {
+        return wrong(if file.is_json_array.is_some() { "ARRAY" } else { "EMBED_JSON" });
+    }
+    if (file.date_format.is_some() || file.timestamp_format.is_some()) && !is_csv && !is_json {
+        return wrong("DATEFORMAT or TIMESTAMPFORMAT");
     }
     if of_parquet && format != OutputFormat::Parquet {
         return wrong("ROW_GROUP_SIZE, BLOOM_FILTER or STATISTICS");

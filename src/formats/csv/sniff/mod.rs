@@ -329,6 +329,10 @@ fn choose_names(
         Some(names) if width == 0 || names.len() == width || options.takes_any_width() => {
             Ok(names.clone())
         }
+        Some(names) if options.names.is_some() && names.len() < width => {
+            let others = own.unwrap_or_else(|| vec![String::new(); width]).into_iter();
+            Ok(names.iter().cloned().chain(others.skip(names.len())).collect())
+        }
         Some(names) => Err(Error::sql(format!(
             "the number of column names ({}) does not match the number of columns in the file \
              ({width})",

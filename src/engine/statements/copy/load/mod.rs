@@ -101,11 +101,15 @@ impl LoadOptions {
                 (
                     "append"
                     | "batch"
+                    | "date_format"
+                    | "dateformat"
                     | "error"
                     | "overwrite"
                     | "overwrite_or_ignore"
                     | "replace_partitions"
-                    | "return_stats",
+                    | "return_stats"
+                    | "timestamp_format"
+                    | "timestampformat",
                     _,
                 ) => {
                     let message = format!("{} does not apply to COPY INTO", name.to_uppercase());
