@@ -32,7 +32,13 @@ fn replacement(
     let mut is_changed = false;
     let columns = projection.expr().iter().map(|column| {
         let expr = accelerate(&column.expr, &schema)?;
-        is_changed |= !Arc::ptr_eq(&expr, &column.expr);
+        // A wrapper can hide from DataFusion that `WHEN f(x) IS NOT NULL THEN f(x)` gives no NULL.
+        if Arc::ptr_eq(&expr, &column.expr)
+            || expr.nullable(&schema)? && !column.expr.nullable(&schema)?
+        {
+            return Ok(column.clone());
+        }
+        is_changed = true;
         Ok(ProjectionExpr { expr, alias: column.alias.clone() })
     });
     let columns = columns.collect::<Result<Vec<_>>>()?;
