@@ -147,12 +147,11 @@ class Builder:
 
     def _query(self, function: Function, call: Expression, is_scalar: bool) -> str | None:
         draw, source = self._draw, rows(call.skipped)
-        if is_query(call.sql):
-            sql = call.sql.replace("$rows", source)
+        if is_query(call.sql) or is_scalar:
+            sql = call.sql.replace("$rows", source) if is_query(call.sql) else f"SELECT id, {call.sql} AS v FROM {source}"
+            # DuckDB may fail even on rows that are filtered out.
             self._duck.sql(sql).to_arrow_table()
             return sql
-        if is_scalar:
-            return f"SELECT id, {call.sql} AS v FROM {source}"
         if function.is_window or ("ORDER BY" not in call.sql and draw.chance(0.2)):
             frame = draw.pick("", " ROWS BETWEEN 3 PRECEDING AND 1 FOLLOWING")
             sql = f"SELECT id, {call.sql} OVER (PARTITION BY id % 3 ORDER BY id{frame}) AS v FROM {source}"
