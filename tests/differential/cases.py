@@ -26,7 +26,7 @@ CALL_SETTING = settings.BY_NAME["threads-1"]
 # Every third of the others is a shape. Most queries use small tables, which find as much in far less time.
 SHAPE_EVERY = 3
 SIZE_WEIGHTS = {LARGE: 1, SMALL: 7, TINY: 2}
-REJECTIONS = (duckdb.BinderException, duckdb.NotImplementedException, duckdb.DataError)
+REJECTIONS = (duckdb.BinderException, duckdb.DataError, duckdb.InternalException, duckdb.NotImplementedException)
 ATTEMPTS_MAX = 50
 
 

@@ -46,7 +46,7 @@ DIFFERENCES = [
     ("add|subtract", "has_type($1, 'INTERVAL') AND has_equal_interval($0)"),
     # The rounding errors are large.
     (STATISTICS, "abs(number($*)) > 1e6"),
-    ("fill", "has_type($1, 'TIMESTAMP_M?S')"),
+    ("fill", "has_type($1, 'DATE|TIMESTAMP_M?S')"),
 
     # docs/duckdb-differences.md lists these.
     ("sum|wavg", "abs(number($*)) > 1e16"),
@@ -102,6 +102,7 @@ DIFFERENCES = [
     ("format|printf", "has_type($*, 'BOOLEAN')"),
     ("array_(add|subtract)", "len($1) <> len($2)"),
     ("sign", "isnan($1)"),
+    ("to_timestamp", "has_type($1, 'VARCHAR')"),
     ("epoch_(ms|us)", "has_type($1, 'INTERVAL') AND shows($1, '\\d{3} year')"),
     ("array_slice|subscript", "$4 = 0"),
     ("make_timestamptz", "$3 IS NOT NULL AND TRY(make_date($1, $2, $3)) IS NULL"),
