@@ -117,6 +117,7 @@ DIFFERENCES = [
     ("date_?sub", "has_type($*, 'TIME ZONE') AND (shows($2, '-(2[89]|3.)') OR shows($3, '-(2[89]|3.)'))"),
     ("epoch_ms", "shows($1, '\\.\\d{4}')"),
     ("struct_(contains|position)", "has_type($3, 'STRUCT') AND typeof($*) <> typeof($3)"),
+    ("median|mad", "has_type($1, 'DECIMAL') AND abs(number($1)) > 1e12"),
     ("reservoir_quantile", "isnan($1)"),
     ("(quantile|percentile)_cont", "has_type($1, 'FLOAT') AND isinf(number($1))"),
     ("bar", "$2 >= $3 OR NOT isfinite(number($*))"),
