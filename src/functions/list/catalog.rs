@@ -312,7 +312,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("inner_product(a, b)", "Returns the dot product of two vectors.",
         "SELECT inner_product([1, 2], [3, 4])")
         .aliases(&["dot_product"]),
-    function("list_aggregate(list, name [, argument, ...])",
+    function("list_aggregate(list, name)",
         "Applies an aggregate, such as 'sum', 'median' or 'count', to the elements.",
         "SELECT list_aggregate([1, 2, 3], 'sum')")
         .aliases(&["aggregate", "array_aggr", "array_aggregate", "list_aggr"])

@@ -5,8 +5,7 @@
 
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg,
-    FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, ObjectName, SelectItem,
-    TableFactor,
+    FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, ObjectName,
 };
 
 use super::builtin::find_builtin;
@@ -15,10 +14,7 @@ use crate::functions::list::aggregate::AGGREGATES;
 use crate::functions::registry::{Property, has_property};
 use crate::functions::window::general::Positional;
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::{positional, text_in, unparenthesized};
-
-/// The name of an element of a list in the rewrites.
-const ELEMENT: &str = "__swath_element";
+use crate::sql::ast::inspect::{text_in, unparenthesized};
 
 /// Rewrites method chaining: `g.upper().lower()` becomes `lower(upper(g))`.
 pub(super) fn rewrite_method_chain(expr: &mut Expr) {
@@ -184,22 +180,18 @@ pub(super) fn rewrite_ordered_set(function: &mut Function) {
     }
 }
 
-/// Rewrites `list_aggregate(x, 'sum')` to `list_sum(x)`. For an aggregate without such a function,
-/// returns a subquery over the elements.
-pub(super) fn rewrite_list_aggregate(
-    function: &mut Function,
-    is_aggregate: impl Fn(&Function) -> bool,
-) -> Result<Option<Expr>> {
+/// Rewrites `list_aggregate(x, 'sum')` to `list_sum(x)`.
+pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
     let name = function.name.to_string().to_lowercase();
     let is_list_aggregate =
         ["list_aggregate", "list_aggr", "array_aggregate", "array_aggr"].contains(&name.as_str());
     let (true, FunctionArguments::List(list)) = (is_list_aggregate, &mut function.args) else {
-        return Ok(None);
+        return Ok(());
     };
-    let [elements, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(aggregate))), rest @ ..] =
+    let [_, FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(aggregate))), rest @ ..] =
         &list.args[..]
     else {
-        return Ok(None);
+        return Ok(());
     };
     let aggregate = aggregate.value.clone().into_string().unwrap_or_default().to_lowercase();
     let own = match aggregate.as_str() {
@@ -209,33 +201,15 @@ pub(super) fn rewrite_list_aggregate(
     let is_known = rest.is_empty() && AGGREGATES.contains(&aggregate.as_str())
         || find_builtin(&own, 1 + rest.len()).is_some();
     if !is_known {
-        let args = std::iter::once(build::argument(build::identifier(ELEMENT)))
-            .chain(rest.iter().cloned());
-        let call =
-            build::function_with(&aggregate, FunctionArguments::List(build::argument_list(args)));
-        if let Some(elements) = positional(elements).filter(|_| is_aggregate(&call)) {
-            return Ok(Some(aggregate_elements(elements, call)));
-        }
         return Err(Error::sql(format!("{name} does not support the aggregate '{aggregate}'"))
             .with_code(ErrorCode::InvalidParameterValue)
-            .hint("use the name of an aggregate function, such as 'sum' or 'median'"));
+            .hint(
+                "use 'sum', 'avg', 'median', 'min', 'max', 'count', 'string_agg' or 'any_value'",
+            ));
     }
     list.args.remove(1);
     function.name = ObjectName::from(vec![Ident::new(own)]);
-    Ok(None)
-}
-
-/// The result of an aggregate of the column [`ELEMENT`], which has the elements of a list.
-fn aggregate_elements(list: &Expr, call: Function) -> Expr {
-    let elements = TableFactor::UNNEST {
-        alias: Some(build::alias_with_columns(Ident::new(ELEMENT), [Ident::new(ELEMENT)])),
-        array_exprs: vec![list.clone()],
-        with_offset: false,
-        with_offset_alias: None,
-        with_ordinality: false,
-    };
-    let query = build::select_from([SelectItem::UnnamedExpr(Expr::Function(call))], elements);
-    build::case([(build::is_not_null(list.clone()), Expr::Subquery(Box::new(query)))], None)
+    Ok(())
 }
 
 /// Rejects `histogram(DISTINCT x, bins)`, whose macro would count distinct bins instead of values.
@@ -279,6 +253,7 @@ pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
 /// Rewrites `regexp_extract(string, pattern, ['a', 'b'] [, options])` to a struct with one field per
 /// group, and the same call of `regexp_extract_all` to a list of such structs.
 pub(super) fn extract_named_groups(function: &str, args: &[Expr], names: &[Expr]) -> Expr {
+    const MATCH: &str = "__swath_match";
     let group = |idx: usize| {
         let mut args = args.to_vec();
         args[2] = build::number(idx + 1);
@@ -293,9 +268,9 @@ pub(super) fn extract_named_groups(function: &str, args: &[Expr], names: &[Expr]
     }
     let matches = build::call("arrays_zip", (0..names.len()).map(group));
     let field = |idx: usize| {
-        build::call("struct_extract", [build::identifier(ELEMENT), build::number(idx + 1)])
+        build::call("struct_extract", [build::identifier(MATCH), build::number(idx + 1)])
     };
-    build::call("list_transform", [matches, build::lambda(ELEMENT, record(&field))])
+    build::call("list_transform", [matches, build::lambda(MATCH, record(&field))])
 }
 
 /// Gives its type to a step of `range` or `generate_series` that is written as `'1 day'`.

@@ -172,11 +172,7 @@ impl Expander<'_> {
         if !self.is_replaced(&function.name.to_string().to_lowercase()) {
             resolve_variadic_alias(function);
         }
-        if let Some(query) = rewrite_list_aggregate(function, |call| self.calls_aggregate(call, 0))?
-        {
-            *expr = query;
-            return Ok(());
-        }
+        rewrite_list_aggregate(function)?;
         check_binned_histogram(function)?;
         let Some((mut args, mut named)) = plain_args(function) else { return Ok(()) };
         let mut name = function.name.clone();
