@@ -180,13 +180,7 @@ pub(super) const CASES: &[Workaround] = &[
         name: "join_filter_qualifiers",
         files: &["src/optimizer/workarounds/join_key_names.rs"],
         defect: "A column with and without its qualifier counts twice in the filter of a join.",
-        setup: &[
-            "CREATE TABLE t AS SELECT a, a + 1 AS c, named_struct('x', a) AS s FROM range(3) r(a)",
-        ],
-        sql: "SELECT q.a FROM t p LEFT JOIN t q ON p.c = q.c JOIN t u ON p.a = u.a AND q.s['x'] \
-              >= u.a ORDER BY 1",
-        plain: Gives(Error(&["duplicate qualified field name"])),
-        right: Rows("0; 1; 2"),
+        plain: ByHand { version: "55.2.0", how: "remove `qualify_filter`, and run sql/joins.slt" },
         ..DEFAULT
     },
     Workaround {
