@@ -46,9 +46,11 @@ fn replacement(
         !properties.constants().is_empty()
             || plan.is::<AggregateExec>() && !properties.eq_group().is_empty()
     };
+    let has_keys =
+        plan.downcast_ref::<AggregateExec>().is_some_and(|it| !it.group_expr().expr().is_empty());
     let needs_barrier = |idx: usize, input: &Arc<dyn ExecutionPlan>| {
         adds_other_values(plan, idx) && has_stale_properties(input)
-            || plan.is::<AggregateExec>() && has_nested_constant(input)
+            || has_keys && has_nested_constant(input)
     };
     let mut changed = false;
     let inputs: Vec<Arc<dyn ExecutionPlan>> = plan
