@@ -31,7 +31,7 @@ fn columns_change_without_rewriting_files() {
     check(
         "ALTER TABLE 'T' ADD COLUMN s STRUCT(a INTEGER), ADD COLUMN IF NOT EXISTS N INTEGER
         ALTER TABLE 'T' ADD COLUMN N INTEGER !! already exists
-        ALTER TABLE 'T' ADD COLUMN x INTEGER DEFAULT 1 !! not supported
+        ALTER TABLE 'T' ADD COLUMN x INTEGER AS (n) !! not supported
         INSERT INTO 'T' VALUES (3, 'a', {'a': 7})
         ALTER TABLE 'T' DROP COLUMN n !! delta.columnMapping.mode
         ALTER TABLE 'T' SET TBLPROPERTIES ('delta.columnMapping.mode' = 'name')
@@ -51,7 +51,7 @@ fn columns_change_without_rewriting_files() {
 #[test]
 fn constraints_hold_for_old_and_new_rows() {
     check(
-        "ALTER TABLE 'T' ADD CONSTRAINT c CHECK (n > 1) !! 1 of the existing rows
+        "ALTER TABLE 'T' ADD CONSTRAINT c CHECK (n > 1) !! row (1, a) violates
         ALTER TABLE 'T' ADD CONSTRAINT c CHECK (n > '0') !! Spark SQL
         ALTER TABLE 'T' ADD CONSTRAINT c CHECK (log(n) >= 0) !! Spark SQL
         ALTER TABLE 'T' ADD CONSTRAINT c CHECK (\"n\" > 0 AND length(K) < 4)

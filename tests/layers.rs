@@ -20,6 +20,18 @@ const LAYERS: [&[&str]; 15] = [
     &["cli", "allocator"],
 ];
 
+/// The same for the directories of `engine`. The files beside them are its public API, above them all.
+const ENGINE_LAYERS: [&[&str]; 8] = [
+    &["runtime"],
+    &["results"],
+    &["catalog"],
+    &["planner"],
+    &["write", "compact"],
+    &["table"],
+    &["statements"],
+    &["runner"],
+];
+
 /// Crates that only some modules may name.
 const OWNED: [(&str, &[&str]); 9] = [
     ("ballista_core", &["cluster"]),
@@ -86,6 +98,58 @@ fn no_module_uses_a_higher_one() {
         }
     }
     assert!(checked > 50, "the test looks at the code");
+}
+
+/// The modules directly below `engine` that one of its files names, by `crate::engine` or by `super`.
+fn engine_modules_used(path: &Path) -> Vec<String> {
+    let code = code(path);
+    let depth = path.components().count() - if path.ends_with("mod.rs") { 3 } else { 2 };
+    let mut used = Vec::new();
+    for prefix in ["crate::engine::".to_string(), "super::".repeat(depth)] {
+        for part in code.split(&prefix).skip(1) {
+            let list = part.strip_prefix('{').and_then(|list| list.split('}').next());
+            let name = |item: &str| {
+                item.trim().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
+            };
+            match list {
+                Some(list) => used.extend(list.split(',').map(name)),
+                None => used.push(name(part)),
+            }
+        }
+    }
+    used
+}
+
+#[test]
+fn the_directories_of_the_engine_form_no_cycle() {
+    let layer = |name: &str| ENGINE_LAYERS.iter().position(|names| names.contains(&name));
+    let (mut checked, mut failures) = (0, Vec::new());
+    for path in
+        sources(Path::new("src/engine")).into_iter().filter(|it| it.components().count() > 3)
+    {
+        let own = path.iter().nth(2).expect("a directory").to_string_lossy();
+        let own_layer = layer(&own).unwrap_or_else(|| panic!("{own} is in no layer"));
+        for used in engine_modules_used(&path).into_iter().filter(|used| *used != own) {
+            if layer(&used).is_none_or(|used| used >= own_layer) {
+                failures.push(format!("{} uses {used}", path.display()));
+            }
+            checked += 1;
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    assert!(checked > 50, "the test looks at the code");
+}
+
+#[test]
+fn the_engine_does_not_name_the_parser() {
+    for path in sources(Path::new("src/engine")) {
+        let code = code(&path);
+        assert!(
+            !code.contains("sqlparser") && !code.contains("datafusion::sql::"),
+            "{}",
+            path.display()
+        );
+    }
 }
 
 #[test]

@@ -185,7 +185,7 @@ fn a_query_reads_one_source_and_perhaps_the_target() {
         Run(LOAD),
         Write("raw/b.csv", "id,code\n1,x\n2,y\n"),
         Fails("COPY INTO '@/lake' FROM (FROM '@/raw/a.csv' UNION FROM '@/raw')", "one location"),
-        Fails("CREATE TABLE t (id INT); COPY INTO t FROM '@/raw'", "cannot load into t"),
+        Fails("CREATE TABLE t (id INT); COPY INTO t FROM '@/raw'", "column `code` does not exist"),
         Fails("COPY INTO '@/lake' FROM '@/raw' (OVERWRITE)", "does not apply"),
         Gives(
             "COPY INTO '@/lake' FROM (FROM '@/raw' WHERE id NOT IN (SELECT id FROM '@/lake'))",

@@ -129,6 +129,8 @@ mod store_writes;
 mod support;
 /// Plain reads and writes of Delta Lake, Iceberg and Hudi tables are refused.
 mod table_formats;
+/// Every statement that writes, on every kind of table.
+mod table_kinds;
 /// Fields of text files take the type of the column that they are assigned to or compared with.
 mod text_fields;
 /// Every kind of table is read and written in the session time zone.

@@ -167,8 +167,8 @@ fn a_registered_table_is_seen_in_the_session_time_zone_and_keeps_its_own() {
     fixture.run("SET TimeZone = 'Asia/Tokyo'; INSERT INTO t VALUES ('2024-01-01 09:00:00')");
     assert_eq!(fixture.run("SELECT hour(t.z) FROM t ORDER BY z"), "8, 9");
     let batches = table.batches[0].try_read().expect("not locked");
-    assert_eq!(batches.len(), 2);
-    assert_eq!(batches[1].column(0).data_type(), table.schema().field(0).data_type());
+    assert_eq!(batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 2);
+    assert!(batches.iter().all(|batch| batch.schema() == table.schema()));
 }
 
 #[test]

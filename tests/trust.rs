@@ -430,7 +430,9 @@ fn a_panic_ends_its_statement_only() {
     session.query("CREATE VIEW t AS SELECT value AS v FROM range(3000)").expect("a view");
     for sql in statements.iter().cycle().take(if is_long() { 1000 } else { 100 }) {
         let error = session.query(sql).expect_err(sql);
-        assert!(error.message().contains("on purpose"), "{sql}: {error}");
+        // The second is what a task sees that only waited for the build side of a join.
+        let causes = ["on purpose", "inner future panicked"];
+        assert!(causes.iter().any(|cause| error.message().contains(cause)), "{sql}: {error}");
     }
     let most_memory = session.query("SELECT len(list(value)) FROM range(500000)");
     assert!(most_memory.expect("answers").to_string().contains("500000"));

@@ -189,9 +189,9 @@ fn ways_to_write_into_what_is_there() {
     rows(&format!("INSERT INTO '{path}' BY NAME SELECT 9 AS k, 4 AS v"));
     assert_eq!(number(&format!("SELECT v FROM '{path}' WHERE k = 9")), 4);
     let wrong = answer(&format!("INSERT INTO '{path}' BY NAME SELECT 1 AS q")).expect_err("no q");
-    assert!(wrong.contains("column `q` does not exist in the directory"), "{wrong}");
+    assert!(wrong.contains("column `q` does not exist"), "{wrong}");
     let wrong = answer(&format!("INSERT INTO '{path}' SELECT 1")).expect_err("one is missing");
-    assert!(wrong.contains("the query has 1 columns, but the target has 2"), "{wrong}");
+    assert!(wrong.contains("the query has 1 column, but the target has 2"), "{wrong}");
     let wrong = answer(&format!("INSERT INTO '{path}' VALUES ('x', 1)")).expect_err("no number");
     assert!(wrong.contains("'x'") || wrong.contains("\"x\""), "{wrong}");
     assert_eq!(number(&format!("SELECT count(*) FROM '{path}'")), 6);
@@ -458,7 +458,7 @@ fn what_would_be_lost_or_changed_is_refused() {
         (copy("APPEND, PARTITION_BY (y)"), "is partitioned by y, m"),
         (copy("APPEND, OVERWRITE"), "mutually exclusive"),
         (copy("OVERWRITE"), "would delete .git"),
-        (insert("(v, v) VALUES (5, 6)"), "specified more than once"),
+        (insert("(v, v) VALUES (5, 6)"), "assigned more than once"),
         (insert("(v) VALUES (9.99)"), "cannot convert 9.99 to"),
         (insert("(v) SELECT value / 2e0 FROM range(9)"), "cannot convert 0.5 to"),
         (insert("(v, m) SELECT 1, '007'"), "cannot convert 007 to"),
@@ -601,7 +601,10 @@ fn a_column_list_creates_an_empty_directory() {
             "INTEGER 2024-01-02",
         ),
         (format!("{create}; {create}"), "already exists"),
-        ("CREATE TABLE '$/t/' (a INT NOT NULL)".into(), refused),
+        (
+            "CREATE TABLE '$/t/' (a INT NOT NULL); INSERT INTO '$/t/' VALUES (NULL)".into(),
+            "its NOT NULL",
+        ),
         ("CREATE TABLE IF NOT EXISTS '$/t/' (a INT)".into(), refused),
         ("CREATE TABLE '$/t' (a INT)".into(), refused),
         ("CREATE TABLE 't.csv.gz' (a INT)".into(), refused),
@@ -783,7 +786,7 @@ fn no_option_of_a_write_is_passed_over() {
         (format!("COPY (SELECT 1 AS v) TO '$'; {}", copy("'$' (APPEND)")), "no type holds both"),
         (
             "CREATE TABLE '$/t/' PARTITION BY (k) AS SELECT 1 AS k, 2 AS v".into(),
-            "or other clauses",
+            "PARTITION BY is not supported",
         ),
     ] {
         let found = in_folder(&[], &script);

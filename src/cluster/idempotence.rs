@@ -4,20 +4,16 @@
 //! Statements are listed by what is known to be safe, so that a new kind of statement is not
 //! repeated by accident. A repeated `nextval` only leaves a gap, as any failed statement does.
 
-use datafusion::sql::parser::{CopyToStatement, Statement};
-use datafusion::sql::sqlparser::ast::{SetExpr, Statement as SqlStatement};
-
-use crate::sql::ast::visit::contains_write;
-use crate::sql::macros::is_variable;
 use crate::sql::parser::{parse, with_stack};
-use crate::sql::statement::copy::from_create_table;
-use crate::sql::statement::no_effect;
+use crate::sql::statement::Statement;
+use crate::sql::statement::delegated::DelegatedKind;
+use crate::sql::statement::prepare::PreparedAction;
 
 /// Whether running a script again cannot repeat a write that has committed.
 pub(super) fn is_idempotent(sql: &str, has_catalog: bool) -> bool {
     with_stack(|| match parse(sql) {
         Ok(script) => {
-            script.iter().all(|parsed| is_idempotent_statement(&parsed.statement, has_catalog))
+            script.iter().all(|statement| is_idempotent_statement(statement, has_catalog))
         }
         // No statement runs if one has a syntax error, but a dot-command could do anything.
         Err(_) => !sql.lines().any(|line| line.trim_start().starts_with('.')),
@@ -25,67 +21,39 @@ pub(super) fn is_idempotent(sql: &str, has_catalog: bool) -> bool {
 }
 
 fn is_idempotent_statement(statement: &Statement, has_catalog: bool) -> bool {
-    let sql = match statement {
-        Statement::Statement(sql) => sql.as_ref(),
-        Statement::CopyTo(copy) => return is_idempotent_copy(copy),
-        Statement::Explain(explain) => {
-            return is_idempotent_statement(&explain.statement, has_catalog);
+    let is_unstored = |is_temporary: bool| is_temporary || !has_catalog;
+    match statement {
+        Statement::CopyInto(copy) => !copy.options.has("force"),
+        // A COPY with a BATCH name commits only once. OVERWRITE discards the names that the
+        // directory has recorded, so earlier statements of the script would commit again.
+        Statement::CopyTo(copy) => {
+            let has = |name| copy.options.has(name);
+            has("batch") && !has("overwrite") && !has("overwrite_or_ignore")
         }
-        Statement::CreateExternalTable(_) => return !has_catalog,
-        Statement::Reset(_) => return true,
-    };
-    match sql {
-        _ if has_catalog && may_change_catalog(sql) => false,
-        SqlStatement::Query(query) => !matches!(
-            *query.body,
-            SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_)
-        ),
-        SqlStatement::CreateTable(_) => matches!(from_create_table(statement), Ok(None)),
-        SqlStatement::Explain { statement, .. } | SqlStatement::Prepare { statement, .. } => {
-            is_idempotent_statement(&Statement::Statement(statement.clone()), has_catalog)
+        Statement::CreateTable(table) => {
+            is_unstored(table.is_temporary) && matches!(table.as_copy(), Ok(None))
         }
-        // It can only run a statement that the same script prepares, which is checked there.
-        SqlStatement::Execute { immediate, .. } => !immediate,
-        SqlStatement::CreateFunction(_)
-        | SqlStatement::CreateMacro { .. }
-        | SqlStatement::CreateView(_)
-        | SqlStatement::Deallocate { .. }
-        | SqlStatement::Drop { .. }
-        | SqlStatement::DropFunction(_)
-        | SqlStatement::ExplainTable { .. }
-        | SqlStatement::Set(_)
-        | SqlStatement::ShowColumns { .. }
-        | SqlStatement::ShowCreate { .. }
-        | SqlStatement::ShowFunctions { .. }
-        | SqlStatement::ShowTables { .. }
-        | SqlStatement::ShowVariable { .. }
-        | SqlStatement::Use(_) => true,
+        Statement::CreateMacro(definition) => is_unstored(definition.is_temporary),
+        Statement::CreateView(view) => is_unstored(view.is_temporary),
+        Statement::CreateExternalTable(_) | Statement::CreateType(_) | Statement::Drop(_) => {
+            !has_catalog
+        }
+        Statement::Explain(explain) => is_idempotent_statement(&explain.statement, has_catalog),
+        Statement::Prepared(PreparedAction::Keep(_, prepared)) => {
+            is_idempotent_statement(&prepared.statement, has_catalog)
+        }
+        // EXECUTE can only run a statement that the same script prepares, which is checked there.
+        Statement::Prepared(_)
+        | Statement::NoEffect(_)
+        | Statement::Query(_)
+        | Statement::ResetVariable(_)
+        | Statement::Set(..)
+        | Statement::SetVariable(..)
+        | Statement::Summarize(_) => true,
+        Statement::Delegated(delegated) => delegated.kind != DelegatedKind::Other,
         // No INSERT is idempotent: a table name may stand for a directory.
-        other => no_effect::note_for(other).is_some(),
+        other => other.only_inspects(),
     }
-}
-
-/// Whether a statement creates or drops an object that an open catalog would store.
-fn may_change_catalog(sql: &SqlStatement) -> bool {
-    match sql {
-        SqlStatement::Query(query) => contains_write(query),
-        SqlStatement::CreateTable(table) => !table.temporary,
-        SqlStatement::CreateView(view) => !view.temporary,
-        SqlStatement::CreateFunction(function) => !function.temporary,
-        SqlStatement::CreateMacro { name, temporary: false, .. } => !is_variable(&name.to_string()),
-        SqlStatement::Drop { .. } | SqlStatement::DropFunction(_) => true,
-        _ => false,
-    }
-}
-
-/// A COPY with a BATCH name commits only once. OVERWRITE discards the names that the directory has
-/// recorded, so earlier statements of the script would commit again.
-fn is_idempotent_copy(copy: &CopyToStatement) -> bool {
-    let names = || copy.options.iter().map(|(name, _)| name.trim_start_matches("format."));
-    if crate::sql::statement::copy::is_load(copy) {
-        return !names().any(|name| name == "force");
-    }
-    names().any(|name| name == "batch") && !names().any(|name| name.starts_with("overwrite"))
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::sync::Arc;
 
+use super::planner::statement::Statement;
 use super::session::Session;
-use super::statement::Statement;
 use crate::sql::parser::with_stack;
 use crate::sql::types::postgres_literals::ByteaStrings;
 use crate::sql::types::postgres_type_names;

@@ -1,25 +1,17 @@
 //! The engine: the threads, limits and caches that sessions share, and a default session.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
-use datafusion::execution::runtime_env::RuntimeEnv;
-use tokio::task::JoinHandle;
-
-use super::answer::{Answer, AnswerStream, Handle};
-use super::builder::EngineBuilder;
-use super::params::Params;
-use super::runtime::Workers;
+use super::catalog::stored::Catalog;
+use super::compact::{CompactOptions, CompactReport};
+use super::results::answer::{Answer, AnswerStream};
+use super::runtime::builder::EngineBuilder;
+use super::runtime::handle::Handle;
+use super::runtime::session_options::SessionOptions;
+use super::runtime::shared::Inner;
 use super::session::Session;
-use super::session_options::SessionOptions;
-use super::stored::Catalog;
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::dataset::metadata_cache::MetadataCache;
-use crate::engine::allocations::spawn_blocking;
-use crate::exec::aggregate_cache::AggregateCache;
-use crate::exec::resources::SpillDirectory;
-use crate::formats::column_cache::ColumnCache;
-use crate::storage::disk_cache::DiskCache;
+use crate::common::error::Result;
+use crate::sql::params::Params;
 
 /// Runs SQL over files. It is `Clone + Send + Sync`, has its own runtime, and also works inside
 /// another one.
@@ -39,66 +31,24 @@ use crate::storage::disk_cache::DiskCache;
 #[derive(Debug, Clone)]
 pub struct Engine {
     pub(super) inner: Arc<Inner>,
+    /// The persistent catalog that each new session starts with.
+    catalog: Option<Arc<Catalog>>,
     pub(super) session: Session,
 }
 
-#[derive(Debug)]
-pub(super) struct Inner {
-    pub(super) workers: Workers,
-    pub(super) environment: Arc<RuntimeEnv>,
-    /// Decoded columns that statements have read more than once.
-    pub(super) column_cache: ColumnCache,
-    /// Numbers the datasets of all sessions, so that the column cache can tell scans apart.
-    pub(super) next_id: AtomicU64,
-    pub(super) options: EngineBuilder,
-    /// The catalog that new sessions use.
-    pub(super) catalog: Option<Arc<Catalog>>,
-    /// Dropped after the environment, whose spill files are in it.
-    pub(super) spill_directory: SpillDirectory,
-}
-
-impl Inner {
-    /// Writes the metadata and aggregate caches to disk.
-    pub(super) fn flush_caches(&self) {
-        let cache = self.options.cache.as_ref().map(MetadataCache::store);
-        let aggregate_cache = self.options.aggregate_cache.as_ref().map(AggregateCache::store);
-        cache.into_iter().chain(aggregate_cache).for_each(DiskCache::flush);
+impl EngineBuilder {
+    /// Starts the engine.
+    ///
+    /// # Errors
+    /// When threads cannot be started or the spill directory or the catalog cannot be used.
+    pub fn build(self) -> Result<Engine> {
+        let inner = self.start()?;
+        let is_confined = inner.options.places.roots.is_confined();
+        let catalog = inner.options.catalog.as_deref().map(|path| Catalog::open(path, is_confined));
+        let catalog = catalog.transpose()?;
+        let session = Session::new(Arc::clone(&inner), catalog.as_ref(), SessionOptions::default());
+        Ok(Engine { inner, catalog, session })
     }
-
-    /// Runs a future on the engine's threads; await it from anywhere.
-    pub(super) fn spawn<T, F>(&self, future: F) -> impl Future<Output = Result<T>> + use<T, F>
-    where
-        T: Send + 'static,
-        F: Future<Output = T> + Send + 'static,
-    {
-        let task = self.workers.lease().map(|lease| {
-            let lease = Arc::new(lease);
-            let held = Arc::clone(&lease);
-            lease.spawn(async move {
-                let _held = held;
-                future.await
-            })
-        });
-        async move { done(Some(task?)).await }
-    }
-}
-
-/// The output of a task, or an error if it panicked.
-pub(super) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
-    match task {
-        Some(task) => task.await.map_err(|error| {
-            Error::internal(format!("a task failed: {error}"))
-                .hint("this is a bug in swath; please report it")
-        }),
-        None => Err(Error::new(ErrorKind::Internal, "the engine is shut down")),
-    }
-}
-
-/// Runs work that blocks, without holding up other tasks.
-pub(super) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T> + Send + 'static,
-) -> Result<T> {
-    done(Some(spawn_blocking(work))).await?
 }
 
 impl Engine {
@@ -128,7 +78,7 @@ impl Engine {
 
     /// A new session with restrictions, for a user who shares the engine with others.
     pub fn session_with(&self, options: SessionOptions) -> Session {
-        Session::new(Arc::clone(&self.inner), options)
+        Session::new(Arc::clone(&self.inner), self.catalog.as_ref(), options)
     }
 
     /// The memory limit in bytes, which all sessions share.
@@ -202,5 +152,26 @@ impl Engine {
     pub async fn query_stream_async(&self, sql: &str) -> Result<AnswerStream> {
         let cancel = Handle::default();
         self.session.query_stream_async(sql, &Params::new(), &cancel).await
+    }
+}
+
+impl Engine {
+    /// Merges the small files of each partition of a local directory or a Delta table, in one
+    /// commit. The rows stay the same.
+    ///
+    /// ```
+    /// # fn main() -> swath::Result<()> {
+    /// let engine = swath::Engine::open()?;
+    /// let options = swath::CompactOptions::default().target_size(64_000_000).dry_run(true);
+    /// let report = engine.compact("testdata/sales", &options)?;
+    /// println!("{} files would become {}", report.files_removed, report.files_added);
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// When the location is neither of those, a file is damaged, or the commit fails.
+    pub fn compact(&self, location: &str, options: &CompactOptions) -> Result<CompactReport> {
+        self.session.compact(location, options, &Handle::default())
     }
 }

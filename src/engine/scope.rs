@@ -1,47 +1,27 @@
-//! Scoped tables and queries: names that only the statements of one clone of a session see.
-//!
-//! They are replaced in the syntax tree before a statement is dispatched, so concurrent statements
-//! can give one name different meanings, and a named query is optimized as a subquery.
+//! The methods of a session that give names to tables and queries for the statements of one clone.
 
-use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
-use datafusion::sql::parser::{CopyToSource, Statement as DfStatement};
-use datafusion::sql::sqlparser::ast::{
-    Ident, ObjectName, ObjectNamePart, Query, Statement as SqlStatement, TableFactor, VisitorMut,
-};
 
-use super::effect::Effect;
-use super::names::{DEFAULT_SCHEMA, qualified_name};
-use super::params::Params;
-use super::planner::resolve::Resolver;
+use super::catalog::names::{DEFAULT_SCHEMA, qualified_name};
+use super::planner::scope::{Entry, apply_scope};
+use super::planner::statement::Statement;
 use super::session::Session;
-use super::statement::Statement;
+use super::statements::effect::Effect;
 use crate::common::error::{Error, Result};
-use crate::sql::ast::build;
-use crate::sql::ast::visit::walk_mut;
-use crate::sql::binder::identifiers::{name_parts, sql_of, sql_of_mut};
+use crate::sql::binder::identifiers::name_parts;
 use crate::sql::binder::references::table_names;
 use crate::sql::binder::tables::check_no_nested_statement;
 use crate::sql::desugar::name_described;
-use crate::sql::macros::is_variable;
+use crate::sql::params::Params;
 use crate::sql::parser::with_stack;
-use crate::sql::statement::table_names::{CteScopes, change_references, is_in_main};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::table_names::change_references;
 use crate::sql::types::logical::LogicalType;
 
 /// Bounds the depth and the size of a syntax tree that the parser has not seen as a whole.
 const QUERIES_MAX: usize = 100;
-
-/// The entries by their names as they are written.
-pub(super) type Scope = BTreeMap<String, Arc<Entry>>;
-
-/// A hidden table exists for as long as an entry holds it, directly or in its scope.
-pub(super) enum Entry {
-    Table { hidden_name: String, _table: Arc<dyn TableProvider> },
-    Query { query: Box<Query>, query_count: usize, _scope: Scope },
-}
 
 impl Session {
     /// A clone in whose statements `name`, as [`Statement::table_names`] gives it, refers to a
@@ -66,8 +46,7 @@ impl Session {
         params: &Params,
     ) -> Result<Option<Session>> {
         if !Arc::ptr_eq(&self.catalog, &origin.catalog)
-            || !matches!(statement.parsed, DfStatement::Statement(_))
-            || statement.summarize
+            || statement.parsed.as_query().is_none()
             || self.effect(statement) != Effect::Read
         {
             return Ok(None);
@@ -89,17 +68,15 @@ impl Session {
         session
     }
 
-    fn query_entry(&self, mut parsed: DfStatement, params: &Params) -> Result<Option<Entry>> {
-        if !matches!(sql_of(&parsed), Some(SqlStatement::Query(query))
-            if check_no_nested_statement(query).is_ok())
-        {
+    fn query_entry(&self, mut parsed: SqlStatement, params: &Params) -> Result<Option<Entry>> {
+        if parsed.as_query().is_none_or(|query| check_no_nested_statement(query).is_err()) {
             return Ok(None);
         }
-        sql_of_mut(&mut parsed).into_iter().for_each(name_described);
-        Resolver::new(self).bind_locations(&mut parsed, params)?;
-        Resolver::new(self).bind_params(&mut parsed, params, false)?;
+        name_described(&mut parsed);
+        self.resolver().bind_locations(&mut parsed, params)?;
+        self.resolver().bind_params(&mut parsed, params, false)?;
         let tables = table_names(&parsed);
-        let query_count = 1 + self.apply_scope(&mut parsed);
+        let query_count = 1 + apply_scope(&self.scope, &self.catalog, &mut parsed);
         if query_count > QUERIES_MAX {
             return Err(Error::sql(format!(
                 "a query is built from more than {QUERIES_MAX} others"
@@ -107,8 +84,7 @@ impl Session {
             .hint("store an intermediate result with CREATE TABLE"));
         }
         self.catalog.resolve_references(&mut parsed)?;
-        let DfStatement::Statement(sql) = parsed else { return Ok(None) };
-        let SqlStatement::Query(mut query) = *sql else { return Ok(None) };
+        let SqlStatement::Query(mut query) = parsed else { return Ok(None) };
         // Otherwise a CTE of the statement around the query could hide a table.
         change_references(&mut query, &mut |name, _| {
             if let [table] = &name_parts(name)[..]
@@ -119,96 +95,5 @@ impl Session {
             }
         });
         Ok(Some(Entry::Query { query, query_count, _scope: self.scope.clone() }))
-    }
-
-    /// Replaces the names of the scope, and returns the number of queries that this has added.
-    pub(super) fn apply_scope(&self, statement: &mut DfStatement) -> usize {
-        let mut inliner = Inliner { session: self, ctes: CteScopes::default(), query_count: 0 };
-        if !self.scope.is_empty() {
-            with_stack(|| inliner.rewrite(statement));
-        }
-        inliner.query_count
-    }
-}
-
-struct Inliner<'a> {
-    session: &'a Session,
-    ctes: CteScopes,
-    query_count: usize,
-}
-
-impl<'a> Inliner<'a> {
-    fn rewrite(&mut self, statement: &mut DfStatement) {
-        match statement {
-            DfStatement::Explain(explain) => self.rewrite(&mut explain.statement),
-            DfStatement::Statement(sql) => {
-                let _ = walk_mut(sql, self);
-            }
-            DfStatement::CopyTo(copy) => {
-                if let CopyToSource::Relation(name) = &copy.source
-                    && self.find(name).is_some()
-                {
-                    let query = build::select_all(build::table(name.clone(), None, None));
-                    copy.source = CopyToSource::Query(Box::new(query));
-                }
-                if let CopyToSource::Query(query) = &mut copy.source {
-                    let _ = walk_mut(query, self);
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn find(&self, name: &ObjectName) -> Option<(Ident, &'a Entry)> {
-        let unqualified = &name.0[usize::from(is_in_main(name))..];
-        let [ObjectNamePart::Identifier(table)] = unqualified else { return None };
-        let entry: &'a Entry = self.session.scope.get(&table.value)?;
-        // The key has a schema if the search path has a table of this name.
-        let is_other = table.quote_style == Some('\'')
-            || name.0.len() == 1 && self.ctes.contains(table)
-            || self.session.catalog.resolve_key(name) != table.value.to_lowercase();
-        (!is_other).then(|| (table.clone(), entry))
-    }
-}
-
-impl VisitorMut for Inliner<'_> {
-    type Break = ();
-
-    fn pre_visit_statement(&mut self, statement: &mut SqlStatement) -> ControlFlow<()> {
-        // The names in these are resolved where they are used.
-        let is_template = match statement {
-            SqlStatement::CreateMacro { name, .. } => !is_variable(&name.to_string()),
-            other => {
-                matches!(other, SqlStatement::CreateFunction(_) | SqlStatement::Prepare { .. })
-            }
-        };
-        if is_template { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    }
-
-    fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
-        self.ctes.enter(query);
-        ControlFlow::Continue(())
-    }
-
-    fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
-        self.ctes.leave();
-        ControlFlow::Continue(())
-    }
-
-    fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-        if let TableFactor::Table { name, alias, args: None, sample, .. } = table
-            && let Some((written, entry)) = self.find(name)
-        {
-            *alias = alias.take().or_else(|| Some(build::alias(written)));
-            match entry {
-                Entry::Table { hidden_name, .. } => *name = build::name(hidden_name).into(),
-                Entry::Query { query, query_count, .. } => {
-                    self.query_count += query_count;
-                    let (subquery, alias, sample) = (query.clone(), alias.take(), sample.take());
-                    *table = TableFactor::Derived { lateral: false, subquery, alias, sample };
-                }
-            }
-        }
-        ControlFlow::Continue(())
     }
 }

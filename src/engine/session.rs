@@ -9,27 +9,28 @@ use std::time::Duration;
 
 use datafusion::arrow::datatypes::FieldRef;
 
-use super::Inner;
-use super::answer::{Answer, AnswerStream, Handle};
-use super::executor::Executor;
-use super::forward::catch_panic;
-use super::opener::DatasetOpener;
-use super::params::Params;
+use super::catalog::session_catalog::SessionCatalog;
+use super::catalog::stored::Catalog;
+use super::planner::opener::DatasetOpener;
 use super::planner::resolve::Resolver;
-use super::remote::Remote;
-use super::runner::Runner;
-use super::scope::Scope;
-use super::session_catalog::SessionCatalog;
-use super::session_options::SessionOptions;
-use super::session_runtime::SessionRuntime;
-use super::statement::{Mode, Statement};
+use super::planner::scope::{Scope, apply_scope};
+use super::planner::statement::Statement;
+use super::results::answer::{Answer, AnswerStream};
+use super::runner::{Runner, SessionParts};
+use super::runtime::batches::catch_panic;
+use super::runtime::executor::Executor;
+use super::runtime::handle::Handle;
+use super::runtime::remote::Remote;
+use super::runtime::session_options::SessionOptions;
+use super::runtime::session_runtime::SessionRuntime;
+use super::runtime::shared::Inner;
 use super::statements::dispatch;
-use super::stored::is_definition;
+use super::statements::effect::{Effect, effect_of};
 use super::watch::Watch;
 use crate::common::error::{Error, Result};
 use crate::dataset::file_selection::FileSelection;
-use crate::sql::parser::Parsed;
-use crate::sql::{complexity_limits, error_span, unsupported};
+use crate::sql::complexity_limits;
+use crate::sql::params::Params;
 use crate::storage::object_store::Objects;
 
 /// Tables, views and settings that persist between statements. Cheap to clone.
@@ -49,10 +50,29 @@ impl std::fmt::Debug for Session {
 }
 
 impl Session {
-    pub(super) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
+    pub(super) fn new(
+        engine: Arc<Inner>,
+        persistent: Option<&Arc<Catalog>>,
+        options: SessionOptions,
+    ) -> Self {
         let runtime = Arc::new(SessionRuntime::new(engine, options));
-        let catalog = Arc::new(SessionCatalog::new(runtime.context().clone(), runtime.engine()));
+        let catalog =
+            Arc::new(SessionCatalog::new(runtime.context().clone(), runtime.engine(), persistent));
         Session { catalog, opener: Arc::default(), runtime, scope: Scope::new() }
+    }
+
+    pub(super) fn runner(&self) -> Runner {
+        let Session { catalog, opener, runtime, scope } = self.clone();
+        Runner::new(SessionParts { catalog, opener, runtime, scope })
+    }
+
+    pub(super) fn resolver(&self) -> Resolver<'_> {
+        Resolver {
+            catalog: &self.catalog,
+            runtime: &self.runtime,
+            opener: &self.opener,
+            bounds: None,
+        }
     }
 
     /// Parses one or more statements.
@@ -60,33 +80,7 @@ impl Session {
     /// # Errors
     /// When the SQL has a syntax error or an unsupported clause.
     pub fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
-        let started = std::time::Instant::now();
-        complexity_limits::check_len(sql, self.runtime.settings().planning_limit)?;
-        crate::sql::parser::with_stack(|| {
-            let statements = crate::sql::parser::parse(sql)?;
-            for parsed in &statements {
-                unsupported::check(&parsed.statement)
-                    .map_err(|error| error_span::locate(error, sql))?;
-            }
-            let text: Arc<str> = sql.into();
-            let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);
-            let defines = statements.iter().any(|parsed| is_definition(&parsed.statement));
-            let sources = defines.then(|| crate::sql::parser::split_statements(sql));
-            let mut sources = sources.into_iter().flatten();
-            let statements = statements.into_iter();
-            Ok(statements
-                .map(|Parsed { statement: parsed, view, summarize }| Statement {
-                    source: sources.next().filter(|_| is_definition(&parsed)).map(Arc::from),
-                    parsed,
-                    view,
-                    summarize,
-                    text: Arc::clone(&text),
-                    parsed_in,
-                    refresh: None,
-                    mode: Mode::Run,
-                })
-                .collect())
-        })
+        Statement::parse_all(sql, &self.runtime)
     }
 
     /// Splits a script into its statements without parsing them. Each is a slice of `sql` without
@@ -194,7 +188,7 @@ impl Session {
         let mut statements = self.parse(sql)?;
         match (statements.pop(), statements.is_empty()) {
             (Some(statement), true) => {
-                let is_by_time = Resolver::new(self).sources(&statement, params)?.is_empty();
+                let is_by_time = self.resolver().sources(&statement, params)?.is_empty();
                 let session = self.clone();
                 let (params, handle) = (params.clone(), handle.clone());
                 Ok(Watch::new(session, statement, params, every, handle, is_by_time))
@@ -223,7 +217,7 @@ impl Session {
                 files: FileSelection::quick_sample(),
                 ..Executor::new(&session.runtime)
             };
-            let runner = Runner::new(session);
+            let runner = session.runner();
             let mut planner = runner.planner(executor);
             let params = Params::new();
             tokio::task::block_in_place(|| {
@@ -330,7 +324,25 @@ impl Session {
         params: Params,
         cancel: Handle,
     ) -> Result<AnswerStream> {
-        self.apply_scope(&mut statement.parsed);
-        Runner::new(self.clone()).start(statement, params, cancel).await
+        apply_scope(&self.scope, &self.catalog, &mut statement.parsed);
+        self.runner().start(statement, params, cancel).await
+    }
+}
+
+impl Session {
+    /// Refuses writes and `nextval` in the statements that start while this is on. Switching it off
+    /// does not lift [`crate::SessionOptions::read_only`].
+    pub fn set_read_only(&self, is_on: bool) {
+        self.runtime.set_read_only(is_on);
+    }
+
+    /// Limits how long a write waits for each lock on a local table. By default there is no limit.
+    pub fn set_lock_timeout(&self, timeout: Option<std::time::Duration>) {
+        *self.runtime.lock_timeout.lock() = timeout;
+    }
+
+    /// What a statement would change if it ran now.
+    pub fn effect(&self, statement: &Statement) -> Effect {
+        effect_of(&self.catalog, &statement.parsed)
     }
 }

@@ -11,16 +11,16 @@ use datafusion::catalog::TableFunctionImpl;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
 
+use super::catalog::listing::is_built_in;
+use super::catalog::session_catalog::SessionCatalog;
+use super::catalog::zoned_table::ZonedFunction;
 use super::session::Session;
-use super::session_catalog::SessionCatalog;
-use super::zoned_table::ZonedFunction;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::closure::aggregate::{self, AggregateState, AggregateUpdate};
 use crate::functions::closure::scalar::{self, ScalarFunction};
 use crate::functions::closure::table::ClosureTable;
 use crate::functions::closure::values::{FunctionArgument, FunctionResult};
-use crate::functions::{registry, window};
-use crate::sql::binder::tables::{TABLE_FUNCTIONS, takes_locations};
+use crate::functions::window;
 
 impl Session {
     /// Registers a closure as a scalar function, replacing any function that was registered under
@@ -176,16 +176,6 @@ impl Session {
     }
 }
 
-impl SessionCatalog {
-    pub(super) fn registered_table_functions(&self) -> Vec<String> {
-        let state = self.context().state();
-        let mut names: Vec<String> = state.table_functions().keys().cloned().collect();
-        names.retain(|name| !is_built_in(name));
-        names.sort();
-        names
-    }
-}
-
 /// Frees a name for a new function, and returns it in lower case.
 fn claim_name(catalog: &SessionCatalog, name: &str) -> Result<String> {
     let name = name.to_lowercase();
@@ -206,12 +196,6 @@ fn claim_name(catalog: &SessionCatalog, name: &str) -> Result<String> {
 fn claim_names(catalog: &SessionCatalog, name: &str, aliases: &[String]) -> Result<Vec<String>> {
     let names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
     names.map(|name| claim_name(catalog, name)).collect()
-}
-
-fn is_built_in(name: &str) -> bool {
-    registry::is_built_in(name) && !registry::has_property(name, registry::Property::Replaceable)
-        || TABLE_FUNCTIONS.contains(&name)
-        || takes_locations(name)
 }
 
 /// Unquoted names are looked up in lower case. DataFusion accepts only static strings as aliases.

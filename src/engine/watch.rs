@@ -3,15 +3,14 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
-use super::answer::{Answer, Handle};
-use super::params::Params;
-use super::planner::resolve::Resolver;
-use super::runner::Runner;
+use super::results::answer::Answer;
+use super::runtime::handle::Handle;
 use super::{Session, Statement};
 use crate::common::error::{ErrorKind, Result};
 #[cfg(feature = "delta")]
 use crate::dataset::delta;
 use crate::dataset::listing;
+use crate::sql::params::Params;
 
 /// How long a stop may go unnoticed.
 const PATIENCE: Duration = Duration::from_millis(50);
@@ -68,7 +67,7 @@ impl Watch {
             let now = self.state()?;
             if self.seen != Some(now) {
                 // Only new files are to be read.
-                let runner = Runner::new(self.session.clone()).with_aggregate_reuse();
+                let runner = self.session.runner().with_aggregate_reuse();
                 let started =
                     runner.start(self.statement.clone(), self.params.clone(), self.handle.clone());
                 let answer = pollster::block_on(started).and_then(super::AnswerStream::collect_all);
@@ -108,7 +107,7 @@ impl Watch {
     /// Which files there are, and in which state.
     fn state(&self) -> Result<u64> {
         let mut hasher = DefaultHasher::new();
-        for source in Resolver::new(&self.session).sources(&self.statement, &self.params)? {
+        for source in self.session.resolver().sources(&self.statement, &self.params)? {
             #[cfg(feature = "delta")]
             if delta::hash_state(
                 &source.locations,

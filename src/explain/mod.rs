@@ -13,10 +13,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
-use crate::common::error::{Error, Result};
 use crate::exec::aggregate_cache::AggregateCacheExec;
 use crate::exec::hash_aggregate::HashAggregateExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
@@ -73,43 +70,4 @@ fn draw_node(
             text,
         );
     }
-}
-
-/// Replaces a statement that writes by its query, whose plan EXPLAIN shows. Returns a description of
-/// the write, or `None` for a statement that only reads.
-///
-/// # Errors
-/// When the statement has no query.
-pub(crate) fn unwrap_write_statement(statement: &mut Statement) -> Result<Option<String>> {
-    if let Some((copy, _)) = crate::sql::statement::copy::from_create_table(statement)? {
-        *statement = copy;
-    }
-    let (written, query) = match statement {
-        Statement::CopyTo(copy) => {
-            let written = format!("Write: {}", copy.target);
-            *statement = crate::sql::statement::copy::query_of(copy)?;
-            return Ok(Some(written));
-        }
-        Statement::Statement(sql) => match sql.as_ref() {
-            SqlStatement::CreateTable(table) => {
-                (format!("Create table: {}", table.name), table.query.clone())
-            }
-            SqlStatement::Insert(insert) => {
-                (format!("Insert: {}", insert.table), insert.source.clone())
-            }
-            _ => {
-                let table = crate::sql::statement::dml::as_query(statement)?;
-                return Ok(table.map(|table| format!("Modify table: {table}")));
-            }
-        },
-        // What stands within it would be left to DataFusion, which writes wherever it is told.
-        Statement::Explain(_) => {
-            return Err(Error::unsupported("nested EXPLAIN").hint("remove one EXPLAIN"));
-        }
-        _ => return Ok(None),
-    };
-    let query =
-        query.ok_or_else(|| Error::sql("cannot explain a statement that contains no query"))?;
-    *statement = Statement::Statement(Box::new(SqlStatement::Query(query)));
-    Ok(Some(written))
 }

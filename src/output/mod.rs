@@ -7,7 +7,7 @@ pub(crate) mod commit;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;
 mod encode;
-mod format;
+pub(crate) mod format;
 pub(crate) mod partition;
 pub(crate) mod patch;
 mod terminal;

@@ -18,13 +18,14 @@ use std::time::Duration;
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, ObjectName,
-    Query, Statement, Visitor,
+    Query, Visitor,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Word};
 
 use super::parser::dialect::{IN_VALUE, NOT_IN_VALUE, is_glob, is_null_test};
+use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::show_count;
 use crate::sql::ast::visit::walk;

@@ -9,12 +9,11 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{CastKind, DataType as SqlType, Expr, Spanned};
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
-use super::binder::identifiers::sql_of;
 use super::parser::dialect::SwathDialect;
+use super::statement::Statement;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
@@ -95,12 +94,10 @@ impl StatementCasts {
                 casts.push(StatementCast { value, to, start });
             }
         };
-        if let Some(statement) = sql_of(statement) {
-            let _ = visit_expressions(statement, |expr| {
-                add(expr);
-                ControlFlow::<()>::Continue(())
-            });
-        }
+        let _ = visit_expressions(statement, |expr| {
+            add(expr);
+            ControlFlow::<()>::Continue(())
+        });
         StatementCasts { text: Arc::clone(text), casts }
     }
 

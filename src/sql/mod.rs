@@ -12,6 +12,7 @@ pub(crate) mod complexity_limits;
 pub(crate) mod desugar;
 pub(crate) mod error_span;
 pub(crate) mod macros;
+pub(crate) mod params;
 pub(crate) mod parser;
 pub(crate) mod statement;
 pub(crate) mod types;

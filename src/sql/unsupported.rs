@@ -13,18 +13,15 @@ use datafusion::logical_expr::{
     Expr as LogicalExpr, ExprSchemable, LogicalPlan, WindowFrame, WindowFrameBound,
     WindowFrameUnits,
 };
-use datafusion::sql::parser::{CopyToSource, Statement};
 use datafusion::sql::sqlparser::ast::{
-    AlterTableOperation, ArgMode, ColumnDef, ColumnOption, CreateFunction, Cte,
-    DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArguments, GroupByExpr, Join, JoinConstraint, JoinOperator, ObjectName,
-    OperateFunctionArg, OrderByKind, Query, Select, SetExpr, Statement as SqlStatement, TableAlias,
-    TableFactor, Value, Visitor,
+    Cte, DataType as SqlType, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArguments, GroupByExpr, Join, JoinConstraint, JoinOperator, ObjectName, OrderByKind,
+    Query, Select, SetExpr, TableAlias, TableFactor, Value, Visitor,
 };
 
 use super::binder::CUBE_KEYS_MAX;
 use super::desugar::to_char::unknown_pattern;
-use super::statement::no_effect::{built_in_extensions, note_for};
+use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::operators;
@@ -32,159 +29,12 @@ use crate::functions::registry::{Property, has_property};
 use crate::optimizer::schema_within;
 use crate::sql::ast::visit::{result, visit_relations, walk};
 
-/// Checks a statement.
+/// Checks the queries and expressions of a statement.
 ///
 /// # Errors
-/// When it uses a clause that would be ignored.
+/// When one has a clause that would be ignored.
 pub(crate) fn check(statement: &Statement) -> Result<()> {
-    match statement {
-        Statement::Statement(statement) => check_sql(statement),
-        Statement::Explain(explain) => check(&explain.statement),
-        Statement::CopyTo(copy) => match &copy.source {
-            CopyToSource::Query(query) => result(walk(query, &mut UnsupportedClauses)),
-            CopyToSource::Relation(_) => Ok(()),
-        },
-        Statement::CreateExternalTable(_) | Statement::Reset(_) => Ok(()),
-    }
-}
-
-fn check_sql(statement: &SqlStatement) -> Result<()> {
-    if matches!(
-        statement,
-        SqlStatement::StartTransaction { .. }
-            | SqlStatement::Commit { .. }
-            | SqlStatement::Rollback { .. }
-    ) {
-        let hint = "remove it: each statement is atomic";
-        return Err(unsupported("a multi-statement transaction", hint));
-    }
-    if matches!(statement, SqlStatement::Query(query) if matches!(*query.body, SetExpr::Merge(_))) {
-        let hint = "compute the value in the source: USING (SELECT *, (SELECT ...) AS x FROM s)";
-        return Err(unsupported("reading a CTE in the ON or WHEN clause of MERGE", hint));
-    }
-    if let SqlStatement::ShowTables { show_options, .. } = statement
-        && (show_options.filter_position.is_some() || show_options.show_in.is_some())
-    {
-        let hint =
-            "use SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'";
-        return Err(unsupported("SHOW TABLES with a filter", hint));
-    }
-    if let SqlStatement::Install { extension_name } | SqlStatement::Load { extension_name } =
-        statement
-        && note_for(statement).is_none()
-    {
-        let hint =
-            format!("these are built in: {}", Vec::from_iter(built_in_extensions()).join(", "));
-        return Err(unsupported(&format!("the extension `{}`", extension_name.value), &hint));
-    }
-    if matches!(statement, SqlStatement::ShowDatabases { .. }) {
-        let hint = "there is only one database; to read a file from any location: FROM 'path'";
-        return Err(unsupported("listing databases", hint));
-    }
-    if matches!(statement, SqlStatement::Pragma { .. }) {
-        return Err(unsupported(
-            "PRAGMA",
-            "use SET name = value to change a setting, and SHOW ALL to list them",
-        ));
-    }
-    match statement {
-        SqlStatement::CreateTable(table) => table.columns.iter().try_for_each(check_column)?,
-        SqlStatement::CreateFunction(function) => check_function(function)?,
-        SqlStatement::AlterTable(alter) => {
-            for operation in &alter.operations {
-                if let AlterTableOperation::AddColumn { column_def, .. } = operation {
-                    check_column(column_def)?;
-                }
-            }
-        }
-        _ => {}
-    }
     result(walk(statement, &mut UnsupportedClauses))
-}
-
-/// Refuses the clauses of a function that would have no effect.
-fn check_function(function: &CreateFunction) -> Result<()> {
-    let CreateFunction {
-        or_alter,
-        if_not_exists,
-        args,
-        set_params,
-        using,
-        remote_connection,
-        // The macro that the function becomes has these.
-        or_replace: _,
-        temporary: _,
-        name: _,
-        return_type: _,
-        function_body: _,
-        called_on_null: _,
-        // These cannot affect a result: the body is SQL, and is expanded where it is called.
-        behavior: _,
-        determinism_specifier: _,
-        language: _,
-        options: _,
-        parallel: _,
-        security: _,
-    } = function;
-    let is_output =
-        |arg: &OperateFunctionArg| arg.mode.as_ref().is_some_and(|it| *it != ArgMode::In);
-    let clauses = [
-        (*or_alter || *if_not_exists, "OR ALTER or IF NOT EXISTS"),
-        (args.iter().flatten().any(is_output), "an OUT, INOUT or VARIADIC parameter"),
-        (!set_params.is_empty(), "SET"),
-        (using.is_some() || remote_connection.is_some(), "external code"),
-    ];
-    match clauses.into_iter().find(|(is_given, _)| *is_given) {
-        Some((_, clause)) => Err(unsupported(
-            &format!("CREATE FUNCTION with {clause}"),
-            "use CREATE OR REPLACE FUNCTION f(x INTEGER) RETURNS INTEGER RETURN x + 1",
-        )),
-        None => Ok(()),
-    }
-}
-
-/// Refuses the options of a column that would have no effect.
-fn check_column(column: &ColumnDef) -> Result<()> {
-    let refusal = |option: &ColumnOption| match option {
-        ColumnOption::Generated { .. }
-        | ColumnOption::Collation(_)
-        | ColumnOption::DialectSpecific(_)
-        | ColumnOption::Identity(_)
-        | ColumnOption::Materialized(_)
-        | ColumnOption::Alias(_) => Some(unsupported(
-            "a generated column, AUTO_INCREMENT or COLLATE",
-            "to compute a column: CREATE VIEW v AS SELECT *, a * 2 AS b FROM t; \
-             to number rows: CREATE SEQUENCE ids, and DEFAULT nextval('ids'); \
-             to compare strings case-insensitively: lower(a) = 'x'",
-        )),
-        ColumnOption::OnUpdate(_) => {
-            Some(unsupported("ON UPDATE for a column", "assign the column in each UPDATE"))
-        }
-        ColumnOption::OnConflict(_) => Some(unsupported(
-            "ON CONFLICT for a column",
-            "put it in the statement: INSERT OR REPLACE, or INSERT OR IGNORE",
-        )),
-        ColumnOption::Ephemeral(_)
-        | ColumnOption::Invisible
-        | ColumnOption::Policy(_)
-        | ColumnOption::Srid(_) => {
-            Some(unsupported(&format!("the column option {option}"), "remove it"))
-        }
-        // Enforced, or reported by a note when the table is created.
-        ColumnOption::Check(_)
-        | ColumnOption::Default(_)
-        | ColumnOption::ForeignKey(_)
-        | ColumnOption::NotNull
-        | ColumnOption::Null
-        | ColumnOption::PrimaryKey(_)
-        | ColumnOption::Unique(_) => None,
-        // They cannot affect a result.
-        ColumnOption::CharacterSet(_)
-        | ColumnOption::Comment(_)
-        | ColumnOption::Options(_)
-        | ColumnOption::Tags(_) => None,
-    };
-    column.options.iter().find_map(|it| refusal(&it.option)).map_or(Ok(()), Err)
 }
 
 /// Checks a plan for what DataFusion would take for something else.
@@ -365,6 +215,10 @@ impl Visitor for UnsupportedClauses {
     }
 
     fn pre_visit_select(&mut self, select: &Select) -> Verdict {
+        // The parser has taken the one that makes the statement a CREATE TABLE.
+        if select.into.is_some() {
+            return ControlFlow::Break(Error::sql("SELECT INTO is not allowed in a subquery"));
+        }
         let is_bare = |join: &Join| {
             matches!(
                 join.join_operator,

@@ -12,23 +12,23 @@ mod text;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::answer::Handle;
-use super::cancel::Cancellation;
-use super::executor::Executor;
-use super::session_runtime::SessionRuntime;
-use super::{Engine, Session, done};
+use super::runtime::allocations::spawn_blocking;
+use super::runtime::cancel::Cancellation;
+use super::runtime::executor::Executor;
+use super::runtime::handle::Handle;
+use super::runtime::session_runtime::SessionRuntime;
+use super::runtime::shared::done;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{Note, Notes};
 use crate::dataset::listing::{self, StorageContext};
-use crate::engine::allocations::spawn_blocking;
 use crate::storage::object_store;
 
 const TARGET_LEN_DEFAULT_BYTES: u64 = 128_000_000;
 /// How often a compaction starts again because another writer changed its files.
 const RETRIES_MAX: usize = 5;
 
-/// The options of [`Engine::compact`].
+/// The options of [`crate::Engine::compact`].
 #[derive(Debug, Clone)]
 pub struct CompactOptions {
     target_len_bytes: u64,
@@ -164,63 +164,37 @@ fn count_fitting(lens: impl IntoIterator<Item = u64>, room: u64) -> usize {
     lens.into_iter().take_while(fits).count().max(1)
 }
 
-impl Session {
-    /// [`Engine::compact`] with a handle that cancels it.
-    ///
-    /// # Errors
-    /// As [`Engine::compact`].
-    pub fn compact(
-        &self,
-        location: &str,
-        options: &CompactOptions,
-        cancel: &Handle,
-    ) -> Result<CompactReport> {
-        let cancellation = Cancellation::new(cancel.clone(), self.runtime.engine().options.timeout);
-        let job = Job {
-            options: options.clone(),
-            runtime: Arc::clone(&self.runtime),
-            gate: cancellation.gate.clone(),
-            #[cfg(feature = "delta")]
-            purges: false,
-        };
-        let location = location.to_string();
-        let work = async move {
-            let mut task = Box::pin(done(Some(spawn_blocking(move || job.run(&location)))));
-            let mut has_ended = false;
-            let result = cancellation
-                .bounded(async {
-                    let result = (&mut task).await;
-                    has_ended = true;
-                    result?
-                })
-                .await;
-            if !has_ended {
-                // It stops at its next look at the gate, and deletes its staged files.
-                let _ = task.await;
-            }
-            result
-        };
-        pollster::block_on(self.runtime.engine().spawn(work))?
-    }
-}
-
-impl Engine {
-    /// Merges the small files of each partition of a local directory or a Delta table, in one
-    /// commit. The rows stay the same.
-    ///
-    /// ```
-    /// # fn main() -> swath::Result<()> {
-    /// let engine = swath::Engine::open()?;
-    /// let options = swath::CompactOptions::default().target_size(64_000_000).dry_run(true);
-    /// let report = engine.compact("testdata/sales", &options)?;
-    /// println!("{} files would become {}", report.files_removed, report.files_added);
-    /// # Ok(())
-    /// # }
-    /// ```
-    ///
-    /// # Errors
-    /// When the location is neither of those, a file is damaged, or the commit fails.
-    pub fn compact(&self, location: &str, options: &CompactOptions) -> Result<CompactReport> {
-        self.session.compact(location, options, &Handle::default())
-    }
+/// Runs a compaction that is not part of a statement.
+pub(super) fn compact(
+    runtime: &Arc<SessionRuntime>,
+    location: &str,
+    options: &CompactOptions,
+    cancel: &Handle,
+) -> Result<CompactReport> {
+    let cancellation = Cancellation::new(cancel.clone(), runtime.engine().options.timeout);
+    let job = Job {
+        options: options.clone(),
+        runtime: Arc::clone(runtime),
+        gate: cancellation.gate.clone(),
+        #[cfg(feature = "delta")]
+        purges: false,
+    };
+    let location = location.to_string();
+    let work = async move {
+        let mut task = Box::pin(done(Some(spawn_blocking(move || job.run(&location)))));
+        let mut has_ended = false;
+        let result = cancellation
+            .bounded(async {
+                let result = (&mut task).await;
+                has_ended = true;
+                result?
+            })
+            .await;
+        if !has_ended {
+            // It stops at its next look at the gate, and deletes its staged files.
+            let _ = task.await;
+        }
+        result
+    };
+    pollster::block_on(runtime.engine().spawn(work))?
 }

@@ -50,15 +50,11 @@ pub(in crate::engine) struct Writes {
 }
 
 impl AssignedQuery {
-    /// The query of an INSERT, or of a CREATE TABLE that declares its columns. The binder has put a
+    /// The query of a CREATE TABLE that declares its columns. The binder has put a
     /// projection on it that converts each of its columns.
     pub(super) fn from_statement(plan: &LogicalPlan) -> Option<Self> {
-        let rows = match plan {
-            LogicalPlan::Dml(insertion) => &insertion.input,
-            LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) => &create.input,
-            _ => return None,
-        };
-        let LogicalPlan::Projection(projection) = rows.as_ref() else { return None };
+        let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else { return None };
+        let LogicalPlan::Projection(projection) = create.input.as_ref() else { return None };
         let given = projection.input.schema();
         let mut targets = vec![None; given.fields().len()];
         for (value, field) in projection.expr.iter().zip(projection.schema.fields()) {

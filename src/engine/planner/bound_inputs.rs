@@ -7,8 +7,8 @@ use datafusion::catalog::TableProvider;
 
 use super::column_use::Inputs;
 use crate::common::error::{Error, ErrorCode, Place};
-use crate::engine::allocations::spawn_blocking;
-use crate::engine::executor::Executor;
+use crate::engine::runtime::allocations::spawn_blocking;
+use crate::engine::runtime::executor::Executor;
 use crate::sql::binder::VirtualColumns;
 use crate::sql::binder::tables::Source;
 use crate::sql::error_span::StatementCasts;

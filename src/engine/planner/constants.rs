@@ -9,16 +9,16 @@ use datafusion::arrow::datatypes::Schema;
 use datafusion::common::{DFSchema, DataFusionError, ScalarValue};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
-use datafusion::sql::sqlparser::ast;
 
 use super::logical::desugar_statement;
 use super::resolve::Resolver;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::optimizer::{any_expr, any_node};
-use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::has;
+use crate::sql::ast::{Expr as SqlExpr, build};
 use crate::sql::binder::{self, Binding, BoundPlan, Environment};
+use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::{complexity_limits, desugar, unsupported};
 
 impl Resolver<'_> {
@@ -26,20 +26,18 @@ impl Resolver<'_> {
     /// so there it must not depend on the time.
     pub(super) fn evaluate_constant(
         &self,
-        syntax: &ast::Expr,
+        syntax: &SqlExpr,
         is_view: bool,
         state: &SessionState,
-    ) -> Result<ast::Expr> {
+    ) -> Result<SqlExpr> {
         // A variable that is set has been replaced by now.
         if is_view && has(syntax, |part| args_of_call(part, "getvariable").is_some()) {
             return Err(not_constant());
         }
-        let select = build::select([build::item(syntax.clone(), build::name("argument"))], []);
-        let mut query = ast::Statement::Query(Box::new(build::select_query(select)));
-        self.bind_session_functions(&mut query)?;
-        complexity_limits::check_copies(&query, self.runtime.settings().planning_limit)?;
+        let mut statement = SqlStatement::from(build::select_value(syntax.clone()));
+        self.bind_session_functions(&mut statement)?;
+        complexity_limits::check_copies(&statement, self.runtime.settings().planning_limit)?;
         let state = &self.bounds.unwrap_or(&self.runtime.bounds()).apply(state.clone());
-        let mut statement = build::statement(query);
         desugar_statement(&mut statement, false, state)?;
         let (tables, virtual_columns) = (HashMap::new(), HashMap::new());
         let environment = Environment {
@@ -48,6 +46,7 @@ impl Resolver<'_> {
             virtual_columns: &virtual_columns,
             inferred: None,
             values: &[],
+            targets: &[],
             user: self.runtime.user_name(),
         };
         let Binding::Plan(BoundPlan { plan, .. }) = binder::bind(&statement, environment)? else {

@@ -1,31 +1,25 @@
 //! The values of parameters and variables that stand for locations and BATCH names.
 
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{DataType, Statement as SqlStatement};
-
 use super::resolve::Resolver;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::params::{self, Param, Params};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
-use crate::sql::binder::identifiers;
-use crate::sql::macros::is_variable;
+use crate::sql::params::{self, Param, Params};
 use crate::sql::parser::location_parameters::substitute;
+use crate::sql::statement::Statement as SqlStatement;
 
 impl Resolver<'_> {
     /// Replaces them by strings, so that statement handlers see only quoted locations.
     pub(in crate::engine) fn bind_locations(
         &self,
-        statement: &mut DfStatement,
+        statement: &mut SqlStatement,
         params: &Params,
     ) -> Result<()> {
+        if matches!(statement, SqlStatement::Prepared(_)) {
+            return Ok(());
+        }
         // A catalog stores the text of a definition, which would not have the value.
-        let is_definition = match identifiers::sql_of(statement) {
-            Some(SqlStatement::Prepare { .. }) => return Ok(()),
-            Some(SqlStatement::CreateMacro { name, .. }) => !is_variable(&name.to_string()),
-            Some(SqlStatement::CreateView(_) | SqlStatement::CreateFunction(_)) => true,
-            _ => false,
-        };
+        let is_definition = statement.is_definition();
         substitute(statement, &mut |key| match is_definition {
             true => Err(Error::unsupported(format!("${key} as a location in a view or a macro"))
                 .hint("write the location in single quotes")),
@@ -40,7 +34,7 @@ impl Resolver<'_> {
             _ => params::value_of(&format!("${key}"), key, params, &zone, &variable)?,
         };
         if text_in(&value).is_none() {
-            let string = build::cast(value, DataType::Varchar(None));
+            let string = build::varchar(value);
             value = self.evaluate_constant(&string, false, &self.catalog.context().state())?;
         }
         // An unset shell variable must not select the working directory.

@@ -6,18 +6,18 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::common::{ScalarValue, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast;
 
 use super::assignment::Writes;
 use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planner, Request};
 use crate::common::error::{Error, Result};
-use crate::engine::session_catalog::SessionCatalog;
+use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::sql::binder::identifiers::{self, is_same_name};
 use crate::sql::binder::inferred_types::InferredColumns;
 use crate::sql::binder::{self, Binding, BoundPlan, Environment, FoundTable};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::types::assignment::TargetColumn;
 use crate::sql::types::logical::LogicalTypes;
 use crate::sql::types::type_names;
 use crate::sql::{desugar, unsupported};
@@ -26,7 +26,7 @@ impl Planner<'_> {
     /// The logical plan of a statement whose tables are open, checked for what swath does not support.
     pub(in crate::engine) async fn logical(
         &self,
-        statement: &DfStatement,
+        statement: &SqlStatement,
     ) -> Planning<LogicalPlan> {
         Ok(self.logical_with_types(statement).await?.0)
     }
@@ -34,7 +34,7 @@ impl Planner<'_> {
     /// Also returns the logical types of the result or of the new table.
     pub(in crate::engine) async fn logical_with_types(
         &self,
-        statement: &DfStatement,
+        statement: &SqlStatement,
     ) -> Planning<(LogicalPlan, LogicalTypes)> {
         let bound = self.bind_plan(statement).await?;
         self.review(bound, &Writes::default())
@@ -66,17 +66,15 @@ impl Planner<'_> {
     /// they use its columns. `None` if that does not matter.
     pub(in crate::engine) fn for_enclosing_queries(&self) -> Option<Self> {
         self.inputs.inferred.as_ref()?;
-        let mut quiet = Planner { pipes: self.pipes.clone(), ..self.detached() };
-        quiet.executor.timer = self.executor.timer.clone();
+        let quiet = Planner { pipes: self.pipes.clone(), ..self.quiet() };
         quiet.executor.files.select_all();
-        quiet.runner.read_set = None;
         Some(quiet)
     }
 
     /// Binds such a query. `inner` is the planner of the plan that it contains.
     pub(in crate::engine) async fn bind_enclosing_query(
         &mut self,
-        query: DfStatement,
+        query: SqlStatement,
         request: Request<'_>,
         inner: &Planner<'_>,
     ) -> Planning<LogicalPlan> {
@@ -92,14 +90,23 @@ impl Planner<'_> {
     /// Runs the binder, and the queries whose values it needs.
     pub(in crate::engine) async fn bind_plan(
         &self,
-        statement: &DfStatement,
+        statement: &SqlStatement,
+    ) -> Planning<BoundPlan> {
+        self.bind_rows(statement, &[]).await
+    }
+
+    /// The same for a query whose columns are assigned to `targets`.
+    pub(in crate::engine) async fn bind_rows(
+        &self,
+        statement: &SqlStatement,
+        targets: &[TargetColumn],
     ) -> Planning<BoundPlan> {
         let (state, virtual_columns) = (
             &self.executor.bounds.apply(self.catalog.context().state()),
             &self.inputs.virtual_columns,
         );
-        if !binder::has_query_or_expressions(statement) {
-            let plan = state.statement_to_plan(statement.clone()).await?;
+        if let SqlStatement::Delegated(delegated) = statement {
+            let plan = state.statement_to_plan(delegated.to_datafusion()).await?;
             return Ok(BoundPlan { plan, logical_types: Vec::new(), string_requests: Vec::new() });
         }
         let inferred = self.inputs.inferred.as_deref().map(|inputs| inputs as &dyn InferredColumns);
@@ -117,6 +124,7 @@ impl Planner<'_> {
                 virtual_columns,
                 inferred,
                 values: &values,
+                targets,
                 user: self.executor.runtime.user_name(),
             };
             let query = match binder::bind(statement, environment)? {
@@ -193,14 +201,13 @@ fn check_sample(plan: &LogicalPlan, planner: &Planner<'_>) -> Planning<()> {
 
 /// Desugars a statement. Returns whether its result depends on the order of rows in files.
 pub(super) fn desugar_statement(
-    parsed: &mut DfStatement,
+    parsed: &mut SqlStatement,
     is_described: bool,
     state: &SessionState,
 ) -> Result<bool> {
-    let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(false) };
-    if is_described || matches!(sql, ast::Statement::Explain { .. }) {
-        desugar::name_described(sql);
+    if is_described || matches!(parsed, SqlStatement::Describe(_)) {
+        desugar::name_described(parsed);
     }
-    type_names::bind_time_zone(sql, state);
-    desugar::rewrite(sql, state)
+    type_names::bind_time_zone(parsed, state);
+    desugar::rewrite(parsed, state)
 }

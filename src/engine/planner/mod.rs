@@ -14,46 +14,57 @@ pub(super) mod assignment;
 pub(super) mod bound_inputs;
 pub(super) mod column_use;
 mod constants;
-mod lineage;
+pub(super) mod definitions;
+pub(super) mod expected_schema;
+mod information_schema;
+pub(in crate::engine) mod lineage;
 pub(super) mod load_source;
 mod location_values;
 pub(super) mod logical;
+pub(super) mod materialized_view;
+mod metadata_functions;
+pub(super) mod nested;
 pub(super) mod open;
+pub(super) mod opener;
 pub(super) mod parameter_types;
 pub(super) mod physical;
+mod preserve_order;
 pub(super) mod rebind;
 pub(super) mod resolve;
-mod scan_hints;
+pub(super) mod scope;
 mod session_functions;
+pub(super) mod statement;
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, RecordBatch, StringArray};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{ObjectName, Statement as SqlStatement};
 
 use self::bound_inputs::BoundInputs;
-use self::column_use::{Inputs, InsertColumns, TypeOverrides};
+use self::column_use::{Inputs, TypeOverrides};
 use self::logical::desugar_statement;
+use self::materialized_view::MaterializedViews;
+use self::nested::{Inherited, StartNested};
 use self::open::{OpenPipes, Registered};
+use self::opener::DatasetOpener;
 use self::resolve::Resolver;
-use super::answer::AnswerKind;
-use super::executor::Executor;
-use super::materialized_view::MaterializedViews;
-use super::opener::DatasetOpener;
-use super::params::Params;
-use super::runner::Runner;
-use super::session_catalog::SessionCatalog;
-use super::statement::Statement;
-use super::statements::copy::Target;
+use self::statement::Statement;
+use super::catalog::session_catalog::SessionCatalog;
+use super::results::answer::AnswerKind;
+use super::runtime::executor::Executor;
 use crate::common::error::{Error, Result};
 use crate::optimizer::logical::tie_break::Ties;
-use crate::sql::ast::build;
+use crate::sql::ast::{ObjectName, build};
 use crate::sql::binder::HiddenColumns;
 use crate::sql::binder::identifiers::written_name;
+use crate::sql::binder::scan_hints::find_scan_hints;
+use crate::sql::params::Params;
+use crate::sql::parser::written_headers;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::copy_from::CopiedColumns;
 
 /// What a statement is planned with.
 #[derive(Clone, Copy)]
@@ -64,7 +75,7 @@ pub(super) struct Request<'a> {
 
 /// A desugared statement whose datasets are open. They stay registered as tables until it is dropped.
 pub(super) struct Bound<'a> {
-    pub(super) statement: DfStatement,
+    pub(super) statement: SqlStatement,
     /// The column names as the user wrote them, if the statement is a query.
     pub(super) headers: Option<Vec<Option<String>>>,
     /// Whether the result depends on the order of the rows in their files.
@@ -80,8 +91,16 @@ pub(crate) struct Planned {
     pub(super) plan: Option<Arc<dyn ExecutionPlan>>,
     /// The rows of a statement that has no plan.
     pub(super) ready: Vec<RecordBatch>,
-    /// Where the rows are written, if they are not the result.
-    pub(super) target: Option<Target>,
+    /// Whether the result only reports on a write to files.
+    pub(super) is_written: bool,
+}
+
+impl Bound<'_> {
+    /// The column names of its plan as the user knows them.
+    pub(super) fn column_names(&self, plan: &LogicalPlan) -> Vec<String> {
+        let schema = with_headers(plan.schema().inner(), self.headers.clone());
+        schema.fields().iter().map(|field| field.name().clone()).collect()
+    }
 }
 
 impl Planned {
@@ -93,7 +112,7 @@ impl Planned {
 
     pub(super) fn from_batch(batch: RecordBatch) -> Self {
         let (schema, ready) = (batch.schema(), vec![batch]);
-        Planned { kind: AnswerKind::Rows, schema, plan: None, ready, target: None }
+        Planned { kind: AnswerKind::Rows, schema, plan: None, ready, is_written: false }
     }
 
     /// A result of VARCHAR columns.
@@ -116,7 +135,7 @@ impl Planned {
             schema,
             plan: Some(plan),
             ready: Vec::new(),
-            target: None,
+            is_written: false,
         }
     }
 }
@@ -129,13 +148,14 @@ pub(super) struct Planner<'a> {
     /// Runs the finished plans, and the queries whose values the binder needs.
     pub(super) executor: Executor,
     /// Runs nested statements.
-    pub(super) runner: Runner,
+    runner: Arc<dyn StartNested>,
+    pub(super) inherited: Inherited,
     /// Which ties are broken deterministically.
     pub(super) ties: Ties,
     /// The column types that the statement has chosen. `None` if it must use the inferred ones.
     pub(super) overrides: Option<TypeOverrides>,
-    /// Empty unless the statement is an INSERT into files.
-    pub(super) insert_columns: InsertColumns,
+    /// Set while the query of a COPY ... FROM is planned.
+    pub(super) copied_columns: Option<CopiedColumns>,
     /// Whether the handler assigns the result of a query to the columns of a table.
     pub(super) has_target: bool,
     /// Columns of the target. A field of a text file with the name of one can get its type before any
@@ -155,16 +175,18 @@ impl<'a> Planner<'a> {
         catalog: &'a SessionCatalog,
         opener: &'a Arc<DatasetOpener>,
         executor: Executor,
-        runner: Runner,
+        runner: Arc<dyn StartNested>,
+        inherited: Inherited,
     ) -> Self {
         Planner {
             catalog,
             opener,
             executor,
             runner,
+            inherited,
             ties: Ties::OfFirstGroups,
             overrides: None,
-            insert_columns: InsertColumns::default(),
+            copied_columns: None,
             has_target: false,
             expected_columns: Vec::new(),
             pipes: OpenPipes::default(),
@@ -184,8 +206,17 @@ impl<'a> Planner<'a> {
                 bounds: self.executor.bounds.clone(),
                 ..Executor::new(&self.executor.runtime)
             },
-            self.runner.clone(),
+            Arc::clone(&self.runner),
+            self.inherited.clone(),
         )
+    }
+
+    /// A planner that opens files for the statement's own purposes. It reports nothing about them.
+    pub(super) fn quiet(&self) -> Self {
+        let mut quiet = self.detached();
+        quiet.executor.timer = self.executor.timer.clone();
+        quiet.inherited.read_set = None;
+        quiet
     }
 
     /// A planner for another query of the statement, to which its column types do not apply.
@@ -196,7 +227,13 @@ impl<'a> Planner<'a> {
     /// A planner for another query of the statement, which chooses the types of its own sources.
     pub(super) fn with_own_types(&self) -> Self {
         let overrides = Some(TypeOverrides::default());
-        Planner { overrides, has_target: false, expected_columns: Vec::new(), ..self.clone() }
+        Planner {
+            overrides,
+            has_target: false,
+            expected_columns: Vec::new(),
+            copied_columns: None,
+            ..self.clone()
+        }
     }
 
     pub(super) fn resolver(&self) -> Resolver<'_> {
@@ -211,15 +248,15 @@ impl<'a> Planner<'a> {
     /// Resolves a statement, opens its datasets and desugars it.
     async fn bind_statement(
         &mut self,
-        mut statement: DfStatement,
+        mut statement: SqlStatement,
         request: Request<'_>,
     ) -> Result<Bound<'a>> {
         // Taken first, because every later step changes how expressions print.
-        let headers = headers(&statement);
+        let headers = statement.as_query().and_then(written_headers);
         self.resolve(&mut statement, request).await?;
-        let hints = scan_hints::find_scan_hints(&statement, &request.statement.parsed);
+        let hints = find_scan_hints(&statement, &request.statement.parsed);
         let tables = self.open(&mut statement, hints).await?;
-        let is_summary = request.statement.summarize;
+        let is_summary = request.statement.is_summary();
         self.inputs.virtual_columns.extend(tables.virtual_columns());
         self.inputs.inferred = Inputs::new(&statement, is_summary, &tables, self);
         let state = self.catalog.context().state();
@@ -246,14 +283,6 @@ impl<'a> Planner<'a> {
         let name = self.catalog.default_schema().add_hidden(&table);
         self.inputs.hidden_tables.push(table);
         build::name(name).into()
-    }
-}
-
-fn headers(parsed: &DfStatement) -> Option<Vec<Option<String>>> {
-    let DfStatement::Statement(statement) = parsed else { return None };
-    match statement.as_ref() {
-        SqlStatement::Query(query) => crate::sql::parser::written_headers(query),
-        _ => None,
     }
 }
 

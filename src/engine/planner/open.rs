@@ -1,34 +1,31 @@
 //! Opens the datasets of a statement and registers them as tables for as long as it is planned.
 
-use std::collections::{HashMap, HashSet};
-use std::ops::ControlFlow;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{
-    JoinConstraint, Select, TableFactor, TableWithJoins, VisitorMut,
-};
 use parking_lot::Mutex;
 
 use super::Planner;
+use super::materialized_view::{MaterializedViews, Rows};
+use super::opener::SourceUse;
 use crate::common::error::{Error, Result};
+use crate::dataset::Dataset;
 use crate::dataset::file_selection::ScanHints;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::{DatasetTable, FILE_ROW_NUMBER, FILENAME, file_bytes};
 use crate::dataset::subset::FileSubset;
-use crate::engine::allocations::spawn_blocking;
-use crate::engine::materialized_view::{MaterializedViews, Rows};
-use crate::engine::opener::SourceUse;
-use crate::engine::params::Params;
-use crate::engine::session_catalog::SessionCatalog;
+use crate::engine::catalog::session_catalog::SessionCatalog;
+use crate::engine::runtime::allocations::spawn_blocking;
 use crate::formats::InputFormat;
 use crate::formats::csv::reject::OnError;
-use crate::sql::ast::visit::walk_mut;
+use crate::sql::binder::scan_hints::has_natural_join;
 use crate::sql::binder::tables::{Purpose, Source};
 use crate::sql::binder::{HiddenColumns, VirtualColumns, identifiers};
+use crate::sql::params::Params;
+use crate::sql::statement::Statement as SqlStatement;
 
 /// The named pipes that an attempt has opened, by location. Opening one again, to bind the statement
 /// with other types, would lose what was read of it.
@@ -43,6 +40,10 @@ pub(in crate::engine) struct OpenTable {
 }
 
 impl OpenTable {
+    pub(in crate::engine) fn into_provider(self) -> Arc<dyn TableProvider> {
+        self.provider
+    }
+
     #[cfg(feature = "delta")]
     pub(in crate::engine) fn as_delta_table(&self) -> Option<&crate::dataset::delta::DeltaTable> {
         self.provider.downcast_ref()
@@ -103,7 +104,7 @@ impl<'a> Planner<'a> {
     /// Opens the statement's sources.
     pub(super) async fn open(
         &self,
-        statement: &mut DfStatement,
+        statement: &mut SqlStatement,
         scan_hints: ScanHints,
     ) -> Result<Registered<'a>> {
         // A sample of the files is not enough for stdin, which cannot be read twice, or for a
@@ -189,7 +190,7 @@ impl<'a> Planner<'a> {
         let statement = self.runner.parse(&sql)?.pop();
         let statement =
             statement.ok_or_else(|| Error::sql(format!("expected a statement, got {sql}")))?;
-        let result = self.runner.run_nested(statement, &Params::new(), &self.executor).await?;
+        let result = self.run_nested(statement, &Params::new()).await?;
         let provider =
             MemTable::try_new(Arc::clone(result.schema()), vec![result.batches().to_vec()])?;
         Ok(OpenTable {
@@ -199,7 +200,19 @@ impl<'a> Planner<'a> {
         })
     }
 
-    pub(in crate::engine) async fn open_source(
+    /// Opens a source that is not part of a query.
+    pub(in crate::engine) async fn open_table(&self, source: &Source) -> Result<OpenTable> {
+        self.open_source(&HashSet::new(), source, &HashMap::new(), ScanHints::default()).await
+    }
+
+    /// The same for plain files.
+    pub(in crate::engine) async fn open_dataset(&self, source: &Source) -> Result<Arc<Dataset>> {
+        let opened = self.open_table(source).await?;
+        let table = opened.as_dataset().ok_or_else(|| Error::internal("expected plain files"))?;
+        Ok(Arc::clone(table.dataset()))
+    }
+
+    async fn open_source(
         &self,
         mentioned: &HashSet<String>,
         source: &Source,
@@ -217,8 +230,8 @@ impl<'a> Planner<'a> {
             spelling: spelling.clone(),
             hints,
             is_view_refresh: self.views.is_refresh(),
-            reuses_aggregates: self.runner.reuses_aggregates,
-            read_set: self.runner.read_set.clone(),
+            reuses_aggregates: self.inherited.reuses_aggregates,
+            read_set: self.inherited.read_set.clone(),
         };
         let (opener, executor) = (Arc::clone(self.opener), self.executor.clone());
         let paused = self.executor.timer.pause();
@@ -234,9 +247,9 @@ impl<'a> Planner<'a> {
 }
 
 /// The columns of the session's tables that a statement names.
-async fn session_columns(catalog: &SessionCatalog, parsed: &DfStatement) -> Vec<String> {
+async fn session_columns(catalog: &SessionCatalog, parsed: &SqlStatement) -> Vec<String> {
     let mut columns = Vec::new();
-    for name in catalog.context().state().resolve_table_references(parsed).unwrap_or_default() {
+    for name in identifiers::table_references(parsed).into_iter().collect::<BTreeSet<_>>() {
         if let Ok(table) = catalog.context().table_provider(name).await {
             columns.extend(names_of(table.as_ref()));
         }
@@ -269,30 +282,6 @@ fn add_virtual_columns(options: &mut ReadOptions, mentioned: &HashSet<String>) -
         }
     }
     added
-}
-
-fn has_natural_join(statement: &mut DfStatement) -> bool {
-    struct Finder;
-    fn find(table: &mut TableWithJoins) -> ControlFlow<()> {
-        let mut constraints = table.joins.iter_mut().filter_map(identifiers::constraint_of);
-        match constraints.any(|constraint| *constraint == JoinConstraint::Natural) {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        }
-    }
-    impl VisitorMut for Finder {
-        type Break = ();
-        fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
-            select.from.iter_mut().try_for_each(find)
-        }
-        fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-            match table {
-                TableFactor::NestedJoin { table_with_joins, .. } => find(table_with_joins),
-                _ => ControlFlow::Continue(()),
-            }
-        }
-    }
-    identifiers::sql_of_mut(statement).is_some_and(|sql| walk_mut(sql, &mut Finder).is_break())
 }
 
 fn names_of(table: &dyn TableProvider) -> Vec<String> {

@@ -9,27 +9,27 @@ use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::parser::Statement as DfStatement;
 
+use super::materialized_view::MaterializedViews;
+use super::preserve_order::comes_in_order;
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planned, Planner};
 use crate::common::error::{Error, Result};
 use crate::common::logical_type::LogicalType;
-use crate::engine::logical_types::with_embedded_json;
-use crate::engine::materialized_view::MaterializedViews;
-use crate::engine::preserve_order::comes_in_order;
-use crate::engine::remote::Remote;
+use crate::engine::catalog::logical_types::with_embedded_json;
+use crate::engine::runtime::remote::Remote;
 use crate::exec::aggregate_cache::{self, AggregateCache};
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
 use crate::optimizer::logical::{prune_columns, tie_break};
 use crate::optimizer::passes::{CacheUse, Passes, replace_with_shared, with_partitions};
 use crate::optimizer::{PlanTarget, cte_marker, trace};
+use crate::sql::statement::Statement as SqlStatement;
 
 impl Planner<'_> {
     /// Plans a desugared query over the open tables.
     pub(in crate::engine) async fn plan_query(
         &self,
-        query: &DfStatement,
+        query: &SqlStatement,
         keeps_order: bool,
     ) -> Planning<Planned> {
         let logical = tie_break::break_ties(self.logical(query).await?, self.ties)?;
@@ -143,7 +143,7 @@ impl Planner<'_> {
         match (runtime.engine().options.aggregate_cache.clone(), runtime.settings().reuse) {
             (None, true) => Err(Error::usage("swath.reuse is on, but there is no cache directory")
                 .hint("start swath with --reuse or set XDG_CACHE_HOME; in a program, call builder.reuse(dir)")),
-            (cache, _) if self.runner.reuses_aggregates => Ok(cache.map(AggregateCache::by_file)),
+            (cache, _) if self.inherited.reuses_aggregates => Ok(cache.map(AggregateCache::by_file)),
             (cache, is_on) => Ok(cache.filter(|_| is_on)),
         }
     }

@@ -4,12 +4,15 @@
 //! need cannot leave the planner, and scans can request files only inside this loop.
 
 use datafusion::error::DataFusionError;
-use datafusion::sql::parser::Statement as DfStatement;
+use datafusion::logical_expr::LogicalPlan;
 
 use super::column_use::{TypeChange, TypeOverrides};
+use super::statement::Statement;
 use super::{Bound, Planner, Request};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::optimizer::trace;
+use crate::sql::params::Params;
+use crate::sql::statement::Statement as SqlStatement;
 
 /// Why a planning step has no result.
 pub(in crate::engine) enum Unplanned {
@@ -47,13 +50,13 @@ impl Planner<'_> {
     /// have no effect: the caller executes what it returns.
     pub(in crate::engine) async fn plan_with<T>(
         &mut self,
-        statement: &DfStatement,
+        statement: &SqlStatement,
         request: Request<'_>,
         make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
     ) -> Result<T> {
         let files = self.executor.files.clone();
         let checkpoint = self.executor.notes.checkpoint();
-        let read_count = self.runner.read_set.as_ref().map_or(0, |reads| reads.datasets().len());
+        let read_count = self.inherited.read_set.as_ref().map_or(0, |reads| reads.datasets().len());
         loop {
             let _timer = self.executor.timer.run();
             files.begin_plan();
@@ -85,11 +88,31 @@ impl Planner<'_> {
             self.executor.notes.restore(&checkpoint);
             self.inputs.inferred = None;
             self.views.take_summaries();
-            if let Some(reads) = &self.runner.read_set {
+            if let Some(reads) = &self.inherited.read_set {
                 reads.truncate_datasets(read_count);
             }
             trace::clear();
         }
+    }
+
+    /// The same for a statement that the engine has built from stored definitions. It has no parameters.
+    pub(in crate::engine) async fn plan_part<T>(
+        &mut self,
+        statement: SqlStatement,
+        make_plan: impl AsyncFn(&Self, &Bound<'_>) -> Planning<T>,
+    ) -> Result<T> {
+        let statement = &Statement::new(statement, "".into());
+        self.plan_with(&statement.parsed, Request { statement, params: &Params::new() }, make_plan)
+            .await
+    }
+
+    /// The logical plan of such a statement.
+    pub(in crate::engine) async fn bind_part(
+        &mut self,
+        statement: SqlStatement,
+    ) -> Result<LogicalPlan> {
+        self.plan_part(statement, async |planner, bound| planner.logical(&bound.statement).await)
+            .await
     }
 
     fn supply(&self, need: Need) {

@@ -5,50 +5,41 @@ use std::sync::atomic::Ordering;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::TableReference;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{Expr, Query, Statement as SqlStatement, Value};
 
+use super::information_schema::bind_information_schema;
+use super::opener::DatasetOpener;
+use super::statement::{Mode, Statement};
 use super::{Planner, Request};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, Notes};
-use crate::engine::opener::DatasetOpener;
-use crate::engine::params::{self, Params};
-use crate::engine::session::Session;
-use crate::engine::session_catalog::{SessionCatalog, View};
-use crate::engine::session_runtime::SessionRuntime;
-use crate::engine::statement::{Mode, Statement};
-use crate::engine::stored::information_schema::bind_information_schema;
-use crate::engine::stored::stored_view;
+use crate::engine::catalog::definitions::Object;
+use crate::engine::catalog::session_catalog::{SessionCatalog, View};
+use crate::engine::runtime::session_runtime::SessionRuntime;
 use crate::functions::bounds::Bounds;
-use crate::sql::binder::identifiers;
+use crate::sql::ast::{Expr as SqlExpr, Query, build};
+use crate::sql::binder::expand_table_names;
+use crate::sql::binder::locations::anchor_locations;
 use crate::sql::binder::tables::{self, Source};
 use crate::sql::error_span::StatementCasts;
-use crate::sql::macros::Macros;
-use crate::sql::statement::copy_from;
+use crate::sql::macros::{self, Macros};
+use crate::sql::params::{self, Params};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::create::CreateView;
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::type_names;
-use crate::sql::{complexity_limits, desugar, macros};
+use crate::sql::{complexity_limits, desugar};
 
 /// Rewrites syntax with the definitions and settings of a session. It opens no dataset.
 #[derive(Clone, Copy)]
 pub(in crate::engine) struct Resolver<'a> {
     pub(in crate::engine) catalog: &'a SessionCatalog,
-    pub(super) runtime: &'a SessionRuntime,
-    pub(super) opener: &'a DatasetOpener,
+    pub(in crate::engine) runtime: &'a SessionRuntime,
+    pub(in crate::engine) opener: &'a DatasetOpener,
     /// Those of the running statement, if there is one.
-    pub(super) bounds: Option<&'a Bounds>,
+    pub(in crate::engine) bounds: Option<&'a Bounds>,
 }
 
-impl<'a> Resolver<'a> {
-    pub(in crate::engine) fn new(session: &'a Session) -> Self {
-        Resolver {
-            catalog: &session.catalog,
-            runtime: &session.runtime,
-            opener: &session.opener,
-            bounds: None,
-        }
-    }
-
+impl Resolver<'_> {
     /// The query of the view with this lower-case name.
     pub(in crate::engine) fn view(&self, name: &str) -> Option<Query> {
         self.view_definition(name).map(|view| view.query)
@@ -62,33 +53,52 @@ impl<'a> Resolver<'a> {
     fn find_view(&self, name: &str) -> Result<Option<View>> {
         let own = self.catalog.temporary_view(name);
         let Some(mut view) =
-            own.or_else(|| stored_view(*self, name)).or_else(|| self.catalog.directory_table(name))
+            own.or_else(|| self.stored_view(name)).or_else(|| self.catalog.directory_table(name))
         else {
             return Ok(None);
         };
         if let Some(unexpanded) = &view.unexpanded
             && let Some(macros) = macros::updated(&unexpanded.macros, self.catalog.macros())
         {
-            let statement = unexpanded.statement.clone();
-            view.query = self.expand_view(statement, &macros).map_err(Error::without_place)?;
+            view.query =
+                self.expand_view(&unexpanded.statement, &macros).map_err(Error::without_place)?;
         }
+        expand_table_names(&mut view.query);
         self.catalog.pin_references(&mut view.query);
         Ok(Some(view))
     }
 
-    /// The query of a CREATE VIEW statement, expanded with these macros.
-    fn expand_view(&self, mut statement: DfStatement, macros: &Macros) -> Result<Query> {
-        if let Some(sql) = identifiers::sql_of_mut(&mut statement) {
-            desugar::name_parts(sql);
-            // Only the tables that the macros add are looked up in the current search path.
-            if let SqlStatement::CreateView(view) = sql {
-                self.catalog.pin_references(&mut view.query);
-            }
+    /// The view of the catalog with this lower-case name, with the macros that exist now.
+    fn stored_view(&self, key: &str) -> Option<View> {
+        let snapshot = self.catalog.snapshot()?;
+        let Ok(Object::View(stored)) = &snapshot.definitions.relations.get(key)?.object else {
+            return None;
+        };
+        if self.catalog.has_own_relation(key) {
+            return None;
         }
+        let mut statement = stored.statement.clone();
+        if let Err(error) = self.expand(&mut statement, &Notes::default()) {
+            snapshot.record_failure(key, error.without_place());
+            return None;
+        }
+        anchor_locations(&mut statement, &stored.base, &|name| self.catalog.is_relation(name));
+        let SqlStatement::CreateView(view) = statement else { return None };
+        let (query, is_materialized) = (view.renamed_query(), view.is_materialized);
+        Some(View { query, is_materialized, source: None, unexpanded: None })
+    }
+
+    /// The query of a view, expanded with these macros.
+    fn expand_view(&self, view: &CreateView, macros: &Macros) -> Result<Query> {
+        let mut view = view.clone();
+        // Only the tables that the macros add are looked up in the current search path.
+        self.catalog.pin_references(&mut view.query);
+        let mut statement = SqlStatement::CreateView(Box::new(view));
+        desugar::name_parts(&mut statement);
         self.expand_macros(&mut statement, macros)?;
         self.catalog.resolve_references(&mut statement)?;
-        match identifiers::sql_of(&statement) {
-            Some(SqlStatement::CreateView(view)) => Ok(desugar::view_query(view)),
+        match statement {
+            SqlStatement::CreateView(view) => Ok(view.renamed_query()),
             _ => Err(Error::internal("expected CREATE VIEW")),
         }
     }
@@ -97,18 +107,16 @@ impl<'a> Resolver<'a> {
     /// macros and variables of the session that it used.
     pub(in crate::engine) fn expand(
         &self,
-        statement: &mut DfStatement,
+        statement: &mut SqlStatement,
         notes: &Notes,
     ) -> Result<Macros> {
-        if let Some(sql) = identifiers::sql_of_mut(statement) {
-            if let Some(limited) = type_names::find_length_limited_type(sql) {
-                let message =
-                    format!("{limited} is treated as VARCHAR: the length limit is not enforced");
-                notes.add(NoteKind::Widened, message);
-            }
-            // Columns are named after their expressions before macros and desugaring change those.
-            desugar::name_parts(sql);
+        if let Some(limited) = type_names::find_length_limited_type(statement) {
+            let message =
+                format!("{limited} is treated as VARCHAR: the length limit is not enforced");
+            notes.add(NoteKind::Widened, message);
         }
+        // Columns are named after their expressions before macros and desugaring change those.
+        desugar::name_parts(statement);
         self.expand_macros(statement, &self.catalog.macros())
     }
 
@@ -126,10 +134,9 @@ impl<'a> Resolver<'a> {
         self.bind(&mut parsed)
     }
 
-    fn expand_macros(&self, parsed: &mut DfStatement, macros: &Macros) -> Result<Macros> {
-        let Some(sql) = identifiers::sql_of_mut(parsed) else { return Ok(Macros::new()) };
+    fn expand_macros(&self, parsed: &mut SqlStatement, macros: &Macros) -> Result<Macros> {
         // The body of a macro is expanded when the macro is called.
-        if matches!(sql, SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) {
+        if parsed.is_template() {
             return Ok(Macros::new());
         }
         let state = self.catalog.context().state();
@@ -137,38 +144,38 @@ impl<'a> Resolver<'a> {
             state.aggregate_functions().contains_key(name)
                 || state.window_functions().contains_key(name)
         };
-        let is_view = matches!(sql, SqlStatement::CreateView(_));
-        let evaluate = |value: &Expr| self.evaluate_constant(value, is_view, &state);
+        let is_view = matches!(parsed, SqlStatement::CreateView(_));
+        let evaluate = |value: &SqlExpr| self.evaluate_constant(value, is_view, &state);
         let is_registered = |name: &str| {
             is_aggregate(name)
                 || state.scalar_functions().contains_key(name)
                 || state.table_functions().contains_key(name)
         };
-        macros::expand(sql, macros, &is_aggregate, &is_registered, &evaluate)
+        macros::expand(parsed, macros, &is_aggregate, &is_registered, &evaluate)
     }
 
     /// Replaces parameters by their values. One that has none may name a variable.
     pub(in crate::engine) fn bind_params(
         &self,
-        parsed: &mut DfStatement,
+        parsed: &mut SqlStatement,
         params: &Params,
         keeps_placeholders: bool,
     ) -> Result<()> {
         let zone = self.catalog.time_zone();
         params::bind(parsed, params, &zone, |name| {
-            let placeholder = || Expr::Value(Value::Placeholder(format!("${name}")).into());
+            let placeholder = || build::placeholder(name);
             self.catalog.variable(name).or_else(|| keeps_placeholders.then(placeholder))
         })
     }
 
     /// Replaces the locations in a statement by tables, and views by their queries.
-    pub(in crate::engine) fn bind(&self, parsed: &mut DfStatement) -> Result<Vec<Source>> {
+    pub(in crate::engine) fn bind(&self, parsed: &mut SqlStatement) -> Result<Vec<Source>> {
         self.bind_tables(parsed, false)
     }
 
     fn bind_tables(
         &self,
-        parsed: &mut DfStatement,
+        parsed: &mut SqlStatement,
         reads_materialized: bool,
     ) -> Result<Vec<Source>> {
         let engine = self.runtime.engine();
@@ -194,7 +201,11 @@ impl<'a> Resolver<'a> {
     }
 
     /// Parses the name of a SQL type, which may be one that `named` defines.
-    fn parse_type(&self, text: &str, named: &Macros) -> Result<(DataType, Option<LogicalType>)> {
+    pub(in crate::engine) fn parse_type(
+        &self,
+        text: &str,
+        named: &Macros,
+    ) -> Result<(DataType, Option<LogicalType>)> {
         let unknown = || {
             Error::sql(format!("type `{text}` does not exist"))
                 .with_code(ErrorCode::UndefinedObject)
@@ -212,55 +223,38 @@ impl<'a> Resolver<'a> {
 impl Planner<'_> {
     pub(in crate::engine) async fn resolve(
         &mut self,
-        statement: &mut DfStatement,
+        statement: &mut SqlStatement,
         request: Request<'_>,
     ) -> Result<()> {
         let order = self.executor.runtime.settings().default_order;
         // Macros need the order of the statement's own keys; those of views appear only later.
-        identifiers::sql_of_mut(statement).into_iter().for_each(|sql| order.apply(sql));
+        order.apply(statement);
         self.resolver().expand(statement, &self.executor.notes)?;
         self.catalog.resolve_references(statement)?;
         let keeps_placeholders = matches!(request.statement.mode, Mode::KeepPlaceholders);
         self.resolver().bind_params(statement, request.params, keeps_placeholders)?;
+        if expand_table_names(statement) {
+            self.catalog.resolve_references(statement)?;
+        }
         // The columns of a materialized view are known without refreshing it.
-        let needs_rows = !self.executor.files.is_quick_sample()
-            && !matches!(identifiers::sql_of(statement), Some(SqlStatement::ExplainTable { .. }));
+        let needs_rows = !self.executor.files.is_quick_sample();
         self.inputs.sources = self.resolver().bind_tables(statement, needs_rows)?;
         if let Some(load) = &self.load {
             self.inputs.sources.iter_mut().for_each(|source| load.apply(source));
         }
         bind_information_schema(self, statement).await?;
-        type_copy_source(self.catalog, statement, &mut self.inputs.sources).await;
-        if let Some(SqlStatement::Query(query)) = identifiers::sql_of(statement)
-            && copy_from::is_source(query)
-            && let [source] = &mut self.inputs.sources[..]
-        {
-            let columns = self.insert_columns.fields.iter().map(|field| (field, None));
-            copy_from::declare_columns(&mut source.options, columns);
+        if let (Some(columns), [source]) = (&self.copied_columns, &mut self.inputs.sources[..]) {
+            columns.apply(&mut source.options);
         }
-        if let Some(sql) = identifiers::sql_of_mut(statement) {
-            self.resolver().bind_session_functions(sql)?;
-            order.apply(sql);
-            complexity_limits::check_copies(sql, self.executor.runtime.settings().planning_limit)?;
-        }
+        self.resolver().bind_session_functions(statement)?;
+        order.apply(statement);
+        complexity_limits::check_copies(
+            statement,
+            self.executor.runtime.settings().planning_limit,
+        )?;
         self.inputs.casts = StatementCasts::of(statement, &request.statement.text, |name| {
             Ok(self.resolver().parse_type(name, &Macros::default())?.0)
         });
         Ok(())
-    }
-}
-
-/// Gives the file of a COPY FROM the types of its target table, if that exists.
-async fn type_copy_source(
-    catalog: &SessionCatalog,
-    statement: &DfStatement,
-    sources: &mut [Source],
-) {
-    let target = identifiers::sql_of(statement).and_then(copy_from::target_of);
-    let (Some((table, columns)), [source]) = (target, sources) else { return };
-    let table = TableReference::parse_str(&table.to_string());
-    if let Ok(table) = catalog.context().table_provider(table).await {
-        let logical_types = catalog.default_schema().logical_types.get(&table);
-        copy_from::use_table_types(&mut source.options, &table.schema(), &logical_types, &columns);
     }
 }

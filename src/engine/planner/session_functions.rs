@@ -5,15 +5,16 @@
 //! it, and caches and clusters see only values.
 
 use datafusion::logical_expr::registry::FunctionRegistry;
-use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr, Statement as SqlStatement};
 
+use super::definitions::standard_setting;
 use super::resolve::Resolver;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::names::DATABASE;
-use crate::engine::statements::set::{StandardSetting, standard_setting};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::{args_of_call, text_in, unparenthesized};
+use crate::engine::catalog::names::DATABASE;
+use crate::sql::ast::inspect::{args_of_call, is_literal, text_in, unparenthesized};
 use crate::sql::ast::visit::{flow, result, visit_expressions_mut};
+use crate::sql::ast::{Expr, build};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::setting::StandardSetting;
 
 impl Resolver<'_> {
     pub(super) fn bind_session_functions(&self, statement: &mut SqlStatement) -> Result<()> {
@@ -36,12 +37,13 @@ impl Resolver<'_> {
                     .hint("for example: current_setting('TimeZone')")
             })?)?
         } else if args_of("current_schema").is_some_and(|args| args.is_empty()) {
-            varchar(build::text(self.catalog.current_schema()))
+            build::varchar(build::text(self.catalog.current_schema()))
         } else if args_of("current_database").is_some_and(|args| args.is_empty()) {
-            varchar(build::text(DATABASE))
-        } else if let Some([Expr::Value(name)]) = args_of("getvariable").as_deref() {
-            let name = name.value.clone().into_string().unwrap_or_default();
-            self.catalog.variable(&name).unwrap_or_else(build::null)
+            build::varchar(build::text(DATABASE))
+        } else if let Some([name]) = args_of("getvariable").as_deref()
+            && is_literal(name)
+        {
+            text_in(name).and_then(|name| self.catalog.variable(name)).unwrap_or_else(build::null)
         } else {
             return self.catalog.bind_sequence_call(expr, self.runtime.is_read_only());
         };
@@ -51,15 +53,12 @@ impl Resolver<'_> {
 
     fn setting_value(&self, name: &str) -> Result<Expr> {
         if let Some(setting) = StandardSetting::named(name) {
-            let data_type = match setting {
-                StandardSetting::PreserveInsertionOrder => SqlType::Boolean,
-                StandardSetting::Threads => SqlType::BigInt(None),
-                _ => SqlType::Varchar(None),
+            let cast = match setting {
+                StandardSetting::PreserveInsertionOrder => build::cast_to_boolean,
+                StandardSetting::Threads => build::cast_to_bigint,
+                _ => build::varchar,
             };
-            return Ok(build::cast(
-                build::text(standard_setting(self.catalog, self.runtime, setting)),
-                data_type,
-            ));
+            return Ok(cast(build::text(standard_setting(self.catalog, self.runtime, setting))));
         }
         let (context, key) = (self.catalog.context(), name.to_lowercase());
         let mut entries = context.copied_config().options().entries();
@@ -72,10 +71,6 @@ impl Resolver<'_> {
                 .with_code(ErrorCode::UndefinedObject)
                 .hint("SHOW ALL lists the settings")
         })?;
-        Ok(varchar(entry.value.map_or_else(build::null, build::text)))
+        Ok(build::varchar(entry.value.map_or_else(build::null, build::text)))
     }
-}
-
-fn varchar(value: Expr) -> Expr {
-    build::cast(value, SqlType::Varchar(None))
 }

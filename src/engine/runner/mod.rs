@@ -1,5 +1,6 @@
 //! Execution of a statement: starts it under its limits, and streams or writes its batches.
 
+pub(in crate::engine) mod forward;
 mod retry;
 
 use std::sync::Arc;
@@ -8,26 +9,35 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 
-use super::answer::{Answer, AnswerStream, Handle, describe_origin};
-use super::cancel::Cancellation;
-use super::catalog::with_name_hints;
-use super::description::conform;
-use super::done;
-use super::executor::Executor;
-use super::forward::{catch_panic, forward_batches};
-use super::params::Params;
+use self::forward::forward_batches;
+use super::catalog::listing::with_name_hints;
+use super::catalog::session_catalog::SessionCatalog;
+use super::planner::expected_schema::conform_result;
+use super::planner::nested::{Inherited, StartNested};
+use super::planner::opener::DatasetOpener;
+use super::planner::scope::{Scope, apply_scope};
+use super::planner::statement::{Mode, Statement};
 use super::planner::{Planned, Planner};
-use super::planning_timeout::PlanningTimer;
-use super::read_set::ReadSet;
-use super::runtime::Lease;
-use super::sampling::{fail_unless_confirmed, hold_until_confirmed};
-use super::session::Session;
-use super::statement::{Mode, Statement};
+use super::results::answer::AnswerStream;
+use super::runtime::batches::catch_panic;
+use super::runtime::cancel::Cancellation;
+use super::runtime::executor::Executor;
+use super::runtime::handle::Handle;
+use super::runtime::planning_timeout::PlanningTimer;
+use super::runtime::sampling::hold_until_confirmed;
+use super::runtime::session_runtime::SessionRuntime;
+use super::runtime::shared::done;
+use super::runtime::watchdog::{memory_exceeded, run_watchdog};
+use super::runtime::workers::Lease;
 use super::statements::dispatch;
-use super::watchdog::{memory_exceeded, run_watchdog};
-use crate::common::error::{Error, Place, Result};
+use crate::common::error::{Error, Result};
+use crate::engine::results::answer::Origin;
 use crate::optimizer::trace;
 use crate::sql::error_span;
+use crate::sql::params::Params;
+use crate::sql::parser::with_stack;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::prepare::PreparedAction;
 
 /// How many batches may wait for a slow consumer.
 const BATCHES_WAITING_MAX: usize = 4;
@@ -38,39 +48,66 @@ const NESTING_MAX: usize = 16;
 /// Starts the statements of a session. A nested statement runs in a clone of its parent's runner.
 #[derive(Clone)]
 pub(super) struct Runner {
-    session: Session,
+    session: SessionParts,
     /// How many statements enclose the ones that it runs.
     depth: usize,
     /// The thread pool of the statement that it runs, which nested statements share.
     lease: Option<Arc<Lease>>,
-    /// Whether it uses the aggregate cache whenever there is one, regardless of the setting.
-    pub(super) reuses_aggregates: bool,
-    /// Set for the query of a write.
-    pub(super) read_set: Option<ReadSet>,
+    inherited: Inherited,
 }
 
-impl Runner {
-    pub(super) fn new(session: Session) -> Self {
-        Runner { session, depth: 0, lease: None, reuses_aggregates: false, read_set: None }
-    }
+/// The parts of a session that its statements use.
+#[derive(Clone)]
+pub(super) struct SessionParts {
+    /// Dropped before the engine, whose files it may still hold.
+    pub(super) catalog: Arc<SessionCatalog>,
+    pub(super) opener: Arc<DatasetOpener>,
+    pub(super) runtime: Arc<SessionRuntime>,
+    pub(super) scope: Scope,
+}
 
-    pub(super) fn with_aggregate_reuse(self) -> Self {
-        Runner { reuses_aggregates: true, ..self }
-    }
-
-    pub(super) fn planner(&self, executor: Executor) -> Planner<'_> {
-        Planner::new(&self.session.catalog, &self.session.opener, executor, self.clone())
-    }
-
-    pub(super) fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
-        let mut statements = self.session.parse(sql)?;
+impl StartNested for Runner {
+    fn parse(&self, sql: &str) -> Result<Vec<Statement>> {
+        let mut statements = Statement::parse_all(sql, &self.session.runtime)?;
         for statement in &mut statements {
-            self.session.apply_scope(&mut statement.parsed);
+            apply_scope(&self.session.scope, &self.session.catalog, &mut statement.parsed);
         }
         Ok(statements)
     }
 
-    /// See [`Session::start`].
+    fn start_nested(
+        &self,
+        statement: Statement,
+        params: Params,
+        inherited: Inherited,
+        cancel: Handle,
+    ) -> BoxFuture<'_, Result<AnswerStream>> {
+        Box::pin(async move {
+            if self.depth > NESTING_MAX {
+                return Err(Error::sql(format!("{statement} refers to itself")));
+            }
+            let inner = Runner { depth: self.depth + 1, inherited, ..self.clone() };
+            inner.start(statement, params, cancel).await
+        })
+    }
+}
+
+impl Runner {
+    pub(super) fn new(session: SessionParts) -> Self {
+        Runner { session, depth: 0, lease: None, inherited: Inherited::default() }
+    }
+
+    pub(super) fn with_aggregate_reuse(mut self) -> Self {
+        self.inherited.reuses_aggregates = true;
+        self
+    }
+
+    pub(super) fn planner(&self, executor: Executor) -> Planner<'_> {
+        let SessionParts { catalog, opener, .. } = &self.session;
+        Planner::new(catalog, opener, executor, Arc::new(self.clone()), self.inherited.clone())
+    }
+
+    /// See [`crate::Session::start`].
     pub(super) async fn start(
         &self,
         statement: Statement,
@@ -78,7 +115,7 @@ impl Runner {
         cancel: Handle,
     ) -> Result<AnswerStream> {
         let text = Arc::clone(&statement.text);
-        let origin = describe_origin(&self.session.catalog, &self.session.runtime, &statement);
+        let origin = self.describe_origin(&statement.parsed);
         let timer = PlanningTimer::after_parsing(
             statement.parsed_in,
             self.session.runtime.settings().planning_limit,
@@ -115,6 +152,19 @@ impl Runner {
         })
     }
 
+    fn describe_origin(&self, statement: &SqlStatement) -> Origin {
+        let SessionParts { catalog, runtime, .. } = &self.session;
+        let gives_count = match statement {
+            // Copying a syntax tree is recursive, and the caller's stack may be small.
+            SqlStatement::Prepared(action @ PreparedAction::Run(..)) => with_stack(|| {
+                catalog.apply_prepared(action).ok().flatten().is_some_and(|run| run.gives_count())
+            }),
+            other => other.gives_count(),
+        };
+        let row_group_len_max_bytes = Some(runtime.row_group_len_max_bytes());
+        Origin { gives_count, thread_count: runtime.thread_count(), row_group_len_max_bytes }
+    }
+
     /// The thread pool of the running statement, or one for a new statement.
     fn lease(&self) -> Result<Arc<Lease>> {
         self.lease
@@ -127,7 +177,6 @@ impl Runner {
         &self,
         statement: &Statement,
         params: &Params,
-        has_emitted_rows: &mut bool,
         planner: &mut Planner<'_>,
     ) -> Result<AnswerStream> {
         // The notes of a refresh are stored with the view.
@@ -152,25 +201,19 @@ impl Runner {
         let mut planned = tokio::task::block_in_place(|| trace::collect(traced, plan))?;
         if !planner.executor.cancellation.gate.is_passed() {
             planner.executor.timer.check()?;
-            if let (Mode::Expect(schema), None) = (&statement.mode, &planned.target) {
-                planned = conform(planned, schema)?;
+            if let Mode::Expect(schema) = &statement.mode
+                && !planned.is_written
+            {
+                planned = conform_result(planned, schema)?;
             }
         }
-        let Planned { kind, schema, plan, ready, target } = planned;
+        let Planned { kind, schema, plan, ready, .. } = planned;
         let Some(plan) = plan else {
             planner.executor.files.check_confirmed()?;
             return Ok(AnswerStream::finished(schema, kind, ready, &planner.executor));
         };
         let batches = planner.executor.execute(plan, Arc::clone(&schema)).await?;
-        let mut batches = match &target {
-            Some(target) if !target.is_pipe() => {
-                fail_unless_confirmed(batches, planner.executor.files.clone())
-            }
-            _ => hold_until_confirmed(batches, planner.executor.files.clone()),
-        };
-        if let Some(target) = target {
-            return planner.executor.write(target, schema, batches, has_emitted_rows).await;
-        }
+        let mut batches = hold_until_confirmed(batches, planner.executor.files.clone());
         // Errors that a retry can cure come before the first batch.
         let first = batches.next().await.transpose()?;
         let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
@@ -184,50 +227,5 @@ impl Runner {
             forward_batches(first, batches, sender, running, executor, inputs, Arc::clone(&lease));
         drop(lease.spawn(forward));
         Ok(AnswerStream::new(schema, kind, receiver, &planner.executor))
-    }
-
-    /// Starts a statement that is nested in another.
-    pub(super) fn start_nested<'a>(
-        &'a self,
-        statement: Statement,
-        params: &'a Params,
-        executor: &'a Executor,
-    ) -> BoxFuture<'a, Result<AnswerStream>> {
-        Box::pin(async move {
-            if self.depth > NESTING_MAX {
-                return Err(Error::sql(format!("{statement} refers to itself")));
-            }
-            let inner = Runner { depth: self.depth + 1, ..self.clone() };
-            let started =
-                inner.start(statement, params.clone(), executor.cancellation.handle.clone()).await;
-            started.map_err(without_sql_position)
-        })
-    }
-
-    /// Runs a statement that is nested in another, and returns its whole result.
-    pub(super) fn run_nested<'a>(
-        &'a self,
-        statement: Statement,
-        params: &'a Params,
-        executor: &'a Executor,
-    ) -> BoxFuture<'a, Result<Answer>> {
-        Box::pin(async move {
-            let _paused = executor.timer.pause();
-            let stream = self.start_nested(statement, params, executor).await?;
-            let answer = stream.collect_async().await.map_err(without_sql_position)?;
-            answer
-                .notes()
-                .iter()
-                .for_each(|note| executor.notes.add(note.kind, note.message.clone()));
-            Ok(answer)
-        })
-    }
-}
-
-/// A position in the text of a nested statement means nothing in the outer one.
-fn without_sql_position(error: Error) -> Error {
-    match error.place() {
-        Some(Place::Sql { .. }) => error.without_place(),
-        _ => error,
     }
 }

@@ -4,27 +4,25 @@
 //! writer, a lost cluster job), or when inference was too narrow: a
 //! value does not fit the type of its column, or a provisional JSON layout is not confirmed.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
-
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::Statement as SqlStatement;
 
 use super::Runner;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use crate::common::notes::{FileNote, NoteTag, Notes};
 use crate::dataset::file_selection::FileSelection;
-use crate::engine::answer::AnswerStream;
-use crate::engine::cancel::Cancellation;
-use crate::engine::executor::Executor;
-use crate::engine::forward::catch_panic;
-use crate::engine::params::Params;
 use crate::engine::planner::column_use::TypeOverrides;
-use crate::engine::planner::open::reads_pipe;
-use crate::engine::planner::open::reads_stdin;
-use crate::engine::planning_timeout::PlanningTimer;
-use crate::engine::statement::Statement;
+use crate::engine::planner::open::{reads_pipe, reads_stdin};
+use crate::engine::planner::statement::Statement;
+use crate::engine::results::answer::AnswerStream;
+use crate::engine::runtime::batches::catch_panic;
+use crate::engine::runtime::cancel::Cancellation;
+use crate::engine::runtime::executor::Executor;
+use crate::engine::runtime::planning_timeout::PlanningTimer;
 use crate::optimizer::logical::tie_break::Ties;
-use crate::sql::statement::leading_with::skip_with;
+use crate::sql::params::Params;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::table_names::as_location;
 
 /// How often a statement is retried because an inferred type was too narrow.
 const WIDENINGS_MAX: usize = 200;
@@ -73,19 +71,13 @@ impl Runner {
             }
             planner.ties = if repeatable { Ties::All } else { Ties::OfFirstGroups };
             planner.overrides = Some(overrides.clone());
-            let mut has_emitted_rows = false;
-            let work = catch_panic(self.run_attempt(
-                &statement,
-                params,
-                &mut has_emitted_rows,
-                &mut planner,
-            ));
+            let work = catch_panic(self.run_attempt(&statement, params, &mut planner));
             let error = match cancellation.bounded(async { work.await? }).await {
                 Ok(stream) => return Ok(stream),
                 Err(error) => error,
             };
             cancellation.gate.reopen();
-            if has_emitted_rows {
+            if planner.executor.has_emitted_rows.load(Ordering::Relaxed) {
                 return Err(planner.inputs.locate_error(error, &planner.executor).await);
             }
             if error.is_transient() {
@@ -149,15 +141,13 @@ impl Runner {
     /// Whether a statement runs its scans in this process, and has no effect before they end.
     fn may_sample(&self, statement: &Statement) -> bool {
         let runs_query = match &statement.parsed {
-            DfStatement::CopyTo(_) => true,
-            DfStatement::Statement(sql) => match sql.as_ref() {
-                SqlStatement::CreateTable(table) => table.query.is_some(),
-                other => matches!(skip_with(other), SqlStatement::Query(_)),
-            },
+            SqlStatement::CreateTable(table) => table.query.is_some(),
+            SqlStatement::CopyInto(copy) => as_location(&copy.table).is_some(),
+            SqlStatement::CopyTo(_) | SqlStatement::Query(_) | SqlStatement::Summarize(_) => true,
             _ => false,
         };
         runs_query
-            && !self.reuses_aggregates
+            && !self.inherited.reuses_aggregates
             && !self.session.runtime.settings().reuse
             && !self.session.runtime.remote().is_set()
     }

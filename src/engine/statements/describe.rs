@@ -8,32 +8,24 @@ use std::sync::Arc;
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::ScalarValue;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{SetExpr, Statement as SqlStatement};
 use parking_lot::Mutex;
 
-use super::copy::writer::result_schema;
 use super::dispatch;
-use super::insert::targets_files;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::answer::AnswerKind;
-use crate::engine::description::ParameterTypes;
-use crate::engine::params::{Param, Params};
-use crate::engine::planner::logical::is_query;
+use crate::engine::catalog::stored::enter_catalog;
 use crate::engine::planner::open::{reads_pipe, reads_stdin};
 use crate::engine::planner::parameter_types::infer_parameter_types;
+use crate::engine::planner::statement::{Mode, ParameterTypes, Statement};
 use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::remote::Remote;
-use crate::engine::statement::{Mode, Statement};
-use crate::engine::stored::enter_catalog;
+use crate::engine::results::answer::AnswerKind;
+use crate::engine::runtime::remote::Remote;
+use crate::engine::table::names_files;
+use crate::engine::write::writer::result_schema;
 use crate::sql::ast::build;
-use crate::sql::binder::identifiers;
-use crate::sql::statement::copy::from_create_table;
-use crate::sql::statement::dml::target_relation;
-use crate::sql::statement::leading_with::skip_with;
-use crate::sql::statement::maintain::Command;
-use crate::sql::statement::prepare::{self, PreparedAction};
-use crate::sql::statement::returning::returning_query;
+use crate::sql::params::{Param, Params};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::change::{ChangeKind, Verb};
+use crate::sql::statement::prepare::PreparedAction;
 
 /// A plan without rows that has the schema of a statement's result.
 pub(super) async fn plan_description(
@@ -42,7 +34,7 @@ pub(super) async fn plan_description(
     types: &Mutex<ParameterTypes>,
 ) -> Result<Planned> {
     let mut statement = Statement { mode: Mode::Run, ..request.statement.clone() };
-    if let Some(action @ PreparedAction::Run(..)) = prepare::action(&statement.parsed)
+    if let SqlStatement::Prepared(action @ PreparedAction::Run(..)) = &statement.parsed
         && let Some(prepared) = planner.catalog.apply_prepared(action)?
     {
         statement.parsed = prepared;
@@ -71,7 +63,7 @@ pub(super) async fn plan_description(
 async fn complete_params(
     planner: &Planner<'_>,
     statement: &Statement,
-    query: Option<&DfStatement>,
+    query: Option<&SqlStatement>,
     given: &Params,
     types: &Mutex<ParameterTypes>,
 ) -> Result<(Params, Vec<String>)> {
@@ -116,20 +108,24 @@ async fn complete_params(
 async fn plan_schema(
     planner: &mut Planner<'_>,
     request: Request<'_>,
-    query: Option<DfStatement>,
+    query: Option<SqlStatement>,
 ) -> Result<Planned> {
     let statement = request.statement;
-    if let Some((command, _)) = Command::of(&statement.parsed) {
-        return Ok(super::maintain::describe_maintenance(command));
-    }
-    if statement.summarize || only_inspects(&statement.parsed) {
-        return Box::pin(dispatch(planner, statement, request.params)).await;
-    }
-    let returning = identifiers::sql_of(&statement.parsed)
-        .and_then(|sql| returning_query(sql, target_relation(sql)?, &build::text("")));
-    if let Some(query) = returning.map(build::statement) {
-        let statement = &Statement { parsed: query.clone(), ..statement.clone() };
-        return Box::pin(plan_schema(planner, Request { statement, ..request }, Some(query))).await;
+    match &statement.parsed {
+        SqlStatement::Maintenance(it) => {
+            return Ok(super::maintain::describe_maintenance(&it.command));
+        }
+        other if statement.is_summary() || other.only_inspects() => {
+            return Box::pin(dispatch(planner, statement, request.params)).await;
+        }
+        SqlStatement::Change(change)
+            if let Some(query) = change.returning_query(change.target(), &build::text("")) =>
+        {
+            let statement = &Statement { parsed: query.into(), ..statement.clone() };
+            let query = Some(statement.parsed.clone());
+            return Box::pin(plan_schema(planner, Request { statement, ..request }, query)).await;
+        }
+        _ => {}
     }
     let mut rows = None;
     if let Some(mut query) = query.filter(|_| !inserts_values(&statement.parsed)) {
@@ -137,10 +133,6 @@ async fn plan_schema(
         rows = planner
             .plan_with(&query, request, async |planner, bound| {
                 let logical = planner.logical(&bound.statement).await?;
-                // SELECT INTO is not a query.
-                if !is_query(&logical) {
-                    return Ok(None);
-                }
                 let physical = planner.runnable(&logical, bound.keeps_order).await?;
                 Ok(Some(Planned::from_plan(physical, bound.headers.clone())))
             })
@@ -148,25 +140,27 @@ async fn plan_schema(
     }
     let count = |data_type| Schema::new(vec![Field::new("count", data_type, false)]);
     let schema = match &statement.parsed {
-        DfStatement::Explain(explain) => {
+        SqlStatement::Explain(explain) => {
             let mut columns = vec![Field::new("plan", DataType::Utf8, false)];
-            if !explain.options.verbose && explain.options.format.is_none() {
+            if !explain.is_drawn_by_datafusion() {
                 let planned = without_rows(Schema::new(columns));
                 return Ok(Planned { kind: AnswerKind::Text, ..planned });
             }
             columns.insert(0, Field::new("plan_type", DataType::Utf8, false));
             Schema::new(columns)
         }
-        DfStatement::CopyTo(_) => result_schema(!statement.gives_count())?,
-        other if from_create_table(other)?.is_some() => count(DataType::Int64),
-        other => match identifiers::sql_of(other).map(skip_with) {
-            Some(SqlStatement::Query(_)) => return Ok(rows.unwrap_or_else(Planned::done)),
-            Some(SqlStatement::Insert(insert)) if targets_files(planner.resolver(), insert) => {
-                count(DataType::Int64)
-            }
-            _ if statement.gives_count() => count(DataType::UInt64),
-            _ => return Ok(Planned::done()),
-        },
+        SqlStatement::Query(_) => return Ok(rows.unwrap_or_else(Planned::done)),
+        SqlStatement::CopyTo(_) | SqlStatement::CopyInto(_) => {
+            result_schema(!statement.gives_count())?
+        }
+        SqlStatement::CreateTable(table) if table.as_copy()?.is_some() => count(DataType::Int64),
+        SqlStatement::Change(change)
+            if change.verb() == Verb::Insert && names_files(planner, &change.table) =>
+        {
+            count(DataType::Int64)
+        }
+        SqlStatement::Change(_) => count(DataType::UInt64),
+        _ => return Ok(Planned::done()),
     };
     Ok(without_rows(schema))
 }
@@ -176,36 +170,19 @@ fn without_rows(schema: Schema) -> Planned {
 }
 
 /// The query that a statement is, explains, or takes its rows from.
-fn query_within(statement: &DfStatement) -> Option<DfStatement> {
-    let mut query = match statement {
-        DfStatement::Explain(explain) => explain.statement.as_ref().clone(),
-        other => other.clone(),
-    };
-    crate::explain::unwrap_write_statement(&mut query).ok()?;
-    let has_query = matches!(
-        identifiers::sql_of(&query),
-        Some(SqlStatement::Query(_) | SqlStatement::ExplainTable { .. })
-    );
-    has_query.then_some(query)
-}
-
-/// Whether a statement is a DESCRIBE or a SHOW.
-pub(in crate::engine) fn only_inspects(statement: &DfStatement) -> bool {
-    let DfStatement::Statement(sql) = statement else { return false };
-    matches!(
-        sql.as_ref(),
-        SqlStatement::ExplainTable { .. }
-            | SqlStatement::Explain { analyze: false, .. }
-            | SqlStatement::ShowColumns { .. }
-            | SqlStatement::ShowCreate { .. }
-            | SqlStatement::ShowFunctions { .. }
-            | SqlStatement::ShowTables { .. }
-            | SqlStatement::ShowVariable { .. }
-    )
+fn query_within(statement: &SqlStatement) -> Option<SqlStatement> {
+    match statement {
+        SqlStatement::Explain(explain) => query_within(&explain.statement),
+        SqlStatement::Summarize(query) => Some(SqlStatement::Query(query.clone())),
+        SqlStatement::Change(change) if change.verb() == Verb::Merge => None,
+        SqlStatement::Describe(_) => Some(statement.clone()),
+        other if other.only_inspects() => None,
+        other => Some(other.reading_part().ok()?.0),
+    }
 }
 
 /// The VALUES of an INSERT may be invalid on their own: they take their types from the table.
-fn inserts_values(statement: &DfStatement) -> bool {
-    matches!(identifiers::sql_of(statement), Some(SqlStatement::Insert(insert))
-        if insert.source.as_ref().is_some_and(|query| matches!(*query.body, SetExpr::Values(_))))
+fn inserts_values(statement: &SqlStatement) -> bool {
+    let SqlStatement::Change(change) = statement else { return false };
+    matches!(&change.kind, ChangeKind::Insert(insert) if insert.values().is_some())
 }

@@ -3,42 +3,35 @@
 //! A view depends on whatever has the names in its query now, so it does not follow a table that is
 //! renamed. All stored objects of a statement are dropped in one commit.
 
-use datafusion::sql::sqlparser::ast::{ObjectName, ObjectType, Statement as SqlStatement};
+use datafusion::catalog::information_schema::INFORMATION_SCHEMA;
 
-use super::alter::is_location;
 use super::view::undefined_view;
 use crate::common::error::{Error, Result};
-use crate::engine::materialized_view::discard_view_store;
+use crate::engine::catalog::ddl::drop_stored;
+use crate::engine::planner::materialized_view::discard_view_store;
 use crate::engine::planner::{Planned, Planner};
-use crate::engine::session_catalog::SessionCatalog;
-use crate::engine::stored::ddl::drop_stored;
+use crate::sql::ast::ObjectName;
 use crate::sql::binder::identifiers::{table_reference, view_key};
-use crate::sql::statement::table_names::change_references;
+use crate::sql::statement::table_names::{as_location, change_references};
+use crate::sql::statement::{Dependents, DropObjects, ObjectKind};
 
-/// Whether a statement is one for [`drop_relations`]. A plain DROP of one table is left to `query`.
-pub(super) fn drops_relations(catalog: &SessionCatalog, statement: &SqlStatement) -> bool {
-    let SqlStatement::Drop { object_type, names, cascade, restrict, .. } = statement else {
-        return false;
-    };
-    match (object_type, &names[..]) {
-        (ObjectType::Table, [name]) => *cascade || *restrict || catalog.is_view(&view_key(name)),
-        (ObjectType::Table | ObjectType::View | ObjectType::MaterializedView, _) => true,
-        _ => false,
-    }
-}
-
-pub(super) fn drop_relations(planner: &Planner<'_>, statement: &SqlStatement) -> Result<Planned> {
-    let SqlStatement::Drop { object_type, names, if_exists, cascade, restrict, .. } = statement
-    else {
-        return Err(Error::internal("expected DROP"));
-    };
-    let (catalog, drops_tables) = (planner.catalog, *object_type == ObjectType::Table);
+pub(super) fn drop_relations(planner: &Planner<'_>, drop: &DropObjects) -> Result<Planned> {
+    let DropObjects { kind, names, if_exists, dependents } = drop;
+    let (catalog, drops_tables) = (planner.catalog, *kind != ObjectKind::View);
+    catalog.check_directory_table(names)?;
     let (mut keys, mut own_tables) = (Vec::<String>::new(), Vec::new());
     for name in names {
         let key = view_key(name);
-        if catalog.is_view(&key) || drops_tables && catalog.stored_kind(&key).is_some() {
+        if *kind == ObjectKind::TemporaryTable && catalog.stored_kind(&key).is_some() {
+            if !if_exists {
+                return Err(
+                    Error::undefined_table(&key).hint("the table of this name is not temporary")
+                );
+            }
+        } else if catalog.is_view(&key) || drops_tables && catalog.stored_kind(&key).is_some() {
             keys.push(key);
         } else if drops_tables
+            && table_reference(name)?.schema() != Some(INFORMATION_SCHEMA)
             && catalog.context().table_exist(table_reference(name)?).unwrap_or(false)
         {
             own_tables.push(table_reference(name)?);
@@ -51,8 +44,8 @@ pub(super) fn drop_relations(planner: &Planner<'_>, statement: &SqlStatement) ->
             });
         }
     }
-    if (*cascade || *restrict) && !keys.is_empty() {
-        add_dependents(planner, &mut keys, *restrict)?;
+    if *dependents != Dependents::Unstated && !keys.is_empty() {
+        add_dependents(planner, &mut keys, *dependents == Dependents::Restrict)?;
     }
     let views: Vec<String> = keys.iter().filter(|key| catalog.is_view(key)).cloned().collect();
     keys.retain(|key| catalog.stored_kind(key).is_some());
@@ -99,7 +92,7 @@ fn view_inputs(planner: &Planner<'_>, key: &str) -> Vec<String> {
     let is_stored = |key: &str| planner.catalog.stored_kind(key).is_some();
     let mut inputs: Vec<String> = Vec::new();
     change_references(&mut planner.resolver().view(key), &mut |name: &mut ObjectName, _| {
-        if !is_location(name) {
+        if as_location(name).is_none() {
             inputs.push(view_key(name));
         }
     });

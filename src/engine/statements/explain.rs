@@ -6,57 +6,52 @@ use std::time::{Duration, Instant};
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::memory_pool::MemoryPool;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
-use datafusion::sql::parser::{ExplainStatement, Statement as DfStatement};
 use futures::StreamExt;
 
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
-use crate::engine::answer::AnswerKind;
-use crate::engine::executor::Executor;
 use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::results::answer::AnswerKind;
+use crate::engine::runtime::executor::Executor;
 use crate::exec::progress::RemoteProgress;
 use crate::exec::stage_graph::{Exchange, Run};
 use crate::explain::stages;
 use crate::optimizer::logical::tie_break;
 use crate::optimizer::passes::with_partitions;
-use crate::sql::parser::ExplainView;
+use crate::sql::binder::explain_plan;
+use crate::sql::statement::explain::{Explain, ExplainView};
 
 pub(super) async fn plan_explain(
     planner: &mut Planner<'_>,
-    mut explain: ExplainStatement,
+    explain: &Explain,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let written = crate::explain::unwrap_write_statement(&mut explain.statement)?;
-    let analyze = explain.options.analyze;
-    let is_drawn_by_datafusion = explain.options.verbose || explain.options.format.is_some();
-    let mut statement = DfStatement::Explain(explain);
-    planner.catalog.resolve_table_case(&mut statement);
+    let (statement, written) = explain.statement.reading_part()?;
     planner.views.explain_only();
-    if is_drawn_by_datafusion {
-        return planner
-            .plan_with(&statement, request, async |planner, bound| {
-                planner.plan_query(&bound.statement, bound.keeps_order).await
-            })
-            .await;
-    }
     let physical = planner
         .plan_with(&statement, request, async |planner, bound| {
-            let DfStatement::Explain(explain) = &bound.statement else {
-                return Err(Error::internal("expected EXPLAIN").into());
-            };
-            let logical = planner.logical(&explain.statement).await?;
-            let logical = tie_break::break_ties(logical, planner.ties)?;
+            let logical =
+                tie_break::break_ties(planner.logical(&bound.statement).await?, planner.ties)?;
             let mut state = planner.catalog.context().state();
+            if explain.is_drawn_by_datafusion() {
+                return planner
+                    .runnable(&explain_plan(logical, explain, &state)?, bound.keeps_order)
+                    .await;
+            }
             if tie_break::needs_single_task(&logical, planner.ties) {
                 state = with_partitions(state, 1);
             }
             planner.physical(state, &logical).await
         })
         .await?;
+    if explain.is_drawn_by_datafusion() {
+        return Ok(Planned::from_plan(physical, None));
+    }
     let text =
-        render_plan(&planner.executor, physical, analyze, request.statement.view, written).await?;
+        render_plan(&planner.executor, physical, explain.options.analyze, explain.view, written)
+            .await?;
     let mut lines: Vec<String> = text.lines().map(str::to_string).collect();
-    if request.statement.view != ExplainView::Json {
+    if explain.view != ExplainView::Json {
         lines.extend(planner.views.take_summaries());
     }
     Ok(Planned { kind: AnswerKind::Text, ..Planned::from_strings([("plan", lines)])? })

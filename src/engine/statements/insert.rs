@@ -1,142 +1,244 @@
-//! INSERT INTO a directory: adds a file with the columns and the format of the existing ones, or
-//! commits to a Delta table.
+//! INSERT and COPY ... FROM, into every kind of table.
 
-use std::collections::{HashMap, HashSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{Insert, Query, Statement as SqlStatement, TableObject};
+use datafusion::datasource::provider_as_source;
+use datafusion::logical_expr::dml::InsertOp;
+use datafusion::logical_expr::{DmlStatement, Expr, LogicalPlan, Projection, WriteOp};
+use datafusion::physical_plan::ExecutionPlan;
+use futures::StreamExt;
 
-use super::copy::{Target, plan_write};
-use crate::common::error::{Error, Result};
-use crate::dataset::file_selection::ScanHints;
-use crate::dataset::{Dataset, listing};
-use crate::engine::planner::column_use::InsertColumns;
-use crate::engine::planner::resolve::Resolver;
+use super::change::run_change;
+use super::changed_table::{ReturnedRows, inserted_count};
+use crate::common::error::Result;
+use crate::common::notes::NoteKind;
+use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
+use crate::engine::planner::column_use::decimal_comma_error;
+use crate::engine::planner::rebind::Planning;
 use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::runtime::read_set::ReadSet;
+use crate::engine::table::create::{plan_new_rows, reorders_rows};
+use crate::engine::table::definition::{Definition, TableKind};
+use crate::engine::table::memory::MemoryTable;
+use crate::engine::table::unique::OldRows;
+use crate::engine::table::validator::Validator;
+use crate::engine::table::{AppendTarget, Staged, Table, find_table, names_files};
+use crate::optimizer::logical::tie_break;
 use crate::sql::ast::build;
-use crate::sql::binder::identifiers::{view_key, written_name};
-use crate::sql::binder::tables::Source;
-use crate::sql::binder::view_location::only_table;
-use crate::sql::parser::markers::BY_NAME;
-use crate::storage::object_store::{self, Objects};
-use crate::storage::table_format::check_outside_table;
+use crate::sql::binder::BoundPlan;
+use crate::sql::binder::identifiers::table_reference;
+use crate::sql::statement::change::{Change, Insert, InsertColumns};
+use crate::sql::statement::copy_from::CopiedColumns;
+use crate::sql::statement::on_conflict::{OnConflict, Resolution};
+use crate::sql::types::assignment::{TargetColumn, check_width};
+use crate::storage::load_record::Load;
 
-/// Whether an INSERT names a location or a view, such as an external table.
-pub(super) fn targets_files(resolver: Resolver<'_>, insert: &Insert) -> bool {
-    let TableObject::TableName(name) = &insert.table else { return false };
-    let first = name.0.first().and_then(|part| part.as_ident());
-    first.is_some_and(|first| first.quote_style == Some('\''))
-        || resolver.view(&view_key(name)).is_some()
-}
-
-pub(super) async fn plan_insert(
+pub(super) async fn run_insert(
     planner: &mut Planner<'_>,
+    statement: &Change,
     insert: &Insert,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let TableObject::TableName(name) = &insert.table else { return Err(internal()) };
-    if planner.resolver().view(&view_key(name)).is_some_and(|view| !is_plain_location(&view)) {
-        return Err(Error::sql(format!("cannot insert into the view {name}"))
-            .hint("insert into the directory that it reads: INSERT INTO 'directory' SELECT ..."));
+    if let Some(planned) = insert_into_foreign(planner, statement, insert, request).await? {
+        return Ok(planned);
     }
-    let query = source_of(insert)?;
-    planner.has_target = true;
-    let table = build::table(name.clone(), None, None);
-    let sources = planner.resolver().bind(&mut build::statement(build::select_all(table)))?;
-    let [source] = &sources[..] else { return Err(internal()) };
-    let [location] = &source.locations[..] else {
-        return Err(Error::sql("cannot insert into a list of locations").hint("name one directory"));
+    if insert.on_conflict.is_some() {
+        return run_change(planner, statement, request).await;
+    }
+    let table = find_table(planner, &statement.table).await?;
+    let target = table.append(planner).await?;
+    planner.inherited.read_set = Some(ReadSet::default());
+    let definition = target.definition.clone();
+    let (plan, _) = plan_rows(planner, insert, &definition, request).await?;
+    let mut returned = ReturnedRows::new(planner, statement, &definition);
+    let (staged, count) =
+        append(planner, (table.as_ref(), target), plan, None, returned.as_mut()).await?;
+    let result = match returned {
+        Some(rows) => rows.evaluate(planner, statement, &definition, request).await?,
+        None => inserted_count(count, definition.kind)?,
     };
-    let places = planner.executor.runtime.places();
-    let path = PathBuf::from(match object_store::is_url(location) {
-        true => Objects::check_writable(location).map(|()| location.clone())?,
-        false => listing::resolve(location, places)?,
-    });
-    places.roots.check_target(&path)?;
-    let columns: Vec<String> = insert.columns.iter().map(written_name).collect();
-    #[cfg(feature = "delta")]
-    if let Some((target, schema)) =
-        Target::for_delta_insert(&path, &planner.catalog.time_zone(), places)?
-    {
-        planner.insert_columns = insert_columns(&schema, &columns);
-        return plan_write(planner, query, target, &columns, request).await;
-    }
-    // Before the directory is opened: the log of a table may not be readable as data.
-    check_outside_table(&path, &places.objects, &places.roots)?;
-    let inferred = open_dataset(planner, source).await?;
-    let (dataset, with_decimal_commas) = open_as_written(planner, source, &inferred).await?;
-    let target = Target::from_dataset(path, &dataset, inferred, places)?;
-    planner.insert_columns =
-        InsertColumns { with_decimal_commas, ..insert_columns(&dataset.schema, &columns) };
-    plan_write(planner, query, target, &columns, request).await
+    staged.commit().await.map(|()| result)
 }
 
-pub(super) async fn open_dataset(planner: &Planner<'_>, source: &Source) -> Result<Arc<Dataset>> {
-    let opened =
-        planner.open_source(&HashSet::new(), source, &HashMap::new(), ScanHints::default()).await?;
-    Ok(Arc::clone(opened.as_dataset().ok_or_else(internal)?.dataset()))
-}
-
-/// Opens the target with its converted columns as VARCHAR. Writers cannot produce notations
-/// such as `$1,200`, so strings are added as they are given. Also returns the names of the
-/// converted columns that have decimal commas.
-async fn open_as_written(
+/// Stages the rows of a plan unless they violate a constraint, and counts them.
+pub(super) async fn append(
     planner: &Planner<'_>,
-    source: &Source,
-    dataset: &Arc<Dataset>,
-) -> Result<(Arc<Dataset>, Vec<String>)> {
-    let (converted, others): (Vec<_>, Vec<_>) =
-        dataset.columns.iter().partition(|column| column.is_converted);
-    if converted.is_empty() {
-        return Ok((Arc::clone(dataset), Vec::new()));
+    (table, target): (&dyn Table, AppendTarget),
+    plan: Arc<dyn ExecutionPlan>,
+    load: Option<Load>,
+    mut returned: Option<&mut ReturnedRows>,
+) -> Result<(Staged, u64)> {
+    let (mut validator, mut count) = (Validator::compile(planner, &target.definition).await?, 0);
+    let old = if validator.keys.has_keys() {
+        OldRows::All(table.scan(planner).await?)
+    } else {
+        OldRows::None
+    };
+    let schema = plan.schema();
+    planner.executor.timer.check()?;
+    let rows = planner.executor.execute_lazily(plan, Arc::clone(&schema)).map(|batch| {
+        let batch = validator.validate(batch?)?;
+        count += batch.num_rows() as u64;
+        returned.iter_mut().try_for_each(|rows| rows.push(&batch, |_| "INSERT"))?;
+        Ok(batch)
+    });
+    let staged = target.writer.stage(planner, schema, rows.boxed_local(), load).await?;
+    validator.keys.run(planner, old).await?;
+    Ok((staged, count))
+}
+
+/// Plans the new rows, with all columns of the table. Also returns those that the statement assigns.
+pub(super) async fn plan_rows(
+    planner: &mut Planner<'_>,
+    insert: &Insert,
+    table: &Definition,
+    request: Request<'_>,
+) -> Result<(Arc<dyn ExecutionPlan>, Vec<usize>)> {
+    with_bound_rows(
+        planner,
+        insert,
+        table,
+        request,
+        async |planner, rows, keeps_order, assigned| {
+            // A sequence numbers the rows in the order in which they are stored.
+            let is_numbered = |(idx, column): (usize, &TargetColumn)| {
+                !assigned.contains(&idx) && column.default.as_ref().is_some_and(Expr::is_volatile)
+            };
+            let keeps_order = keeps_order
+                || table.columns.iter().enumerate().any(is_numbered) && !reorders_rows(&rows)?;
+            Ok((plan_new_rows(planner, &rows, table.kind, keeps_order).await?, assigned))
+        },
+    )
+    .await
+}
+
+/// Binds the new rows, and passes them to `plan` with whether their order matters and with the
+/// assigned columns.
+async fn with_bound_rows<T>(
+    planner: &mut Planner<'_>,
+    insert: &Insert,
+    table: &Definition,
+    request: Request<'_>,
+    plan: impl AsyncFn(&Planner<'_>, LogicalPlan, bool, Vec<usize>) -> Planning<T>,
+) -> Result<T> {
+    let listed = match &insert.columns {
+        InsertColumns::Listed(names) => table.find_assigned(names)?,
+        _ => table.assignable_columns(),
+    };
+    let mut targets: Vec<TargetColumn> =
+        listed.iter().map(|idx| table.columns[*idx].clone()).collect();
+    planner.has_target = true;
+    planner.copied_columns = insert.is_copy.then(|| CopiedColumns {
+        columns: targets.iter().map(|it| (it.field.clone(), it.logical_type.clone())).collect(),
+        have_fixed_types: table.kind != TableKind::Files,
+    });
+    if insert.columns == InsertColumns::ByName || insert.source.is_none() {
+        targets.clear();
     }
-    let with_commas = converted.iter().filter(|column| column.notation.decimal == b',');
-    let with_commas = with_commas.map(|column| column.name.clone()).collect();
-    dataset.notes.use_columns(others.iter().map(|column| column.name.as_str()));
-    let mut source = source.clone();
-    let types = converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View));
-    source.options.types.extend(types);
-    Ok((open_dataset(planner, &source).await?, with_commas))
+    let source =
+        insert.source.as_deref().cloned().unwrap_or_else(|| build::select_value(build::null()));
+    planner
+        .plan_with(&source.into(), request, async |planner, bound| {
+            let query = planner.bind_rows(&bound.statement, &targets).await?;
+            let names = bound.column_names(&query.plan);
+            let assigned = match &insert.columns {
+                _ if insert.source.is_none() => Vec::new(),
+                InsertColumns::ByName => table.find_assigned(&names)?,
+                InsertColumns::All if are_reordered(table, &names) => {
+                    let message = "the query has the columns of the directory in a different order; matched them by name";
+                    planner.executor.notes.add(NoteKind::Layout, message);
+                    table.find_assigned(&names)?
+                }
+                _ => check_width(names.len(), listed.len()).map(|()| listed.clone())?,
+            };
+            let rows = assign(planner, query, table, &assigned, Conversion::Cast)?;
+            plan(planner, rows, bound.keeps_order, assigned).await
+        })
+        .await
 }
 
-/// The columns of the target that a statement lists, or else all of them.
-fn insert_columns(schema: &Schema, listed: &[String]) -> InsertColumns {
-    let all = || schema.fields().iter().map(|field| field.as_ref().clone());
-    let are_listed = listed.first().is_some_and(|first| first != BY_NAME);
-    let named = |name: &String| all().find(|field| field.name().eq_ignore_ascii_case(name));
-    let fields: Vec<Field> =
-        if are_listed { listed.iter().map_while(named).collect() } else { all().collect() };
-    InsertColumns { fields, are_listed, ..InsertColumns::default() }
-}
-
-fn internal() -> Error {
-    Error::internal("an INSERT without a dataset")
-}
-
-/// The rows that are to be added.
-fn source_of(insert: &Insert) -> Result<DfStatement> {
-    let is_plain = insert.on.is_none()
-        && insert.or.is_none()
-        && !insert.replace_into
-        && !insert.ignore
-        && insert.returning.is_none()
-        && insert.partitioned.is_none()
-        && insert.table_alias.is_none()
-        && insert.assignments.is_empty();
-    match &insert.source {
-        Some(query) if is_plain => {
-            Ok(DfStatement::Statement(Box::new(SqlStatement::Query(query.clone()))))
+/// Converts the columns of a query to the columns `assigned` of a table, and adds the defaults of the
+/// others.
+pub(super) fn assign(
+    planner: &Planner<'_>,
+    query: BoundPlan,
+    table: &Definition,
+    assigned: &[usize],
+    conversion: Conversion,
+) -> Planning<LogicalPlan> {
+    let target = |idx: &usize| {
+        let column = &table.columns[*idx];
+        Some(Target::new(
+            column.field.data_type(),
+            if column.is_inferred { Conversion::Lossless } else { conversion },
+        ))
+    };
+    let mut targets: Vec<_> = assigned.iter().map(target).collect();
+    targets.resize(query.plan.schema().fields().len(), None);
+    let queries = vec![AssignedQuery { plan: query.plan.clone(), targets }];
+    let (rows, _) = planner.review(query, &Writes { queries, changes_rows: false })?;
+    let (rows, state) =
+        (tie_break::break_ties(rows, planner.ties)?, planner.catalog.context().state());
+    let value = |(idx, column): (usize, &TargetColumn)| {
+        let Some(given) = assigned.iter().position(|it| *it == idx) else {
+            return column.assign(
+                column.default.clone().unwrap_or_default(),
+                rows.schema(),
+                &state,
+            );
+        };
+        let data_type = rows.schema().field(given).data_type();
+        // 1.125 would read back as 1125.
+        if (data_type.is_floating() || data_type.is_decimal())
+            && table.decimal_comma_columns.contains(&idx)
+        {
+            return Err(decimal_comma_error(column.field.name()));
         }
-        _ => Err(Error::unsupported("this form of INSERT into files").hint(
-            "use INSERT INTO 'directory' [(columns)] SELECT ..., or MERGE INTO for an upsert",
-        )),
-    }
+        column.assign(Expr::from(rows.schema().qualified_field(given)), rows.schema(), &state)
+    };
+    let values = table.columns.iter().enumerate().map(value).collect::<Result<_>>()?;
+    Ok(LogicalPlan::Projection(Projection::try_new(values, Arc::new(rows))?))
 }
 
-/// Whether a view is a location and nothing else.
-pub(super) fn is_plain_location(query: &Query) -> bool {
-    only_table(query).is_some()
+/// Whether names are those of the columns of some files, in another order. Partition keys come last in
+/// a directory, wherever they were in the query that wrote it.
+fn are_reordered(table: &Definition, names: &[String]) -> bool {
+    table.kind == TableKind::Files
+        && names.len() == table.columns.len()
+        && table.find_assigned(names).is_ok_and(|positions| !positions.is_sorted())
+}
+
+/// Streams the rows to a table of the program, which may also implement OR REPLACE. `None` for any
+/// other statement.
+async fn insert_into_foreign(
+    planner: &mut Planner<'_>,
+    statement: &Change,
+    insert: &Insert,
+    request: Request<'_>,
+) -> Result<Option<Planned>> {
+    let Ok(name) = table_reference(&statement.table) else { return Ok(None) };
+    let operation = match &insert.on_conflict {
+        _ if statement.returning.is_some()
+            || names_files(planner, &statement.table)
+            || planner.catalog.is_stored(&name) =>
+        {
+            return Ok(None);
+        }
+        None => InsertOp::Append,
+        Some(OnConflict { resolution: Resolution::Replace, is_short: true, .. }) => {
+            InsertOp::Replace
+        }
+        Some(_) => return Ok(None),
+    };
+    let table = MemoryTable::find(planner, &statement.table).await?;
+    let Some(provider) = table.as_foreign() else { return Ok(None) };
+    let definition = table.definition(planner);
+    let plan =
+        with_bound_rows(planner, insert, &definition, request, async |planner, rows, _, _| {
+            let target = provider_as_source(Arc::clone(provider));
+            let insert =
+                DmlStatement::new(name.clone(), target, WriteOp::Insert(operation), Arc::new(rows));
+            planner.runnable(&LogicalPlan::Dml(insert), false).await
+        });
+    Ok(Some(Planned::from_plan(plan.await?, None)))
 }

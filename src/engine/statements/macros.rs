@@ -1,111 +1,153 @@
-//! CREATE MACRO, CREATE FUNCTION, DROP MACRO, and SET VARIABLE, which defines a macro.
+//! Macros, types and variables. The session keeps all of them as macros.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{DropFunction, SelectItem, Statement as SqlStatement};
 
-use super::query::plan_with_datafusion;
+use super::stored_definitions::store_macros;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::engine::Statement;
-use crate::engine::answer::Answer;
-use crate::engine::executor::Executor;
+use crate::engine::catalog::ddl::{creates, drop_stored};
+use crate::engine::catalog::session_catalog::{SessionCatalog, check_room_for_definition};
+use crate::engine::planner::statement::Statement;
 use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::session_catalog::SessionCatalog;
-use crate::engine::session_options::check_room_for_definition;
-use crate::engine::stored::IfExists;
-use crate::engine::stored::ddl::{drop_stored, store_macro};
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers;
+use crate::engine::results::answer::Answer;
+use crate::engine::runtime::executor::Executor;
+use crate::sql::ast::{Expr as SqlExpr, build};
+use crate::sql::binder::identifiers::written_name;
+use crate::sql::desugar;
+use crate::sql::macros::{self, Macro};
 use crate::sql::parser::markers;
-use crate::sql::{desugar, macros};
+use crate::sql::statement::create::{CreateMacro, CreateType, IfExists};
+use crate::sql::statement::{DropObjects, ObjectKind, Statement as SqlStatement};
+use crate::storage::catalog::Kind;
 
-pub(super) async fn create_macro(
-    planner: &mut Planner<'_>,
-    mut statement: DfStatement,
+pub(super) fn create_macro(
+    planner: &Planner<'_>,
+    create: &CreateMacro,
     request: Request<'_>,
 ) -> Result<Planned> {
     let _timer = planner.executor.timer.run();
+    let mut statement = request.statement.parsed.clone();
     planner.resolver().expand(&mut statement, &planner.executor.notes)?;
-    // A variable keeps the value that its expression has now.
-    if let Some(value) = macros::computed_value(&mut statement) {
-        let query = build::select([SelectItem::UnnamedExpr(build::nested(value.clone()))], []);
-        let query = Statement::new(build::statement(build::select_query(query)), "".into());
-        let result = planner.runner.run_nested(query, request.params, &planner.executor).await?;
-        *value = desugar::literal(&first_value(&result)?)?;
+    let SqlStatement::CreateMacro(expanded) = statement else {
+        return Err(Error::internal("expected CREATE MACRO"));
+    };
+    // A catalog has a file for each overload.
+    let written = create.forms.iter().map(|form| {
+        SqlStatement::CreateMacro(Box::new(CreateMacro {
+            forms: vec![form.clone()],
+            ..create.clone()
+        }))
+    });
+    let mut overloads: Vec<_> = macros::define_macros(&expanded).into_iter().zip(written).collect();
+    for (((name, _), _), _) in &overloads {
+        if name.starts_with(markers::PREFIX) {
+            return Err(Error::sql(format!("the macro name `{name}` is reserved"))
+                .hint(format!("choose a name that does not start with {}", markers::PREFIX)));
+        }
+    }
+    let taken = overloads.iter().find(|((key, _), _)| planner.catalog.has_macro_overload(key));
+    if let Some((((name, _), _), _)) = taken
+        && !creates(create.if_exists, Kind::Macro, name, Some(Kind::Macro))?
+    {
+        overloads.clear();
+    }
+    let source = request.statement.source.as_deref().filter(|_| create.forms.len() == 1);
+    define(planner, overloads, source, (create.if_exists, create.is_temporary))
+}
+
+pub(super) async fn create_type(
+    planner: &Planner<'_>,
+    create: &CreateType,
+    request: Request<'_>,
+) -> Result<Planned> {
+    let (mut create, mut source) = (create.clone(), request.statement.source.as_deref());
+    let key = macros::type_key(&create.name);
+    match create.if_exists {
+        _ if !planner.catalog.has_own_macro(&key) && !planner.catalog.has_stored_macro(&key) => {}
+        IfExists::Replace => {}
+        IfExists::Keep => return Ok(Planned::done()),
+        IfExists::Fail => {
+            return Err(Error::sql(format!("type `{}` already exists", create.name))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint("use CREATE OR REPLACE TYPE"));
+        }
     }
     // An ENUM keeps the labels that its query returns now, and a catalog stores those.
-    let mut computed = None;
-    if let Some(query) = identifiers::sql_of(&statement).and_then(macros::label_query) {
-        let query = Statement::new(build::statement(query), "".into());
-        let labels = distinct_labels(
-            &planner.runner.run_nested(query, request.params, &planner.executor).await?,
-        )?;
-        let text =
-            identifiers::sql_of_mut(&mut statement).and_then(|sql| macros::set_labels(sql, labels));
-        let source = text.map(Arc::from);
-        computed = Some(Statement { source, ..Statement::new(statement.clone(), "".into()) });
+    if let Some(query) = create.labels.take() {
+        create.set_labels(distinct_labels(
+            &planner.run_nested(Statement::nested(*query), request.params).await?,
+        )?);
+        source = None;
     }
-    let sql = identifiers::sql_of(&statement);
-    let Some((key, definition)) = sql.and_then(macros::define_macro) else {
-        return plan_with_datafusion(planner, statement, request).await;
-    };
-    if key.0.starts_with(markers::PREFIX) {
-        return Err(Error::sql(format!("the macro name `{}` is reserved", key.0))
-            .hint(format!("choose a name that does not start with {}", markers::PREFIX)));
-    }
-    let replaces = matches!(sql, Some(SqlStatement::CreateMacro { or_replace: true, .. }))
-        || matches!(sql, Some(SqlStatement::CreateFunction(function)) if function.or_replace);
-    if let Some(name) = macros::type_name(&key.0)
-        && !replaces
-        && (planner.catalog.has_own_macro(&key.0) || planner.catalog.has_stored_macro(&key.0))
-    {
-        return Err(Error::sql(format!("type `{name}` already exists"))
-            .with_code(ErrorCode::DuplicateObject)
-            .hint("use CREATE OR REPLACE TYPE"));
-    }
-    if !replaces && planner.catalog.has_macro_overload(&key) {
-        return Err(Error::sql(format!("macro `{}` already exists", key.0))
-            .with_code(ErrorCode::DuplicateObject)
-            .hint("use CREATE OR REPLACE MACRO"));
-    }
-    let is_temporary = macros::is_variable(&key.0)
-        || matches!(sql, Some(SqlStatement::CreateMacro { temporary: true, .. }))
-        || matches!(sql, Some(SqlStatement::CreateFunction(function)) if function.temporary);
+    let (if_exists, defined) = (create.if_exists, macros::define_type(&create));
+    define(
+        planner,
+        vec![(defined, SqlStatement::CreateType(Box::new(create)))],
+        source,
+        (if_exists, false),
+    )
+}
+
+/// The key and the definition of a macro, and the statement that a catalog stores for it.
+pub(super) type NewMacro = (((String, usize), Macro), SqlStatement);
+
+fn define(
+    planner: &Planner<'_>,
+    macros: Vec<NewMacro>,
+    source: Option<&str>,
+    (if_exists, is_temporary): (IfExists, bool),
+) -> Result<Planned> {
     if planner.catalog.has_catalog() && !is_temporary {
-        let stored = computed.as_ref().unwrap_or(request.statement);
-        store_macro(
-            planner.resolver(),
-            &planner.executor,
-            &key,
-            stored,
-            IfExists::new(replaces, false),
-        )?;
-        return Ok(Planned::done());
+        return store_macros(planner, &macros, source, if_exists).map(|()| Planned::done());
     }
     check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
     planner.executor.commit()?;
+    macros
+        .into_iter()
+        .for_each(|((key, definition), _)| planner.catalog.add_macro(key, definition));
+    Ok(Planned::done())
+}
+
+pub(super) async fn set_variable(
+    planner: &Planner<'_>,
+    name: &str,
+    value: &SqlExpr,
+    request: Request<'_>,
+) -> Result<Planned> {
+    let mut value = value.clone();
+    // A variable keeps the value that its expression has now.
+    if macros::is_computed(&value) {
+        let query = build::select_value(build::nested(value));
+        value = desugar::literal(&planner.first_value(query, request.params).await?)?;
+    }
+    check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
+    planner.executor.commit()?;
+    let (key, definition) = macros::define_variable(name, value);
     planner.catalog.add_macro(key, definition);
     Ok(Planned::done())
 }
 
-pub(super) fn drops_macros(catalog: &SessionCatalog, drop: &DropFunction) -> bool {
-    dropped_names(drop).all(|name| {
-        catalog.has_own_macro(&name)
-            || catalog.has_stored_macro(&name)
-            || macros::type_name(&name).is_some()
-    })
+pub(super) fn reset_variable(planner: &Planner<'_>, name: &str) -> Result<Planned> {
+    planner.executor.commit()?;
+    planner.catalog.retain_macros(|(known, _)| *known != macros::variable_key(name));
+    Ok(Planned::done())
+}
+
+/// Whether a DROP names only macros or types, and no function of the program.
+pub(super) fn drops_macros(catalog: &SessionCatalog, drop: &DropObjects) -> bool {
+    drop.kind == ObjectKind::Type
+        || dropped_macros(drop)
+            .all(|name| catalog.has_own_macro(&name) || catalog.has_stored_macro(&name))
 }
 
 pub(super) fn drop_macros(
     catalog: &SessionCatalog,
     executor: &Executor,
-    drop: &DropFunction,
+    drop: &DropObjects,
 ) -> Result<Planned> {
     let mut stored: Vec<String> =
-        dropped_names(drop).filter(|name| !catalog.has_own_macro(name)).collect();
+        dropped_macros(drop).filter(|name| !catalog.has_own_macro(name)).collect();
     let missing: Vec<String> =
         stored.extract_if(.., |name| !catalog.has_stored_macro(name)).collect();
     if let Some(name) = missing.iter().find_map(|name| macros::type_name(name))
@@ -115,19 +157,16 @@ pub(super) fn drop_macros(
             .with_code(ErrorCode::UndefinedObject));
     }
     drop_stored(catalog, executor, &stored, true)?;
-    catalog.retain_macros(|(known, _)| dropped_names(drop).all(|name| *known != name));
+    catalog.retain_macros(|(known, _)| dropped_macros(drop).all(|name| *known != name));
     Ok(Planned::done())
 }
 
-pub(in crate::engine) fn dropped_names(drop: &DropFunction) -> impl Iterator<Item = String> {
-    drop.func_desc.iter().map(|function| function.name.to_string().trim_matches('"').to_lowercase())
-}
-
-/// The first value of a result, or NULL if it has no rows.
-fn first_value(answer: &Answer) -> Result<ScalarValue> {
-    let batch = answer.batches().iter().find(|batch| batch.num_rows() > 0);
-    Ok(batch
-        .map_or(Ok(ScalarValue::Null), |batch| ScalarValue::try_from_array(batch.column(0), 0))?)
+/// The keys of the macros or types that a statement drops.
+pub(super) fn dropped_macros(drop: &DropObjects) -> impl Iterator<Item = String> {
+    drop.names.iter().map(|name| match drop.kind {
+        ObjectKind::Type => macros::type_key(&written_name(name)),
+        _ => name.to_string().trim_matches('"').to_lowercase(),
+    })
 }
 
 /// The distinct strings of a result, in the order of their first rows.

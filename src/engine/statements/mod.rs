@@ -1,64 +1,47 @@
-//! Statement dispatch: one handler per statement kind.
-//!
-//! Handlers that need the rows of a query share the pipeline in `engine::planner`.
+//! Statement dispatch: one handler for each kind of statement.
 
 mod alter;
-mod alteration;
-mod analyze;
-mod append_check;
-pub(super) mod change;
-pub(crate) mod copy;
+mod change;
+mod changed_table;
+mod copy;
+mod create_table;
 pub(super) mod describe;
-pub(super) mod dml;
 mod drop_relations;
+pub(super) mod effect;
 mod explain;
 mod insert;
-pub(super) mod macros;
-mod maintain;
-mod prepare;
+mod load;
+mod macros;
+pub(in crate::engine) mod maintain;
 mod query;
+mod schemas;
+mod sequences;
 pub(super) mod set;
-pub(super) mod show;
+mod show;
+mod stored_definitions;
 mod summarize;
 mod view;
 
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{
-    ObjectName, ObjectType, SchemaName, Statement as SqlStatement,
+use std::sync::Arc;
+
+use self::effect::check_read_only;
+use super::catalog::session_catalog::check_room_for_definition;
+use super::catalog::stored::{enter_catalog, lock_written_table};
+use super::planner::materialized_view::{plan_refresh, refresh_view};
+use super::planner::statement::{Mode, Statement};
+use super::planner::{Planned, Planner, Request};
+use crate::common::error::Result;
+use crate::common::notes::NoteKind;
+use crate::sql::ast::Query;
+use crate::sql::params::Params;
+use crate::sql::statement::change::ChangeKind;
+use crate::sql::statement::delegated::Delegated;
+use crate::sql::statement::prepare::PreparedAction;
+use crate::sql::statement::{
+    Dependents, DropObjects, ObjectKind, Statement as SqlStatement, external_table,
 };
 
-use self::alter::{create_index, drop_index, plan_alter_table, set_comment};
-use self::analyze::plan_analyze;
-use self::change::{is_checked_insert, plan_change};
-use self::copy::plan_copy;
-use self::describe::plan_description;
-use self::drop_relations::{drop_relations, drops_relations};
-use self::explain::plan_explain;
-use self::insert::{plan_insert, targets_files};
-use self::macros::{create_macro, drop_macros, drops_macros};
-use self::prepare::plan_prepared;
-use self::query::plan_with_datafusion;
-use self::set::change_setting;
-use self::show::{plan_show, show_tables};
-use self::summarize::plan_summarize;
-use self::view::create_view;
-use super::materialized_view::{plan_refresh, refresh_view};
-use super::params::Params;
-use super::planner::{Planned, Planner, Request};
-use super::session_options::check_read_only;
-use super::statement::{Mode, Statement};
-use super::stored::rows::{insert_stored, stored_target};
-use super::stored::schemas::{create_schema, drop_schema};
-use super::stored::sequences::{create_sequence, drop_sequences};
-use super::stored::{enter_catalog, lock_written_table};
-use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
-use crate::sql::binder::identifiers;
-use crate::sql::statement::leading_with::skip_with;
-use crate::sql::statement::maintain::Command;
-use crate::sql::statement::{external_table, no_effect, refresh};
-
-/// Plans a statement. One that only changes the session also takes effect here.
+/// Plans a statement. One that writes, or changes the session, also takes effect here.
 pub(super) async fn dispatch(
     planner: &mut Planner<'_>,
     statement: &Statement,
@@ -67,148 +50,140 @@ pub(super) async fn dispatch(
     let request = Request { statement, params };
     // First, because everything below may take effect or wait for a lock.
     if let Mode::Describe(types) = &statement.mode {
-        return Box::pin(plan_description(planner, request, types)).await;
+        return Box::pin(describe::plan_description(planner, request, types)).await;
     }
-    if let Some(action) = crate::sql::statement::prepare::action(&statement.parsed) {
-        return plan_prepared(planner, action, request).await;
+    if let SqlStatement::Prepared(action) = &statement.parsed {
+        return Box::pin(plan_prepared(planner, action, request)).await;
     }
     enter_catalog(planner.catalog, &mut planner.executor)?;
-    let mut resolved = Box::new(statement.clone());
-    planner.resolver().bind_locations(&mut resolved.parsed, params)?;
-    planner.catalog.resolve_names(&mut resolved.parsed)?;
-    let statement = &*resolved;
-    let request = Request { statement, params };
-    let sql = match &statement.parsed {
-        DfStatement::Statement(sql) => Some(sql.as_ref()),
-        _ => None,
-    };
-    if let Some(note) = sql.and_then(no_effect::note_for) {
-        planner.executor.notes.add(NoteKind::NoEffect, note);
-        return Ok(Planned::done());
+    let mut statement = Box::new(statement.clone());
+    planner.resolver().bind_locations(&mut statement.parsed, params)?;
+    // Before a name is taken or a table is locked.
+    check_read_only(planner.catalog, &planner.executor.runtime, &statement.parsed)?;
+    planner.catalog.resolve_names(&mut statement.parsed).await?;
+    let _table_lock =
+        lock_written_table(planner.catalog, &mut planner.executor, &statement.parsed).await?;
+    // A catalog stores the names in a definition as they were written.
+    if !statement.parsed.is_definition() {
+        planner.catalog.resolve_table_case(&mut statement.parsed);
     }
-    // Before a table is locked, and again because the effect depends on the latest catalog.
-    check_read_only(planner.catalog, &planner.executor.runtime, statement)?;
-    let _table_lock = lock_written_table(planner.catalog, &mut planner.executor, sql).await?;
-    check_read_only(planner.catalog, &planner.executor.runtime, statement)?;
-    planner.catalog.check_directory_table(sql)?;
-    if let Some(refresh) = &statement.refresh {
-        return plan_refresh(planner, refresh, request).await;
+    let request = Request { statement: &statement, params };
+    match &statement.refresh {
+        Some(refresh) => Box::pin(plan_refresh(planner, refresh, request)).await,
+        None => Box::pin(run_handler(planner, request)).await,
     }
-    if let Some((command, args)) = Command::of(&statement.parsed) {
-        return Box::pin(maintain::plan_maintenance(planner, command, &args, request)).await;
-    }
-    #[cfg(feature = "delta")]
-    if Box::pin(maintain::alter_delta_table(planner, request)).await? {
-        return Ok(Planned::done());
-    }
-    if let Some(view) = refresh::refreshed_view(&statement.parsed) {
-        return refresh_view(planner, &planner.catalog.resolve_key(&view)).await;
-    }
-    if let Some((DfStatement::CopyTo(copy), may_replace)) =
-        crate::sql::statement::copy::from_create_table(&statement.parsed)?
-    {
-        return plan_copy(planner, &copy, may_replace, request).await;
-    }
-    let mut parsed = match &statement.parsed {
-        DfStatement::CopyTo(copy) => return plan_copy(planner, copy, true, request).await,
-        DfStatement::Explain(explain) => {
-            return plan_explain(planner, explain.clone(), request).await;
+}
+
+async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<Planned> {
+    let (catalog, statement) = (planner.catalog, &request.statement.parsed);
+    match statement {
+        SqlStatement::Query(_) | SqlStatement::Describe(_) | SqlStatement::Delegated(_) => {
+            query::plan_query(planner, statement, request).await
         }
-        DfStatement::CreateExternalTable(table) => external_table::as_view(table)?,
-        other => other.clone(),
-    };
-    if let Some((setting, value)) = set::changed_setting(&parsed) {
-        return Box::pin(change_setting(
-            planner.catalog,
-            &planner.executor,
-            setting,
-            value.as_deref(),
-        ))
-        .await;
-    }
-    planner.catalog.resolve_table_case(&mut parsed);
-    if let Some(sql) = identifiers::sql_of(&parsed).filter(|_| !statement.summarize)
-        && changes_rows(planner, sql).await?
-    {
-        return Box::pin(plan_change(planner, sql, request)).await;
-    }
-    match identifiers::sql_of(&parsed) {
-        _ if statement.summarize => plan_summarize(planner, parsed, request).await,
-        Some(SqlStatement::Insert(insert)) if targets_files(planner.resolver(), insert) => {
-            plan_insert(planner, insert, request).await
+        SqlStatement::Summarize(query) => summarize::plan_summarize(planner, query, request).await,
+        SqlStatement::Explain(explain) => explain::plan_explain(planner, explain, request).await,
+        SqlStatement::Change(change) => match &change.kind {
+            ChangeKind::Insert(insert) => {
+                insert::run_insert(planner, change, insert, request).await
+            }
+            _ => change::run_change(planner, change, request).await,
+        },
+        SqlStatement::CopyTo(copy) => copy::run_copy(planner, copy, request).await,
+        SqlStatement::CopyInto(copy) => load::run_load(planner, copy, request).await,
+        SqlStatement::CreateTable(table) => {
+            create_table::create_table(planner, table, request).await
         }
-        Some(SqlStatement::Insert(insert))
-            if let Some(table) = stored_target(planner.catalog, insert)? =>
-        {
-            insert_stored(planner, insert.clone(), &table, request).await
+        SqlStatement::CreateExternalTable(table) => {
+            view::create_view(planner, &external_table::as_view(table)?, request).await
         }
-        Some(SqlStatement::AlterTable(_)) => plan_alter_table(planner, parsed, request).await,
-        Some(SqlStatement::Comment { object_type, object_name, comment, .. }) => {
-            Box::pin(set_comment(planner, object_type, object_name, comment.clone(), request)).await
-        }
-        Some(SqlStatement::CreateIndex(index)) => {
-            Box::pin(create_index(planner, index, request)).await
-        }
-        Some(SqlStatement::Drop { object_type: ObjectType::Index, names, .. }) => {
-            Box::pin(drop_index(planner, names, request)).await
-        }
-        Some(sql @ SqlStatement::CreateSequence { .. }) => create_sequence(planner, sql).await,
-        Some(SqlStatement::Drop {
-            object_type: ObjectType::Sequence, names, if_exists, ..
-        }) => drop_sequences(planner, names, *if_exists).await,
-        Some(SqlStatement::CreateView(_)) => create_view(planner, parsed, request).await,
-        Some(sql) if drops_relations(planner.catalog, sql) => drop_relations(planner, sql),
-        Some(SqlStatement::Analyze(analyze)) => Box::pin(plan_analyze(planner, analyze)).await,
-        Some(SqlStatement::CreateMacro { .. } | SqlStatement::CreateFunction(_)) => {
-            create_macro(planner, parsed, request).await
-        }
-        Some(SqlStatement::DropFunction(drop)) if drops_macros(planner.catalog, drop) => {
-            drop_macros(planner.catalog, &planner.executor, drop)
-        }
-        Some(SqlStatement::CreateSchema { clone: Some(_), .. }) => {
-            Err(Error::unsupported("CREATE SCHEMA with CLONE"))
-        }
-        Some(SqlStatement::CreateSchema { schema_name, if_not_exists, .. })
-            if !planner.catalog.is_foreign_schema(&new_schema_name(schema_name)) =>
-        {
-            create_schema(
-                planner.catalog,
-                &planner.executor,
-                &new_schema_name(schema_name),
-                *if_not_exists,
+        SqlStatement::CreateView(view) => view::create_view(planner, view, request).await,
+        SqlStatement::CreateMacro(create) => macros::create_macro(planner, create, request),
+        SqlStatement::CreateType(create) => macros::create_type(planner, create, request).await,
+        SqlStatement::CreateSequence(create) => sequences::create_sequence(planner, create).await,
+        SqlStatement::CreateIndex(index) => alter::create_index(planner, index).await,
+        SqlStatement::CreateSchema { name, if_not_exists } if catalog.is_foreign_schema(name) => {
+            query::plan_query(
+                planner,
+                &Delegated::create_schema(name.clone(), *if_not_exists),
+                request,
             )
+            .await
         }
-        Some(SqlStatement::Drop {
-            object_type: ObjectType::Schema,
-            names,
-            if_exists,
-            cascade,
-            ..
-        }) if names.len() == 1 && !planner.catalog.is_foreign_schema(&names[0]) => {
-            drop_schema(planner.catalog, &planner.executor, &names[0], *if_exists, *cascade)
+        SqlStatement::CreateSchema { name, if_not_exists } => {
+            schemas::create_schema(catalog, &planner.executor, name, *if_not_exists)
         }
-        Some(SqlStatement::ShowTables { .. }) => show_tables(planner.catalog),
-        Some(SqlStatement::ShowVariable { .. } | SqlStatement::ShowCreate { .. }) => {
-            plan_show(planner, parsed, request).await
+        SqlStatement::AlterTable(_) => alter::alter_table(planner, request).await,
+        SqlStatement::Rename(rename) => alter::rename(planner, rename),
+        SqlStatement::Comment(comment) => alter::set_comment(planner, comment).await,
+        SqlStatement::Drop(drop) => drop_objects(planner, drop, request).await,
+        SqlStatement::Set(setting, value) => {
+            set::change_setting(catalog, &planner.executor, *setting, value.as_deref()).await
         }
-        _ => plan_with_datafusion(planner, parsed, request).await,
+        SqlStatement::SetVariable(name, value) => {
+            macros::set_variable(planner, name, value, request).await
+        }
+        SqlStatement::ResetVariable(name) => macros::reset_variable(planner, name),
+        SqlStatement::Show(name) => show::show(planner, name, request).await,
+        SqlStatement::ShowCreate(name) => show::show_create(planner, name, request).await,
+        SqlStatement::ShowTables => show::show_tables(catalog),
+        SqlStatement::Prepared(action) => Box::pin(plan_prepared(planner, action, request)).await,
+        // Statistics are read when a query is planned, so this only checks the names.
+        SqlStatement::Analyze(query) => {
+            if let Some(query) = query {
+                view::check_query(planner, Query::clone(query)).await?;
+            }
+            Ok(Planned::done())
+        }
+        SqlStatement::RefreshView(name) => refresh_view(planner, &catalog.resolve_key(name)).await,
+        SqlStatement::Maintenance(maintenance) => {
+            maintain::plan_maintenance(planner, maintenance, request).await
+        }
+        SqlStatement::NoEffect(note) => {
+            planner.executor.notes.add(NoteKind::NoEffect, note.clone());
+            Ok(Planned::done())
+        }
     }
 }
 
-/// Whether a statement is one for `change`.
-async fn changes_rows(planner: &Planner<'_>, statement: &SqlStatement) -> Result<bool> {
-    use SqlStatement::{Delete, Insert, Merge, Truncate, Update};
-    match skip_with(statement) {
-        Insert(insert) if !targets_files(planner.resolver(), insert) => {
-            is_checked_insert(planner.catalog, insert).await
+async fn drop_objects(
+    planner: &mut Planner<'_>,
+    drop: &DropObjects,
+    request: Request<'_>,
+) -> Result<Planned> {
+    let catalog = planner.catalog;
+    match (drop.kind, &drop.names[..]) {
+        (ObjectKind::Table | ObjectKind::TemporaryTable | ObjectKind::View, _) => {
+            drop_relations::drop_relations(planner, drop)
         }
-        other => Ok(matches!(other, Delete(_) | Merge(_) | Truncate(_) | Update(_))),
+        (ObjectKind::Index, names) => alter::drop_index(planner, names).await,
+        (ObjectKind::Sequence, names) => {
+            sequences::drop_sequences(planner, names, drop.if_exists).await
+        }
+        (ObjectKind::Schema, [name]) if !catalog.is_foreign_schema(name) => {
+            let cascades = drop.dependents == Dependents::Cascade;
+            schemas::drop_schema(catalog, &planner.executor, name, drop.if_exists, cascades)
+        }
+        (ObjectKind::Macro | ObjectKind::Type, _) if macros::drops_macros(catalog, drop) => {
+            macros::drop_macros(catalog, &planner.executor, drop)
+        }
+        // A function of the program, or a schema of another database.
+        (ObjectKind::Macro | ObjectKind::Schema | ObjectKind::Type, _) => {
+            query::plan_query(planner, &Delegated::drop(drop), request).await
+        }
     }
 }
 
-fn new_schema_name(name: &SchemaName) -> ObjectName {
-    match name {
-        SchemaName::Simple(name) | SchemaName::NamedAuthorization(name, _) => name.clone(),
-        SchemaName::UnnamedAuthorization(owner) => owner.clone().into(),
+/// PREPARE, EXECUTE and DEALLOCATE.
+async fn plan_prepared(
+    planner: &mut Planner<'_>,
+    action: &PreparedAction,
+    request: Request<'_>,
+) -> Result<Planned> {
+    if matches!(action, PreparedAction::Keep(..)) {
+        check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
     }
+    let Some(parsed) = planner.catalog.apply_prepared(action)? else { return Ok(Planned::done()) };
+    let mut statement = Statement::new(parsed, Arc::clone(&request.statement.text));
+    statement.mode = request.statement.mode.clone();
+    Box::pin(dispatch(planner, &statement, request.params)).await
 }

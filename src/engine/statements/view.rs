@@ -8,92 +8,84 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{ObjectName, Query, Statement as SqlStatement};
 
+use super::stored_definitions::store_view;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::provider::file_bytes;
-use crate::engine::executor::Executor;
-use crate::engine::materialized_view::{discard_view_store, populate_view};
-use crate::engine::params::Params;
+use crate::engine::catalog::ddl::rename_stored_view;
+use crate::engine::catalog::session_catalog::{
+    SessionCatalog, UnexpandedView, View, check_room_for_definition,
+};
+use crate::engine::planner::materialized_view::{discard_view_store, populate_view};
 use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::session_catalog::{SessionCatalog, UnexpandedView, View};
-use crate::engine::session_options::check_room_for_definition;
-use crate::engine::statement::Statement;
-use crate::engine::stored::IfExists;
-use crate::engine::stored::ddl::{rename_stored_view, store_view};
+use crate::engine::runtime::executor::Executor;
 use crate::optimizer::logical::tie_break;
-use crate::sql::ast::build;
-use crate::sql::binder::identifiers::{self, view_key};
+use crate::sql::ast::{ObjectName, Query};
+use crate::sql::binder::identifiers::view_key;
 use crate::sql::binder::tables::check_no_nested_statement;
-use crate::sql::desugar;
 use crate::sql::parser::markers::without_markers;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::create::{CreateView, IfExists};
 use crate::sql::statement::rename_view::replace_view_name;
 use crate::storage::catalog::Kind;
 
 pub(super) async fn create_view(
     planner: &mut Planner<'_>,
-    mut statement: DfStatement,
+    definition: &CreateView,
     request: Request<'_>,
 ) -> Result<Planned> {
     let _timer = planner.executor.timer.run();
     // A catalog keeps the calls of macros, and the case of table names as they were written.
-    let definition = match &request.statement.parsed {
-        DfStatement::CreateExternalTable(_) => statement.clone(),
-        written => written.clone(),
-    };
+    let mut statement = SqlStatement::CreateView(Box::new(definition.clone()));
+    planner.catalog.resolve_table_case(&mut statement);
     let written = statement.clone();
     let macros = planner.resolver().expand(&mut statement, &planner.executor.notes)?;
     let expanded = statement.clone();
     planner.catalog.resolve_references(&mut statement)?;
-    let Some(SqlStatement::CreateView(view)) = identifiers::sql_of(&statement) else {
+    let (SqlStatement::CreateView(view), SqlStatement::CreateView(written)) = (&statement, written)
+    else {
         return Err(Error::internal("expected CREATE VIEW"));
     };
     let name = view_key(&view.name);
     if !planner.catalog.search_path().is_empty() {
         check_no_nested_statement(&view.query)?;
     }
-    let is_stored = planner.catalog.has_catalog() && !view.temporary;
+    let is_stored = planner.catalog.has_catalog() && !view.is_temporary;
     if is_stored && !planner.catalog.search_path().is_empty() && statement != expanded {
         return Err(Error::unsupported("storing a view whose macros depend on the search path")
             .hint("qualify the table names in the macro with their schema"));
     }
     let exists = planner.catalog.has_temporary_view(&name)
         || is_stored && planner.catalog.stored_kind(&name) == Some(Kind::View);
-    if exists && !view.or_replace && !view.if_not_exists {
+    if exists && view.if_exists == IfExists::Fail {
         return Err(Error::sql(format!("view `{name}` already exists"))
             .with_code(ErrorCode::DuplicateObject)
             .hint(format!("use CREATE OR REPLACE VIEW {name} AS ...")));
     }
-    let keeps_existing = exists && view.if_not_exists;
-    let query = desugar::view_query(view);
+    let keeps_existing = exists && view.if_exists == IfExists::Keep;
+    let query = view.renamed_query();
     // The view must be valid when it is created.
-    if view.materialized && !keeps_existing {
+    if view.is_materialized && !keeps_existing {
         populate_view(planner, &name, query.clone()).await?;
     } else {
         Box::pin(check_query(planner, query.clone())).await?;
     }
     if is_stored {
-        let if_exists = IfExists::new(view.or_replace, view.if_not_exists);
-        store_view(
-            planner.resolver(),
-            &planner.executor,
-            &name,
-            &definition,
-            request.statement,
-            if_exists,
-        )?;
-        return Ok(Planned::done());
+        store_view(planner, &name, definition, request.statement.source.as_deref())?;
+    } else {
+        check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
+        planner.executor.commit()?;
     }
-    check_room_for_definition(planner.catalog, &planner.executor.runtime)?;
-    planner.executor.commit()?;
-    if !keeps_existing {
+    if view.if_exists == IfExists::Replace {
+        planner.catalog.drop_hiding_table(&name)?;
+    }
+    if !is_stored && !keeps_existing {
         let printed = query.to_string();
         let source =
             request.statement.source.clone().filter(|_| without_markers(&printed) != printed);
         let unexpanded =
-            (!macros.is_empty()).then(|| Arc::new(UnexpandedView { statement: written, macros }));
-        let view = View { query, is_materialized: view.materialized, source, unexpanded };
+            (!macros.is_empty()).then(|| Arc::new(UnexpandedView { statement: *written, macros }));
+        let view = View { query, is_materialized: view.is_materialized, source, unexpanded };
         planner.catalog.add_view(name, view);
     }
     Ok(Planned::done())
@@ -101,12 +93,10 @@ pub(super) async fn create_view(
 
 /// Plans a query for its errors.
 pub(super) async fn check_query(planner: &mut Planner<'_>, query: Query) -> Result<()> {
-    let statement = &Statement::new(build::statement(query), "".into());
-    let mut parsed = statement.parsed.clone();
-    planner.catalog.resolve_table_case(&mut parsed);
-    let request = Request { statement, params: &Params::new() };
+    let mut statement = query.into();
+    planner.catalog.resolve_table_case(&mut statement);
     planner
-        .plan_with(&parsed, request, async |planner, bound| {
+        .plan_part(statement, async |planner, bound| {
             let query = planner.logical(&bound.statement).await?;
             if let Some(table) = only_table(&query) {
                 // Only the files can be at fault, and a scan of no columns finds that.

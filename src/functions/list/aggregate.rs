@@ -13,11 +13,13 @@ use datafusion::logical_expr::{
     AggregateUDF, ColumnarValue, EmitTo, GroupsAccumulator, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature, Volatility,
 };
+use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::aggregate::AggregateExprBuilder;
-use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::expressions::{Column, Literal};
 use datafusion::prelude::SessionContext;
 
 use super::totals;
+use crate::common::error::Error;
 use crate::functions::aggregate::grouped::one_group;
 use crate::functions::errors::wrong_argument_type;
 
@@ -45,13 +47,18 @@ pub(crate) const AGGREGATES: [&str; 20] = [
     "var_samp",
 ];
 
+/// The one that takes a constant besides the elements.
+pub(crate) const QUANTILE: &str = "quantile_cont";
+
 /// Adds them to a context that knows the aggregates.
 pub(crate) fn register(context: &SessionContext) {
-    for name in AGGREGATES {
+    for name in AGGREGATES.into_iter().chain([QUANTILE]) {
         if let Ok(aggregate) = context.udaf(name) {
             let aliases = vec![format!("list_{name}")];
-            let (name, signature) =
-                (format!("array_{name}"), Signature::any(1, Volatility::Immutable));
+            let (name, signature) = (
+                format!("array_{name}"),
+                Signature::any(1 + usize::from(name == QUANTILE), Volatility::Immutable),
+            );
             context.register_udf(ScalarUDF::new_from_impl(ListAggregate {
                 name,
                 aliases,
@@ -89,8 +96,13 @@ impl ListAggregate {
         if item.data_type().is_null() && self.aggregate.name() == "entropy" {
             return Ok(DataType::Int64);
         }
-        let taken = fields_with_udf(&[Arc::clone(item)], self.aggregate.as_ref())?;
-        Ok(taken[0].data_type().clone())
+        let mut fields = vec![Arc::clone(item)];
+        fields.extend(self.fraction_type().map(|it| Arc::new(Field::new("fraction", it, true))));
+        Ok(fields_with_udf(&fields, self.aggregate.as_ref())?[0].data_type().clone())
+    }
+
+    fn fraction_type(&self) -> Option<DataType> {
+        self.name.ends_with(QUANTILE).then_some(DataType::Float64)
     }
 }
 
@@ -125,7 +137,9 @@ impl ScalarUDFImpl for ListAggregate {
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
         match self.taken(&types[0])? {
             DataType::Null => Ok(DataType::Null),
-            taken => self.aggregate.return_type(&[taken]),
+            taken => self
+                .aggregate
+                .return_type(&Vec::from_iter([taken].into_iter().chain(self.fraction_type()))),
         }
     }
 
@@ -144,12 +158,22 @@ impl ScalarUDFImpl for ListAggregate {
         }
         // Both kinds of accumulator compare these types in the same way.
         let is_exact = item.data_type().is_integer() || item.data_type().is_string();
-        let column = Arc::new(Column::new(item.name(), 0));
-        let aggregate = AggregateExprBuilder::new(Arc::clone(&self.aggregate), vec![column])
+        let mut arguments: Vec<Arc<dyn PhysicalExpr>> = vec![Arc::new(Column::new(item.name(), 0))];
+        for fraction in &args.args[1..] {
+            let ColumnarValue::Scalar(fraction) = fraction else {
+                return Err(Error::sql(format!(
+                    "the fraction of `{}` must be a constant",
+                    self.aliases[0]
+                ))
+                .into());
+            };
+            arguments.push(Arc::new(Literal::new(fraction.cast_to(&DataType::Float64)?)));
+        }
+        let aggregate = AggregateExprBuilder::new(Arc::clone(&self.aggregate), arguments)
             .schema(Arc::new(Schema::new(vec![item])))
             .alias(&self.name)
             .build()?;
-        if is_exact && one_group::is_faster(&aggregate) {
+        if is_exact && args.args.len() == 1 && one_group::is_faster(&aggregate) {
             let mut accumulator = aggregate.create_groups_accumulator()?;
             return aggregate_as_groups(accumulator.as_mut(), lists.as_list())
                 .map(ColumnarValue::Array);

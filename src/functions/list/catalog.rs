@@ -175,6 +175,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     function("array_push_front(list, element) or array_push_front(element, list)",
         "Adds an element at the start of the more deeply nested argument.",
         "SELECT array_push_front([1, 2], 0)"),
+    function("array_quantile_cont(list, fraction)", "Returns an interpolated quantile of the elements.",
+        "SELECT array_quantile_cont([1, 2, 3, 10], 0.25)")
+        .aliases(&["list_quantile_cont"]),
     function("array_reduce(list, (total, x) -> expression [, initial])",
         "Folds the elements into one value, from left to right.",
         "SELECT array_reduce([1, 2, 3], (total, x) -> total * 10 + x)")

@@ -11,12 +11,11 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::SchemaRef;
 use parking_lot::Mutex;
 
-use super::Version;
 use super::destination::{Destination, join};
 use super::journal::Journal;
 use super::replace::{Replacement, STEM_LEN_MAX_BYTES};
 use super::turn::{Turn, dataset_root};
-use super::{Commit, JOURNAL};
+use super::{Commit, JOURNAL, Version};
 use crate::common::error::{Error, Result};
 use crate::common::platform::paths::{canonicalize, path_text};
 use crate::output::partition::names::record_varchar_keys;
@@ -38,6 +37,8 @@ pub(crate) struct NewFiles {
     pub(crate) keys: Vec<usize>,
     /// For each key, whether its directories have a leading zero, as in `month=01`.
     pub(crate) is_padded: Vec<bool>,
+    /// Those of the files that they replace, if they do.
+    pub(crate) permissions: Option<fs::Permissions>,
     pub(crate) file: FileOptions,
     pub(crate) options: PartitionedWriteOptions,
 }
@@ -60,7 +61,7 @@ impl DirectoryChange {
     ) -> Result<Self> {
         let mut commit = Replacement::begin(target, &new.options.roots, &new.options.gate)?.commit;
         read.push(turn.file.clone());
-        commit.read = read;
+        (commit.read, commit.declarations) = (read, new.options.declarations.clone());
         Ok(DirectoryChange { commit: Arc::new(Mutex::new(commit)), new })
     }
 
@@ -133,7 +134,11 @@ impl Destination for DirectoryChange {
                 folder.insert(folder.len() - 1, '0');
             }
         }
-        commit.create(&folder, extension)
+        let file = commit.create(&folder, extension)?;
+        if let Some(permissions) = self.new.permissions.clone() {
+            fs::set_permissions(file.target(), permissions).map_err(|it| commit.to_error(&it))?;
+        }
+        Ok(file)
     }
 
     fn commit(self: Box<Self>, _files: &mut [Written]) -> Result<bool> {

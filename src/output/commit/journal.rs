@@ -12,6 +12,7 @@
 //!        turn         locked by a statement that changes rows, from before it lists the files
 //!        done-BATCH   marks a committed batch, so that a writer can safely run again
 //!        loaded/PART  names files that COPY INTO has loaded
+//!        declared/    spells the constraints and defaults of the directory
 //! ```
 //!
 //! A reader checks the journal before and after it lists a directory, and lists again if it changed

@@ -4,9 +4,8 @@
 //! with the data files.
 
 use std::collections::HashSet;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use super::{Commit, JOURNAL, State};
 
@@ -19,9 +18,14 @@ const LOADED: &str = "loaded";
 /// # Errors
 /// When the journal cannot be read.
 pub(crate) fn read_load_record(target: &Path) -> io::Result<HashSet<String>> {
+    read_markers(target, LOADED)
+}
+
+/// The names of the committed files in a subdirectory of the journal.
+pub(super) fn read_markers(target: &Path, directory: &str) -> io::Result<HashSet<String>> {
     loop {
         let Some(state) = State::of(target)? else { return Ok(HashSet::new()) };
-        let mut parts = list_parts(target)?;
+        let mut parts = list_markers(target, directory)?;
         if State::of(target)?.as_ref() == Some(&state) {
             for name in state.left_out().filter_map(|path| path.file_name()?.to_str()) {
                 parts.remove(name);
@@ -32,7 +36,11 @@ pub(crate) fn read_load_record(target: &Path) -> io::Result<HashSet<String>> {
 }
 
 pub(super) fn list_parts(target: &Path) -> io::Result<HashSet<String>> {
-    let folder = target.join(JOURNAL).join(LOADED);
+    list_markers(target, LOADED)
+}
+
+pub(super) fn list_markers(target: &Path, directory: &str) -> io::Result<HashSet<String>> {
+    let folder = target.join(JOURNAL).join(directory);
     if folder.is_symlink() {
         return Err(io::Error::other(format!("{} is a symbolic link", folder.display())));
     }

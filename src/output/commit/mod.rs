@@ -15,6 +15,7 @@
 pub(super) mod atomic_file;
 mod background_sync;
 mod change;
+mod declared;
 pub(super) mod destination;
 mod folded_names;
 pub(super) mod fs_ops;
@@ -26,15 +27,18 @@ pub(super) mod store_directory;
 mod turn;
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::SystemTime;
+use std::{fs, io};
 
 use self::atomic_file::OutputFile;
 pub(crate) use self::change::{CreateFile, DirectoryChange, NewFiles};
+pub(crate) use self::declared::{
+    DeclarationsChange, check_outside_declared, declarations_directory, has_declarations,
+    read_declarations,
+};
 pub(crate) use self::folded_names::check_partition_spelling;
 use self::fs_ops::Disk;
 use self::journal::{Change, Journal, check_journal, done_name};
@@ -83,6 +87,7 @@ pub(crate) struct Commit {
     if_exists: IfExists,
     batch: Option<String>,
     load: Option<Arc<Load>>,
+    declarations: Option<DeclarationsChange>,
     made_from: Option<Version>,
     observer: Option<Arc<dyn RemovalObserver>>,
     id: String,
@@ -160,6 +165,7 @@ impl Commit {
             if_exists,
             batch,
             load: options.load.clone(),
+            declarations: options.declarations.clone(),
             made_from: options.made_from.clone(),
             observer: options.observer.clone(),
             id,
@@ -306,6 +312,7 @@ impl Commit {
             return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
         }
         journal.recover()?;
+        self.check_declarations()?;
         let is_in =
             self.batch.as_deref().is_some_and(|batch| journal.at(&done_name(batch)).exists());
         Ok((!is_in).then_some(journal))
@@ -314,7 +321,7 @@ impl Commit {
     /// The staged folder becomes the target.
     fn publish_by_rename(&mut self) -> io::Result<bool> {
         self.check_not_folded(&self.stage.path)?;
-        let mut markers = self.load_markers()?;
+        let mut markers = [self.load_markers()?, self.declaration_markers()].concat();
         markers.extend(self.batch.iter().map(|batch| Path::new(JOURNAL).join(done_name(batch))));
         self.write_markers(&self.stage.path, &markers)?;
         self.sync_folders(&self.stage.path)?;
@@ -384,10 +391,11 @@ impl Commit {
         }
         self.check_not_folded(&self.stage.path)?;
         self.check_not_folded(&self.target)?;
-        let markers = self.load_markers()?;
+        let [declared, mut remove] = self.changed_declaration_markers()?;
+        let markers = [self.load_markers()?, declared].concat();
         let add = self.files.iter().map(|(folder, name)| Path::new(folder).join(name));
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
-        let mut remove: Vec<PathBuf> = self.replaced.iter().map(|(path, _)| path.clone()).collect();
+        remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
         if self.if_exists == IfExists::ReplacePartitions {
             let folders: BTreeSet<&str> =
                 self.files.iter().map(|(folder, _)| folder.as_str()).collect();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::arrow::datatypes::Schema;
 use datafusion::error::DataFusionError;
 
 use super::convert::Converter;
@@ -11,11 +11,12 @@ use super::{DeltaWrite, choose_layout, find_column};
 use crate::common::error::Result;
 use crate::common::notes::Notes;
 use crate::output::encode::json::with_unique_names;
+use crate::storage::delta::write::Layout;
 
 /// Converts rows to the types of a table, under the names that users see.
 #[derive(Debug)]
 pub(crate) struct StoredRows {
-    pub(crate) schema: SchemaRef,
+    pub(crate) layout: Layout,
     /// The columns of the query that the table has. The write adds or refuses the others.
     columns: Vec<usize>,
     converter: Converter,
@@ -32,7 +33,7 @@ impl StoredRows {
         let columns: Vec<usize> = (0..schema.fields().len()).filter(is_known).collect();
         let known = schema.project(&columns).map_err(DataFusionError::from)?;
         let converter = Converter::new(&known, &layout, &Notes::default())?;
-        Ok(StoredRows { schema: layout.logical, columns, converter })
+        Ok(StoredRows { layout, columns, converter })
     }
 
     pub(crate) fn convert(&self, rows: &RecordBatch) -> Result<RecordBatch> {

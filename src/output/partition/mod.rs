@@ -3,4 +3,4 @@
 pub(super) mod buffer;
 pub(crate) mod names;
 pub(super) mod sorter;
-pub(super) mod writer;
+pub(crate) mod writer;

@@ -23,7 +23,7 @@ use crate::common::error::{Error, Result};
 use crate::common::parallel::in_parallel;
 use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::Destination;
-use crate::output::commit::{Commit, IfExists, Version};
+use crate::output::commit::{Commit, DeclarationsChange, IfExists, Version};
 use crate::output::format::{FileOptions, OutputFormat, RowWriter};
 use crate::storage::load_record::Load;
 use crate::storage::sandbox::Sandbox;
@@ -55,6 +55,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub batch: Option<String>,
     /// The source files that a local directory records as loaded.
     pub load: Option<Arc<Load>>,
+    /// The constraints and defaults of a local directory, if the write depends on them.
+    pub declarations: Option<DeclarationsChange>,
     /// The folder as it was read, if rows that replace some of it are made from it.
     pub made_from: Option<Version>,
     /// Told which files are replaced.
@@ -301,7 +303,15 @@ impl PartitionedWriter {
     ///
     /// # Errors
     /// When the disk fails; the directory is then unchanged.
-    pub(crate) fn finish(mut self) -> Result<Option<Vec<Written>>> {
+    pub(crate) fn finish(self) -> Result<Option<Vec<Written>>> {
+        self.stage()?.commit()
+    }
+
+    /// Completes all files, and publishes none.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub(crate) fn stage(mut self) -> Result<StagedFiles> {
         if self.keys.is_empty() && self.open.is_empty() {
             // Without rows, one file still records the columns.
             self.write(&RecordBatch::new_empty(Arc::clone(&self.schema)))?;
@@ -312,8 +322,23 @@ impl PartitionedWriter {
             sorter.finish(|batch| self.buffer_rows(batch))?;
             self.flush(true)?;
         }
-        let mut written = self.files.written.into_inner();
-        Ok(self.files.destination.commit(&mut written)?.then_some(written))
+        Ok(StagedFiles {
+            destination: self.files.destination,
+            written: self.files.written.into_inner(),
+        })
+    }
+}
+
+/// Complete files that no reader sees yet. Dropping it deletes them.
+pub(crate) struct StagedFiles {
+    destination: Box<dyn Destination>,
+    written: Vec<Written>,
+}
+
+impl StagedFiles {
+    /// See [`PartitionedWriter::finish`].
+    pub(crate) fn commit(mut self) -> Result<Option<Vec<Written>>> {
+        Ok(self.destination.commit(&mut self.written)?.then_some(self.written))
     }
 }
 

@@ -3,7 +3,7 @@
 //! The statement is usually incomplete, so this works on tokens instead of a syntax tree.
 
 use crate::dataset::options::OPTIONS;
-use crate::engine::statements::copy;
+use crate::engine::write;
 use crate::output::{Compression, OutputFormat};
 use crate::shell::lexer::{Kind, Lexeme, tokenize};
 use crate::sql::binder::tables::TABLE_FUNCTIONS;
@@ -80,7 +80,7 @@ pub(super) fn copy_options(head: &[Lexeme], text: &str) -> Option<Vec<&'static s
     let target = open_bracket(head)?.checked_sub(1)?;
     let is_copy = shown(head.first()?) == "copy" && head[target].kind == Kind::Text;
     match shown(head.last().filter(|_| is_copy)?).as_str() {
-        "(" | "," => Some(copy::OPTION_DOCS.map(|(name, ..)| name).to_vec()),
+        "(" | "," => Some(write::OPTION_DOCS.map(|(name, ..)| name).to_vec()),
         "format" => Some(OutputFormat::ALL.map(|(name, _)| name).to_vec()),
         "compression" => Some(Compression::NAMES.to_vec()),
         _ => None,

@@ -14,16 +14,15 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::sync::LazyLock;
 
-use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    Array, BinaryOperator, CaseWhen, CastKind, CreateTableOptions, CreateView, DataType,
-    DollarQuotedString, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
-    FunctionArguments, GroupByExpr, Ident, Insert, Interval, LambdaFunction,
-    LambdaFunctionParameter, LambdaSyntax, ObjectName, OneOrManyWithParens, OrderByExpr, Query,
-    Select, SelectFlavor, SelectItem, SetExpr, SetOperator, SetQuantifier, Statement, TableAlias,
-    TableAliasColumnDef, TableFactor, TableFunctionArgs, TableObject, TableWithJoins, TypedString,
-    UnaryOperator, Value, ValueWithSpan, VisitMut, VisitorMut, WildcardAdditionalOptions,
+    Array, BinaryOperator, CaseWhen, CastKind, DataType, DollarQuotedString, Expr, Function,
+    FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, GroupByExpr, Ident,
+    Interval, LambdaFunction, LambdaFunctionParameter, LambdaSyntax, ObjectName,
+    OneOrManyWithParens, OrderByExpr, Query, Select, SelectFlavor, SelectItem, SetExpr,
+    SetOperator, SetQuantifier, TableAlias, TableAliasColumnDef, TableFactor, TableFunctionArgs,
+    TableWithJoins, TypedString, UnaryOperator, Value, ValueWithSpan, VisitMut, VisitorMut,
+    WildcardAdditionalOptions,
 };
 use regex::{Captures, Regex};
 
@@ -469,64 +468,36 @@ pub(crate) fn select_all(table: TableFactor) -> Query {
     select_from([wildcard()], table)
 }
 
-/// `INSERT INTO table DEFAULT VALUES`
-pub(crate) fn insert(table: ObjectName) -> Insert {
-    Insert {
-        insert_token: AttachedToken::empty(),
-        optimizer_hints: Vec::new(),
-        or: None,
-        ignore: false,
-        into: true,
-        table: TableObject::TableName(table),
-        table_alias: None,
-        columns: Vec::new(),
-        overwrite: false,
-        source: None,
-        assignments: Vec::new(),
-        partitioned: None,
-        after_columns: Vec::new(),
-        has_table_keyword: false,
-        on: None,
-        returning: None,
-        output: None,
-        replace_into: false,
-        priority: None,
-        insert_alias: None,
-        settings: None,
-        format_clause: None,
-        multi_table_insert_type: None,
-        multi_table_into_clauses: Vec::new(),
-        multi_table_when_clauses: Vec::new(),
-        multi_table_else_clause: None,
-    }
+/// `SELECT values FROM table`
+pub(crate) fn select_columns(values: impl IntoIterator<Item = Expr>, table: TableFactor) -> Query {
+    select_from(values.into_iter().map(SelectItem::UnnamedExpr), table)
 }
 
-/// `CREATE VIEW name AS query`
-pub(crate) fn view(name: ObjectName, query: Box<Query>) -> CreateView {
-    CreateView {
-        or_alter: false,
-        or_replace: false,
-        materialized: false,
-        secure: false,
-        name,
-        name_before_not_exists: false,
-        columns: Vec::new(),
-        query,
-        options: CreateTableOptions::None,
-        cluster_by: Vec::new(),
-        comment: None,
-        with_no_schema_binding: false,
-        if_not_exists: false,
-        temporary: false,
-        copy_grants: false,
-        to: None,
-        params: None,
-    }
+/// `SELECT value AS value`
+pub(crate) fn select_value(value: Expr) -> Query {
+    select_query(select([item(value, name("value"))], []))
 }
 
-/// A sqlparser statement or query as a DataFusion statement.
-pub(crate) fn statement(statement: impl Into<Statement>) -> DfStatement {
-    DfStatement::Statement(Box::new(statement.into()))
+/// `SELECT * FROM name`
+pub(crate) fn select_table(name: ObjectName) -> Query {
+    select_all(table(name, None, None))
+}
+
+pub(crate) fn varchar(value: Expr) -> Expr {
+    cast(value, DataType::Varchar(None))
+}
+
+pub(crate) fn cast_to_boolean(value: Expr) -> Expr {
+    cast(value, DataType::Boolean)
+}
+
+pub(crate) fn cast_to_bigint(value: Expr) -> Expr {
+    cast(value, DataType::BigInt(None))
+}
+
+/// The parameter `$key`.
+pub(crate) fn placeholder(key: &str) -> Expr {
+    Expr::Value(Value::Placeholder(format!("${key}")).into())
 }
 
 /// `name AS alias`, or the table function `name(args) AS alias`.

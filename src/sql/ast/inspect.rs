@@ -1,11 +1,14 @@
 //! Predicates and accessors for syntax nodes.
 
+use std::ops::ControlFlow;
+
 use datafusion::sql::sqlparser::ast::{
     Expr, ExprWithAlias, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    SelectItem, SetQuantifier,
+    SelectItem, SetQuantifier, TableFactor, Visit, Visitor,
 };
 
 use super::build;
+use super::visit::walk;
 
 /// Whether an expression is a scalar, EXISTS or IN subquery.
 pub(crate) fn is_subquery(expr: &Expr) -> bool {
@@ -100,4 +103,42 @@ pub(crate) fn pivot_value_name(value: &ExprWithAlias) -> String {
         Some(alias) => alias.value.clone(),
         None => Vec::from_iter(row_fields(&value.expr).iter().map(name)).join("_"),
     }
+}
+
+/// The name of each function that a tree calls, in lower case, table functions included.
+pub(crate) fn called_functions(tree: &impl Visit) -> Vec<String> {
+    struct Calls(Vec<String>);
+    impl Visitor for Calls {
+        type Break = ();
+
+        fn pre_visit_table_factor(&mut self, table: &TableFactor) -> ControlFlow<()> {
+            if let TableFactor::Table { name, args: Some(_), .. }
+            | TableFactor::Function { name, .. } = table
+            {
+                self.0.push(name.to_string().to_lowercase());
+            }
+            ControlFlow::Continue(())
+        }
+
+        fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+            if let Expr::Function(call) = expr {
+                self.0.push(call.name.to_string().to_lowercase());
+            }
+            ControlFlow::Continue(())
+        }
+    }
+    let mut calls = Calls(Vec::new());
+    let _ = walk(tree, &mut calls);
+    calls.0
+}
+
+/// Replaces the arguments of a call. Its name stays, because the span of that is the call site.
+pub(crate) fn set_arguments(call: &mut Expr, values: impl IntoIterator<Item = Expr>) {
+    if let Expr::Function(call) = call {
+        call.args = build::function("", values).args;
+    }
+}
+
+pub(crate) fn is_literal(expr: &Expr) -> bool {
+    matches!(expr, Expr::Value(_))
 }

@@ -5,3 +5,8 @@ pub(crate) mod call_sites;
 pub(crate) mod inspect;
 pub(crate) mod sort_keys;
 pub(crate) mod visit;
+
+// The nodes that the layers above hold and pass back. Only this layer looks inside them.
+pub(crate) use datafusion::sql::sqlparser::ast::{
+    DataType, Expr, Ident, ObjectName, Query, TableFactor,
+};

@@ -11,6 +11,8 @@ use datafusion::sql::sqlparser::ast::{
     Visitor, VisitorMut,
 };
 
+use crate::common::error::Result;
+
 /// Keeps the value that a visitor breaks with, so that all visitors break with `()`.
 struct Capture<'a, V, B> {
     visitor: &'a mut V,
@@ -172,23 +174,4 @@ pub(crate) fn change_own<E>(
         }
     }
     result(walk_mut(part, &mut Changer(change, 0, std::marker::PhantomData)))
-}
-
-/// Whether a query contains SELECT INTO or a statement, as `WITH ... DELETE` does.
-pub(crate) fn contains_write(query: &Query) -> bool {
-    struct Writes;
-
-    impl Visitor for Writes {
-        type Break = ();
-
-        fn pre_visit_statement(&mut self, _: &Statement) -> ControlFlow<()> {
-            ControlFlow::Break(())
-        }
-
-        fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
-            select.into.as_ref().map_or(ControlFlow::Continue(()), |_| ControlFlow::Break(()))
-        }
-    }
-
-    walk(query, &mut Writes).is_break()
 }

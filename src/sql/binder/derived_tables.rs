@@ -6,8 +6,11 @@
 //! summary(t)                (SELECT the row as a string AS summary, * FROM t)
 //! ```
 
+use std::ops::ControlFlow;
+
 use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, ObjectName, Query, SetOperator, SetQuantifier, TableFactor, Value,
+    Expr, Ident, ObjectName, Query, SetOperator, SetQuantifier, TableFactor, Value, VisitMut,
+    VisitorMut,
 };
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
@@ -20,6 +23,7 @@ use crate::functions::json::entries::{COLUMNS, ENTRY, JSON_EACH, JSON_TREE};
 use crate::functions::table::summary;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{positional, unparenthesized};
+use crate::sql::ast::visit::walk_mut;
 use crate::sql::macros::without_annotation;
 use crate::sql::parser::dialect::SwathDialect;
 
@@ -60,6 +64,28 @@ pub(super) fn expand(table: &mut TableFactor) -> Result<bool> {
     *table =
         TableFactor::Derived { lateral, subquery: Box::new(query), alias: Some(alias), sample };
     Ok(true)
+}
+
+/// Replaces the valid calls that name tables, so that those names can be resolved. Returns whether
+/// there were any.
+pub(crate) fn expand_table_names(tree: &mut impl VisitMut) -> bool {
+    struct Calls(bool);
+    impl VisitorMut for Calls {
+        type Break = ();
+
+        fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+            if let TableFactor::Table { name, args: Some(_), .. }
+            | TableFactor::Function { name, .. } = table
+                && ["query_table", "summary"].contains(&name.to_string().to_lowercase().as_str())
+            {
+                self.0 |= expand(table).is_ok();
+            }
+            ControlFlow::Continue(())
+        }
+    }
+    let mut calls = Calls(false);
+    let _ = walk_mut(tree, &mut calls);
+    calls.0
 }
 
 fn json_entries(function: &str, args: &[&Expr]) -> Option<Query> {

@@ -8,24 +8,18 @@ use std::ops::ControlFlow;
 
 use datafusion::common::TableReference;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query,
-    Statement as SqlStatement, VisitorMut,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, ObjectNamePart, Query, VisitorMut,
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::optimizer::any_node;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions, visit_relations, walk_mut};
+use crate::sql::statement::Statement;
 
 /// The last parts of all names that a statement mentions in its expressions, in lower case.
 pub(crate) fn mentioned(statement: &Statement) -> HashSet<String> {
-    sql_of(statement).map(mentioned_in).unwrap_or_default()
-}
-
-/// [`mentioned`], of plain SQL.
-pub(crate) fn mentioned_in(statement: &SqlStatement) -> HashSet<String> {
     let mut names = HashSet::new();
     let _ = visit_expressions(statement, |expr| {
         let name = match expr {
@@ -34,6 +28,18 @@ pub(crate) fn mentioned_in(statement: &SqlStatement) -> HashSet<String> {
             _ => None,
         };
         names.extend(name.map(|name| name.value.to_lowercase()));
+        ControlFlow::<()>::Continue(())
+    });
+    names
+}
+
+/// The same with all parts of each name: any part of `a.b.c` may be a column, with fields after it.
+pub(crate) fn mentioned_parts(statement: &Statement) -> HashSet<String> {
+    let mut names = mentioned(statement);
+    let _ = visit_expressions(statement, |expr| {
+        if let Expr::CompoundIdentifier(parts) = expr {
+            names.extend(parts.iter().map(|part| part.value.to_lowercase()));
+        }
         ControlFlow::<()>::Continue(())
     });
     names
@@ -51,23 +57,6 @@ pub(crate) fn ctes_of(query: &Query) -> impl Iterator<Item = String> {
 /// None of its own.
 pub(crate) fn has_outer_references(plan: &LogicalPlan) -> datafusion::common::Result<bool> {
     any_node(plan, |node| Ok(node.contains_outer_reference()))
-}
-
-pub(crate) fn sql_of(statement: &Statement) -> Option<&SqlStatement> {
-    match statement {
-        Statement::Statement(statement) => Some(statement),
-        Statement::Explain(explain) => sql_of(&explain.statement),
-        _ => None,
-    }
-}
-
-/// The SQL of a statement, also below EXPLAIN.
-pub(crate) fn sql_of_mut(statement: &mut Statement) -> Option<&mut SqlStatement> {
-    match statement {
-        Statement::Statement(statement) => Some(statement),
-        Statement::Explain(explain) => sql_of_mut(&mut explain.statement),
-        _ => None,
-    }
 }
 
 /// Gives names of tables without quotes the spelling of the session's table that they mean.
@@ -107,12 +96,7 @@ pub(crate) fn resolve_table_case(statement: &mut Statement, tables: &[String]) {
     if !tables.iter().any(|table| table.contains(char::is_uppercase)) {
         return;
     }
-    let Some(statement) = sql_of_mut(statement) else { return };
-    let mut spelling = Tables { tables, ctes: HashSet::new() };
-    let _ = walk_mut(statement, &mut spelling);
-    if let SqlStatement::Drop { names, .. } = statement {
-        names.iter_mut().for_each(|name| spelling.spell(name));
-    }
+    let _ = walk_mut(statement, &mut Tables { tables, ctes: HashSet::new() });
 }
 
 /// The exact name that an identifier stands for.
@@ -145,12 +129,10 @@ pub(crate) fn table_reference(name: &ObjectName) -> Result<TableReference> {
 /// The names of the tables, CTEs and table functions in a statement.
 pub(crate) fn table_references(statement: &Statement) -> HashSet<TableReference> {
     let mut names = HashSet::new();
-    if let Some(sql) = sql_of(statement) {
-        let _ = visit_relations(sql, |name| {
-            names.extend(table_reference(name));
-            ControlFlow::<()>::Continue(())
-        });
-    }
+    let _ = visit_relations(statement, |name| {
+        names.extend(table_reference(name));
+        ControlFlow::<()>::Continue(())
+    });
     names
 }
 

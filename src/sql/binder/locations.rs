@@ -4,14 +4,14 @@ use std::ops::ControlFlow;
 use std::path::{MAIN_SEPARATOR, Path};
 
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, Statement, TableFactor,
-    VisitorMut,
+    BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, TableFactor, VisitorMut,
 };
 
 use super::tables::takes_locations;
 use crate::common::platform::paths::{path_text, strip_home, with_slashes};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
+use crate::sql::statement::Statement;
 
 /// Makes the relative locations of a statement absolute. `base` is absolute and has no links.
 /// Returns whether there were any.

@@ -24,6 +24,7 @@ pub(crate) mod references;
 mod relation;
 mod row_count;
 mod sample;
+pub(crate) mod scan_hints;
 mod scope;
 mod select;
 mod select_list;
@@ -45,23 +46,24 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::{DataFusionError, ScalarValue, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan};
-use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::Ident;
 use datafusion::sql::sqlparser::tokenizer::Span;
 
+pub(crate) use self::columns::{has_columns, has_packed_operands};
+pub(crate) use self::derived_tables::expand_table_names;
+pub(crate) use self::expr::inferred_types;
+use self::expr::inferred_types::{InferredColumns, Requests, TypeRequest};
 use self::expr::{AliasUses, OuterAggregate};
+pub(crate) use self::grouping::CUBE_KEYS_MAX;
 use self::plans::{one_row, project};
 use self::spelling::common_spellings;
+pub(crate) use self::statement::explain_plan;
+use super::statement::Statement;
+use super::types::assignment::TargetColumn;
 use crate::common::error::{Error, Place};
 use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
 use crate::sql::ast::visit::has;
 use crate::sql::types::logical::LogicalTypes;
-
-pub(crate) use self::columns::{has_columns, has_packed_operands};
-pub(crate) use self::expr::inferred_types;
-use self::expr::inferred_types::{InferredColumns, Requests, TypeRequest};
-pub(crate) use self::grouping::CUBE_KEYS_MAX;
-pub(crate) use self::statement::has_query_or_expressions;
 
 /// The columns that a table has only because the statement mentions them, such as `filename`, by
 /// table name. `*` omits them.
@@ -94,6 +96,8 @@ pub(crate) struct Environment<'a> {
     pub(crate) inferred: Option<&'a dyn InferredColumns>,
     /// The answers to [`Binding::NeedsValues`], in the order of the requests.
     pub(crate) values: &'a [Vec<ScalarValue>],
+    /// The columns that the query is assigned to, if it is the VALUES list of an INSERT.
+    pub(crate) targets: &'a [TargetColumn],
     /// The value of `current_user`, if it is known.
     pub(crate) user: Option<&'a str>,
 }
@@ -116,19 +120,17 @@ pub(crate) enum Binding {
     NeedsValues(LogicalPlan),
 }
 
-/// Binds a desugared statement for which [`has_query_or_expressions`] holds.
+/// Binds a desugared query, DESCRIBE or CREATE TABLE.
 pub(crate) fn bind(
-    statement: &DfStatement,
+    statement: &Statement,
     environment: Environment<'_>,
 ) -> crate::common::error::Result<Binding> {
     let mut binder = Binder {
         state: environment.state,
         environment,
         mentioned: identifiers::mentioned(statement),
-        expands_columns: identifiers::sql_of(statement)
-            .is_some_and(|sql| has(sql, columns::is_columns)),
-        counts_table_rows: identifiers::sql_of(statement)
-            .is_some_and(|sql| has(sql, row_count::has_table_argument)),
+        expands_columns: has(statement, columns::is_columns),
+        counts_table_rows: has(statement, row_count::has_table_argument),
         spellings: common_spellings(statement, environment),
         ctes: Vec::new(),
         anchors: Vec::new(),
@@ -139,7 +141,6 @@ pub(crate) fn bind(
         uses_column0: false,
         alias_uses: AliasUses::default(),
         call_sites: HashMap::new(),
-        target_defaults: Vec::new(),
         last_id: 0,
     };
     let bound = binder.bind_statement(statement);
@@ -173,7 +174,7 @@ impl From<DataFusionError> for Interrupt {
     }
 }
 
-type Result<T> = std::result::Result<T, Interrupt>;
+type Result<T, E = Interrupt> = std::result::Result<T, E>;
 
 /// The state of binding one statement.
 struct Binder<'a> {
@@ -202,8 +203,6 @@ struct Binder<'a> {
     alias_uses: AliasUses,
     /// The id of each written call of a volatile function.
     call_sites: HashMap<Span, usize>,
-    /// What DEFAULT stands for at each position of the VALUES of an INSERT.
-    target_defaults: Vec<datafusion::logical_expr::Expr>,
     last_id: usize,
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, cast, lit};
 use datafusion::sql::sqlparser::ast;
@@ -16,6 +16,7 @@ use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::parser::dialect::percentage_in;
+use crate::sql::types::assignment::TargetColumn;
 use crate::sql::types::implicit_casts::string_literal;
 
 /// The clauses after the body of a query that can refer to the input of its SELECT.
@@ -35,7 +36,7 @@ impl Binder<'_> {
     pub(super) fn bind_query_for(
         &mut self,
         query: &ast::Query,
-        targets: &[FieldRef],
+        targets: &[TargetColumn],
         outer: Outer<'_>,
     ) -> Result<Relation> {
         self.bind_around_body(query, outer, &mut |binder, modifiers| match query.body.as_ref() {
@@ -80,7 +81,7 @@ impl Binder<'_> {
     pub(super) fn bind_body(
         &mut self,
         body: &ast::SetExpr,
-        targets: &[FieldRef],
+        targets: &[TargetColumn],
         outer: Outer<'_>,
     ) -> Result<Relation> {
         recurse(|| match body {

@@ -4,18 +4,19 @@ use std::collections::HashSet;
 use std::ops::ControlFlow;
 use std::path::MAIN_SEPARATOR;
 
-use datafusion::sql::parser::{CopyToSource, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, ObjectName, ObjectNamePart, Query,
-    Statement as SqlStatement, TableFactor, Value, Visitor,
+    Expr, FunctionArg, FunctionArgExpr, ObjectName, ObjectNamePart, Query, TableFactor, Value,
+    Visitor,
 };
 use datafusion::sql::sqlparser::tokenizer::Location;
 
 use crate::sql::ast::build;
-use crate::sql::ast::visit::walk;
-use crate::sql::macros::is_variable;
+use crate::sql::ast::visit::{visit_expressions_mut, walk};
+use crate::sql::params::Params;
 use crate::sql::parser::location_parameters;
 use crate::sql::parser::markers::{ANSWER_OF, is_marker};
+use crate::sql::statement::Statement;
+use crate::sql::statement::change::Verb;
 use crate::sql::statement::table_names::{CteScopes, is_in_main};
 
 /// The key of a parameter: its name or number without the sign before it.
@@ -26,16 +27,9 @@ pub(crate) fn parameter_key(expr: &Expr) -> Option<&str> {
 }
 
 /// The distinct keys of the parameters that need a value, in the order of the text.
-pub(crate) fn parameters(statement: &DfStatement) -> Vec<String> {
-    if let DfStatement::Statement(sql) = statement {
-        // These keep their parameters for later.
-        match sql.as_ref() {
-            SqlStatement::Prepare { .. } | SqlStatement::CreateFunction(_) => return Vec::new(),
-            SqlStatement::CreateMacro { name, .. } if !is_variable(&name.to_string()) => {
-                return Vec::new();
-            }
-            _ => {}
-        }
+pub(crate) fn parameters(statement: &Statement) -> Vec<String> {
+    if statement.is_template() {
+        return Vec::new();
     }
     let mut found = References::collect(statement).parameters;
     let _ = location_parameters::substitute(&mut statement.clone(), &mut |key| {
@@ -46,8 +40,26 @@ pub(crate) fn parameters(statement: &DfStatement) -> Vec<String> {
     distinct(found.into_iter().map(|(_, key)| key))
 }
 
+/// Replaces `x = ANY($1)` by `x = $1`, which gives the type of the items. Returns the keys of such
+/// parameters, apart from those that have a value.
+pub(crate) fn compare_with_items(query: &mut Statement, given: &Params) -> Vec<String> {
+    let mut keys = Vec::new();
+    let _ = visit_expressions_mut(query, |expr| {
+        if let Expr::AnyOp { left, compare_op, right, .. } | Expr::AllOp { left, compare_op, right } =
+            expr
+            && let Some(key) = parameter_key(right).filter(|key| !given.contains_key(*key))
+        {
+            keys.push(key.to_string());
+            *expr =
+                build::binary(left.as_ref().clone(), compare_op.clone(), right.as_ref().clone());
+        }
+        ControlFlow::<()>::Continue(())
+    });
+    keys
+}
+
 /// The distinct unqualified names of the tables that a statement reads, as they are written.
-pub(crate) fn table_names(statement: &DfStatement) -> Vec<String> {
+pub(crate) fn table_names(statement: &Statement) -> Vec<String> {
     distinct(References::collect(statement).tables.into_iter())
 }
 
@@ -64,24 +76,15 @@ struct References {
 }
 
 impl References {
-    fn collect(statement: &DfStatement) -> Self {
+    fn collect(statement: &Statement) -> Self {
         let mut references = References::default();
-        match statement {
-            DfStatement::Explain(explain) => return References::collect(&explain.statement),
-            DfStatement::Statement(sql) => {
-                if let SqlStatement::ExplainTable { table_name, .. } = sql.as_ref() {
-                    references.add_table(table_name);
-                }
-                let _ = walk(sql, &mut references);
-            }
-            DfStatement::CopyTo(copy) => match &copy.source {
-                CopyToSource::Relation(name) => references.add_table(name),
-                CopyToSource::Query(query) => {
-                    let _ = walk(query, &mut references);
-                }
-            },
-            _ => {}
+        // All but an INSERT read the table that they change.
+        if let Statement::Change(change) = statement
+            && !matches!(change.verb(), Verb::Insert | Verb::Truncate)
+        {
+            references.add_table(&change.table);
         }
+        let _ = walk(statement, &mut references);
         references
     }
 
@@ -104,7 +107,7 @@ impl References {
         if let [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(sql)))] = args
             && let Some(Ok(nested)) = build::text_of(&sql.value).map(crate::sql::parser::parse)
         {
-            self.tables.extend(nested.iter().flat_map(|parsed| table_names(&parsed.statement)));
+            self.tables.extend(nested.iter().flat_map(table_names));
         }
     }
 }

@@ -67,9 +67,6 @@ impl Binder<'_> {
         modifiers: Modifiers<'_>,
         outer: Outer<'_>,
     ) -> Result<Relation> {
-        if select.into.is_some() && self.query_depth > 1 {
-            return Err(Error::sql("SELECT INTO is not allowed in a subquery").into());
-        }
         let mut input = self.bind_from(&select.from, outer)?;
         if let Some(sample) = sample_of_tables::find(select) {
             input = self.bind_sample(input, &sample)?;

@@ -4,18 +4,17 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{self, Ident};
 
-use super::identifiers::sql_of;
 use super::set_operation::cast_and_rename;
 use super::{Environment, Result};
 use crate::sql::ast::visit::has;
+use crate::sql::statement::Statement;
 
 /// The columns that take another spelling: the lower-case one if a table has it, or else the first.
 /// There are none if the statement tells them apart with quotes.
 pub(super) fn common_spellings(
-    statement: &DfStatement,
+    statement: &Statement,
     environment: Environment<'_>,
 ) -> HashMap<String, String> {
     let tables: BTreeMap<_, _> = environment
@@ -43,11 +42,7 @@ pub(super) fn common_spellings(
         ast::Expr::CompoundIdentifier(parts) => parts.iter().any(is_quoted),
         _ => false,
     };
-    if sql_of(statement).is_some_and(|sql| has(sql, tells_apart)) {
-        HashMap::new()
-    } else {
-        changed
-    }
+    if has(statement, tells_apart) { HashMap::new() } else { changed }
 }
 
 /// Applies the spellings to a scan, unless two of its columns would get one name.

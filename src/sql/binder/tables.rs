@@ -11,7 +11,6 @@
 use std::ops::ControlFlow;
 use std::path::MAIN_SEPARATOR;
 
-use datafusion::sql::parser::Statement;
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr,
     FunctionArguments, Ident, ObjectName, ObjectNamePart, Query, TableFactor, UnaryOperator, Value,
@@ -28,6 +27,7 @@ use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::{flow, result, walk_mut};
 use crate::sql::parser::markers::{ANSWER_OF, is_marker};
+use crate::sql::statement::Statement;
 use crate::sql::statement::table_names::{
     CteScopes, DEFAULT_SCHEMA, change_references, other_schema,
 };
@@ -45,6 +45,14 @@ pub(crate) struct Source {
     pub options: ReadOptions,
     /// What the statement wants of it.
     pub purpose: Purpose,
+}
+
+impl Source {
+    /// The rows at a location, without options.
+    pub(crate) fn at(location: impl Into<String>) -> Self {
+        let (locations, options) = (vec![location.into()], ReadOptions::default());
+        Source { id: 0, table: String::new(), locations, options, purpose: Purpose::Read }
+    }
 }
 
 /// The table functions that hints and completion offer.
@@ -160,13 +168,7 @@ pub(crate) struct Context<'a> {
 /// When a reading function is called wrongly.
 pub(crate) fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
     let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0 };
-    let mut inner = statement;
-    while let Statement::Explain(explain) = inner {
-        inner = explain.statement.as_mut();
-    }
-    if let Statement::Statement(statement) = inner {
-        result(walk_mut(statement, &mut binder))?;
-    }
+    result(walk_mut(statement, &mut binder))?;
     Ok(binder.sources)
 }
 
@@ -574,7 +576,7 @@ mod tests {
     use super::*;
 
     fn check(sql: &str, expected: &str) {
-        let mut statement = crate::sql::parser::parse(sql).expect("parses").remove(0).statement;
+        let mut statement = crate::sql::parser::parse(sql).expect("parses").remove(0);
         let mut id = 0;
         let context = Context {
             is_materialized: &|_| false,
@@ -593,7 +595,7 @@ mod tests {
             Ok(sources) => {
                 let locations: Vec<_> =
                     sources.iter().map(|source| source.locations.join("+")).collect();
-                format!("{statement} [{}]", locations.join(", "))
+                format!("{} [{}]", statement.as_query().expect("a query"), locations.join(", "))
             }
             Err(error) => error.to_string(),
         };

@@ -1,6 +1,5 @@
 //! VALUES lists.
 
-use datafusion::arrow::datatypes::FieldRef;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::sql::sqlparser::ast;
 
@@ -10,12 +9,12 @@ use super::relation::{Relation, ResultColumn};
 use super::scope::{Input, Outer, Scope};
 use super::select::check_scalar;
 use super::set_operation::cast_and_rename;
-use super::statement::check_width;
 use super::{Binder, Result};
 use crate::common::error::Error;
 use crate::common::units::HIDDEN;
 use crate::functions::cast::common_type::Context;
-use crate::sql::types::assignment::assignment_cast;
+use crate::sql::statement::change::is_default;
+use crate::sql::types::assignment::{TargetColumn, assignment_cast, check_width};
 use crate::sql::types::propagation;
 
 impl Binder<'_> {
@@ -23,7 +22,7 @@ impl Binder<'_> {
     pub(super) fn bind_values(
         &mut self,
         values: &ast::Values,
-        targets: &[FieldRef],
+        targets: &[TargetColumn],
         outer: Outer<'_>,
     ) -> Result<Relation> {
         let input = Input::empty();
@@ -42,7 +41,7 @@ impl Binder<'_> {
         let mut columns = Vec::new();
         for position in 0..width {
             let mut cells: Vec<&mut Expr> = rows.iter_mut().map(|row| &mut row[position]).collect();
-            let target = targets.get(position);
+            let target = targets.get(position).filter(|it| !it.is_inferred).map(|it| &it.field);
             if target.is_none() {
                 let cells = cells.iter_mut().map(|cell| &mut **cell);
                 self.unify(cells, Context::Arguments, "a column of `VALUES`", &scope)?;
@@ -69,15 +68,11 @@ impl Binder<'_> {
     fn bind_values_row(
         &mut self,
         row: &[ast::Expr],
-        targets: &[FieldRef],
+        targets: &[TargetColumn],
         scope: &Scope<'_>,
     ) -> Result<Vec<Expr>> {
-        let bind = |(position, cell): (usize, &ast::Expr)| match cell {
-            ast::Expr::Identifier(ast::Ident { value, quote_style: None, .. })
-                if !targets.is_empty() && value.eq_ignore_ascii_case("default") =>
-            {
-                Ok(self.target_defaults.get(position).cloned().unwrap_or_default())
-            }
+        let bind = |(position, cell): (usize, &ast::Expr)| match targets.get(position) {
+            Some(target) if is_default(cell) => Ok(target.default.clone().unwrap_or_default()),
             _ => self.bind_expr(cell, scope),
         };
         row.iter().enumerate().map(bind).collect()

@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, Ident, ObjectName, OrderByKind, Query, Select, SelectItem, SetExpr,
-    Statement, Value, VisitorMut,
+    Value, VisitorMut,
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
@@ -24,6 +24,7 @@ use crate::sql::ast::sort_keys::change_sort_keys;
 use crate::sql::ast::visit::{flow, has, result, visit_expressions_mut, walk_mut};
 use crate::sql::binder::has_columns;
 use crate::sql::binder::identifiers::written_name;
+use crate::sql::statement::Statement;
 
 /// What a comparison ignores. The default compares bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]

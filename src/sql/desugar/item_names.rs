@@ -11,10 +11,11 @@ use crate::sql::ast::visit::walk_mut;
 use crate::sql::binder::has_columns;
 use crate::sql::parser::markers::without_markers;
 use crate::sql::parser::printed_name;
+use crate::sql::statement::Statement;
 
 /// Names the items of the queries whose columns others can refer to: subqueries in FROM, common table
 /// expressions, and new tables and views.
-pub(crate) fn name_parts(statement: &mut ast::Statement) {
+pub(crate) fn name_parts(statement: &mut Statement) {
     struct Parts;
     impl ast::VisitorMut for Parts {
         type Break = ();
@@ -33,20 +34,25 @@ pub(crate) fn name_parts(statement: &mut ast::Statement) {
         }
     }
     match statement {
-        ast::Statement::CreateTable(ast::CreateTable { query: Some(query), .. }) => {
-            name_items(&mut query.body, |expr| !is_name(expr))
+        Statement::CreateTable(table) if !table.is_select_into => {
+            table.query.iter_mut().for_each(|query| name_items(&mut query.body, |it| !is_name(it)));
         }
-        ast::Statement::CreateView(view) => name_items(&mut view.query.body, is_computed),
+        Statement::CreateView(view) => name_items(&mut view.query.body, is_computed),
         _ => {}
     }
     let _ = walk_mut(statement, &mut Parts);
 }
 
 /// Names the items that macros have added, and those beside a wildcard.
-pub(super) fn name_expanded(statement: &mut ast::Statement) {
+pub(super) fn name_expanded(statement: &mut Statement) {
     name_parts(statement);
     let is_wildcard = |item: &ast::SelectItem| expr_of(item).is_none_or(has_columns);
-    if let ast::Statement::Query(query) = statement
+    let query = match statement {
+        Statement::CreateTable(table) if table.is_select_into => table.query.as_mut(),
+        Statement::Query(query) => Some(query),
+        _ => None,
+    };
+    if let Some(query) = query
         && query.body.as_select().is_some_and(|select| select.projection.iter().any(is_wildcard))
     {
         name_items(&mut query.body, is_computed);
@@ -54,15 +60,9 @@ pub(super) fn name_expanded(statement: &mut ast::Statement) {
 }
 
 /// Names the items of a query whose columns are described.
-pub(crate) fn name_described(statement: &mut ast::Statement) {
-    match statement {
-        ast::Statement::Query(query) => name_items(&mut query.body, is_computed),
-        ast::Statement::Explain {
-            describe_alias: ast::DescribeAlias::Describe | ast::DescribeAlias::Desc,
-            statement,
-            ..
-        } => name_described(statement),
-        _ => {}
+pub(crate) fn name_described(statement: &mut Statement) {
+    if let Statement::Query(query) | Statement::Describe(query) = statement {
+        name_items(&mut query.body, is_computed);
     }
 }
 

@@ -29,22 +29,21 @@ use std::ops::ControlFlow;
 
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::Volatility;
-use datafusion::sql::sqlparser::ast::{self, Ident};
-
-use crate::common::error::{Error, ErrorKind, Result};
-use crate::functions::registry::{Property, has_property};
-use crate::sql::ast::build;
-use crate::sql::ast::call_sites::{assign_call_sites, is_nullary};
-use crate::sql::ast::inspect::{self, text_in};
-use crate::sql::ast::visit::{flow, has, result, walk_mut};
-use crate::sql::binder::has_packed_operands;
-use crate::sql::parser::markers::{POSITIONAL, sample_of_tables};
+use datafusion::sql::sqlparser::ast;
 
 pub(crate) use self::expr::COUNTED_ROW;
 pub(crate) use self::item_names::{name_described, name_parts};
 pub(crate) use self::literals::{double, literal};
 pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS};
 pub(crate) use self::series::series_function;
+use super::statement::Statement;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::functions::registry::{Property, has_property};
+use crate::sql::ast::call_sites::{assign_call_sites, is_nullary};
+use crate::sql::ast::inspect::{self, text_in};
+use crate::sql::ast::visit::{flow, has, result, walk_mut};
+use crate::sql::binder::has_packed_operands;
+use crate::sql::parser::markers::{POSITIONAL, sample_of_tables};
 
 /// `swath_by_type(value, 'list', a, b)` stands for `a` if the value is a list, and otherwise for `b`.
 /// It leaves an overload of a rewrite or a built-in macro to the binder. The other kinds of types are
@@ -108,7 +107,7 @@ impl Functions<'_> {
 ///
 /// # Errors
 /// When an expression cannot be rewritten.
-pub(crate) fn rewrite(statement: &mut ast::Statement, state: &SessionState) -> Result<bool> {
+pub(crate) fn rewrite(statement: &mut Statement, state: &SessionState) -> Result<bool> {
     assign_call_sites(statement);
     series::name_series(statement);
     item_names::name_expanded(statement);
@@ -222,16 +221,6 @@ fn has_positional_join(table: &ast::TableWithJoins) -> bool {
         }
         _ => false,
     })
-}
-
-/// The query of a view, with the names that it gives to columns.
-pub(crate) fn view_query(view: &ast::CreateView) -> ast::Query {
-    if view.columns.is_empty() {
-        return (*view.query).clone();
-    }
-    let names = view.columns.iter().map(|column| column.name.clone());
-    let alias = build::alias_with_columns(Ident::new("renamed"), names);
-    build::select_from([build::wildcard()], build::derived((*view.query).clone(), Some(alias)))
 }
 
 fn count_expressions(node: &impl ast::Visit) -> usize {

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     DataType, Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectNamePart, Select,
-    SelectItem, Statement, TableAliasColumnDef, TableFactor, TimezoneInfo, TypedString, VisitorMut,
+    SelectItem, TableAliasColumnDef, TableFactor, TimezoneInfo, TypedString, VisitorMut,
 };
 
 use crate::functions::json::entries;
@@ -13,7 +13,8 @@ use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build::{self, alias};
 use crate::sql::ast::inspect::{expr_of, is_called, is_subquery, only_arg};
 use crate::sql::ast::visit::{has_own, walk_mut};
-use crate::sql::binder::identifiers::mentioned_in;
+use crate::sql::binder::identifiers::mentioned;
+use crate::sql::statement::Statement;
 
 /// DataFusion's name for the column of a series.
 const VALUE: &str = "value";
@@ -72,7 +73,7 @@ pub(super) fn name_series(statement: &mut Statement) {
             ControlFlow::Continue(())
         }
     }
-    let used = mentioned_in(statement);
+    let used = mentioned(statement);
     // With `json_each` in the statement, `value` means its column.
     let is_named = !used.contains(VALUE) || used.contains(entries::ENTRY);
     let _ = walk_mut(statement, &mut Series { used, is_named });

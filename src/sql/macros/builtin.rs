@@ -5,11 +5,10 @@
 use std::collections::HashMap;
 use std::sync::{LazyLock, OnceLock};
 
-use datafusion::sql::parser::Statement;
-
-use super::{DefaultOrder, Macro, define_macro};
+use super::{DefaultOrder, Macro, define_macros};
 use crate::functions::registry::macro_definitions;
 use crate::sql::parser::parse;
+use crate::sql::statement::Statement;
 
 /// The macros that share a name.
 #[derive(Default)]
@@ -35,13 +34,11 @@ pub(super) fn find_builtin(name: &str, arg_count: usize) -> Option<&'static Macr
 
 fn parse_definition(definition: &str) -> Macro {
     let mut statements = parse(&format!("CREATE MACRO {definition}")).unwrap_or_default();
-    let defined = statements.first_mut().and_then(|parsed| match &mut parsed.statement {
-        Statement::Statement(statement) => {
-            // What `arg_min` means must not depend on the default order of a session.
-            DefaultOrder::default().fill_sort_keys(statement);
-            define_macro(statement)
-        }
-        _ => None,
+    let defined = statements.first_mut().and_then(|statement| {
+        // What `arg_min` means must not depend on the default order of a session.
+        DefaultOrder::default().fill_sort_keys(statement);
+        let Statement::CreateMacro(create) = statement else { return None };
+        define_macros(create).pop()
     });
     defined.expect("a test parses every built-in macro").1
 }

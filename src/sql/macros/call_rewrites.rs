@@ -10,7 +10,7 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::builtin::find_builtin;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::list::aggregate::AGGREGATES;
+use crate::functions::list::aggregate::{AGGREGATES, QUANTILE};
 use crate::functions::registry::{Property, has_property};
 use crate::functions::window::general::Positional;
 use crate::sql::ast::build;
@@ -199,6 +199,7 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
         other => format!("list_{other}"),
     };
     let is_known = rest.is_empty() && AGGREGATES.contains(&aggregate.as_str())
+        || rest.len() == 1 && aggregate == QUANTILE
         || find_builtin(&own, 1 + rest.len()).is_some();
     if !is_known {
         return Err(Error::sql(format!("{name} does not support the aggregate '{aggregate}'"))

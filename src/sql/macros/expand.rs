@@ -9,8 +9,8 @@ use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
     AccessExpr, BinaryOperator, CaseWhen, DataType as SqlType, Expr, Function, FunctionArg,
     FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident, MacroDefinition,
-    NullTreatment, ObjectName, ObjectNamePart, Query, Statement as SqlStatement, TableFactor,
-    ValueWithSpan, VisitorMut, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowType,
+    NullTreatment, ObjectName, ObjectNamePart, Query, TableFactor, ValueWithSpan, VisitorMut,
+    WindowFrame, WindowFrameBound, WindowFrameUnits, WindowType,
 };
 
 use super::arguments::{check_names, plain_args, split_args, substitute_args};
@@ -21,11 +21,10 @@ use super::call_rewrites::{
     split_quantile_list,
 };
 use super::date_parts::{self, extraction_macro, rewrite_extract};
-use super::hygiene;
 use super::query_function::{constant_text, fold_argument, parse_query};
 use super::switch::rewrite_switch;
 use super::variables::{variable_key, variable_value};
-use super::{Macro, Macros};
+use super::{Macro, Macros, hygiene};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
@@ -37,6 +36,7 @@ use crate::sql::binder::has_columns;
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::desugar::BY_TYPE;
 use crate::sql::parser::markers::{IN_ZONE_OF, UNPACK};
+use crate::sql::statement::Statement;
 use crate::sql::statement::table_names::{MAIN_SCHEMA, is_in_main};
 
 /// A statement that needs more expansions than this is assumed to call a recursive macro.
@@ -52,7 +52,7 @@ const NESTING_MAX: usize = 8;
 /// # Errors
 /// When a macro is recursive or is called incorrectly.
 pub(crate) fn expand(
-    statement: &mut SqlStatement,
+    statement: &mut Statement,
     own: &Macros,
     is_aggregate: &dyn Fn(&str) -> bool,
     is_registered: &dyn Fn(&str) -> bool,

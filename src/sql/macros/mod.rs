@@ -19,20 +19,18 @@ mod variables;
 
 use std::collections::BTreeMap;
 
-use datafusion::sql::sqlparser::ast::{
-    CreateFunctionBody, Expr, FunctionCalledOnNull, FunctionReturnType, MacroArg, MacroDefinition,
-    Statement as SqlStatement,
-};
+use datafusion::sql::sqlparser::ast::{Expr, MacroArg, MacroDefinition};
 
 use super::ast::build;
+use super::statement::create::{CreateMacro, MacroForm, MacroParameter};
 use arguments::substitute_args;
 pub(crate) use default_order::{DefaultOrder, NullOrder};
 pub(crate) use expand::expand;
 pub(crate) use hygiene::{MacroPart, without_annotation};
-pub(crate) use named_types::{
-    expand_types, label_query, parse_type_statement, set_labels, type_name,
+pub(crate) use named_types::{define_type, expand_types, type_key, type_name};
+pub(crate) use variables::{
+    define_variable, is_computed, is_variable, variable_key, variable_value,
 };
-pub(crate) use variables::{computed_value, is_variable, variable, variable_value};
 
 /// The parameters and the body of a macro.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,6 +40,11 @@ pub(crate) struct Macro {
 }
 
 impl Macro {
+    fn new(args: Vec<MacroArg>, mut definition: MacroDefinition) -> Self {
+        super::ast::call_sites::forget_call_sites(&mut definition);
+        Macro { args, definition }
+    }
+
     /// The length of its body as SQL.
     pub(crate) fn text_len(&self) -> usize {
         self.definition.to_string().len()
@@ -77,67 +80,64 @@ pub(crate) fn signatures(own: &Macros) -> impl Iterator<Item = (String, String)>
     forms.into_iter().map(|(name, forms)| (name.to_string(), forms.join(" or ")))
 }
 
-/// The key and the macro that CREATE MACRO or CREATE FUNCTION ... RETURN defines.
-pub(crate) fn define_macro(statement: &SqlStatement) -> Option<((String, usize), Macro)> {
-    let (name, args, mut definition) = match statement {
-        SqlStatement::CreateMacro { name, args, definition, .. } => {
-            (name, args.clone().unwrap_or_default(), definition.clone())
+/// The key and the macro of each form of a CREATE MACRO or CREATE FUNCTION.
+pub(crate) fn define_macros(create: &CreateMacro) -> Vec<((String, usize), Macro)> {
+    let name = create.name.to_string().to_lowercase();
+    create
+        .forms
+        .iter()
+        .map(|form| ((name.clone(), form.parameters.len()), define_form(form)))
+        .collect()
+}
+
+fn define_form(form: &MacroForm) -> Macro {
+    let (mut definition, mut args) = (form.body.clone(), Vec::new());
+    for MacroParameter { name, data_type, default } in &form.parameters {
+        let arg = MacroArg { name: name.clone(), default_expr: default.clone() };
+        // In the body, a parameter has its declared type.
+        if let Some(data_type) = data_type {
+            let typed = build::cast(Expr::Identifier(name.clone()), data_type.clone());
+            substitute_args(&mut definition, std::slice::from_ref(&arg), &[typed], &[]);
         }
-        SqlStatement::CreateFunction(function) => {
-            let Some(CreateFunctionBody::Return(body)) = &function.function_body else {
-                return None;
-            };
-            let mut body = body.clone();
-            let mut names = Vec::new();
-            for arg in function.args.iter().flatten() {
-                let name =
-                    MacroArg { name: arg.name.clone()?, default_expr: arg.default_expr.clone() };
-                // In the body, a parameter has its declared type.
-                let typed = build::cast(Expr::Identifier(name.name.clone()), arg.data_type.clone());
-                substitute_args(&mut body, std::slice::from_ref(&name), &[typed], &[]);
-                names.push(name);
-            }
-            let is_strict = matches!(
-                function.called_on_null,
-                Some(FunctionCalledOnNull::Strict | FunctionCalledOnNull::ReturnsNullOnNullInput)
-            );
-            if is_strict && !names.is_empty() {
-                let is_known =
-                    |arg: &MacroArg| build::is_not_null(Expr::Identifier(arg.name.clone()));
-                body = build::case([(build::conjunction(names.iter().map(is_known)), body)], None);
-            }
-            if let Some(FunctionReturnType::DataType(data_type)) = &function.return_type {
-                body = build::cast(body, data_type.clone());
-            }
-            (&function.name, names, MacroDefinition::Expr(body))
+        args.push(arg);
+    }
+    if let MacroDefinition::Expr(body) = &mut definition {
+        if form.is_strict && !args.is_empty() {
+            let is_known = |arg: &MacroArg| build::is_not_null(Expr::Identifier(arg.name.clone()));
+            *body =
+                build::case([(build::conjunction(args.iter().map(is_known)), body.clone())], None);
         }
-        _ => return None,
-    };
-    super::ast::call_sites::forget_call_sites(&mut definition);
-    let key = (name.to_string().to_lowercase(), args.len());
-    Some((key, Macro { args, definition }))
+        if let Some(data_type) = &form.return_type {
+            *body = build::cast(body.clone(), data_type.clone());
+        }
+    }
+    Macro::new(args, definition)
 }
 
 #[cfg(test)]
 mod tests {
-    use datafusion::sql::parser::Statement;
-
     use super::*;
+    use crate::sql::statement::Statement;
 
     fn check(sql: &str, expected: &str) {
         let mut own = Macros::new();
         let mut last = String::new();
-        for parsed in crate::sql::parser::parse(sql).expect("parses") {
-            let Statement::Statement(mut statement) = parsed.statement else { panic!("{sql}") };
-            if let Some((key, made)) = define_macro(&statement) {
-                own.insert(key, made);
+        for mut statement in crate::sql::parser::parse(sql).expect("parses") {
+            match &statement {
+                Statement::CreateMacro(create) => own.extend(define_macros(create)),
+                Statement::SetVariable(name, value) => {
+                    own.extend([define_variable(name, Expr::clone(value))]);
+                }
+                _ => {}
+            }
+            if statement.as_query().is_none() {
                 continue;
             }
             let is_aggregate = |name: &str| ["avg", "array_agg", "count"].contains(&name);
             last = match expand(&mut statement, &own, &is_aggregate, &is_aggregate, &|value| {
                 Ok(value.clone())
             }) {
-                Ok(_) => statement.to_string(),
+                Ok(_) => statement.as_query().expect("a query").to_string(),
                 Err(error) => error.message().to_string(),
             };
         }

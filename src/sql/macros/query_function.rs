@@ -1,8 +1,7 @@
 //! The `query('SELECT ...')` table function. It is replaced during macro expansion, because the
 //! query may call macros, and its text may be an argument of one.
 
-use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query, Statement as SqlStatement};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Query};
 
 use super::hygiene::without_annotation;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -11,6 +10,7 @@ use crate::sql::ast::call_sites::forget_call_sites;
 use crate::sql::ast::inspect::{is_subquery, unparenthesized};
 use crate::sql::ast::visit::has;
 use crate::sql::binder::references::parameter_key;
+use crate::sql::statement::Statement;
 use crate::sql::{desugar, parser, unsupported};
 
 /// The value of a string literal, or of a concatenation of them.
@@ -55,16 +55,14 @@ pub(super) fn parse_query(text: &str) -> Result<Box<Query>> {
     };
     let mut statements = parser::parse(text).map_err(Error::without_place)?;
     let parsed = statements.pop().filter(|_| statements.is_empty()).ok_or_else(not_a_query)?;
-    unsupported::check(&parsed.statement)?;
-    let Statement::Statement(statement) = parsed.statement else { return Err(not_a_query()) };
-    let SqlStatement::Query(query) = *statement else { return Err(not_a_query()) };
+    unsupported::check(&parsed)?;
+    let Statement::Query(query) = parsed else { return Err(not_a_query()) };
     // As a subquery, it gets its column names before macros change its expressions.
-    let mut statement =
-        SqlStatement::Query(Box::new(build::select_all(build::derived(*query, None))));
+    let mut statement = Statement::Query(Box::new(build::select_all(build::derived(*query, None))));
     desugar::name_parts(&mut statement);
     forget_call_sites(&mut statement);
     match statement {
-        SqlStatement::Query(query) => Ok(query),
+        Statement::Query(query) => Ok(query),
         _ => Err(not_a_query()),
     }
 }

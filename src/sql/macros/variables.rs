@@ -2,26 +2,18 @@
 //!
 //! A variable is stored as a macro without parameters, under a name that no macro can have.
 
-use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::{
-    Expr, Ident, MacroDefinition, ObjectName, Statement as SqlStatement,
-};
+use datafusion::sql::sqlparser::ast::{Expr, MacroDefinition};
 
-use super::Macros;
+use super::{Macro, Macros};
+use crate::sql::ast::inspect::is_subquery;
 use crate::sql::ast::visit::has;
 use crate::sql::binder::references::parameter_key;
 
 const PREFIX: char = '$';
 
-/// The CREATE MACRO statement that sets a variable.
-pub(crate) fn variable(name: &str, value: Expr) -> SqlStatement {
-    SqlStatement::CreateMacro {
-        or_replace: true,
-        temporary: false,
-        name: ObjectName::from(vec![Ident::new(variable_key(name))]),
-        args: None,
-        definition: MacroDefinition::Expr(value),
-    }
+/// The key and the macro that hold a variable.
+pub(crate) fn define_variable(name: &str, value: Expr) -> ((String, usize), Macro) {
+    ((variable_key(name), 0), Macro::new(Vec::new(), MacroDefinition::Expr(value)))
 }
 
 /// The value of a variable, if it is set.
@@ -32,27 +24,14 @@ pub(crate) fn variable_value(own: &Macros, variable: &str) -> Option<Expr> {
     }
 }
 
-/// The expression of a SET VARIABLE statement, if it must be evaluated now because its value could
-/// be different when the variable is used.
-pub(crate) fn computed_value(statement: &mut Statement) -> Option<&mut Expr> {
-    let Statement::Statement(statement) = statement else { return None };
-    let SqlStatement::CreateMacro { name, definition: MacroDefinition::Expr(value), .. } =
-        statement.as_mut()
-    else {
-        return None;
-    };
-    // Any other expression is constant.
-    let is_computed = has(&*value, |part| {
-        matches!(
-            part,
-            Expr::Function(_)
-                | Expr::Subquery(_)
-                | Expr::Exists { .. }
-                | Expr::InSubquery { .. }
-                | Expr::Identifier(_)
-        ) || parameter_key(part).is_some()
-    });
-    (is_variable(&name.to_string()) && is_computed).then_some(value)
+/// Whether the expression of a SET VARIABLE must be evaluated now, because its value could be
+/// different when the variable is used.
+pub(crate) fn is_computed(value: &Expr) -> bool {
+    has(value, |part| {
+        matches!(part, Expr::Function(_) | Expr::Identifier(_))
+            || is_subquery(part)
+            || parameter_key(part).is_some()
+    })
 }
 
 /// Whether the macro with this name holds a variable.
@@ -60,6 +39,6 @@ pub(crate) fn is_variable(macro_name: &str) -> bool {
     macro_name.starts_with(PREFIX)
 }
 
-pub(super) fn variable_key(name: &str) -> String {
+pub(crate) fn variable_key(name: &str) -> String {
     format!("{PREFIX}{}", name.to_lowercase())
 }

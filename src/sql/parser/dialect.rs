@@ -4,9 +4,7 @@
 use std::any::TypeId;
 use std::cell::RefCell;
 
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DateTimeField, Expr, Statement, UnaryOperator, Value,
-};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, DateTimeField, Expr, UnaryOperator, Value};
 use datafusion::sql::sqlparser::dialect::{Dialect, GenericDialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
@@ -15,6 +13,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, Word};
 use super::cursor::Cursor;
 use super::grammar;
 use super::names::{self, ends_operand, is_keyword, is_unreserved};
+use crate::common::error::Result;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
 use crate::sql::complexity_limits::Retries;
@@ -249,10 +248,6 @@ impl Dialect for SwathDialect {
 
     fn is_table_alias(&self, keyword: &Keyword, parser: &mut Parser<'_>) -> bool {
         GenericDialect.is_table_alias(keyword, parser) || is_unreserved(*keyword, parser)
-    }
-
-    fn parse_statement(&self, parser: &mut Parser<'_>) -> Option<Result<Statement, ParserError>> {
-        grammar::parse_statement(parser).transpose()
     }
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {

@@ -5,14 +5,15 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::parser::{CopyToSource, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::{
-    ObjectName, ObjectNamePart, Statement, Value, ValueWithSpan, VisitorMut,
+    ObjectName, ObjectNamePart, Value, ValueWithSpan, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use crate::common::error::{Error, Result};
 use crate::sql::ast::visit::{flow, result, walk_mut};
+use crate::sql::statement::Statement;
+use crate::sql::statement::copy::CopyValue;
 
 /// No path contains a NUL character.
 const PREFIX: &str = "\0__swath_parameter";
@@ -112,21 +113,18 @@ pub(crate) fn unmark(sql: &str) -> String {
 type Lookup<'a> = &'a mut dyn FnMut(&str) -> Result<String>;
 
 /// Replaces each marked string by its value.
-pub(crate) fn substitute(statement: &mut DfStatement, lookup: Lookup<'_>) -> Result<()> {
+pub(crate) fn substitute(statement: &mut Statement, lookup: Lookup<'_>) -> Result<()> {
     let mut values = Substitution(lookup);
-    match statement {
-        DfStatement::Explain(explain) => substitute(&mut explain.statement, values.0),
-        DfStatement::Statement(sql) => result(walk_mut(sql, &mut values)),
-        DfStatement::CopyTo(copy) => {
-            result(match &mut copy.source {
-                CopyToSource::Relation(name) => values.pre_visit_relation(name),
-                CopyToSource::Query(query) => walk_mut(query, &mut values),
-            })?;
-            values.replace(&mut copy.target)?;
-            copy.options.iter_mut().try_for_each(|(_, value)| values.replace_value(value))
-        }
-        _ => Ok(()),
-    }
+    result(walk_mut(statement, &mut values))?;
+    let options = match statement.innermost_mut() {
+        Statement::CopyTo(copy) => values.replace(&mut copy.target).map(|()| &mut copy.options)?,
+        Statement::CopyInto(copy) => &mut copy.options,
+        _ => return Ok(()),
+    };
+    options.values.iter_mut().try_for_each(|(_, value)| match value {
+        CopyValue::Text(text) => values.replace(text),
+        CopyValue::Number(_) | CopyValue::Omitted => Ok(()),
+    })
 }
 
 struct Substitution<'a>(Lookup<'a>);
@@ -138,21 +136,10 @@ impl Substitution<'_> {
         }
         Ok(())
     }
-
-    fn replace_value(&mut self, value: &mut Value) -> Result<()> {
-        let Value::SingleQuotedString(text) = value else { return Ok(()) };
-        self.replace(text)
-    }
 }
 
 impl VisitorMut for Substitution<'_> {
     type Break = Error;
-
-    fn pre_visit_statement(&mut self, statement: &mut Statement) -> ControlFlow<Self::Break> {
-        // The traversal does not count these names as relations.
-        let Statement::Drop { names, .. } = statement else { return ControlFlow::Continue(()) };
-        names.iter_mut().try_for_each(|name| self.pre_visit_relation(name))
-    }
 
     fn pre_visit_relation(&mut self, name: &mut ObjectName) -> ControlFlow<Self::Break> {
         let [ObjectNamePart::Identifier(name)] = &mut name.0[..] else {
@@ -162,6 +149,9 @@ impl VisitorMut for Substitution<'_> {
     }
 
     fn pre_visit_value(&mut self, literal: &mut ValueWithSpan) -> ControlFlow<Self::Break> {
-        flow(self.replace_value(&mut literal.value))
+        let Value::SingleQuotedString(text) = &mut literal.value else {
+            return ControlFlow::Continue(());
+        };
+        flow(self.replace(text))
     }
 }

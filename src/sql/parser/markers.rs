@@ -20,8 +20,6 @@ pub(crate) const ASSIGNED: &str = "__swath_assigned";
 /// Stands around two points in time, and gives the first, as a TIMESTAMPTZ if the second is one.
 pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
 
-/// Stands for the columns of `INSERT INTO t BY NAME`, which are those of the query.
-pub(crate) const BY_NAME: &str = "__swath_by_name";
 /// Stands around the text of a statement such as DESCRIBE that is used as a subquery.
 pub(crate) const ANSWER_OF: &str = "__swath_answer_of";
 /// Qualifies a string that names a table if there is one, and otherwise a location.
@@ -43,20 +41,6 @@ pub(crate) const POSITIONAL: &str = "positional";
 pub(crate) const ASOF_INNER: &str = "inner";
 /// The MATCH_CONDITION of an ASOF LEFT JOIN.
 pub(crate) const ASOF_LEFT: &str = "left";
-
-/// The short forms of MERGE.
-pub(crate) mod merge {
-    /// Stands for the columns of an action with `*` or without columns.
-    pub(crate) const ALL_COLUMNS: &str = "__swath_all_columns";
-    /// Stands for the columns of an action that takes all values from the source, in order.
-    pub(crate) const BY_POSITION: &str = "__swath_by_position";
-    /// Stands for the columns of `INSERT DEFAULT VALUES`.
-    pub(crate) const DEFAULT_VALUES: &str = "__swath_default_values";
-    /// Stands for the columns of `DO NOTHING`.
-    pub(crate) const DO_NOTHING: &str = "__swath_do_nothing";
-    /// The call that stands for `USING (columns)` as the condition.
-    pub(crate) const USING_COLUMNS: &str = "__swath_using_columns";
-}
 
 /// The items of USING KEY end the column list of their CTE, each after a marker:
 /// `t(a, b) USING KEY (a, min(b))` is `t(a, b, __swath_key, a, __swath_min, b)`.
@@ -290,8 +274,8 @@ mod tests {
     use super::*;
 
     fn check(sql: &str) {
-        let statement = crate::sql::parser::parse(sql).expect("parses").remove(0).statement;
-        assert_eq!(without_markers(&statement.to_string()), sql);
+        let statement = crate::sql::parser::parse(sql).expect("parses").remove(0);
+        assert_eq!(without_markers(&statement.as_query().expect("a query").to_string()), sql);
     }
 
     #[test]

@@ -1,12 +1,11 @@
 //! SQL parser: turns text into statements, or into a syntax error with a position.
 //!
-//! The lexer gives tokens, and the grammar builds sqlparser's syntax tree from them, within the
+//! The lexer gives tokens, and the grammar builds the syntax tree from them, within the
 //! complexity limits. All statements of a text are parsed before any of them runs.
 
 pub(crate) mod cursor;
 pub(crate) mod dialect;
 mod errors;
-mod explain;
 mod foreign_clauses;
 pub(crate) mod grammar;
 mod lexer;
@@ -18,47 +17,31 @@ mod split;
 use std::ops::ControlFlow;
 
 use datafusion::error::DataFusionError;
-use datafusion::sql::parser::{
-    CopyToSource, CopyToStatement, DFParser, DFParserBuilder, Statement,
-};
+use datafusion::sql::parser::{DFParser, DFParserBuilder};
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, Expr, Query, Select, SelectItem, SetExpr, SetQuantifier,
-    Statement as SqlStatement, VisitMut,
 };
-use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 
 use super::complexity_limits::{DEPTH_MAX, check_chains};
+use super::statement::Statement;
 use crate::common::error::{Detail, Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{arguments, is_called};
 use crate::sql::ast::visit::{has, visit_expressions_mut};
-use crate::sql::statement::ddl::parse_create_sequence;
 use cursor::Cursor;
 use dialect::SwathDialect;
-pub(crate) use explain::ExplainView;
 pub(crate) use split::split_statements;
 
 /// Walking the deepest tree that is let through needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
 
-/// One statement, and how EXPLAIN is to show it if it is one.
-#[derive(Debug, Clone)]
-pub(crate) struct Parsed {
-    /// The statement.
-    pub statement: Statement,
-    /// Of no meaning unless it is an EXPLAIN.
-    pub view: ExplainView,
-    /// `SUMMARIZE`: what is known of each column of the query is wanted, and not its rows.
-    pub summarize: bool,
-}
-
 /// Reads all statements of a text; none runs if one cannot be parsed.
 ///
 /// # Errors
 /// When the text is not SQL; the place is the line and column of what was unexpected.
-pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
+pub(crate) fn parse(sql: &str) -> Result<Vec<Statement>> {
     let dialect = SwathDialect::default();
     let translate = |error: DataFusionError| errors::translate(error, sql);
     let mut tokens =
@@ -79,7 +62,7 @@ pub(crate) fn parse(sql: &str) -> Result<Vec<Parsed>> {
         return Err(errors::backtracking_limit(location));
     }
     let mut all = all.map_err(translate)?;
-    all.iter_mut().for_each(|parsed| finish(&mut parsed.statement, has_arrows));
+    all.iter_mut().for_each(|statement| finish(statement, has_arrows));
     Ok(all)
 }
 
@@ -95,40 +78,21 @@ pub(crate) fn parse_with<T>(
         .map_err(|error| Error::sql(error.to_string()).with_code(ErrorCode::SyntaxError))
 }
 
-/// Gives a statement that was built from nodes the normal form of a parsed one.
-pub(crate) fn normalize(mut statement: Statement) -> Statement {
-    finish(&mut statement, false);
-    statement
-}
-
-fn finish(mut statement: &mut Statement, has_arrows: bool) {
-    fn finish_tree(tree: &mut impl VisitMut, has_arrows: bool) {
-        super::ast::build::make_printable(tree);
-        super::statement::table_names::unqualify_functions(tree);
+fn finish(statement: &mut Statement, has_arrows: bool) {
+    with_stack(|| {
+        build::make_printable(statement);
+        super::statement::table_names::unqualify_functions(statement);
         // `j -> 'a'` is a key of JSON wherever no function is expected.
         if has_arrows {
-            super::desugar::json_operators::unmark_operators(tree);
+            super::desugar::json_operators::unmark_operators(statement);
         }
-    }
-    while let Statement::Explain(explain) = statement {
-        statement = explain.statement.as_mut();
-    }
-    with_stack(|| match statement {
-        Statement::CopyTo(CopyToStatement { source: CopyToSource::Query(query), .. }) => {
-            finish_tree(query, has_arrows);
-        }
-        Statement::Statement(sql) => {
-            super::statement::leading_with::move_into_source(sql);
-            finish_tree(sql, has_arrows);
-        }
-        _ => {}
     });
 }
 
 fn parse_all(
     parser: &mut DFParser<'_>,
     dialect: &SwathDialect,
-) -> Result<Vec<Parsed>, DataFusionError> {
+) -> Result<Vec<Statement>, DataFusionError> {
     let mut all = Vec::new();
     loop {
         while parser.parser.consume_token(&Token::SemiColon) {}
@@ -136,89 +100,11 @@ fn parse_all(
             return Ok(all);
         }
         dialect.retries.borrow_mut().next_statement();
-        all.push(parse_top_level(parser)?);
+        all.push(grammar::parse_statement(parser)?);
         if !parser.parser.is_at_end() {
             parser.parser.fail::<()>("end of statement")?;
         }
     }
-}
-
-fn parse_top_level(outer: &mut DFParser<'_>) -> Result<Parsed, DataFusionError> {
-    if outer.parser.peek_keyword(Keyword::EXPLAIN) {
-        let (statement, view) = explain::parse_explain(outer)?;
-        return Ok(Parsed { statement, view, summarize: false });
-    }
-    let parser = &mut outer.parser;
-    let summarize = parser.consume_word("summarize");
-    let statement = if summarize {
-        build::statement(grammar::parse_query_or_tables(parser)?)
-    } else if parser.consume_word("refresh") {
-        super::statement::refresh::parse(parser)?
-    } else if let Some(command) = super::statement::maintain::parse(parser)? {
-        command
-    } else if let Some(definition) = super::macros::parse_type_statement(parser)? {
-        build::statement(definition)
-    } else if let Some(sequence) = parse_create_sequence(parser)? {
-        build::statement(sequence)
-    } else if let Some(alter) = super::statement::rename_view::parse(parser)? {
-        build::statement(alter)
-    } else if parser.parse_keywords(&[Keyword::ANALYZE, Keyword::VERBOSE]) {
-        build::statement(SqlStatement::Analyze(parser.parse_analyze()?))
-    } else if let Some(variable) = parse_set_variable(parser)? {
-        build::statement(variable)
-    } else {
-        parse_explainable(outer)?
-    };
-    Ok(Parsed { statement, view: ExplainView::Tree, summarize })
-}
-
-/// A statement that may follow EXPLAIN.
-fn parse_explainable(outer: &mut DFParser<'_>) -> Result<Statement, DataFusionError> {
-    let parser = &mut outer.parser;
-    reject_secret(parser)?;
-    if parser.parse_keyword(Keyword::COPY) {
-        super::statement::copy::parse(parser)
-    } else if let Some(table) = super::statement::external_table::parse(parser)? {
-        Ok(Statement::CreateExternalTable(table))
-    } else if let Some(statement) = grammar::parse_statement(parser)? {
-        Ok(build::statement(statement))
-    } else {
-        outer.parse_statement()
-    }
-}
-
-/// Refuses CREATE SECRET and DROP SECRET by their first words, so that no message quotes a key.
-fn reject_secret(parser: &Parser<'_>) -> Result<()> {
-    use Keyword::{CREATE, DROP, OR, PERSISTENT, REPLACE, SECRET, TEMP, TEMPORARY};
-    let is_any = |at: usize, keywords: &[Keyword]| {
-        keywords.iter().any(|it| names::is_keyword(&parser.peek_nth_token_ref(at).token, *it))
-    };
-    let object = (1..5).find(|at| !is_any(*at, &[OR, REPLACE, PERSISTENT, TEMP, TEMPORARY]));
-    if is_any(0, &[CREATE, DROP]) && object.is_some_and(|at| is_any(at, &[SECRET])) {
-        return Err(Error::unsupported("creating or dropping a secret").hint(
-            "credentials come from the environment, such as AWS_ACCESS_KEY_ID or AWS_PROFILE; \
-             see docs/object-stores.md#credentials",
-        ));
-    }
-    Ok(())
-}
-
-/// `SET VARIABLE name = value`, as a macro that `getvariable('name')` calls.
-fn parse_set_variable(parser: &mut Parser<'_>) -> Result<Option<SqlStatement>, DataFusionError> {
-    let is_variable = matches!(parser.peek_token().token, Token::Word(ref word) if word.keyword == Keyword::SET)
-        && matches!(parser.peek_nth_token(1).token, Token::Word(ref word) if word.keyword == Keyword::VARIABLE)
-        && matches!(parser.peek_nth_token(2).token, Token::Word(_));
-    if !is_variable {
-        return Ok(None);
-    }
-    parser.next_token();
-    parser.next_token();
-    let name = parser.parse_identifier()?;
-    if !parser.consume_token(&Token::Eq) {
-        parser.expect_keyword(Keyword::TO)?;
-    }
-    let value = parser.parse_expr()?;
-    Ok(Some(super::macros::variable(&name.value, value)))
 }
 
 /// Runs work on a statement's tree with stack enough for it, whatever the caller's thread has.
@@ -354,6 +240,7 @@ fn naming_side(body: &SetExpr) -> Option<&Select> {
 mod tests {
     use super::*;
     use crate::common::error::Place;
+    use crate::sql::statement::explain::ExplainView;
 
     #[test]
     fn what_the_parser_takes_for_something_else_needs_quotes() {
@@ -380,24 +267,17 @@ mod tests {
     fn copy_takes_options_as_others_write_them() {
         let copy = |sql: &str| {
             let Ok(mut parsed) = parse(sql) else { panic!("{sql}: {:?}", parse(sql)) };
-            let Statement::CopyTo(copy) = parsed.remove(0).statement else { panic!("{sql}") };
-            format!(
-                "{} {:?} {:?} {:?}",
-                copy.target, copy.stored_as, copy.partitioned_by, copy.options
-            )
+            let Statement::CopyTo(copy) = parsed.remove(0) else { panic!("{sql}") };
+            format!("{} {:?} {:?}", copy.target, copy.options.partition_by, copy.options.values)
         };
         let plain = copy("COPY (SELECT 1) TO 'a' OPTIONS (format 'parquet')");
         assert_eq!(copy("COPY (SELECT 1) TO 'a' (FORMAT parquet)"), plain);
         assert_eq!(copy("-- ä\nCOPY t\nTO 'a'\nWITH (FORMAT => parquet);"), plain);
         let parted = "COPY t TO 'a' (partition_by (x, \"Y z\"), append)";
-        assert!(
-            copy(parted).contains(r#"["x", "Y z"] [("append", Boolean(true))]"#),
-            "{}",
-            copy(parted)
-        );
+        assert!(copy(parted).contains(r#"["x", "Y z"] [("append", Omitted)]"#), "{}", copy(parted));
         assert_eq!(
             copy("COPY t TO 'a' STORED AS csv PARTITIONED BY (x)"),
-            r#"a Some("csv") ["x"] []"#
+            r#"a ["x"] [("format", Text("csv"))]"#
         );
         assert!(parse("COPY t (a) 'x'").is_err());
     }
@@ -406,8 +286,8 @@ mod tests {
     fn explain_has_views_of_its_own() {
         let view = |sql: &str| {
             let parsed = parse(sql).expect("parses").remove(0);
-            let Statement::Explain(explain) = parsed.statement else { panic!("{sql}") };
-            (parsed.view, explain.options.analyze)
+            let Statement::Explain(explain) = parsed else { panic!("{sql}") };
+            (explain.view, explain.options.analyze)
         };
         assert_eq!(view("EXPLAIN SELECT 1"), (ExplainView::Tree, false));
         assert_eq!(view("explain stages select 1"), (ExplainView::Stages, false));

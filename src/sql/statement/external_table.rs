@@ -6,65 +6,33 @@
 //!   ->  CREATE VIEW t AS SELECT a FROM read_csv(['d'], types => {'a': 'INT'}, delim => ';')
 //! ```
 
-use datafusion::error::DataFusionError;
-use datafusion::sql::parser::{CreateExternalTable, DFParserBuilder, Statement};
 use datafusion::sql::sqlparser::ast::{
-    Array, ColumnDef, CreateView, DictionaryField, Expr, FunctionArg, FunctionArgExpr,
-    FunctionArgOperator, Ident, SelectItem, Value,
+    Array, ColumnDef, DictionaryField, Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator,
+    Ident, ObjectName, SelectItem, Value,
 };
-use datafusion::sql::sqlparser::keywords::Keyword;
-use datafusion::sql::sqlparser::parser::Parser;
-use datafusion::sql::sqlparser::tokenizer::Token;
 
+use super::create::{CreateView, IfExists};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, OptionValue};
 use crate::formats::FORMATS;
 use crate::sql::ast::build;
-use crate::sql::parser::cursor::Cursor;
-use crate::sql::parser::dialect::SwathDialect;
-use crate::sql::parser::grammar::parse_columns;
-use crate::sql::parser::normalize;
 
-/// Parses a CREATE EXTERNAL TABLE with a list of columns, or consumes nothing. The columns need swath's
-/// grammar for their types. DataFusion parses the tokens around them.
-pub(crate) fn parse(
-    parser: &mut Parser<'_>,
-) -> Result<Option<CreateExternalTable>, DataFusionError> {
-    use Keyword::{CREATE, EXISTS, EXTERNAL, IF, NOT, OR, REPLACE, TABLE, UNBOUNDED};
-    let start = parser.index();
-    let head = parser.maybe_parse(|parser| {
-        parser.expect_keyword_is(CREATE)?;
-        let _ = (parser.parse_keywords(&[OR, REPLACE]), parser.parse_keyword(UNBOUNDED));
-        parser.expect_keywords(&[EXTERNAL, TABLE])?;
-        let _ = parser.parse_keywords(&[IF, NOT, EXISTS]);
-        parser.parse_object_name(true)?;
-        if *parser.ahead(0) == Token::LParen { Ok(parser.index()) } else { parser.fail("columns") }
-    })?;
-    let Some(head_end) = head else { return Ok(None) };
-    let (columns, constraints) = parse_columns(parser)?;
-    let mut tokens = Vec::from_iter((start..head_end).map(|at| parser.token_at(at).clone()));
-    while !parser.is_at_end() {
-        tokens.push(parser.next_token());
-    }
-    let dialect = SwathDialect::default();
-    let mut rest = DFParserBuilder::new(tokens).with_dialect(&dialect).build()?;
-    let Statement::CreateExternalTable(mut table) = rest.parse_statement()? else {
-        return Err(Error::internal("expected CREATE EXTERNAL TABLE").into());
-    };
-    rest.parser.expect_token(&Token::EOF)?;
-    // Those of PARTITIONED BY come last.
-    table.columns.splice(..0, columns);
-    Ok(Some(CreateExternalTable { constraints, ..table }))
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ExternalTable {
+    pub name: ObjectName,
+    pub if_exists: IfExists,
+    /// Empty if they are inferred.
+    pub columns: Vec<ColumnDef>,
+    pub file_type: String,
+    pub locations: Vec<String>,
+    pub options: Vec<(String, Value)>,
 }
 
 /// The view that reads what the table describes.
 ///
 /// # Errors
-/// When the table has a clause that would mean nothing, or an option that does not exist.
-pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
-    reject_if(table.unbounded, "UNBOUNDED")?;
-    reject_if(!table.order_exprs.is_empty(), "WITH ORDER")?;
-    reject_if(!table.constraints.is_empty(), "a constraint on an external table")?;
+/// When its file type or one of its options does not exist.
+pub(crate) fn as_view(table: &ExternalTable) -> Result<CreateView> {
     let file_type = match table.file_type.to_uppercase().as_str() {
         "TSV" => "CSV",
         "NDJSON" => "JSON",
@@ -95,13 +63,15 @@ pub(crate) fn as_view(table: &CreateExternalTable) -> Result<Statement> {
             Box::new(build::select_query(build::select(table.columns.iter().map(item), [source])))
         }
     };
-    let (or_replace, if_not_exists) = (table.or_replace, table.if_not_exists);
-    let view = CreateView { or_replace, if_not_exists, ..build::view(table.name.clone(), query) };
-    Ok(normalize(build::statement(view)))
+    let (name, if_exists, columns) = (table.name.clone(), table.if_exists, Vec::new());
+    let mut view =
+        CreateView { name, if_exists, is_temporary: false, is_materialized: false, columns, query };
+    build::make_printable(&mut view);
+    Ok(view)
 }
 
 /// The arguments of the table function: the locations, the options, and the declared columns.
-fn arguments(table: &CreateExternalTable, function: &str) -> Result<Vec<FunctionArg>> {
+fn arguments(table: &ExternalTable, function: &str) -> Result<Vec<FunctionArg>> {
     let options = table.options.iter().map(|(key, value)| option(key, value));
     let mut options = options.collect::<Result<Vec<_>>>()?;
     let names = || table.columns.iter().map(|column| column.name.value.clone());
@@ -121,13 +91,6 @@ fn arguments(table: &CreateExternalTable, function: &str) -> Result<Vec<Function
         operator: FunctionArgOperator::RightArrow,
     });
     Ok([FunctionArg::Unnamed(FunctionArgExpr::Expr(locations))].into_iter().chain(named).collect())
-}
-
-fn reject_if(condition: bool, what: &str) -> Result<()> {
-    if condition {
-        return Err(Error::unsupported(what).hint("remove it"));
-    }
-    Ok(())
 }
 
 /// One option as the reading functions write it; `format.has_header` is `header`.

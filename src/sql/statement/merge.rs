@@ -1,18 +1,45 @@
-//! MERGE lowering: the join condition and the clauses, with explicit columns and values.
+//! MERGE: its syntax, its clauses with explicit columns and values, and the queries for their rows.
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Merge, MergeAction, MergeClause,
-    MergeClauseKind, MergeInsertKind, ObjectName, TableFactor,
+    Expr, Ident, Join, JoinConstraint, JoinOperator, ObjectName, Query, SelectItem, TableFactor,
 };
 
-use super::dml::{Action, Assignments, Clause, Rows, lower_assignments, unless_default};
+use super::change::{Assignment, Clause, value_items};
+use super::table_names::other_schema;
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
-use crate::sql::binder::identifiers::written_name;
-use crate::sql::parser::markers::BY_NAME;
-use crate::sql::parser::markers::merge::{
-    ALL_COLUMNS, BY_POSITION, DEFAULT_VALUES, DO_NOTHING, USING_COLUMNS,
-};
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Merge {
+    pub source: TableFactor,
+    pub condition: MergeCondition,
+    pub clauses: Vec<MergeClause>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum MergeCondition {
+    On(Box<Expr>),
+    Using(Vec<Ident>),
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct MergeClause {
+    pub clause: Clause,
+    pub columns: MergeColumns,
+}
+
+/// Which columns an action assigns, and where their values come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MergeColumns {
+    /// The assignments of the clause say so.
+    Listed,
+    /// The assignments have values for all columns of the target, and no names.
+    Unnamed,
+    /// `*`, or no list: the values are those of the source.
+    All,
+    ByName,
+    ByPosition,
+}
 
 /// The target or the source, as the statement sees it.
 #[derive(Debug)]
@@ -21,17 +48,28 @@ pub(crate) struct Side {
     /// Set for a table outside the default schema that has no explicit alias.
     pub schema: Option<Ident>,
     pub columns: Vec<String>,
+    /// Those that cannot be assigned.
+    pub generated: Vec<String>,
     /// Whether a name without the alias never refers to one of its columns.
     pub needs_qualifier: bool,
 }
 
 impl Side {
+    /// The side for a table in a FROM clause, which the statement knows as `alias`.
+    pub(crate) fn new(table: &TableFactor, alias: Ident, columns: Vec<String>) -> Self {
+        let schema = match table {
+            TableFactor::Table { name, alias: None, args: None, .. } => other_schema(name),
+            _ => None,
+        };
+        Side { alias, schema, columns, generated: Vec::new(), needs_qualifier: false }
+    }
+
     pub(crate) fn column(&self, name: Ident) -> Expr {
         Expr::CompoundIdentifier(vec![self.alias.clone(), name])
     }
 
-    fn column_names(&self) -> Vec<ObjectName> {
-        self.columns.iter().map(build::object_name).collect()
+    pub(super) fn assignable_columns(&self) -> impl Iterator<Item = &String> {
+        self.columns.iter().filter(|name| !self.generated.contains(name))
     }
 }
 
@@ -40,18 +78,6 @@ impl Side {
 pub(crate) struct LoweredMerge {
     pub condition: Expr,
     pub clauses: Vec<Clause>,
-}
-
-/// The name of the target table.
-pub(crate) fn target_name(merge: &Merge) -> Option<&ObjectName> {
-    match &merge.table {
-        TableFactor::Table { name, alias, args: None, version: None, sample: None, .. }
-            if alias.as_ref().is_none_or(|alias| alias.columns.is_empty()) =>
-        {
-            Some(name)
-        }
-        _ => None,
-    }
 }
 
 /// The name by which a statement refers to a table in its FROM clause.
@@ -68,6 +94,11 @@ pub(crate) fn visible_name(table: &TableFactor) -> Option<Ident> {
     }
 }
 
+/// The same for the first table of a query.
+pub(crate) fn first_visible_name(query: &Query) -> Option<Ident> {
+    visible_name(&query.body.as_select()?.from.first()?.relation)
+}
+
 impl LoweredMerge {
     /// `is_star_by_name` applies to actions with neither BY NAME nor BY POSITION.
     pub(crate) fn new(
@@ -76,102 +107,96 @@ impl LoweredMerge {
         source: &Side,
         is_star_by_name: bool,
     ) -> Result<Self> {
-        if merge.clauses.is_empty() {
-            return Err(Error::sql("MERGE requires a WHEN clause")
-                .hint("add WHEN MATCHED THEN UPDATE WHEN NOT MATCHED THEN INSERT"));
-        }
-        let clauses = merge
-            .clauses
-            .iter()
-            .map(|clause| lower_clause(clause, target, source, is_star_by_name));
+        let equality =
+            |name: &Ident| build::eq(target.column(name.clone()), source.column(name.clone()));
+        let condition = match &merge.condition {
+            MergeCondition::On(condition) => Expr::clone(condition),
+            MergeCondition::Using(names) => build::conjunction(names.iter().map(equality)),
+        };
+        let lower = |clause| lower_clause(clause, target, source, is_star_by_name);
         Ok(LoweredMerge {
-            condition: lower_condition(&merge.on, target, source)?,
-            clauses: clauses.collect::<Result<_>>()?,
+            condition,
+            clauses: merge.clauses.iter().map(lower).collect::<Result<_>>()?,
         })
+    }
+
+    /// The query for `values` in the matched rows.
+    pub(crate) fn select_matched(
+        &self,
+        values: Vec<Expr>,
+        target: TableFactor,
+        source: TableFactor,
+    ) -> Query {
+        let operator = JoinOperator::Join(JoinConstraint::On(self.condition.clone()));
+        select_joined(value_items(values), target, operator, source)
     }
 }
 
-fn lower_condition(condition: &Expr, target: &Side, source: &Side) -> Result<Expr> {
-    let list = match condition {
-        Expr::Function(call) if call.name.to_string() == USING_COLUMNS => &call.args,
-        other => return Ok(other.clone()),
-    };
-    let invalid = || Error::sql("USING requires a list of columns").hint("example: USING (id)");
-    let equality = |argument: &FunctionArg| match argument {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Identifier(name))) => {
-            Ok(build::eq(target.column(name.clone()), source.column(name.clone())))
-        }
-        _ => Err(invalid()),
-    };
-    match list {
-        FunctionArguments::List(list) if !list.args.is_empty() => {
-            Ok(build::conjunction(list.args.iter().map(equality).collect::<Result<Vec<_>>>()?))
-        }
-        _ => Err(invalid()),
-    }
+pub(super) fn select_joined(
+    items: Vec<SelectItem>,
+    target: TableFactor,
+    join_operator: JoinOperator,
+    source: TableFactor,
+) -> Query {
+    let mut select = build::select(items, [target]);
+    select.from[0].joins.push(Join { relation: source, global: false, join_operator });
+    build::select_query(select)
+}
+
+/// The query for `values` in the rows of `target` whose `row_id` is not in the column `id` of the
+/// table `matched`.
+pub(crate) fn select_unmatched(
+    values: Vec<Expr>,
+    target: TableFactor,
+    row_id: Expr,
+    matched: ObjectName,
+) -> Query {
+    let matched = build::table(matched, None, None);
+    let mut same = build::select(value_items(vec![build::number(1)]), [matched]);
+    same.selection = Some(build::eq(build::identifier("id"), row_id));
+    let mut select = build::select(value_items(values), [target]);
+    let subquery = Box::new(build::select_query(same));
+    select.selection = Some(Expr::Exists { subquery, negated: true });
+    build::select_query(select)
 }
 
 fn lower_clause(
-    clause: &MergeClause,
+    written: &MergeClause,
     target: &Side,
     source: &Side,
     is_star_by_name: bool,
 ) -> Result<Clause> {
-    let rows = match clause.clause_kind {
-        MergeClauseKind::Matched => Rows::Matched,
-        MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => Rows::SourceOnly,
-        MergeClauseKind::NotMatchedBySource => Rows::TargetOnly,
+    let mut clause = written.clause.clone();
+    let of_source =
+        || source.columns.iter().map(|it| Some(source.column(build::name(it)))).collect();
+    let (columns, values) = match written.columns {
+        MergeColumns::Listed => return Ok(clause),
+        MergeColumns::Unnamed => {
+            let values = clause.assignments.drain(..).map(|it| it.value).collect();
+            (target.assignable_columns().collect(), values)
+        }
+        MergeColumns::ByName => (Vec::from_iter(&source.columns), of_source()),
+        MergeColumns::All if is_star_by_name => (Vec::from_iter(&source.columns), of_source()),
+        MergeColumns::All | MergeColumns::ByPosition => {
+            (target.assignable_columns().collect(), of_source())
+        }
     };
-    let (mut action, mut assignments) = written_action(&clause.action, target)?;
-    match assignments.first().map(|(column, _)| written_name(column)).as_deref() {
-        Some(DO_NOTHING) => (action, assignments) = (Action::Nothing, Vec::new()),
-        Some(DEFAULT_VALUES) => assignments.clear(),
-        Some(ALL_COLUMNS | BY_NAME | BY_POSITION) if rows == Rows::TargetOnly => {
-            return Err(Error::sql("WHEN NOT MATCHED BY SOURCE has no source row to copy")
-                .hint("list the new values: UPDATE SET column = value"));
-        }
-        Some(marker @ (ALL_COLUMNS | BY_NAME | BY_POSITION)) => {
-            let is_by_name = marker == BY_NAME || marker == ALL_COLUMNS && is_star_by_name;
-            let columns = if is_by_name { source.column_names() } else { target.column_names() };
-            let values = source.columns.iter().map(|name| source.column(build::name(name)));
-            assignments = assign(columns, &values.collect::<Vec<_>>())?;
-        }
-        _ => {}
-    }
-    Ok(Clause { rows, condition: clause.predicate.clone(), action, assignments })
+    clause.assignments = assign(columns.into_iter().map(build::object_name).collect(), values)?;
+    Ok(clause)
 }
 
-fn assign(columns: Vec<ObjectName>, values: &[Expr]) -> Result<Assignments> {
+pub(crate) fn assign(
+    columns: Vec<ObjectName>,
+    values: Vec<Option<Expr>>,
+) -> Result<Vec<Assignment>> {
     if columns.len() != values.len() {
         let (expected, found) = (columns.len(), values.len());
         return Err(Error::sql(format!("MERGE expects {expected} values, got {found}"))
             .hint("list the columns, as in INSERT (a, b) VALUES (x, y), or use INSERT BY NAME"));
     }
-    Ok(columns.into_iter().zip(values.iter().map(unless_default)).collect())
-}
-
-fn written_action(action: &MergeAction, target: &Side) -> Result<(Action, Assignments)> {
-    let unsupported = || {
-        Error::unsupported("this form of a MERGE action").hint(
-            "use WHEN ... [AND condition] THEN UPDATE SET a = x, DELETE or INSERT (a) VALUES (x)",
-        )
-    };
-    match action {
-        MergeAction::Delete { .. } => Ok((Action::Delete, Vec::new())),
-        MergeAction::Update(update)
-            if update.update_predicate.is_none() && update.delete_predicate.is_none() =>
-        {
-            Ok((Action::Update, lower_assignments(&update.assignments)?))
-        }
-        MergeAction::Insert(insert) if insert.insert_predicate.is_none() => {
-            let MergeInsertKind::Values(values) = &insert.kind else { return Err(unsupported()) };
-            let [row] = &values.rows[..] else { return Err(unsupported()) };
-            let columns = match insert.columns.is_empty() {
-                true => target.column_names(),
-                false => insert.columns.clone(),
-            };
-            Ok((Action::Insert, assign(columns, &row.content)?))
-        }
-        _ => Err(unsupported()),
-    }
+    Ok(columns
+        .into_iter()
+        .zip(values)
+        .map(|(column, value)| Assignment { column, value })
+        .collect())
 }

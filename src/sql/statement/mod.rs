@@ -1,19 +1,219 @@
-//! Statement lowering: statements that DataFusion lacks, or runs incorrectly, are converted into
-//! queries or into other statements.
+//! The syntax tree of statements. Their queries and expressions are sqlparser's nodes.
+//!
+//! Invariant: a node has only the clauses that swath honors. The grammar refuses the others, and
+//! destructures without `..` the nodes that sqlparser parses for it.
 
+pub(crate) mod alter;
+pub(crate) mod alteration;
+pub(crate) mod assigned_fields;
+pub(crate) mod change;
 pub(crate) mod copy;
 pub(crate) mod copy_from;
-pub(crate) mod ddl;
-pub(crate) mod dml;
+pub(crate) mod create;
+pub(crate) mod declarations;
+pub(crate) mod delegated;
+pub(crate) mod explain;
 pub(crate) mod external_table;
-pub(crate) mod leading_with;
 pub(crate) mod maintain;
 pub(crate) mod merge;
 pub(crate) mod no_effect;
 pub(crate) mod on_conflict;
 pub(crate) mod prepare;
-pub(crate) mod refresh;
 pub(crate) mod rename_view;
-pub(crate) mod returning;
+pub(crate) mod setting;
+#[cfg(feature = "delta")]
+pub(crate) mod spark_conditions;
 pub(crate) mod summarize;
 pub(crate) mod table_names;
+mod visit;
+
+use datafusion::sql::sqlparser::ast::{DataType, Expr, Ident, ObjectName, Query};
+
+use self::alter::{AlterTable, Comment, CreateIndex, Rename};
+use self::change::Change;
+use self::copy::{CopyInto, CopyTo};
+use self::create::{CreateMacro, CreateSequence, CreateTable, CreateType, CreateView};
+use self::delegated::{Delegated, DelegatedKind};
+use self::explain::Explain;
+use self::external_table::ExternalTable;
+use self::maintain::Maintenance;
+use self::prepare::{Prepared, PreparedAction};
+use self::setting::StandardSetting;
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Statement {
+    Query(Box<Query>),
+    Describe(Box<Query>),
+    Summarize(Box<Query>),
+    Explain(Box<Explain>),
+    /// INSERT, UPDATE, DELETE, MERGE, TRUNCATE or COPY ... FROM.
+    Change(Box<Change>),
+    CopyTo(Box<CopyTo>),
+    CopyInto(Box<CopyInto>),
+    CreateTable(Box<CreateTable>),
+    CreateExternalTable(Box<ExternalTable>),
+    CreateView(Box<CreateView>),
+    CreateMacro(Box<CreateMacro>),
+    CreateType(Box<CreateType>),
+    CreateSequence(Box<CreateSequence>),
+    CreateIndex(Box<CreateIndex>),
+    CreateSchema {
+        name: ObjectName,
+        if_not_exists: bool,
+    },
+    AlterTable(Box<AlterTable>),
+    Rename(Box<Rename>),
+    Comment(Box<Comment>),
+    Drop(DropObjects),
+    /// SET, RESET or USE. `None` stands for the default.
+    Set(StandardSetting, Option<String>),
+    SetVariable(String, Box<Expr>),
+    ResetVariable(String),
+    /// SHOW followed by the name of a setting or a table.
+    Show(Vec<Ident>),
+    ShowCreate(ObjectName),
+    ShowTables,
+    /// PREPARE, EXECUTE or DEALLOCATE.
+    Prepared(PreparedAction),
+    /// With a query that names its table and columns, if it has a table.
+    Analyze(Option<Box<Query>>),
+    RefreshView(ObjectName),
+    Maintenance(Box<Maintenance>),
+    /// It succeeds with this note.
+    NoEffect(String),
+    Delegated(Delegated),
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct DropObjects {
+    pub kind: ObjectKind,
+    pub names: Vec<ObjectName>,
+    pub if_exists: bool,
+    pub dependents: Dependents,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ObjectKind {
+    Index,
+    Macro,
+    Schema,
+    Sequence,
+    Table,
+    /// A table that is not in the catalog.
+    TemporaryTable,
+    Type,
+    View,
+}
+
+/// What DROP does about the objects that depend on one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dependents {
+    Unstated,
+    Cascade,
+    Restrict,
+}
+
+impl From<Query> for Statement {
+    fn from(query: Query) -> Self {
+        Statement::Query(Box::new(query))
+    }
+}
+
+impl Statement {
+    pub(crate) fn as_query(&self) -> Option<&Query> {
+        match self {
+            Statement::Query(query) => Some(query),
+            _ => None,
+        }
+    }
+
+    /// Whether the names and parameters in it are resolved only when what it defines is used.
+    pub(crate) fn is_template(&self) -> bool {
+        matches!(self, Statement::CreateMacro(_) | Statement::Prepared(PreparedAction::Keep(..)))
+    }
+
+    /// Whether a catalog would store its text.
+    pub(crate) fn is_definition(&self) -> bool {
+        use Statement::{CreateMacro, CreateType, CreateView};
+        matches!(self, CreateMacro(_) | CreateType(_) | CreateView(_))
+    }
+
+    /// Whether it is a DESCRIBE or a SHOW.
+    pub(crate) fn only_inspects(&self) -> bool {
+        use Statement::{Describe, Show, ShowCreate, ShowTables};
+        match self {
+            Statement::Delegated(delegated) => delegated.kind == DelegatedKind::Show,
+            other => matches!(other, Describe(_) | Show(_) | ShowCreate(_) | ShowTables),
+        }
+    }
+
+    /// Whether it returns rows, as opposed to only taking effect.
+    pub(crate) fn gives_rows(&self) -> bool {
+        use Statement::{Change, CopyInto, CopyTo, Explain, Query, Summarize};
+        match self {
+            Query(_) | Summarize(_) | Explain(_) | Change(_) | CopyTo(_) | CopyInto(_) => true,
+            Statement::Prepared(action) => matches!(action, PreparedAction::Run(..)),
+            Statement::Maintenance(maintenance) => maintenance.command.gives_rows(),
+            other => other.only_inspects(),
+        }
+    }
+
+    /// Whether its result is the number of rows that it wrote or changed.
+    pub(crate) fn gives_count(&self) -> bool {
+        match self {
+            Statement::Change(change) => change.returning.is_none(),
+            Statement::CopyInto(_) => true,
+            Statement::CopyTo(copy) => !copy.options.has("return_stats"),
+            _ => false,
+        }
+    }
+
+    /// The table that it creates, changes or drops.
+    pub(crate) fn written_table(&self) -> Option<&ObjectName> {
+        match self {
+            Statement::AlterTable(alter) => Some(&alter.table),
+            Statement::Change(change) => Some(&change.table),
+            Statement::Comment(comment) => Some(&comment.table),
+            Statement::CopyInto(copy) => Some(&copy.table),
+            Statement::CreateIndex(index) => Some(&index.table),
+            Statement::CreateTable(table) => Some(&table.name),
+            Statement::Drop(drop) if drop.kind.is_relation() => drop.names.first(),
+            Statement::Rename(rename) => Some(&rename.old),
+            _ => None,
+        }
+    }
+
+    /// The types that it gives to columns. Those of casts are part of its expressions.
+    pub(crate) fn column_types_mut(&mut self) -> Vec<&mut DataType> {
+        match self {
+            Statement::AlterTable(alter) => {
+                alter.operations.iter_mut().filter_map(|it| it.column_type_mut()).collect()
+            }
+            Statement::CreateExternalTable(table) => {
+                table.columns.iter_mut().map(|column| &mut column.data_type).collect()
+            }
+            Statement::CreateTable(table) => {
+                table.columns.iter_mut().map(|column| &mut column.data_type).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The statement that a PREPARE or an EXPLAIN contains, or else itself.
+    pub(crate) fn innermost_mut(&mut self) -> &mut Statement {
+        match self {
+            Statement::Explain(explain) => explain.statement.innermost_mut(),
+            Statement::Prepared(PreparedAction::Keep(_, prepared)) => {
+                let Prepared { statement, .. } = prepared.as_mut();
+                statement.innermost_mut()
+            }
+            other => other,
+        }
+    }
+}
+
+impl ObjectKind {
+    pub(crate) fn is_relation(self) -> bool {
+        matches!(self, ObjectKind::Table | ObjectKind::TemporaryTable | ObjectKind::View)
+    }
+}

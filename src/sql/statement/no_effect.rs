@@ -1,8 +1,7 @@
 //! INSTALL, LOAD and CHECKPOINT. Scripts for DuckDB have them, and swath needs none of them.
 
-use datafusion::sql::sqlparser::ast::Statement;
-
-use crate::sql::ast::inspect::{arguments, is_called};
+use super::Statement;
+use crate::common::error::{Error, Result};
 
 /// The procedure that CHECKPOINT is short for.
 pub(crate) const CHECKPOINT: &str = "checkpoint";
@@ -20,22 +19,21 @@ const EXTENSIONS: [(&str, bool); 9] = [
     ("parquet", true),
 ];
 
-/// The names that INSTALL and LOAD accept.
-pub(crate) fn built_in_extensions() -> impl Iterator<Item = &'static str> {
-    EXTENSIONS.into_iter().filter_map(|(name, is_built_in)| is_built_in.then_some(name))
+pub(crate) fn checkpoint() -> Statement {
+    Statement::NoEffect("CHECKPOINT has no effect: changes are stored when they commit".into())
 }
 
-/// The note for a statement that succeeds without doing anything, or `None` for any other.
-pub(crate) fn note_for(statement: &Statement) -> Option<String> {
-    match statement {
-        Statement::Install { extension_name } | Statement::Load { extension_name } => {
-            let name =
-                built_in_extensions().find(|it| extension_name.value.eq_ignore_ascii_case(it))?;
-            Some(format!("`{name}` is built in, so INSTALL and LOAD have no effect"))
-        }
-        Statement::Call(call) if is_called(call, CHECKPOINT) && arguments(call).is_empty() => {
-            Some("CHECKPOINT has no effect: changes are stored when they commit".to_string())
-        }
-        _ => None,
+/// INSTALL or LOAD.
+///
+/// # Errors
+/// When the extension is not built in.
+pub(crate) fn load_extension(name: &str) -> Result<Statement> {
+    let built_in = EXTENSIONS.into_iter().filter_map(|(name, is_in)| is_in.then_some(name));
+    match built_in.clone().find(|known| name.eq_ignore_ascii_case(known)) {
+        Some(name) => Ok(Statement::NoEffect(format!(
+            "`{name}` is built in, so INSTALL and LOAD have no effect"
+        ))),
+        None => Err(Error::unsupported(format!("the extension `{name}`"))
+            .hint(format!("these are built in: {}", Vec::from_iter(built_in).join(", ")))),
     }
 }

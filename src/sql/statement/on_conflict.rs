@@ -2,83 +2,76 @@
 //!
 //! That source is named `excluded`. A name without that qualifier is a column of the target.
 
-use datafusion::sql::sqlparser::ast::{
-    ConflictTarget, DoUpdate, Ident, Insert, OnConflictAction, OnInsert, SqliteOnConflict,
-};
+use datafusion::sql::sqlparser::ast::{Ident, ObjectName};
 
-use super::dml::{Action, Clause, Rows, lower_assignments};
+use super::change::{Action, Assignment, Clause, Rows};
 use super::merge::{LoweredMerge, Side};
-use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 
 const EXCLUDED: &str = "excluded";
 
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct OnConflict {
+    pub key: ConflictKey,
+    pub resolution: Resolution,
+    /// Whether it was written as OR IGNORE or OR REPLACE.
+    pub is_short: bool,
+}
+
+/// The key whose conflicts are resolved.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum ConflictKey {
+    Unstated,
+    Columns(Vec<Ident>),
+    Constraint(ObjectName),
+}
+
 /// What becomes of a row whose key is taken.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Resolution {
     Ignore,
     /// Updates the columns that the INSERT lists.
     Replace,
-    Update(Box<DoUpdate>),
-}
-
-/// Removes the conflict clause of an INSERT, and returns it with the key that it names.
-///
-/// # Errors
-/// When it has several, or one of another dialect.
-pub(crate) fn take_conflict_clause(
-    insert: &mut Insert,
-) -> Result<Option<(Resolution, Option<ConflictTarget>)>> {
-    let replaces = std::mem::take(&mut insert.replace_into).then_some(SqliteOnConflict::Replace);
-    Ok(Some(match (insert.on.take(), insert.or.take().or(replaces)) {
-        (None, None) => return Ok(None),
-        (None, Some(SqliteOnConflict::Ignore)) => (Resolution::Ignore, None),
-        (None, Some(SqliteOnConflict::Replace)) => (Resolution::Replace, None),
-        (Some(OnInsert::OnConflict(clause)), None) => match clause.action {
-            OnConflictAction::DoNothing => (Resolution::Ignore, clause.conflict_target),
-            OnConflictAction::DoUpdate(update) => {
-                (Resolution::Update(Box::new(update)), clause.conflict_target)
-            }
-        },
-        _ => {
-            return Err(Error::unsupported("this conflict clause of INSERT")
-                .hint("use ON CONFLICT (key) DO UPDATE SET x = excluded.x, or DO NOTHING"));
-        }
-    }))
+    Update(Box<Clause>),
 }
 
 /// The source of the MERGE.
 pub(crate) fn excluded_side(target: &Side) -> Side {
-    let columns = target.columns.clone();
-    Side { alias: Ident::new(EXCLUDED), schema: None, columns, needs_qualifier: true }
+    Side {
+        alias: Ident::new(EXCLUDED),
+        schema: None,
+        columns: target.columns.clone(),
+        generated: Vec::new(),
+        needs_qualifier: true,
+    }
 }
 
 /// `keys` and `listed` are indices of columns: those of the keys to match, and those with values.
 pub(crate) fn lower_conflict_clause(
-    resolution: Resolution,
+    resolution: &Resolution,
     keys: &[Vec<usize>],
     listed: &[usize],
     target: &Side,
-) -> Result<LoweredMerge> {
+) -> LoweredMerge {
     let source = excluded_side(target);
     let column = |side: &Side, idx: usize| side.column(build::name(&side.columns[idx]));
     let assign =
-        |idx: usize| (build::object_name(&target.columns[idx]), Some(column(&source, idx)));
+        |name: &String| Assignment::new(build::object_name(name), source.column(build::name(name)));
     let matches_key = |key: &Vec<usize>| {
         let equal = |idx: &usize| build::eq(column(target, *idx), column(&source, *idx));
         build::nested(build::conjunction(key.iter().map(equal)))
     };
-    let (action, condition, assignments) = match resolution {
-        Resolution::Ignore => (Action::Nothing, None, Vec::new()),
-        Resolution::Replace => (Action::Update, None, listed.iter().copied().map(assign).collect()),
-        Resolution::Update(update) => {
-            (Action::Update, update.selection, lower_assignments(&update.assignments)?)
+    let clause = |rows, action, assignments| Clause { rows, condition: None, action, assignments };
+    let matched = match resolution {
+        Resolution::Ignore => clause(Rows::Matched, Action::Nothing, Vec::new()),
+        Resolution::Replace => {
+            let assignments = listed.iter().map(|idx| assign(&target.columns[*idx]));
+            clause(Rows::Matched, Action::Update, assignments.collect())
         }
+        Resolution::Update(update) => Clause::clone(update),
     };
-    let matched = Clause { rows: Rows::Matched, condition, action, assignments };
-    let assignments = (0..target.columns.len()).map(assign).collect();
     let new =
-        Clause { rows: Rows::SourceOnly, condition: None, action: Action::Insert, assignments };
+        clause(Rows::SourceOnly, Action::Insert, target.assignable_columns().map(assign).collect());
     let condition = build::disjunction(keys.iter().map(matches_key));
-    Ok(LoweredMerge { condition, clauses: vec![matched, new] })
+    LoweredMerge { condition, clauses: vec![matched, new] }
 }

@@ -6,9 +6,9 @@
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, Statement, Value};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, Value};
 
+use super::Statement;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
@@ -16,15 +16,17 @@ use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::parser::location_parameters;
 
 /// A statement that waits for values.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Prepared {
-    statement: Statement,
+    pub statement: Statement,
     /// The types of `$1`, `$2` and so on, as far as they are given.
-    types: Vec<DataType>,
+    pub types: Vec<DataType>,
+    /// The length of the statement as SQL.
+    pub text_len: usize,
 }
 
-/// What is to be done with prepared statements.
-#[derive(Debug)]
+/// What is to be done with prepared statements. Names are in lower case.
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) enum PreparedAction {
     /// Keeps one under a name.
     Keep(String, Box<Prepared>),
@@ -34,40 +36,12 @@ pub(crate) enum PreparedAction {
     Run(String, Vec<Expr>),
 }
 
-/// What a statement asks for, if it is about prepared ones. Names are in lower case.
-pub(crate) fn action(statement: &DfStatement) -> Option<PreparedAction> {
-    let DfStatement::Statement(statement) = statement else { return None };
-    match statement.as_ref() {
-        Statement::Prepare { name, data_types, statement } => {
-            let prepared =
-                Prepared { statement: statement.as_ref().clone(), types: data_types.clone() };
-            Some(PreparedAction::Keep(name.value.to_lowercase(), Box::new(prepared)))
-        }
-        Statement::Deallocate { name, .. } => {
-            let is_one = name.quote_style.is_some() || !name.value.eq_ignore_ascii_case("all");
-            Some(PreparedAction::Forget(is_one.then(|| name.value.to_lowercase())))
-        }
-        Statement::Execute {
-            name: Some(name), parameters, immediate: false, into, using, ..
-        } if into.is_empty() && using.is_empty() => Some(PreparedAction::Run(
-            name.to_string().replace('"', "").to_lowercase(),
-            parameters.clone(),
-        )),
-        _ => None,
-    }
-}
-
 impl Prepared {
-    /// The length of the statement as SQL.
-    pub(crate) fn text_len(&self) -> usize {
-        self.statement.to_string().len()
-    }
-
     /// The statement with values for its parameters: `41` is `$1`, `foo := 41` is `$foo`.
     ///
     /// # Errors
     /// When a parameter has no value, or a value no parameter.
-    pub(crate) fn with(&self, values: &[Expr]) -> Result<DfStatement> {
+    pub(crate) fn with(&self, values: &[Expr]) -> Result<Statement> {
         let mut named = Vec::with_capacity(values.len());
         for (idx, value) in values.iter().enumerate() {
             named.push(match value {
@@ -106,7 +80,6 @@ impl Prepared {
                 .with_code(ErrorCode::UndefinedParameter)
                 .hint("use EXECUTE name(value, ...) or EXECUTE name(parameter := value)"));
         }
-        let mut statement = DfStatement::Statement(Box::new(statement));
         location_parameters::substitute(&mut statement, &mut |key| {
             let wanted = key.to_lowercase();
             let given = named.iter().find(|(name, _)| *name == wanted);
@@ -121,12 +94,12 @@ impl Prepared {
             return Err(Error::sql(format!("the prepared statement has no parameter ${name}"))
                 .with_code(ErrorCode::UndefinedParameter));
         }
-        match action(&statement) {
+        match statement {
             // It could run itself.
-            Some(_) => {
+            Statement::Prepared(_) => {
                 Err(Error::sql("a prepared statement cannot be PREPARE, EXECUTE or DEALLOCATE"))
             }
-            None => Ok(statement),
+            other => Ok(other),
         }
     }
 }
@@ -137,15 +110,17 @@ mod tests {
 
     #[test]
     fn values_take_the_place_of_parameters() {
-        let parse = |sql: &str| crate::sql::parser::parse(sql).expect("parses").remove(0).statement;
+        let parse = |sql: &str| crate::sql::parser::parse(sql).expect("parses").remove(0);
         let run = |prepare: &str, execute: &str| {
-            let Some(PreparedAction::Keep(_, prepared)) = action(&parse(prepare)) else {
+            let Statement::Prepared(PreparedAction::Keep(_, prepared)) = parse(prepare) else {
                 panic!("{prepare}")
             };
-            let Some(PreparedAction::Run(_, values)) = action(&parse(execute)) else {
+            let Statement::Prepared(PreparedAction::Run(_, values)) = parse(execute) else {
                 panic!("{execute}")
             };
-            prepared.with(&values).map(|statement| statement.to_string())
+            prepared
+                .with(&values)
+                .map(|statement| statement.as_query().expect("a query").to_string())
         };
         let sum = "PREPARE p AS SELECT $1 + $2";
         assert_eq!(run(sum, "EXECUTE p(1, 2 * 3)").expect("fits"), "SELECT 1 + (2 * 3)");

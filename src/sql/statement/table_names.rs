@@ -2,15 +2,16 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
-    Ident, Insert, ObjectName, ObjectNamePart, ObjectType, Query, SetExpr, Statement, TableFactor,
-    TableObject, VisitMut, VisitorMut,
+    Expr, Ident, ObjectName, ObjectNamePart, Query, TableFactor, VisitMut, VisitorMut,
 };
+use datafusion::sql::sqlparser::keywords::ALL_KEYWORDS;
 
+use super::Statement;
 use crate::common::error::{Error, ErrorCode};
-use crate::sql::ast::visit::walk_mut;
-use crate::sql::binder::identifiers::{ctes_of, sql_of_mut};
+use crate::sql::ast::build;
+use crate::sql::ast::visit::{visit_expressions_mut, walk_mut};
+use crate::sql::binder::identifiers::{ctes_of, name_parts};
 
 pub(crate) const DEFAULT_SCHEMA: &str = "public";
 /// DuckDB's name for the default schema.
@@ -27,19 +28,49 @@ pub(crate) fn undefined_schema(name: &[Ident]) -> Error {
         .hint("FROM duckdb_schemas() lists the schemas, and CREATE SCHEMA adds one")
 }
 
-/// The name of the table or view that a statement creates.
-pub(crate) fn created_name(statement: &mut DfStatement) -> Option<&mut ObjectName> {
-    match statement {
-        DfStatement::CreateExternalTable(table) => Some(&mut table.name),
-        other => match sql_of_mut(other)? {
-            Statement::CreateTable(table) => Some(&mut table.name),
+/// The path or URL that a name is, if it is in single quotes.
+pub(crate) fn as_location(name: &ObjectName) -> Option<&str> {
+    let [ObjectNamePart::Identifier(only)] = &name.0[..] else { return None };
+    (only.quote_style == Some('\'')).then_some(&only.value)
+}
+
+/// A location as the name of a table.
+pub(crate) fn location_name(location: impl Into<String>) -> ObjectName {
+    Ident::with_quote('\'', location).into()
+}
+
+impl Statement {
+    /// The name of the table or view that it creates.
+    pub(crate) fn created_name_mut(&mut self) -> Option<&mut ObjectName> {
+        match self.innermost_mut() {
+            Statement::CreateExternalTable(table) => Some(&mut table.name),
+            Statement::CreateTable(table) if matches!(table.as_copy(), Ok(None)) => {
+                Some(&mut table.name)
+            }
             Statement::CreateView(view) => Some(&mut view.name),
-            Statement::Query(query) => match query.body.as_mut() {
-                SetExpr::Select(select) => select.into.as_mut().map(|into| &mut into.name),
-                _ => None,
-            },
             _ => None,
-        },
+        }
+    }
+
+    /// [`change_references`] for a statement. The names in a macro are resolved where it is called.
+    pub(crate) fn change_references(&mut self, change: &mut dyn FnMut(&mut ObjectName, bool)) {
+        if self.is_template() {
+            return;
+        }
+        let names = match self.innermost_mut() {
+            Statement::AlterTable(alter) => vec![&mut alter.table],
+            Statement::Change(change) => vec![&mut change.table],
+            Statement::Comment(comment) => vec![&mut comment.table],
+            Statement::CopyInto(copy) => vec![&mut copy.table],
+            Statement::CreateIndex(index) => vec![&mut index.table],
+            Statement::Delegated(delegated) => Vec::from_iter(delegated.table_mut()),
+            Statement::Drop(drop) if drop.kind.is_relation() => drop.names.iter_mut().collect(),
+            Statement::Rename(rename) => vec![&mut rename.old],
+            Statement::ShowCreate(name) => vec![name],
+            _ => Vec::new(),
+        };
+        names.into_iter().for_each(|name| change(name, false));
+        change_references(self, change);
     }
 }
 
@@ -64,38 +95,106 @@ pub(crate) fn is_in_main(name: &ObjectName) -> bool {
         if schema.value.eq_ignore_ascii_case(MAIN_SCHEMA))
 }
 
-/// Removes `main.` from table functions and from the macros that a statement creates or drops:
-/// functions and macros belong to no schema.
+/// The name of a function or a macro, which belong to no schema.
+pub(crate) fn without_main(mut name: ObjectName) -> ObjectName {
+    name.0.drain(..usize::from(is_in_main(&name)));
+    name
+}
+
+/// Removes `main.` from table functions.
 pub(crate) fn unqualify_functions(tree: &mut impl VisitMut) {
-    fn unqualify(name: &mut ObjectName) {
-        if is_in_main(name) {
-            name.0.remove(0);
-        }
-    }
     struct Functions;
     impl VisitorMut for Functions {
         type Break = ();
 
         fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
             if let TableFactor::Table { name, args: Some(_), .. } = table {
-                unqualify(name);
-            }
-            ControlFlow::Continue(())
-        }
-
-        fn pre_visit_statement(&mut self, statement: &mut Statement) -> ControlFlow<()> {
-            match statement {
-                Statement::CreateMacro { name, .. } => unqualify(name),
-                Statement::CreateFunction(function) => unqualify(&mut function.name),
-                Statement::DropFunction(drop) => {
-                    drop.func_desc.iter_mut().for_each(|it| unqualify(&mut it.name));
-                }
-                _ => {}
+                *name = without_main(name.clone());
             }
             ControlFlow::Continue(())
         }
     }
     let _ = walk_mut(tree, &mut Functions);
+}
+
+/// The name and the arguments of a table in a FROM clause.
+pub(crate) struct NamedTable<'a> {
+    pub name: &'a ObjectName,
+    /// Set for a table function.
+    pub argument_count: Option<usize>,
+    /// Whether the name is that of a CTE in scope.
+    pub is_cte: bool,
+}
+
+/// What takes the place of a table.
+pub(crate) enum Replacement {
+    Table(ObjectName),
+    Query(Box<Query>),
+}
+
+/// Replaces the tables for which `find` has a replacement. One without an alias gets the last part
+/// of its name as that.
+pub(crate) fn replace_tables(
+    tree: &mut impl VisitMut,
+    find: &mut dyn FnMut(NamedTable<'_>) -> Option<Replacement>,
+) {
+    struct Replacer<'a>(&'a mut dyn FnMut(NamedTable<'_>) -> Option<Replacement>, CteScopes);
+    impl VisitorMut for Replacer<'_> {
+        type Break = ();
+
+        fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
+            self.1.enter(query);
+            ControlFlow::Continue(())
+        }
+
+        fn post_visit_query(&mut self, _: &mut Query) -> ControlFlow<()> {
+            self.1.leave();
+            ControlFlow::Continue(())
+        }
+
+        fn post_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+            let TableFactor::Table { name, alias, args, sample, .. } = table else {
+                return ControlFlow::Continue(());
+            };
+            let is_cte =
+                matches!(&name.0[..], [ObjectNamePart::Identifier(it)] if self.1.contains(it));
+            let argument_count = args.as_ref().map(|args| args.args.len());
+            if let Some(replacement) = (self.0)(NamedTable { name, argument_count, is_cte }) {
+                *alias = alias.take().or_else(|| name_parts(name).pop().map(build::alias));
+                match replacement {
+                    Replacement::Table(new) => (*name, *args) = (new, None),
+                    Replacement::Query(subquery) => {
+                        let (alias, sample) = (alias.take(), sample.take());
+                        *table = TableFactor::Derived { lateral: false, subquery, alias, sample };
+                    }
+                }
+            }
+            ControlFlow::Continue(())
+        }
+    }
+    let _ = walk_mut(tree, &mut Replacer(find, CteScopes::default()));
+}
+
+/// Removes the schema from the columns of a table that has become an alias.
+pub(crate) fn unqualify_columns(tree: &mut impl VisitMut, schema: &str, table: &str) {
+    let _ = visit_expressions_mut(tree, |expr| {
+        if let Expr::CompoundIdentifier(parts) = expr
+            && let [first, second, _] = &parts[..]
+            && first.value.eq_ignore_ascii_case(schema)
+            && second.value.eq_ignore_ascii_case(table)
+        {
+            parts.remove(0);
+        }
+        ControlFlow::<()>::Continue(())
+    });
+}
+
+/// A name as SQL, in quotes unless every tool reads it without them.
+pub(crate) fn quote_name(name: &str) -> String {
+    let is_plain = name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+        && !ALL_KEYWORDS.contains(&name.to_uppercase().as_str());
+    if is_plain { name.to_string() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
 /// The CTEs that are in scope during a traversal.
@@ -148,33 +247,6 @@ impl References<'_> {
 
 impl VisitorMut for References<'_> {
     type Break = ();
-
-    fn pre_visit_statement(&mut self, statement: &mut Statement) -> ControlFlow<()> {
-        match statement {
-            // The names in a macro are resolved where it is called.
-            Statement::CreateMacro { .. } | Statement::CreateFunction(_) => {
-                return ControlFlow::Break(());
-            }
-            Statement::AlterTable(alter) => self.visit_name(&mut alter.name),
-            Statement::Drop {
-                object_type: ObjectType::Table | ObjectType::View | ObjectType::MaterializedView,
-                names,
-                ..
-            } => names.iter_mut().for_each(|name| self.visit_name(name)),
-            Statement::ExplainTable { table_name: name, .. }
-            | Statement::Insert(Insert { table: TableObject::TableName(name), .. })
-            | Statement::ShowCreate { obj_name: name, .. } => self.visit_name(name),
-            Statement::ShowColumns { show_options, .. } => {
-                let name = show_options.show_in.as_mut().and_then(|it| it.parent_name.as_mut());
-                name.into_iter().for_each(|name| self.visit_name(name));
-            }
-            Statement::Truncate(truncate) => {
-                truncate.table_names.iter_mut().for_each(|it| self.visit_name(&mut it.name));
-            }
-            _ => {}
-        }
-        ControlFlow::Continue(())
-    }
 
     fn pre_visit_query(&mut self, query: &mut Query) -> ControlFlow<()> {
         self.scopes.enter(query);

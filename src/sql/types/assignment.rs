@@ -1,15 +1,112 @@
 //! Assignments: a value is stored in a column of a given type.
 
-use datafusion::arrow::datatypes::{DataType, Field};
+use datafusion::arrow::datatypes::{DataType, Field, TimeUnit};
 use datafusion::common::DFSchema;
-use datafusion::logical_expr::{Expr, ExprSchemable, cast};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, when};
 use datafusion::prelude::SessionConfig;
 
+use super::logical::LogicalType;
 use super::postgres_literals::read_bytea;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::list_item;
 use crate::common::sql_type::sql_type_name;
+use crate::common::units::format_counted;
+use crate::functions::cast::lossless;
 use crate::functions::cast::table::{CastLevel, TypeClass, cast_level};
+
+/// A column of a table, as the target of an INSERT.
+#[derive(Debug, Clone)]
+pub(crate) struct TargetColumn {
+    pub field: Field,
+    pub logical_type: Option<LogicalType>,
+    pub default: Option<Expr>,
+    /// Whether its type is only what the values in some files suggest.
+    pub is_inferred: bool,
+    /// Whether its values are part of the names of directories.
+    pub is_in_path: bool,
+}
+
+impl TargetColumn {
+    /// A column without a default, whose type is part of a schema.
+    pub(crate) fn declared(field: &Field, logical_type: Option<LogicalType>) -> Self {
+        let field = field.clone();
+        TargetColumn { field, logical_type, default: None, is_inferred: false, is_in_path: false }
+    }
+
+    /// A value with the type and the name of the column.
+    pub(crate) fn assign(
+        &self,
+        value: Expr,
+        schema: &DFSchema,
+        state: &SessionState,
+    ) -> Result<Expr> {
+        let mut value = match self.is_inferred {
+            true => self.convert_losslessly(value, schema, state.config())?,
+            false => assignment_cast(value, &self.field, schema, state.config())?,
+        };
+        if let Some(own) = &self.logical_type {
+            value = cast(own.convert(value, false, state)?, self.field.data_type().clone());
+        }
+        Ok(value.alias(self.field.name()))
+    }
+
+    /// Nothing is cut off a value for a type that nobody has declared.
+    fn convert_losslessly(
+        &self,
+        value: Expr,
+        schema: &DFSchema,
+        config: &SessionConfig,
+    ) -> Result<Expr> {
+        let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
+        match (&given, wanted) {
+            // Written as given: a cast would turn the version '1.10' into 1.1.
+            (_, DataType::Boolean | DataType::Float64 | DataType::Decimal128(..))
+                if self.is_in_path && given.is_string() =>
+            {
+                return Ok(value);
+            }
+            (DataType::Timestamp(TimeUnit::Nanosecond, _), DataType::Timestamp(_, zone))
+                if self.is_in_path =>
+            {
+                let exact = DataType::Timestamp(TimeUnit::Nanosecond, zone.clone());
+                return Ok(value.cast_to(&exact, schema)?);
+            }
+            _ => {}
+        }
+        let converted = assignment_cast(value.clone(), &self.field, schema, config)?;
+        let may_cut = wanted.is_integer() && !given.is_integer()
+            || *wanted == DataType::Date32
+            || self.is_in_path && (wanted.is_decimal() || *wanted == DataType::Boolean);
+        if !may_cut || given == *wanted || given.is_null() {
+            return Ok(converted);
+        }
+        let text = cast(value.clone(), DataType::Utf8);
+        let instant = |time| cast(time, DataType::Timestamp(TimeUnit::Microsecond, None));
+        let mut is_same = match wanted {
+            DataType::Date32 if given.is_string() => instant(converted.clone()).eq(instant(value)),
+            _ if given.is_numeric() => converted.clone().eq(value),
+            _ => cast(converted.clone(), given).eq(value),
+        };
+        if self.is_in_path && wanted.is_integer() {
+            // The month 01 is the month 1.
+            is_same = is_same.or(text.clone().like(lit("0_")));
+        }
+        let is_lossless = lossless::function().call(vec![is_same, text, lit(self.field.name())]);
+        Ok(when(is_lossless, converted).end()?)
+    }
+}
+
+/// Checks that a query has one column for each column of the table that it fills.
+pub(crate) fn check_width(given: usize, wanted: usize) -> Result<()> {
+    if given == wanted {
+        return Ok(());
+    }
+    let given = format_counted(given as u64, "column");
+    Err(Error::sql(format!("the query has {given}, but the target has {wanted}"))
+        .with_code(ErrorCode::SyntaxError)
+        .hint("use INSERT INTO t BY NAME SELECT ..., or list the columns: INSERT INTO t (a, b) SELECT ..."))
+}
 
 /// Casts a value to the type of a column.
 pub(crate) fn assignment_cast(

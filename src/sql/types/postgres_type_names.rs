@@ -5,13 +5,13 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::parser::{CopyToSource, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::{
-    AlterColumnOperation, AlterTableOperation, ArrayElemTypeDef, DataType, ExactNumberInfo, Expr,
-    Statement, TypedString, VisitorMut,
+    ArrayElemTypeDef, DataType, ExactNumberInfo, Expr, TypedString, VisitorMut,
 };
 
 use crate::sql::ast::visit::walk_mut;
+use crate::sql::statement::Statement;
+use crate::sql::statement::prepare::PreparedAction;
 
 const NUMERIC_COLUMN: &str = "NUMERIC without a precision is DECIMAL(38,10): values are rounded to \
     10 decimal places";
@@ -19,21 +19,18 @@ const FLOAT_IN_DEFINITION: &str = "FLOAT has 32 bits in a view, a macro or a typ
     write DOUBLE PRECISION";
 
 /// Replaces FLOAT by DOUBLE. Returns notices about the names that keep their meaning.
-pub(crate) fn adapt(statement: &mut DfStatement) -> Vec<&'static str> {
+pub(crate) fn adapt(statement: &mut Statement) -> Vec<&'static str> {
     let mut names = TypeNames::default();
-    match statement {
-        DfStatement::Statement(sql) => _ = walk_mut(sql, &mut names),
-        DfStatement::Explain(explain) => return adapt(&mut explain.statement),
-        DfStatement::CopyTo(copy) => {
-            if let CopyToSource::Query(query) = &mut copy.source {
-                let _ = walk_mut(query, &mut names);
-            }
-        }
-        DfStatement::CreateExternalTable(table) => {
-            table.columns.iter_mut().for_each(|column| names.visit(&mut column.data_type, true));
-        }
-        DfStatement::Reset(_) => {}
+    if let Statement::Prepared(PreparedAction::Keep(_, prepared)) = statement {
+        prepared.types.iter_mut().for_each(|data_type| names.visit(data_type, false));
     }
+    let statement = statement.innermost_mut();
+    names.is_definition = statement.is_definition();
+    statement.column_types_mut().into_iter().for_each(|it| names.visit(it, true));
+    if let Statement::CreateType(named) = statement {
+        names.visit(&mut named.data_type, false);
+    }
+    let _ = walk_mut(statement, &mut names);
     names.notices
 }
 
@@ -84,36 +81,6 @@ impl TypeNames {
 
 impl VisitorMut for TypeNames {
     type Break = ();
-
-    fn pre_visit_statement(&mut self, statement: &mut Statement) -> ControlFlow<()> {
-        match statement {
-            Statement::CreateView(_)
-            | Statement::CreateMacro { .. }
-            | Statement::CreateFunction(_) => self.is_definition = true,
-            Statement::CreateTable(table) => {
-                table.columns.iter_mut().for_each(|column| self.visit(&mut column.data_type, true));
-            }
-            Statement::AlterTable(alter) => {
-                for operation in &mut alter.operations {
-                    match operation {
-                        AlterTableOperation::AddColumn { column_def, .. } => {
-                            self.visit(&mut column_def.data_type, true);
-                        }
-                        AlterTableOperation::AlterColumn {
-                            op: AlterColumnOperation::SetDataType { data_type, .. },
-                            ..
-                        } => self.visit(data_type, true),
-                        _ => {}
-                    }
-                }
-            }
-            Statement::Prepare { data_types, .. } => {
-                data_types.iter_mut().for_each(|data_type| self.visit(data_type, false));
-            }
-            _ => {}
-        }
-        ControlFlow::Continue(())
-    }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
         if let Expr::Cast { data_type, .. } | Expr::TypedString(TypedString { data_type, .. }) =

@@ -11,10 +11,9 @@ use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::ExprSchemable;
 use datafusion::logical_expr::planner::TypePlanner;
 use datafusion::prelude::SessionConfig;
-use datafusion::sql::parser::Statement as DfStatement;
 use datafusion::sql::sqlparser::ast::{
     ArrayElemTypeDef, DataType as SqlType, EnumMember, ExactNumberInfo, Expr, ExprWithAlias,
-    Statement, StructField, TimezoneInfo,
+    StructField, TimezoneInfo,
 };
 
 use crate::common::error::{Error, ErrorCode};
@@ -22,6 +21,7 @@ pub(crate) use crate::common::time_zone::UTC;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions, visit_expressions_mut};
 use crate::sql::parser;
+use crate::sql::statement::Statement;
 
 /// The name of a TIMESTAMPTZ whose argument is its zone; see [`bind_time_zone`].
 const ZONED: &str = "swath_timestamptz";
@@ -103,6 +103,12 @@ pub(crate) fn parse_type(name: &str, state: &SessionState) -> Option<DataType> {
     plan_type(parse_sql_type(name, state, |_| {})?, state).ok()
 }
 
+/// The argument of a type that is written as `name(argument)`.
+pub(crate) fn argument_of(sql_type: &SqlType, name: &str) -> Option<String> {
+    let SqlType::Custom(own, arguments) = sql_type else { return None };
+    (own.to_string() == name).then(|| arguments.concat())
+}
+
 /// The syntax of a type. `expand` gets a statement that casts to it, to replace named types.
 pub(crate) fn parse_sql_type(
     name: &str,
@@ -110,10 +116,10 @@ pub(crate) fn parse_sql_type(
     expand: impl FnOnce(&mut Statement),
 ) -> Option<SqlType> {
     let mut parsed = parser::parse(&format!("SELECT CAST(NULL AS {name})")).ok()?;
-    let DfStatement::Statement(mut statement) = parsed.pop()?.statement else { return None };
+    let mut statement = parsed.pop()?;
     expand(&mut statement);
     bind_time_zone(&mut statement, state);
-    let found = visit_expressions(&*statement, |expr| match expr {
+    let found = visit_expressions(&statement, |expr| match expr {
         Expr::Cast { data_type, .. } => ControlFlow::Break(data_type.clone()),
         _ => ControlFlow::Continue(()),
     });
@@ -144,9 +150,7 @@ pub(crate) fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
     }
     let zone = state.config_options().execution.time_zone.as_deref();
     let Some(zone) = zone.filter(|zone| *zone != UTC) else { return };
-    if let Statement::CreateTable(table) = statement {
-        table.columns.iter_mut().for_each(|column| bind(&mut column.data_type, zone, false));
-    }
+    statement.column_types_mut().into_iter().for_each(|it| bind(it, zone, false));
     let _ = visit_expressions_mut(statement, |expr| {
         if let Expr::Cast { data_type, .. } = expr {
             bind(data_type, zone, false);
@@ -156,7 +160,7 @@ pub(crate) fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
 }
 
 /// The first type of texts in a statement that says how long they may be.
-pub(crate) fn find_length_limited_type(statement: &Statement) -> Option<String> {
+pub(crate) fn find_length_limited_type(statement: &mut Statement) -> Option<String> {
     let is_limited = |sql_type: &SqlType| {
         matches!(
             sql_type,
@@ -168,12 +172,10 @@ pub(crate) fn find_length_limited_type(statement: &Statement) -> Option<String> 
                 | SqlType::CharacterVarying(Some(_))
         )
     };
-    if let Statement::CreateTable(table) = statement
-        && let Some(column) = table.columns.iter().find(|column| is_limited(&column.data_type))
-    {
-        return Some(column.data_type.to_string());
+    if let Some(limited) = statement.column_types_mut().into_iter().find(|it| is_limited(it)) {
+        return Some(limited.to_string());
     }
-    let found = visit_expressions(statement, |expr| match expr {
+    let found = visit_expressions(&*statement, |expr| match expr {
         Expr::Cast { data_type, .. } if is_limited(data_type) => {
             ControlFlow::Break(data_type.to_string())
         }

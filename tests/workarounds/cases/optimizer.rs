@@ -357,7 +357,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "exchange_spill_deadlock",
-        files: &["src/engine/config.rs"],
+        files: &["src/engine/runtime/config.rs"],
         defect: "An exchange deadlocks when its spill pool has two open files.",
         plain: ByHand {
             version: "55.2.0",
@@ -724,7 +724,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "aggregate_schema_check",
-        files: &["src/engine/config.rs"],
+        files: &["src/engine/runtime/config.rs"],
         defect: "The logical and physical plans disagree on nullability above an outer join, and \
                  the physical planner rejects the aggregate.",
         setup: &[

@@ -1,7 +1,6 @@
 //! The notes and errors that say why a column has the type that it has in a statement.
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::sql::sqlparser::ast::Expr as SqlExpr;
 
 use super::{Inference, InferredColumn, Inputs, OpenSource};
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
@@ -10,7 +9,6 @@ use crate::common::sql_type::sql_type_name;
 use crate::dataset::stray_value::StrayValue;
 use crate::engine::planner::lineage::{Usage, Use};
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::sql::ast::visit::has;
 use crate::sql::binder::identifiers;
 
 impl InferredColumn {
@@ -181,16 +179,7 @@ impl Inputs {
         {
             return;
         }
-        let mut mentioned = identifiers::mentioned(&self.statement);
-        if let Some(sql) = identifiers::sql_of(&self.statement) {
-            // Any part of `a.b.c` may be the column, with fields after it.
-            has(sql, |expr| {
-                if let SqlExpr::CompoundIdentifier(parts) = expr {
-                    mentioned.extend(parts.iter().map(|part| part.value.to_lowercase()));
-                }
-                false
-            });
-        }
+        let mentioned = identifiers::mentioned_parts(&self.statement);
         for OpenSource { dataset, .. } in &self.sources {
             dataset.notes.use_columns(mentioned.iter().map(String::as_str));
         }

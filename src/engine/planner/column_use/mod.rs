@@ -19,13 +19,10 @@ mod overrides;
 mod text_fields;
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::sql::parser::Statement as DfStatement;
-use datafusion::sql::sqlparser::ast::{Expr as SqlExpr, Statement as SqlStatement};
 
 use self::overrides::Override;
 pub(in crate::engine) use self::overrides::{TypeChange, TypeOverrides};
@@ -34,7 +31,7 @@ use super::assignment::{AssignedQuery, Writes};
 use super::lineage::{Origin, Tracing, Usage, Use};
 use super::open::Registered;
 use super::rebind::{Need, Planning, Unplanned};
-use crate::common::error::{Error, Result};
+use crate::common::error::Error;
 use crate::dataset::Dataset;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::stray_value::StrayValue;
@@ -43,16 +40,15 @@ use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::excel::ExcelOptions;
 use crate::formats::parquet::viewed;
 use crate::formats::text::parse::DateOrder;
-use crate::functions::operators::compares;
-use crate::sql::ast::visit::{has, visit_relations};
-use crate::sql::binder::identifiers;
 use crate::sql::binder::inferred_types::TypeRequest;
+use crate::sql::binder::scan_hints::may_compare_columns;
+use crate::sql::statement::Statement as SqlStatement;
 
 /// The open tables of one attempt, and those of their columns whose use matters.
 #[derive(Debug)]
 pub(in crate::engine) struct Inputs {
     /// The statement before desugaring.
-    statement: DfStatement,
+    statement: SqlStatement,
     is_summary: bool,
     sources: Vec<OpenSource>,
     columns: Vec<InferredColumn>,
@@ -109,39 +105,6 @@ enum Inference {
     /// One of the last two, with a type that the statement needs, or a partition key that the files
     /// record as VARCHAR. These other types remain possible.
     Assumed(Vec<DataType>),
-}
-
-/// The columns of the files that an INSERT adds rows to.
-#[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct InsertColumns {
-    /// In the order in which the query supplies them.
-    pub(in crate::engine) fields: Vec<Field>,
-    /// Whether the statement lists them, so that the names in the query do not matter.
-    pub(in crate::engine) are_listed: bool,
-    /// The names of those that have decimal commas in the files.
-    pub(in crate::engine) with_decimal_commas: Vec<String>,
-}
-
-impl InsertColumns {
-    /// The column that each column of a query is written to.
-    fn targets(&self, plan: &LogicalPlan) -> Vec<&Field> {
-        let named = |name: &str| self.fields.iter().find(|f| f.name().eq_ignore_ascii_case(name));
-        let by_name: Option<Vec<&Field>> =
-            plan.schema().fields().iter().map(|field| named(field.name())).collect();
-        let targets = by_name.filter(|_| !self.are_listed);
-        targets.unwrap_or_else(|| self.fields.iter().collect())
-    }
-
-    /// Refuses fractional numbers for a column with decimal commas: 1.125 would read back as 1125.
-    pub(in crate::engine) fn check_numbers(&self, plan: &LogicalPlan) -> Result<()> {
-        for (field, target) in plan.schema().fields().iter().zip(self.targets(plan)) {
-            let is_fractional = field.data_type().is_floating() || field.data_type().is_decimal();
-            if is_fractional && self.with_decimal_commas.contains(target.name()) {
-                return Err(decimal_comma_error(target.name()));
-            }
-        }
-        Ok(())
-    }
 }
 
 /// The error for fractional numbers that are added to a column with decimal commas.
@@ -266,7 +229,7 @@ impl InferredColumn {
 impl Inputs {
     /// None if the use of no column matters, so that such a statement is not analyzed.
     pub(super) fn new(
-        statement: &DfStatement,
+        statement: &SqlStatement,
         is_summary: bool,
         tables: &Registered<'_>,
         planner: &Planner<'_>,
@@ -292,7 +255,7 @@ impl Inputs {
         let may_type_fields =
             sources.iter().any(|source| !text_fields::find_fields(&source.dataset).is_empty())
                 && (planner.has_target
-                    || adds_to_declared_columns(statement)
+                    || declares_columns(statement)
                     || may_compare_columns(statement));
         let has_notes = planner.executor.notes.has_column_notes();
         (!columns.is_empty() || may_type_fields || has_notes).then(|| {
@@ -329,7 +292,7 @@ impl Inputs {
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
         let mut usage =
             Usage::of(Some(&plan), &writes.queries, self.tracing(&traced, writes.changes_rows));
-        let has_own_target = adds_to_declared_columns(&self.statement);
+        let has_own_target = declares_columns(&self.statement);
         if has_own_target {
             usage.stored.clear();
         }
@@ -417,32 +380,8 @@ pub(in crate::engine) fn has_options(options: &ReadOptions) -> bool {
         || !options.types_in_order.is_empty()
 }
 
-/// Whether a statement is an INSERT, or a CREATE TABLE that declares its columns.
-fn adds_to_declared_columns(statement: &DfStatement) -> bool {
-    match identifiers::sql_of(statement) {
-        Some(SqlStatement::CreateTable(table)) => !table.columns.is_empty(),
-        other => matches!(other, Some(SqlStatement::Insert(_))),
-    }
-}
-
-/// Whether a statement reads several tables or one several times, or compares the columns of one.
-fn may_compare_columns(statement: &DfStatement) -> bool {
-    let Some(sql) = identifiers::sql_of(statement) else { return false };
-    let mut count = 0;
-    let found = visit_relations(sql, |_| {
-        count += 1;
-        if count > 1 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
-    let is_column =
-        |expr: &SqlExpr| matches!(expr, SqlExpr::Identifier(_) | SqlExpr::CompoundIdentifier(_));
-    found.is_break()
-        || has(sql, |expr| match expr {
-            SqlExpr::BinaryOp { left, op, right } if compares(op) => {
-                is_column(left) && is_column(right)
-            }
-            SqlExpr::IsDistinctFrom(..) | SqlExpr::IsNotDistinctFrom(..) => true,
-            _ => false,
-        })
+fn declares_columns(statement: &SqlStatement) -> bool {
+    matches!(statement, SqlStatement::CreateTable(table) if !table.columns.is_empty())
 }
 
 fn inference_of(

@@ -27,7 +27,7 @@ use crate::sql::binder::inferred_types::{Context, item_type};
 
 /// A column of a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Origin {
+pub(in crate::engine) struct Origin {
     pub(super) dataset: u64,
     /// The position in the schema of the dataset.
     pub(super) column: usize,
@@ -84,7 +84,7 @@ pub(super) struct Partner {
 
 /// The values of a column are written to a column of a table.
 #[derive(Debug, Clone)]
-pub(super) struct Assignment {
+pub(in crate::engine) struct Assignment {
     pub(super) target: Target,
     /// The type of the expression that holds them.
     pub(super) given: DataType,

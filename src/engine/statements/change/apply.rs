@@ -2,49 +2,41 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, AsArray, BooleanArray, RecordBatch, StringViewArray};
+use datafusion::arrow::array::{Array, AsArray, BooleanArray, RecordBatch};
 use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::arrow::compute::kernels::cmp::distinct;
 use datafusion::arrow::compute::{
     concat_batches, filter, filter_record_batch, sort_to_indices, take_record_batch,
 };
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt32Type, UInt64Type};
-use datafusion::catalog::TableProvider;
+use datafusion::arrow::datatypes::{SchemaRef, UInt32Type, UInt64Type};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlanBuilder, ident};
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::sqlparser::ast::Query;
 use futures::{StreamExt, TryStreamExt, stream};
 
+use super::BoundChange;
 use super::collect::{Changes, Layout};
-use super::insert::InsertedKeys;
-use super::target::{ChangeWriter, Verb};
-use super::{Change, new_spool, register};
+use super::on_conflict::InsertedKeys;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{Note, NoteTag};
 use crate::common::row_edits::{ColumnEdits, RowEdits, split_row_id};
-use crate::engine::constraints::{RowChecks, check_unique};
-use crate::engine::forward::Batches;
-use crate::engine::instance::blocking;
-use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::statements::dml::{check_not_null, conform, row_count};
-use crate::exec::spool::{Spool, SpoolWriter};
-use crate::sql::ast::build;
-use crate::sql::statement::dml::Action;
-use crate::sql::statement::returning::returning_query;
+use crate::engine::planner::{Planned, Planner};
+use crate::engine::runtime::batches::Batches;
+use crate::engine::runtime::shared::blocking;
+use crate::engine::statements::changed_table::{ReturnedRows, inserted_count, row_count};
+use crate::engine::table::change::ChangeWriter;
+use crate::engine::table::unique::OldRows;
+use crate::engine::table::validator::{Validator, check_not_null, conform};
+use crate::exec::spool::Spool;
+use crate::sql::statement::change::{Action, Verb};
 
-/// Up to this size of new rows, only their keys are checked for duplicates.
-const NEW_ROWS_MAX_BYTES: usize = 4 << 20;
 /// Sorting so few edits takes less time than planning a sort.
 const UNPLANNED_SORT_ROWS_MAX: usize = 8192;
-/// The column for `merge_action`.
-const ACTION: &str = "__swath_action";
 
 struct Applier {
     verb: Verb,
     layout: Layout,
     schema: SchemaRef,
-    checks: RowChecks,
+    validator: Validator,
     writer: Box<dyn ChangeWriter>,
     inserted_keys: InsertedKeys,
     /// The last edit of the previous batch.
@@ -52,72 +44,51 @@ struct Applier {
     /// A note that values were rounded when they were read. A moved row would keep them so.
     rounding: Option<Note>,
     updates_keys: bool,
-    /// The rows whose keys may be new, while they are few, and the size of all such rows.
-    new_rows: Vec<RecordBatch>,
-    new_bytes: usize,
-    /// For RETURNING: the changed rows, each with its action.
-    returned: Option<(SchemaRef, SpoolWriter)>,
+    returned: Option<ReturnedRows>,
     count: u64,
 }
 
 pub(super) async fn truncate(mut writer: Box<dyn ChangeWriter>) -> Result<Planned> {
-    let count = blocking(move || {
-        let count = writer.truncate()?;
-        writer.finish()?;
-        writer.commit().map(|()| count)
-    });
-    row_count(count.await?)
+    let (count, staged) = blocking(move || Ok((writer.truncate()?, writer.stage()?))).await?;
+    staged.commit().await?;
+    row_count(count)
 }
 
 pub(super) async fn apply(
-    planner: &mut Planner<'_>,
-    change: Change<'_>,
+    planner: &Planner<'_>,
+    change: BoundChange<'_>,
     changes: Changes,
+    writer: Box<dyn ChangeWriter>,
 ) -> Result<Planned> {
-    let returned = change.returns_rows().then(|| {
-        let mut fields = change.table.schema.fields().to_vec();
-        fields.push(Arc::new(Field::new(ACTION, DataType::Utf8View, false)));
-        (Arc::new(Schema::new(fields)), new_spool(planner))
-    });
-    let Change { table, name, request, .. } = change;
+    let BoundChange { statement, request, table, rows, .. } = change;
     let edits = sort_edits(planner, &changes).await?;
-    let inserts = stream_spool(changes.inserts.to_table(&table.schema));
-    let mut key_columns = table.rules.keys.iter().flat_map(|key| &key.columns);
+    let inserts = stream_spool(changes.inserts.to_table(&table.nullable_schema()));
+    let mut key_columns = table.declared.keys.iter().flat_map(|key| &key.columns);
     let context = planner.executor.runtime.task_context();
     let mut applier = Box::new(Applier {
-        verb: change.verb,
+        verb: statement.verb(),
         updates_keys: key_columns.any(|column| changes.layout.updated.contains(column)),
         layout: changes.layout,
-        checks: RowChecks::compile(planner, &name, &table.schema, &table.rules.checks, request)
-            .await?,
+        validator: Validator::compile(planner, &table).await?,
         inserted_keys: InsertedKeys::new(changes.distinct_keys, &table.schema, &context)?,
-        schema: table.schema,
-        writer: table.writer,
+        schema: Arc::clone(&table.schema),
+        writer,
         previous: None,
         rounding: planner.executor.notes.tagged(&NoteTag::LossyRead).into_iter().next(),
-        new_rows: Vec::new(),
-        new_bytes: 0,
-        returned,
+        returned: ReturnedRows::new(planner, statement, &table),
         count: 0,
     });
     applier = applier.consume(edits, Applier::edit).await?;
     applier = applier.consume(inserts, Applier::insert).await?;
-    let Applier { mut writer, new_rows, new_bytes, returned, count, .. } = *applier;
-    let (after, writer) = blocking(move || Ok((writer.finish()?, writer))).await?;
-    if let Some(after) = after.filter(|_| new_bytes > 0 && !table.rules.keys.is_empty()) {
-        let new_rows = (new_bytes <= NEW_ROWS_MAX_BYTES).then_some(&new_rows[..]);
-        check_unique(planner, &name, &table.rules.keys, after, new_rows).await?;
-    }
-    let returning = returned.and_then(|(schema, rows)| {
-        let rows = register(planner, Arc::new(rows.to_table(&schema)), &change.side, &change.types);
-        returning_query(change.statement, rows, &build::identifier(ACTION))
-    });
-    let result = match returning {
-        Some(query) => evaluate(planner, query, request).await?,
+    let Applier { writer, validator, returned, count, verb, .. } = *applier;
+    validator.keys.run(planner, OldRows::All(rows)).await?;
+    let result = match returned {
+        Some(rows) => rows.evaluate(planner, statement, &table, request).await?,
+        None if verb == Verb::Insert => inserted_count(count, table.kind)?,
         None => row_count(count)?,
     };
     if count > 0 {
-        blocking(move || writer.commit()).await?;
+        blocking(move || writer.stage()).await?.commit().await?;
     }
     Ok(result)
 }
@@ -144,31 +115,6 @@ async fn sort_edits(planner: &Planner<'_>, changes: &Changes) -> Result<Batches>
     planner.executor.stream_rows(planner.plan_declared(&sort).await?).await
 }
 
-/// Runs a query to its end, and returns a plan that only repeats its rows.
-async fn evaluate(
-    planner: &mut Planner<'_>,
-    query: Query,
-    request: Request<'_>,
-) -> Result<Planned> {
-    let (plan, headers, types) = planner
-        .plan_with(&build::statement(query), request, async |planner, bound| {
-            let (plan, types) = planner.logical_with_types(&bound.statement).await?;
-            Ok((planner.plan_in_order(&plan).await?, bound.headers.clone(), types))
-        })
-        .await?;
-    let (schema, mut spool) = (plan.schema(), new_spool(planner));
-    let mut batches = planner.executor.stream_rows(plan).await?;
-    while let Some(batch) = batches.try_next().await? {
-        spool.push(&batch)?;
-    }
-    let mut state = planner.catalog.context().state();
-    state.config_mut().options_mut().execution.target_partitions = 1;
-    let columns = (0..schema.fields().len()).collect();
-    let rows: Arc<dyn ExecutionPlan> =
-        spool.to_table(&schema).scan(&state, Some(&columns), &[], None).await?;
-    Ok(planner.embed_json(Planned::from_plan(rows, headers), &types))
-}
-
 impl Applier {
     async fn consume(
         mut self: Box<Self>,
@@ -184,19 +130,21 @@ impl Applier {
     }
 
     fn insert(&mut self, rows: RecordBatch) -> Result<()> {
-        let rows = self.inserted_keys.retain_new(rows)?;
+        let rows = self.inserted_keys.retain_new(self.validator.complete(rows)?)?;
         if rows.num_rows() == 0 {
             return Ok(());
         }
-        self.checks.check(&rows)?;
+        let rows = self.validator.accept(rows)?;
         self.count += rows.num_rows() as u64;
-        self.record_new_rows(&rows);
-        self.record_returned(&rows, |_| "INSERT")?;
-        self.writer.insert(rows)
+        self.returned.iter_mut().try_for_each(|it| it.push(&rows, |_| "INSERT"))?;
+        self.writer.insert(conform(rows.columns(), &self.schema)?)
     }
 
     fn edit(&mut self, batch: RecordBatch) -> Result<()> {
-        let batch = self.remove_repeated(&batch)?;
+        let mut batch = self.remove_repeated(&batch)?;
+        if self.layout.has_whole_rows && !self.layout.updated.is_empty() {
+            batch = self.validator.complete(batch)?;
+        }
         let (layout, len) = (&self.layout, batch.num_rows());
         let clauses = batch.column(batch.num_columns() - 2).as_primitive::<UInt32Type>().values();
         let rows_of = |is_wanted: Vec<bool>| {
@@ -225,6 +173,13 @@ impl Applier {
         if layout.has_whole_rows {
             self.apply_whole_rows(&batch, &is_update, moves)?;
         }
+        if self.validator.keys.has_keys() {
+            let loses_key =
+                if self.updates_keys { BooleanBuffer::new_set(len) } else { !&is_update };
+            self.validator
+                .keys
+                .remove_rows(filter(batch.column(batch.num_columns() - 1), &loses_key.into())?)?;
+        }
         let ids = row_ids(&batch);
         let positions: Vec<u64> = ids.iter().map(|id| split_row_id(*id).1).collect();
         let edits = RowEdits { positions: positions.into(), is_deleted: !&stays, columns };
@@ -248,11 +203,12 @@ impl Applier {
             conform(filter_record_batch(batch, &rows.into())?.columns(), &self.schema)
         };
         let (updated, moved) = (select(is_update.clone())?, select(moves)?);
-        self.checks.check(&updated)?;
+        self.validator.check(&updated)?;
         if self.updates_keys {
-            self.record_new_rows(&updated);
+            self.validator.keys.add_rows(&updated)?;
         }
-        self.record_returned(batch, |row| if is_update.value(row) { "UPDATE" } else { "DELETE" })?;
+        let action = |row| if is_update.value(row) { "UPDATE" } else { "DELETE" };
+        self.returned.iter_mut().try_for_each(|it| it.push(batch, action))?;
         match &self.rounding {
             _ if moved.num_rows() == 0 => Ok(()),
             None => self.writer.insert(moved),
@@ -292,24 +248,6 @@ impl Applier {
             return Err(Error::data(message).with_code(ErrorCode::CardinalityViolation).hint(hint));
         }
         Ok(filter_record_batch(batch, &BooleanArray::from(!&repeats))?)
-    }
-
-    fn record_new_rows(&mut self, rows: &RecordBatch) {
-        self.new_bytes += rows.get_array_memory_size();
-        if self.new_bytes <= NEW_ROWS_MAX_BYTES {
-            self.new_rows.push(rows.clone());
-        }
-    }
-
-    fn record_returned(
-        &mut self,
-        rows: &RecordBatch,
-        action: impl Fn(usize) -> &'static str,
-    ) -> Result<()> {
-        let Some((schema, spool)) = &mut self.returned else { return Ok(()) };
-        let mut columns = rows.columns()[..self.schema.fields().len()].to_vec();
-        columns.push(Arc::new(StringViewArray::from_iter_values((0..rows.num_rows()).map(action))));
-        Ok(spool.push(&conform(&columns, schema)?)?)
     }
 }
 

@@ -3,22 +3,17 @@
 //! `a.b` is the column `b` if `a` names the target table, and otherwise the field `b` of the column `a`.
 //! Assignments to fields become one assignment to their column.
 
-use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
-use datafusion::sql::sqlparser::ast::{DictionaryField, Expr, Ident, ObjectName};
-
-use super::{Change, alias_of};
+use super::BoundChange;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::planner::Planner;
-use crate::engine::statements::dml::positions;
-use crate::sql::ast::build;
+use crate::engine::statements::changed_table::alias_of;
+use crate::sql::ast::{Expr as SqlExpr, Ident, ObjectName, build};
 use crate::sql::binder::identifiers::{is_same_name, name_parts, written_name};
-use crate::sql::statement::dml::{Action, Clause, written_table};
+use crate::sql::statement::assigned_fields::{FieldValue, assemble, find, is_field};
+use crate::sql::statement::change::{Action, Assignment, Clause};
 use crate::sql::statement::table_names::{
     DEFAULT_SCHEMA, MAIN_SCHEMA, is_database_name, other_schema,
 };
-
-/// A path from a column through the fields of structs, and the value for its end.
-type FieldValue = (Vec<Ident>, Option<Expr>);
 
 /// The columns that a clause assigns, each with its value. `None` stands for DEFAULT.
 ///
@@ -26,12 +21,12 @@ type FieldValue = (Vec<Ident>, Option<Expr>);
 /// When a name does not exist, is ambiguous, or is assigned twice.
 pub(super) fn resolve_assignments(
     planner: &Planner<'_>,
-    change: &Change<'_>,
+    change: &BoundChange<'_>,
     clause: &Clause,
-) -> Result<Vec<(usize, Option<Expr>)>> {
+) -> Result<Vec<(usize, Option<SqlExpr>)>> {
     let schema = &change.table.schema;
     let (mut whole, mut fields) = (Vec::new(), Vec::<FieldValue>::new());
-    for (name, value) in &clause.assignments {
+    for Assignment { column: name, value } in &clause.assignments {
         match resolve_path(planner, change, name)? {
             path if path.len() > 1 => fields.push((path, value.clone())),
             path => whole.push((written_name(&path.into()), value.clone())),
@@ -45,45 +40,13 @@ pub(super) fn resolve_assignments(
         }
     }
     let (names, values): (Vec<_>, Vec<_>) = whole.into_iter().unzip();
-    Ok(positions(&names, schema)?.into_iter().zip(values).collect())
-}
-
-/// The new value of a field at some depth of the paths, if one of them leads through it. As in
-/// PostgreSQL, assigning a field of a NULL struct gives a struct whose other fields are NULL.
-fn assemble(
-    field: &FieldRef,
-    depth: usize,
-    assigned: &[&FieldValue],
-    old: Option<Expr>,
-) -> Result<Option<Expr>> {
-    let is_own = |(path, _): &&FieldValue| is_same_name(&path[depth].value, field.name());
-    let own: Vec<&FieldValue> = assigned.iter().copied().filter(is_own).collect();
-    match (own.iter().find(|(path, _)| path.len() == depth + 1), field.data_type()) {
-        (Some((_, value)), _) if own.len() == 1 => {
-            Ok(Some(value.clone().unwrap_or_else(build::null)))
-        }
-        (Some((path, _)), _) => {
-            let name = written_name(&path.clone().into());
-            Err(Error::sql(format!("field `{name}` is assigned more than once"))
-                .hint("remove one of the assignments"))
-        }
-        (None, DataType::Struct(inner)) if !own.is_empty() => {
-            let entry = |inner: &FieldRef| {
-                let old = old.clone().map(|old| build::get_field(old, inner.name()));
-                let value = assemble(inner, depth + 1, &own, old.clone())?.or(old);
-                let value = Box::new(value.unwrap_or_else(build::null));
-                Ok(DictionaryField { key: build::name(inner.name()), value })
-            };
-            Ok(Some(Expr::Dictionary(inner.iter().map(entry).collect::<Result<_>>()?)))
-        }
-        (None, _) => Ok(None),
-    }
+    Ok(change.table.find_assigned(&names)?.into_iter().zip(values).collect())
 }
 
 /// A name without the qualifier of the target table.
 fn resolve_path(
     planner: &Planner<'_>,
-    change: &Change<'_>,
+    change: &BoundChange<'_>,
     name: &ObjectName,
 ) -> Result<Vec<Ident>> {
     let (parts, written) = (name_parts(name), written_name(name));
@@ -106,14 +69,14 @@ fn resolve_path(
     if let Some((_, path)) = field {
         return Ok(path.to_vec());
     }
-    let error = Error::sql(format!("`{written}` is not a column of {}", change.name))
+    let error = Error::sql(format!("`{written}` is not a column of {}", change.table.name))
         .with_code(ErrorCode::UndefinedColumn);
     Err(match find(columns, &written) {
         Some(dotted) => {
             error.hint(format!("quote a name that has a period: {}", build::name(dotted.name())))
         }
         None if find(columns, &column.value).is_some() => error.hint(to_assign_column),
-        None => error.hint(format!("DESCRIBE {} lists the columns", change.name)),
+        None => error.hint(format!("DESCRIBE {} lists the columns", change.table.name)),
     })
 }
 
@@ -121,14 +84,11 @@ fn resolve_path(
 /// and database.
 pub(super) fn names_target(
     planner: &Planner<'_>,
-    change: &Change<'_>,
+    change: &BoundChange<'_>,
     qualifier: &[Ident],
 ) -> bool {
-    let (Some((table, outer)), Some(target)) =
-        (qualifier.split_last(), written_table(change.statement))
-    else {
-        return false;
-    };
+    let Some((table, outer)) = qualifier.split_last() else { return false };
+    let target = &change.statement.table;
     let is = |one: &Ident, other: &Ident| is_same_name(&one.value, &other.value);
     if outer.is_empty() && is(table, &change.side.alias) {
         return true;
@@ -147,18 +107,4 @@ pub(super) fn names_target(
     is_in_place
         && (name_parts(target).last().is_some_and(|own| is(table, own))
             || is(table, &alias_of(planner, &build::table(target.clone(), None, None))))
-}
-
-fn find<'a>(fields: &'a Fields, name: &str) -> Option<&'a FieldRef> {
-    fields.iter().find(|field| is_same_name(field.name(), name))
-}
-
-/// Whether a path leads from a column through the fields of structs, and no two match it.
-fn is_field(fields: &Fields, path: &[Ident]) -> bool {
-    let Some((first, rest)) = path.split_first() else { return false };
-    let mut found = fields.iter().filter(|field| is_same_name(field.name(), &first.value));
-    match found.next().filter(|_| found.next().is_none()).map(|field| field.data_type()) {
-        Some(DataType::Struct(inner)) if !rest.is_empty() => is_field(inner, rest),
-        found => found.is_some() && rest.is_empty(),
-    }
 }

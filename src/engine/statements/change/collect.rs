@@ -16,21 +16,21 @@ use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, Projection, cast, ident, lit, when,
 };
 use datafusion::prelude::SessionConfig;
-use datafusion::sql::sqlparser::ast::{self, Query};
 use futures::TryStreamExt;
 
+use super::BoundChange;
 use super::assigned_column::resolve_assignments;
 use super::merge::Matches;
-use super::{Change, new_spool};
 use crate::common::error::{Error, Result};
 use crate::common::row_edits::ROW_ID;
-use crate::engine::logical_types::convert_rows;
+use crate::engine::catalog::logical_types::convert_rows;
 use crate::engine::planner::Planner;
 use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
-use crate::engine::statements::dml::conform;
+use crate::engine::table::validator::conform;
 use crate::exec::spool::SpoolWriter;
-use crate::sql::ast::build;
-use crate::sql::statement::dml::{Action, Clause, Rows};
+use crate::sql::ast::{Expr as SqlExpr, Query, build};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::change::{Action, Clause, Rows};
 use crate::sql::types::assignment::assignment_cast;
 
 /// The column with the index of the clause that a row has chosen.
@@ -47,7 +47,7 @@ pub(super) struct Changes {
     /// Whether their row IDs ascend.
     pub(super) are_sorted: bool,
     last_row_id: u64,
-    /// With the schema of the table.
+    /// With the columns of the table.
     pub(super) inserts: SpoolWriter,
     /// An inserted row is skipped if an earlier one has the same values in one of these keys.
     pub(super) distinct_keys: Vec<Vec<usize>>,
@@ -60,7 +60,7 @@ pub(super) struct Layout {
     /// For each clause, the columns that it assigns.
     pub(super) assigned: Vec<Vec<usize>>,
     /// Their values. `None` stands for DEFAULT.
-    values: Vec<Vec<Option<ast::Expr>>>,
+    values: Vec<Vec<Option<SqlExpr>>>,
     /// The columns that some UPDATE assigns, ascending.
     pub(super) updated: Vec<usize>,
     /// Whether an edit has all columns of its row, and not only the updated ones.
@@ -73,9 +73,16 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    fn new(planner: &Planner<'_>, change: &Change<'_>, clauses: Vec<Clause>) -> Result<Self> {
+    fn new(planner: &Planner<'_>, change: &BoundChange<'_>, clauses: Vec<Clause>) -> Result<Self> {
         let table = &change.table;
-        let resolved = clauses.iter().map(|clause| resolve_assignments(planner, change, clause));
+        let generated = table.generated_columns();
+        let resolved = clauses.iter().map(|clause| {
+            let mut assignments = resolve_assignments(planner, change, clause)?;
+            // They are computed when the changes are applied.
+            let recomputed = generated.iter().filter(|_| clause.action == Action::Update);
+            assignments.extend(recomputed.map(|column| (*column, Some(build::null()))));
+            Ok(assignments)
+        });
         let resolved = resolved.collect::<Result<Vec<_>>>()?.into_iter();
         let (assigned, values): (Vec<Vec<usize>>, _) =
             resolved.map(|own| own.into_iter().unzip()).unzip();
@@ -85,8 +92,13 @@ impl Layout {
         moving.retain(|column| updated.contains(column));
         let has_whole_rows = change.returns_rows()
             || !moving.is_empty()
-            || !updated.is_empty() && !table.rules.checks.is_empty()
-            || table.rules.keys.iter().flat_map(|key| &key.columns).any(|it| updated.contains(it));
+            || !updated.is_empty() && (!table.declared.checks.is_empty() || !generated.is_empty())
+            || table
+                .declared
+                .keys
+                .iter()
+                .flat_map(|key| &key.columns)
+                .any(|it| updated.contains(it));
         let updated = Vec::from_iter(updated);
         let carried: Vec<usize> = match has_whole_rows {
             true => (0..table.schema.fields().len()).collect(),
@@ -103,7 +115,7 @@ impl Layout {
 /// The select list of a query.
 #[derive(Default)]
 struct SelectList {
-    values: Vec<ast::Expr>,
+    values: Vec<SqlExpr>,
     types: Vec<DataType>,
     /// The item with the index of the chosen clause, unless there is no choice.
     choice: Option<usize>,
@@ -116,7 +128,7 @@ struct SelectList {
 }
 
 impl SelectList {
-    fn push(&mut self, value: ast::Expr, data_type: &DataType) -> usize {
+    fn push(&mut self, value: SqlExpr, data_type: &DataType) -> usize {
         self.values.push(value);
         self.types.push(data_type.clone());
         self.values.len() - 1
@@ -136,7 +148,7 @@ impl SelectList {
     /// Adds the values of a clause. Returns the item for each column of its spool, where needed.
     fn push_clause(
         &mut self,
-        change: &Change<'_>,
+        change: &BoundChange<'_>,
         layout: &Layout,
         idx: usize,
     ) -> Vec<Option<usize>> {
@@ -160,7 +172,7 @@ impl SelectList {
                     return needs_old.then(|| self.push(old, field.data_type()));
                 }
                 _ => {
-                    let default = change.template.as_ref()?.get_column_default(field.name())?;
+                    let default = change.table.columns[column].default.as_ref()?;
                     self.defaults.push((self.values.len(), default.clone()));
                     build::null()
                 }
@@ -222,15 +234,15 @@ fn split_projection(plan: LogicalPlan) -> (Vec<Expr>, LogicalPlan) {
 impl Changes {
     pub(super) fn new(
         planner: &Planner<'_>,
-        change: &Change<'_>,
+        change: &BoundChange<'_>,
         clauses: Vec<Clause>,
     ) -> Result<Self> {
         Ok(Changes {
             layout: Layout::new(planner, change, clauses)?,
-            edits: new_spool(planner),
+            edits: planner.executor.new_spool(),
             are_sorted: true,
             last_row_id: 0,
-            inserts: new_spool(planner),
+            inserts: planner.executor.new_spool(),
             distinct_keys: Vec::new(),
         })
     }
@@ -239,9 +251,9 @@ impl Changes {
     pub(super) async fn collect(
         &mut self,
         planner: &mut Planner<'_>,
-        change: &Change<'_>,
+        change: &BoundChange<'_>,
         rows: Rows,
-        query: impl FnOnce(Vec<ast::Expr>) -> Query,
+        query: impl FnOnce(Vec<SqlExpr>) -> Query,
         mut matches: Option<&mut Matches>,
     ) -> Result<()> {
         let mut list = SelectList::default();
@@ -260,10 +272,9 @@ impl Changes {
         own.retain(|idx| clauses[*idx].action != Action::Nothing);
         let items: Vec<_> =
             own.iter().map(|it| list.push_clause(change, &self.layout, *it)).collect();
-        let row_count =
-            change.table.rows.statistics().and_then(|it| it.num_rows.get_value().copied());
+        let row_count = change.rows.statistics().and_then(|it| it.num_rows.get_value().copied());
         let is_small = row_count.is_some_and(|count| count <= IN_ORDER_ROWS_MAX);
-        let statement = build::statement(query(list.values.clone()));
+        let statement = SqlStatement::from(query(list.values.clone()));
         let plan = planner
             .plan_with(&statement, change.request, async |planner, bound| {
                 let config = planner.catalog.context().copied_config();
@@ -300,19 +311,20 @@ impl Changes {
     fn push(
         &mut self,
         planner: &Planner<'_>,
-        change: &Change<'_>,
+        change: &BoundChange<'_>,
         clause: usize,
         items: &[Option<usize>],
         batch: &RecordBatch,
     ) -> Result<()> {
         let inserts = self.layout.clauses[clause].action == Action::Insert;
-        let schema = if inserts { &change.table.schema } else { &self.layout.schema };
+        let schema =
+            &if inserts { change.table.nullable_schema() } else { Arc::clone(&self.layout.schema) };
         let column = |(at, item): (usize, &Option<usize>)| match item {
             Some(item) => Arc::clone(batch.column(*item)),
             None => new_null_array(schema.field(at).data_type(), batch.num_rows()),
         };
         let mut columns: Vec<ArrayRef> = items.iter().enumerate().map(column).collect();
-        let mut types = change.types.clone();
+        let mut types = change.table.logical_types();
         if !inserts {
             let ids: &UInt64Array = batch.column(0).as_primitive::<UInt64Type>();
             self.are_sorted &= [self.last_row_id].iter().chain(ids.values()).is_sorted();

@@ -4,41 +4,42 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{AsArray, BooleanArray, BooleanBufferBuilder, RecordBatch};
-use datafusion::arrow::datatypes::{DataType, Field, Schema, UInt64Type};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, UInt64Type};
 use datafusion::datasource::ViewTable;
 use datafusion::logical_expr::{LogicalPlan, Projection, col};
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::sql::sqlparser::ast::{
-    Expr, Join, JoinConstraint, JoinOperator, Merge, Query, TableFactor,
-};
 use futures::TryStreamExt;
 
+use super::BoundChange;
 use super::assigned_column::resolve_assignments;
 use super::collect::Changes;
-use super::{Change, alias_of, new_spool, register, schema_of};
 use crate::common::error::Result;
 use crate::common::row_edits::{ROW_ID, split_row_id};
 use crate::common::units::unique_names;
 use crate::engine::planner::Planner;
 use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target, Writes};
 use crate::engine::planner::rebind::Planning;
+use crate::engine::runtime::batches::Batches;
+use crate::engine::statements::changed_table::{alias_of, register};
+use crate::engine::table::definition::TableKind;
 use crate::exec::spool::SpoolWriter;
-use crate::sql::ast::build;
+use crate::sql::ast::{Expr as SqlExpr, build};
 use crate::sql::binder::BoundPlan;
-use crate::sql::statement::dml::{Rows, select_values};
-use crate::sql::statement::merge::{LoweredMerge, Side};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::change::{Rows, value_items};
+use crate::sql::statement::merge::{LoweredMerge, Merge, Side, select_unmatched};
 use crate::sql::types::logical::LogicalTypes;
 
 /// The source of a MERGE.
-pub(super) struct Source {
-    pub(super) plan: Arc<dyn ExecutionPlan>,
+pub(super) struct MergeSource {
+    pub(super) schema: SchemaRef,
+    pub(super) rows: Batches,
     pub(super) side: Side,
     pub(super) types: LogicalTypes,
 }
 
 /// The rows that the join has matched.
 pub(super) struct Matches {
-    pub(super) source_row_id: Expr,
+    pub(super) source_row_id: SqlExpr,
     /// A bit for each row of each batch of the source.
     is_unmatched: Vec<BooleanBufferBuilder>,
     /// The row IDs of the target, if a clause is for the others.
@@ -58,7 +59,7 @@ impl Matches {
 
 pub(super) async fn collect_merge(
     planner: &mut Planner<'_>,
-    change: &Change<'_>,
+    change: &BoundChange<'_>,
     merge: &Merge,
 ) -> Result<Changes> {
     // A sample of the files of a location may lack some of its columns.
@@ -67,36 +68,32 @@ pub(super) async fn collect_merge(
     let strings = change.table.schema.fields().iter().filter(|it| it.data_type().is_string());
     planner.expected_columns = strings.map(|field| field.as_ref().clone()).collect();
     planner.has_target = true;
-    let (alias, schema) = (alias_of(planner, &merge.source), schema_of(&merge.source));
-    let query = build::statement(build::select_all(merge.source.clone()));
-    let (lowered, source) = planner
+    let alias = alias_of(planner, &merge.source);
+    let query = SqlStatement::from(build::select_all(merge.source.clone()));
+    let (lowered, plan, side, types) = planner
         .plan_with(&query, change.request, async |planner, bound| {
             let rows = planner.bind_plan(&bound.statement).await?;
             let fields = rows.plan.schema().fields().iter();
             let columns = unique_names(fields.map(|field| field.name().clone()));
-            let side = Side {
-                alias: alias.clone(),
-                schema: schema.clone(),
-                columns,
-                needs_qualifier: false,
-            };
+            let side = Side::new(&merge.source, alias.clone(), columns);
             // As for INSERT: a directory has its partition keys last, wherever they were in its source.
-            let is_star_by_name =
-                change.is_files() && sorted_names(&side) == sorted_names(&change.side);
+            let is_star_by_name = change.table.kind == TableKind::Files
+                && sorted_names(&side) == sorted_names(&change.side);
             let lowered = LoweredMerge::new(merge, &change.side, &side, is_star_by_name)?;
             let queries = Box::pin(bind_clauses(planner, change, &lowered, &rows, &side)).await?;
             let (plan, types) = planner.review(rows, &Writes { queries, changes_rows: true })?;
-            Ok((lowered, Source { plan: planner.plan_in_order(&plan).await?, side, types }))
+            Ok((lowered, planner.plan_in_order(&plan).await?, side, types))
         })
         .await?;
-    merge_source(planner, change, lowered, source).await
+    let (schema, rows) = (plan.schema(), planner.executor.stream_rows(plan).await?);
+    merge_source(planner, change, lowered, MergeSource { schema, rows, side, types }).await
 }
 
 /// The clauses as queries over the plan of the source. They never run: the source is read before the
 /// queries that do, and the types of its text files depend on what the clauses do with them.
 async fn bind_clauses(
     planner: &Planner<'_>,
-    change: &Change<'_>,
+    change: &BoundChange<'_>,
     merge: &LoweredMerge,
     source: &BoundPlan,
     side: &Side,
@@ -112,7 +109,7 @@ async fn bind_clauses(
     for rows in [Rows::Matched, Rows::SourceOnly] {
         let (mut values, mut targets) = (vec![build::null()], vec![None]);
         for clause in merge.clauses.iter().filter(|clause| clause.rows == rows) {
-            let test = |it: Expr| build::case([(it, build::boolean(true))], None);
+            let test = |it: SqlExpr| build::case([(it, build::boolean(true))], None);
             values.extend(clause.condition.clone().map(test));
             targets.resize(values.len(), None);
             for (column, value) in resolve_assignments(planner, change, clause)? {
@@ -123,22 +120,14 @@ async fn bind_clauses(
             }
         }
         let query = match rows {
-            Rows::Matched => join(values, target.clone(), relation.clone(), &merge.condition),
-            _ => build::select_query(select_values(values, relation.clone())),
+            Rows::Matched => merge.select_matched(values, target.clone(), relation.clone()),
+            _ => build::select_from(value_items(values), relation.clone()),
         };
-        let query = build::statement(query);
+        let query = SqlStatement::from(query);
         let plan = own.bind_enclosing_query(query, change.request, planner).await?;
         queries.push(AssignedQuery { plan, targets });
     }
     Ok(queries)
-}
-
-/// The query for `values` in the matched rows.
-fn join(values: Vec<Expr>, target: TableFactor, source: TableFactor, condition: &Expr) -> Query {
-    let mut select = select_values(values, target);
-    let join_operator = JoinOperator::Join(JoinConstraint::On(condition.clone()));
-    select.from[0].joins.push(Join { relation: source, global: false, join_operator });
-    build::select_query(select)
 }
 
 fn sorted_names(side: &Side) -> Vec<String> {
@@ -149,15 +138,15 @@ fn sorted_names(side: &Side) -> Vec<String> {
 
 pub(super) async fn merge_source(
     planner: &Planner<'_>,
-    change: &Change<'_>,
+    change: &BoundChange<'_>,
     merge: LoweredMerge,
-    source: Source,
+    source: MergeSource,
 ) -> Result<Changes> {
     let planner = &mut planner.with_own_types();
     let has_clause = |rows: Rows| merge.clauses.iter().any(|clause| clause.rows == rows);
     let mut changes = Changes::new(planner, change, merge.clauses.clone())?;
-    let (schema, mut spool) = (source.plan.schema(), new_spool(planner));
-    let mut batches = planner.executor.stream_rows(source.plan).await?;
+    let (schema, mut spool) = (source.schema, planner.executor.new_spool());
+    let mut batches = source.rows;
     while let Some(batch) = batches.try_next().await? {
         spool.push(&batch)?;
     }
@@ -173,25 +162,19 @@ pub(super) async fn merge_source(
     let mut matches = Matches {
         source_row_id: source.side.column(build::name(ROW_ID)),
         is_unmatched: rows.batch_lens().map(all_set).collect(),
-        targets: has_clause(Rows::TargetOnly).then(|| new_spool(planner)),
+        targets: has_clause(Rows::TargetOnly).then(|| planner.executor.new_spool()),
     };
 
     let target = change.register_target(planner);
     let relation = register(planner, Arc::new(rows.clone()), &source.side, &source.types);
-    let matched = |values| join(values, target.clone(), relation, &merge.condition);
+    let matched = |values| merge.select_matched(values, target.clone(), relation);
     changes.collect(planner, change, Rows::Matched, matched, Some(&mut matches)).await?;
 
     if let Some(matched) = &matches.targets {
         let schema = Schema::new(vec![Field::new("id", DataType::UInt64, true)]);
         let matched = planner.add_hidden_table(Arc::new(matched.to_table(&schema)));
-        let mut same = select_values(vec![build::number(1)], build::table(matched, None, None));
-        same.selection =
-            Some(build::eq(build::identifier("id"), change.side.column(build::name(ROW_ID))));
         let unmatched = |values| {
-            let (mut select, subquery) =
-                (select_values(values, target), Box::new(build::select_query(same)));
-            select.selection = Some(Expr::Exists { subquery, negated: true });
-            build::select_query(select)
+            select_unmatched(values, target, change.side.column(build::name(ROW_ID)), matched)
         };
         *planner = planner.with_own_types();
         changes.collect(planner, change, Rows::TargetOnly, unmatched, None).await?;
@@ -200,7 +183,7 @@ pub(super) async fn merge_source(
         let bits = matches.is_unmatched.iter_mut().map(|bits| BooleanArray::from(bits.finish()));
         let rows = Arc::new(rows.with_selection(bits.collect()));
         let rows = register(planner, rows, &source.side, &source.types);
-        let unmatched = |values| build::select_query(select_values(values, rows));
+        let unmatched = |values| build::select_from(value_items(values), rows);
         *planner = planner.with_own_types();
         changes.collect(planner, change, Rows::SourceOnly, unmatched, None).await?;
     }

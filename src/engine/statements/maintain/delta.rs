@@ -4,13 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use datafusion::arrow::array::{Int64Array, StringArray};
-use datafusion::sql::sqlparser::ast::Expr;
 
 use super::{blocking, count_row, evaluate, result_rows};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::delta::parse_timestamp_ms;
-use crate::engine::executor::Executor;
 use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::runtime::executor::Executor;
 use crate::sql::statement::maintain::Command;
 use crate::storage::delta::DeltaLog;
 use crate::storage::delta::write::DeltaTable;
@@ -41,30 +40,35 @@ pub(super) async fn open_table(planner: &Planner<'_>, path: &str) -> Result<Opti
 pub(super) async fn run_command(
     planner: &Planner<'_>,
     table: DeltaTable,
-    command: Command,
-    args: &[&Expr],
+    command: &Command,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let (zone, mut values) = (planner.catalog.time_zone(), Vec::new());
-    for arg in args {
-        values.push(evaluate(planner, arg, request).await?);
+    let arguments = match command {
+        Command::Vacuum { hours, .. } => hours.iter().collect(),
+        Command::RestoreVersion(value) | Command::RestoreTimestamp(value) => vec![value],
+        Command::SetProperties(properties) => properties.iter().map(|(_, value)| value).collect(),
+        _ => Vec::new(),
+    };
+    let (command, zone, mut values) = (command.clone(), planner.catalog.time_zone(), Vec::new());
+    for argument in arguments {
+        values.push(evaluate(planner, argument, request).await?);
     }
-    blocking(planner, move |executor| run(executor, &table, command, &values, &zone)).await
+    blocking(planner, move |executor| run(executor, &table, &command, &values, &zone)).await
 }
 
+/// `values` are those of the expressions in the command.
 fn run(
     executor: &Executor,
     table: &DeltaTable,
-    command: Command,
-    args: &[String],
+    command: &Command,
+    values: &[String],
     zone: &str,
 ) -> Result<Planned> {
     let (gate, notes) = (&executor.cancellation.gate, &executor.notes);
-    match (command, args) {
-        (Command::Vacuum | Command::VacuumDryRun, [force, hours @ ..]) => {
-            let is_dry_run = command == Command::VacuumDryRun;
+    match (command, values) {
+        (&Command::Vacuum { is_forced, is_dry_run, .. }, hours) => {
             let retention = match hours {
-                [hours] => parse_retention(table, hours, is_dry_run || force == "true")?,
+                [hours] => parse_retention(table, hours, is_dry_run || is_forced)?,
                 _ => table.retention()?,
             };
             let files = table.vacuum(retention, is_dry_run, gate, notes)?;
@@ -80,24 +84,24 @@ fn run(
                 vec![Arc::new(StringArray::from_iter_values(names)), Arc::new(sizes)],
             )
         }
-        (Command::RestoreVersion, [version]) => {
+        (Command::RestoreVersion(_), [version]) => {
             let version = version.parse().map_err(|_| invalid("a version number", version))?;
             count_row(command, &table.restore(version, gate, notes)?)
         }
-        (Command::RestoreTimestamp, [time]) => {
+        (Command::RestoreTimestamp(_), [time]) => {
             let version = table.version_at(parse_timestamp_ms(time, zone)?)?;
             count_row(command, &table.restore(version, gate, notes)?)
         }
-        (Command::SetProperties, _) => {
+        (Command::SetProperties(properties), _) => {
             let mut alteration = table.alter()?;
-            for [key, value] in args.as_chunks::<2>().0 {
+            for ((key, _), value) in properties.iter().zip(values) {
                 alteration.set_property(key, value)?;
             }
             alteration.commit(gate, notes).map(|()| Planned::done())
         }
-        (Command::UnsetProperties, [if_exists, keys @ ..]) => {
+        (Command::UnsetProperties { keys, if_exists }, _) => {
             let mut alteration = table.alter()?;
-            keys.iter().try_for_each(|key| alteration.unset_property(key, if_exists == "true"))?;
+            keys.iter().try_for_each(|key| alteration.unset_property(key, *if_exists))?;
             alteration.commit(gate, notes).map(|()| Planned::done())
         }
         (Command::ShowProperties, []) => {
@@ -106,7 +110,7 @@ fn run(
             let values = StringArray::from_iter_values(properties.values());
             result_rows(command, vec![Arc::new(keys), Arc::new(values)])
         }
-        _ => Err(Error::sql("wrong number of arguments")),
+        _ => Err(Error::internal("not a command for a Delta table")),
     }
 }
 

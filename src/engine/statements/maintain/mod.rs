@@ -1,124 +1,108 @@
-//! Table maintenance: VACUUM and OPTIMIZE, and for Delta tables also RESTORE, ALTER TABLE and table
-//! properties.
+//! Table maintenance: VACUUM and OPTIMIZE, and for Delta tables also RESTORE and table properties.
 
-#[cfg(feature = "delta")]
-mod alter;
-#[cfg(feature = "delta")]
-mod checks;
 #[cfg(feature = "delta")]
 mod delta;
 
 use std::path::Path;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch};
-use datafusion::arrow::compute::cast;
+use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::error::DataFusionError;
-use datafusion::sql::sqlparser::ast::{DataType as SqlType, Expr, ObjectName, Select};
 
-#[cfg(feature = "delta")]
-pub(super) use self::alter::alter_delta_table;
-#[cfg(feature = "delta")]
-pub(in crate::engine) use self::checks::{delta_checks, delta_checks_for};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::dataset::listing;
-use crate::engine::allocations::spawn_blocking;
 use crate::engine::compact::optimize;
-use crate::engine::done;
-use crate::engine::executor::Executor;
 use crate::engine::planner::{Planned, Planner, Request};
-use crate::engine::statement::Statement;
+use crate::engine::runtime::allocations::spawn_blocking;
+use crate::engine::runtime::executor::Executor;
+use crate::engine::runtime::shared::done;
 use crate::output::commit::Replacement;
-use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
+use crate::sql::ast::{Expr as SqlExpr, ObjectName, build};
 use crate::sql::binder::view_location::find_location;
-use crate::sql::statement::maintain::Command;
+use crate::sql::statement::maintain::{Command, MaintainedTable, Maintenance};
 use crate::storage::catalog::Kind;
 use crate::storage::object_store::{self, Objects};
 use crate::storage::table_format::check_outside_table;
 
 pub(super) async fn plan_maintenance(
     planner: &Planner<'_>,
-    command: Command,
-    args: &[&Expr],
+    Maintenance { table, command }: &Maintenance,
     request: Request<'_>,
 ) -> Result<Planned> {
     // Notes on the files that a killed job left behind must not fail its next run.
     planner.executor.notes.set_fatal(false);
-    let location = match args.first() {
-        Some(Expr::CompoundIdentifier(parts)) => {
-            let name = ObjectName::from(parts.clone());
-            let Some(location) = location_of(planner, &name) else {
-                return skip_relation(planner, command, &name);
-            };
-            location
-        }
-        Some(location) => evaluate(planner, location, request).await?,
-        None => return Err(Error::sql("the statement names no table")),
+    let location = match table {
+        MaintainedTable::Name(name) => match location_of(planner, name) {
+            Some(location) => location,
+            None => return skip_relation(planner, command, name),
+        },
+        MaintainedTable::Location(location) => evaluate(planner, location, request).await?,
     };
     let path = resolve_location(&planner.executor, &location)?;
-    if command == Command::Optimize {
+    if *command == Command::Optimize {
         let counts = blocking(planner, move |executor| optimize(&path, executor)).await?;
         return count_row(command, &counts);
     }
     #[cfg(feature = "delta")]
     if let Some(table) = delta::open_table(planner, &path).await? {
-        return delta::run_command(planner, table, command, &args[1..], request).await;
+        return delta::run_command(planner, table, command, request).await;
     }
-    blocking(planner, move |executor| vacuum_directory(executor, command, &path)).await
+    let command = command.clone();
+    blocking(planner, move |executor| vacuum_directory(executor, &command, &path)).await
 }
 
 /// The result of a command without its rows.
-pub(super) fn describe_maintenance(command: Command) -> Planned {
+pub(super) fn describe_maintenance(command: &Command) -> Planned {
     match command.gives_rows() {
         true => Planned::from_batch(RecordBatch::new_empty(result_schema(command))),
         false => Planned::done(),
     }
 }
 
-fn result_schema(command: Command) -> SchemaRef {
+fn result_schema(command: &Command) -> SchemaRef {
     let (strings, counts): (&[&str], &[&str]) = match command {
-        Command::Vacuum => (&[], &["files_deleted", "bytes_deleted"]),
-        Command::VacuumDryRun => (&["filename"], &["file_size_bytes"]),
+        Command::Vacuum { is_dry_run: false, .. } => (&[], &["files_deleted", "bytes_deleted"]),
+        Command::Vacuum { is_dry_run: true, .. } => (&["filename"], &["file_size_bytes"]),
         Command::Optimize => {
             (&[], &["files_removed", "files_added", "bytes_removed", "bytes_added"])
         }
-        Command::RestoreVersion | Command::RestoreTimestamp => {
+        Command::RestoreVersion(_) | Command::RestoreTimestamp(_) => {
             (&[], &["files_removed", "files_added"])
         }
         Command::ShowProperties => (&["key", "value"], &[]),
-        Command::SetProperties | Command::UnsetProperties => (&[], &[]),
+        Command::SetProperties(_) | Command::UnsetProperties { .. } => (&[], &[]),
     };
     let strings = strings.iter().map(|name| Field::new(*name, DataType::Utf8, false));
     let counts = counts.iter().map(|name| Field::new(*name, DataType::Int64, false));
     Arc::new(Schema::new(strings.chain(counts).collect::<Vec<_>>()))
 }
 
-fn result_rows(command: Command, columns: Vec<ArrayRef>) -> Result<Planned> {
+fn result_rows(command: &Command, columns: Vec<ArrayRef>) -> Result<Planned> {
     let batch = RecordBatch::try_new(result_schema(command), columns);
     Ok(Planned::from_batch(batch.map_err(DataFusionError::from)?))
 }
 
-fn count_row(command: Command, counts: &[u64]) -> Result<Planned> {
+fn count_row(command: &Command, counts: &[u64]) -> Result<Planned> {
     let column = |count: &u64| Arc::new(Int64Array::from(vec![*count as i64])) as ArrayRef;
     result_rows(command, counts.iter().map(column).collect())
 }
 
 /// The result of a command on something that is not a Delta table.
-fn empty_result(command: Command, name: &str) -> Result<Planned> {
+fn empty_result(command: &Command, name: &str) -> Result<Planned> {
     match command {
-        Command::Vacuum => count_row(command, &[0; 2]),
+        Command::Vacuum { is_dry_run: false, .. } => count_row(command, &[0; 2]),
         Command::Optimize => count_row(command, &[0; 4]),
-        Command::VacuumDryRun => Ok(describe_maintenance(command)),
+        Command::Vacuum { is_dry_run: true, .. } => Ok(describe_maintenance(command)),
         _ => Err(Error::sql(format!("{name} is not a Delta table"))
             .with_code(ErrorCode::FeatureNotSupported)
             .hint("to convert it: COPY (FROM ...) TO 'new' (FORMAT delta)")),
     }
 }
 
-fn skip_relation(planner: &Planner<'_>, command: Command, name: &ObjectName) -> Result<Planned> {
+fn skip_relation(planner: &Planner<'_>, command: &Command, name: &ObjectName) -> Result<Planned> {
     let hint = "to name a location, put it in single quotes";
     match planner.catalog.relation_kind(&planner.catalog.resolve_key(name)) {
         Some(Kind::Table) => empty_result(command, &name.to_string()).inspect(|_| {
@@ -132,7 +116,7 @@ fn skip_relation(planner: &Planner<'_>, command: Command, name: &ObjectName) -> 
     }
 }
 
-fn vacuum_directory(executor: &Executor, command: Command, location: &str) -> Result<Planned> {
+fn vacuum_directory(executor: &Executor, command: &Command, location: &str) -> Result<Planned> {
     let (places, path) = (executor.runtime.places(), Path::new(location));
     let (shown, is_local) = (object_store::shown(location), !object_store::is_url(location));
     check_outside_table(path, &places.objects, &places.roots)?;
@@ -140,7 +124,7 @@ fn vacuum_directory(executor: &Executor, command: Command, location: &str) -> Re
         path.read_dir().map_err(|error| Error::io("list the directory", &shown, &error))?;
     }
     let planned = empty_result(command, &shown)?;
-    if is_local && command == Command::Vacuum {
+    if is_local && matches!(command, Command::Vacuum { is_dry_run: false, .. }) {
         Replacement::recover(path, &places.roots, &executor.cancellation.gate)?;
     }
     let message = format!("{shown} is not a Delta table, so it has no old versions to delete");
@@ -171,28 +155,16 @@ fn resolve_location(executor: &Executor, location: &str) -> Result<String> {
 }
 
 /// The value of an argument, as a string.
-async fn evaluate(planner: &Planner<'_>, value: &Expr, request: Request<'_>) -> Result<String> {
+async fn evaluate(planner: &Planner<'_>, value: &SqlExpr, request: Request<'_>) -> Result<String> {
     if let Some(text) = text_in(value) {
         return Ok(text.to_string());
     }
-    let item = build::item(build::cast(value.clone(), SqlType::Text), build::name("value"));
-    query_value(planner, build::select([item], []), request).await?.ok_or_else(|| {
+    let result = planner
+        .first_value(build::select_value(build::varchar(value.clone())), request.params)
+        .await?;
+    result.try_as_str().flatten().map(str::to_string).ok_or_else(|| {
         Error::sql(format!("{value} must not be NULL")).with_code(ErrorCode::InvalidParameterValue)
     })
-}
-
-/// The first value of a query, as a string.
-async fn query_value(
-    planner: &Planner<'_>,
-    select: Select,
-    request: Request<'_>,
-) -> Result<Option<String>> {
-    let query = build::statement(build::select_query(select));
-    let statement = Statement::new(query, Arc::clone(&request.statement.text));
-    let answer = planner.runner.run_nested(statement, request.params, &planner.executor).await?;
-    let Some(batch) = answer.batches().iter().find(|it| it.num_rows() > 0) else { return Ok(None) };
-    let values = cast(batch.column(0), &DataType::Utf8).map_err(DataFusionError::from)?;
-    Ok(values.as_string::<i32>().iter().next().flatten().map(str::to_string))
 }
 
 /// Runs work on another thread, so that the statement can be canceled meanwhile.

@@ -22,7 +22,7 @@
 
 mod aggregates;
 mod expressions;
-mod nan;
+pub(crate) mod nan;
 mod operators;
 
 use std::sync::Arc;

@@ -21,7 +21,7 @@ use crate::functions::registry::{Property, has_property};
 use crate::optimizer::tree::has_right_operand;
 
 /// Rewrites one expression, whose operands have been rewritten.
-pub(super) fn canonicalize(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+pub(crate) fn canonicalize(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     let is_changed = match &mut expr {
         Expr::AggregateFunction(call)
             if !call.params.distinct

@@ -15,6 +15,7 @@ use super::arguments::check_assigned;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
 use crate::functions::cast::implicit;
+use crate::functions::cast::table::decoded;
 use crate::functions::datetime::CHECKED_FORMAT;
 use crate::functions::list::push_front;
 use crate::functions::{adapt_arguments, annotation};
@@ -272,7 +273,8 @@ impl Binder<'_> {
             let keys = self.call_builtin("map_keys", vec![list.clone()])?;
             return self.list_contains(&keys, value, scope);
         }
-        let name = if scope.type_of(list)?.is_string() { "contains" } else { "array_has" };
+        let name =
+            if decoded(&scope.type_of(list)?).is_string() { "contains" } else { "array_has" };
         let found =
             self.call_with_casts(self.state.udf(name)?, vec![list.clone(), value.clone()], scope)?;
         if name == "contains" || contains(&found, is_volatile) {

@@ -2,14 +2,13 @@
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Ident, SetExpr, Statement, UnaryOperator,
-};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Ident, SetExpr, UnaryOperator};
 
 use crate::sql::ast::build::{self, nested};
 use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
 use crate::sql::parser::markers::LISTED;
+use crate::sql::statement::Statement;
 
 /// The function that a binary operator is shorthand for.
 pub(super) fn function_for_operator(op: &BinaryOperator) -> Option<&'static str> {

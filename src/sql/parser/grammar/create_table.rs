@@ -1,10 +1,8 @@
-//! CREATE TABLE, ALTER TABLE and the definitions of columns.
+//! CREATE TABLE and the definitions of columns.
 
-use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
-use datafusion::sql::sqlparser::ast::helpers::stmt_create_table::CreateTableBuilder;
 use datafusion::sql::sqlparser::ast::{
-    AlterColumnOperation, AlterTable, AlterTableOperation, ColumnDef, ColumnOptionDef,
-    CreateTableOptions, Ident, LimitClause, PipeOperator, Query, Statement, TableConstraint,
+    ColumnDef, ColumnOption, ColumnOptionDef, CommentDef, DataType, GeneratedAs, Ident,
+    LimitClause, PipeOperator, Query, SqlOption, TableConstraint,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
@@ -12,16 +10,20 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::create::Modifiers;
 use super::query::parse_query;
-use super::types::{self, parse_type};
+use super::types::parse_type;
+use super::{Checked, position, refuse};
+use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
+use crate::sql::statement::Statement;
+use crate::sql::statement::create::{CreateTable, is_generated};
 
 /// What follows CREATE TABLE: `[IF NOT EXISTS] name [(definitions)] [COMMENT text]
 /// [AS query [WITH [NO] DATA]]`.
 pub(super) fn parse_create_table(
     parser: &mut Parser<'_>,
     modifiers: Modifiers,
-) -> Parse<Statement> {
+) -> Checked<Statement> {
     use Keyword::{AS, BY, DATA, EXISTS, IF, NO, NOT, PARTITION, WITH};
     let if_not_exists = parser.parse_keywords(&[IF, NOT, EXISTS]);
     let name = parser.parse_object_name(false)?;
@@ -31,18 +33,21 @@ pub(super) fn parse_create_table(
             (parser.ahead(1), parser.ahead(2)),
             (Token::Word(_), Token::Comma | Token::RParen)
         );
-    let (mut names, mut definitions) = Default::default();
+    let (mut names, mut definitions, start) = (Vec::new(), Default::default(), position(parser));
     if has_names {
         names = parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?;
         if !parser.peek_keyword(AS) {
-            return parser.fail("AS and a query after column names without types");
+            return Ok(parser.fail("AS and a query after column names without types")?);
         }
     } else {
         definitions = parse_columns(parser)?;
     }
-    let options = parser.parse_plain_options()?;
-    // Parsed only so that the error can name the option of COPY that does this.
-    let partition_by = parser.after(&[PARTITION, BY], Parser::parse_expr)?.map(Box::new);
+    let comment = parse_comment(parser)?;
+    if parser.is_ahead(0, PARTITION) && parser.is_ahead(1, BY) {
+        let error = Error::unsupported("CREATE TABLE with PARTITION BY")
+            .hint("to write partitions: COPY (SELECT ...) TO 'directory' (PARTITION_BY (day))");
+        return refuse(error, position(parser));
+    }
     let mut query = parser.after(&[AS], parse_query)?;
     if let Some(query) = &mut query {
         if parser.parse_keywords(&[WITH, NO, DATA]) {
@@ -56,21 +61,37 @@ pub(super) fn parse_create_table(
         query = query.map(|rows| Box::new(build::select_all(build::derived(*rows, Some(alias)))));
     }
     let (columns, constraints) = definitions;
-    let table = CreateTableBuilder::new(name)
-        .or_replace(modifiers.or_replace)
-        .temporary(modifiers.temporary)
-        .global(modifiers.global)
-        .if_not_exists(if_not_exists)
-        .columns(columns)
-        .constraints(constraints)
-        .table_options(if options.is_empty() {
-            CreateTableOptions::None
-        } else {
-            CreateTableOptions::Plain(options)
-        })
-        .partition_by(partition_by)
-        .query(query);
-    Ok(Statement::CreateTable(table.build()))
+    let table = CreateTable::new(name, modifiers.if_exists(if_not_exists), query);
+    let table = CreateTable {
+        is_temporary: modifiers.is_temporary,
+        columns,
+        constraints,
+        comment,
+        ..table
+    };
+    for column in &table.columns {
+        check_column(column).or_else(|error| refuse(error, column.name.span.start))?;
+    }
+    if table.query.is_some() && table.columns.iter().any(is_generated) {
+        let error = Error::unsupported("a generated column in CREATE TABLE ... AS")
+            .hint("create the table first, and then use INSERT");
+        return refuse(error, start);
+    }
+    Ok(Statement::CreateTable(Box::new(table)))
+}
+
+/// `[COMMENT [=] text]`, the only option of a table.
+fn parse_comment(parser: &mut Parser<'_>) -> Checked<Option<String>> {
+    let start = position(parser);
+    match &parser.parse_plain_options()?[..] {
+        [] => Ok(None),
+        [SqlOption::Comment(CommentDef::WithEq(text) | CommentDef::WithoutEq(text))] => {
+            Ok(Some(text.clone()))
+        }
+        [.., last] => {
+            refuse(Error::unsupported(format!("the table option {last}")).hint("remove it"), start)
+        }
+    }
 }
 
 fn limit_to_no_rows(query: &mut Query) {
@@ -88,7 +109,7 @@ fn limit_to_no_rows(query: &mut Query) {
 }
 
 /// `[(column or constraint, ...)]`
-pub(crate) fn parse_columns(
+pub(super) fn parse_columns(
     parser: &mut Parser<'_>,
 ) -> Parse<(Vec<ColumnDef>, Vec<TableConstraint>)> {
     let (mut columns, mut constraints) = (Vec::new(), Vec::new());
@@ -118,16 +139,19 @@ pub(crate) fn parse_columns(
     Ok((columns, constraints))
 }
 
-/// `name type [[CONSTRAINT name] option]...`
-fn parse_column(parser: &mut Parser<'_>) -> Parse<ColumnDef> {
-    let mut column = ColumnDef {
-        name: parser.parse_identifier()?,
-        data_type: parse_type(parser)?,
-        options: Vec::new(),
-    };
+/// `name type [[CONSTRAINT name] option]...`. A generated column may lack the type.
+pub(super) fn parse_column(parser: &mut Parser<'_>) -> Parse<ColumnDef> {
+    let name = parser.parse_identifier()?;
+    let data_type =
+        if starts_generation(parser) { DataType::Unspecified } else { parse_type(parser)? };
+    let mut column = ColumnDef { name, data_type, options: Vec::new() };
     loop {
         let name = parser.after(&[Keyword::CONSTRAINT], Parser::parse_identifier)?;
-        match parser.parse_optional_column_option()? {
+        let option = match starts_generation(parser) {
+            true => Some(parse_generation(parser)?),
+            false => parser.parse_optional_column_option()?,
+        };
+        match option {
             Some(option) => column.options.push(ColumnOptionDef { name, option }),
             None if name.is_some() => return parser.fail("a constraint after its name"),
             None => return Ok(column),
@@ -135,47 +159,73 @@ fn parse_column(parser: &mut Parser<'_>) -> Parse<ColumnDef> {
     }
 }
 
-/// `ALTER TABLE [IF EXISTS] [ONLY] name operation, ...`, if that follows.
-pub(super) fn parse_alter_table(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
-    use Keyword::{ALTER, CLUSTER, EXISTS, IF, ON, ONLY, TABLE};
-    parser.after(&[ALTER, TABLE], |parser| {
-        Ok(Statement::AlterTable(AlterTable {
-            if_exists: parser.parse_keywords(&[IF, EXISTS]),
-            only: parser.parse_keyword(ONLY),
-            name: parser.parse_object_name(false)?,
-            on_cluster: parser.after(&[ON, CLUSTER], Parser::parse_identifier)?,
-            operations: parser.parse_comma_separated(parse_operation)?,
-            location: None,
-            table_type: None,
-            end_token: AttachedToken(parser.get_current_token().clone()),
-        }))
+fn starts_generation(parser: &Parser<'_>) -> bool {
+    let is_long = parser.is_ahead(0, Keyword::GENERATED) && parser.is_ahead(1, Keyword::ALWAYS);
+    let at = if is_long { 2 } else { 0 };
+    parser.is_ahead(at, Keyword::AS) && *parser.ahead(at + 1) == Token::LParen
+}
+
+/// `[GENERATED ALWAYS] AS (expression) [VIRTUAL | STORED]`. The value is always stored.
+fn parse_generation(parser: &mut Parser<'_>) -> Parse<ColumnOption> {
+    use Keyword::{ALWAYS, AS, GENERATED, STORED, VIRTUAL};
+    let _ = parser.parse_keywords(&[GENERATED, ALWAYS]);
+    parser.expect_keyword_is(AS)?;
+    let value = parser.in_parens(Parser::parse_expr)?;
+    let _ = parser.parse_one_of_keywords(&[STORED, VIRTUAL]);
+    Ok(ColumnOption::Generated {
+        generated_as: GeneratedAs::Always,
+        sequence_options: None,
+        generation_expr: Some(value),
+        generation_expr_mode: None,
+        generated_keyword: true,
     })
 }
 
-/// sqlparser parses an operation unless it has a type that needs this grammar.
-fn parse_operation(parser: &mut Parser<'_>) -> Parse<AlterTableOperation> {
-    use Keyword::{ADD, ALTER, COLUMN, DATA, EXISTS, IF, NOT, SET, TYPE, USING};
-    let is_skipped = |at: &usize| is_any_keyword(parser.ahead(*at), &[COLUMN, EXISTS, IF, NOT]);
-    let name_at = 1 + (1..).take_while(is_skipped).count();
-    if parser.is_ahead(0, ADD) && types::needs_grammar(parser, name_at + 1) {
-        parser.advance_token();
-        let exists_first = parser.parse_keywords(&[IF, NOT, EXISTS]);
-        return Ok(AlterTableOperation::AddColumn {
-            column_keyword: parser.parse_keyword(COLUMN),
-            if_not_exists: parser.parse_keywords(&[IF, NOT, EXISTS]) || exists_first,
-            column_def: parse_column(parser)?,
-            column_position: None,
-        });
-    }
-    let had_set = parser.is_ahead(name_at + 1, SET) && parser.is_ahead(name_at + 2, DATA);
-    let type_at = name_at + if had_set { 4 } else { 2 };
-    if parser.is_ahead(0, ALTER) && parser.is_ahead(type_at - 1, TYPE) {
-        (0..name_at).for_each(|_| parser.advance_token());
-        let column_name = parser.parse_identifier()?;
-        (name_at + 1..type_at).for_each(|_| parser.advance_token());
-        let (data_type, using) = (parse_type(parser)?, parser.after(&[USING], Parser::parse_expr)?);
-        let op = AlterColumnOperation::SetDataType { data_type, using, had_set };
-        return Ok(AlterTableOperation::AlterColumn { column_name, op });
-    }
-    parser.parse_alter_table_operation()
+/// Refuses the options of a column that would have no effect.
+pub(super) fn check_column(column: &ColumnDef) -> Result<()> {
+    let unsupported = |feature: &str, hint: &str| Error::unsupported(feature).hint(hint);
+    let refusal = |option: &ColumnOption| match option {
+        ColumnOption::Default(_) if is_generated(column) => {
+            Some(unsupported("DEFAULT for a generated column", "remove it"))
+        }
+        ColumnOption::Generated { generation_expr: Some(_), .. } => None,
+        ColumnOption::Generated { .. }
+        | ColumnOption::Collation(_)
+        | ColumnOption::DialectSpecific(_)
+        | ColumnOption::Identity(_)
+        | ColumnOption::Materialized(_)
+        | ColumnOption::Alias(_) => Some(unsupported(
+            "this form of generated column, AUTO_INCREMENT or COLLATE",
+            "to compute a column: b INTEGER GENERATED ALWAYS AS (a * 2); \
+             to number rows: CREATE SEQUENCE ids, and DEFAULT nextval('ids'); \
+             to compare strings case-insensitively: lower(a) = 'x'",
+        )),
+        ColumnOption::OnUpdate(_) => {
+            Some(unsupported("ON UPDATE for a column", "assign the column in each UPDATE"))
+        }
+        ColumnOption::OnConflict(_) => Some(unsupported(
+            "ON CONFLICT for a column",
+            "put it in the statement: INSERT OR REPLACE, or INSERT OR IGNORE",
+        )),
+        ColumnOption::Ephemeral(_)
+        | ColumnOption::Invisible
+        | ColumnOption::Policy(_)
+        | ColumnOption::Srid(_) => {
+            Some(unsupported(&format!("the column option {option}"), "remove it"))
+        }
+        // Enforced, or reported by a note when the table is created.
+        ColumnOption::Check(_)
+        | ColumnOption::Default(_)
+        | ColumnOption::ForeignKey(_)
+        | ColumnOption::NotNull
+        | ColumnOption::Null
+        | ColumnOption::PrimaryKey(_)
+        | ColumnOption::Unique(_) => None,
+        // They cannot affect a result.
+        ColumnOption::CharacterSet(_)
+        | ColumnOption::Comment(_)
+        | ColumnOption::Options(_)
+        | ColumnOption::Tags(_) => None,
+    };
+    column.options.iter().find_map(|it| refusal(&it.option)).map_or(Ok(()), Err)
 }

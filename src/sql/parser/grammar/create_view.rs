@@ -3,17 +3,16 @@
 //! The clauses that other systems have for storage and privileges are accepted, because they do not
 //! change the rows of a view.
 
-use datafusion::sql::sqlparser::ast::{
-    ColumnOptions, CreateTableOptions, CreateView, Statement, ViewColumnDef,
-};
+use datafusion::sql::sqlparser::ast::Ident;
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::create::Modifiers;
 use super::query::parse_query;
-use crate::sql::ast::build;
 use crate::sql::parser::cursor::{Cursor, Parse};
+use crate::sql::statement::Statement;
+use crate::sql::statement::create::CreateView;
 
 /// The words that may follow the modifiers.
 pub(super) const VIEW_STARTS: [Keyword; 6] = {
@@ -28,51 +27,36 @@ pub(super) fn parse_create_view(parser: &mut Parser<'_>, modifiers: Modifiers) -
         SECURE, TO, VIEW, WITH,
     };
     skip_mysql_parameters(parser)?;
-    let (secure, materialized) = (parser.parse_keyword(SECURE), parser.parse_keyword(MATERIALIZED));
+    let _ = parser.parse_keyword(SECURE);
+    let is_materialized = parser.parse_keyword(MATERIALIZED);
     parser.expect_keyword_is(VIEW)?;
     let exists_first = parser.parse_keywords(&[IF, NOT, EXISTS]);
     let name = parser.parse_object_name(false)?;
-    let name_before_not_exists = !exists_first && parser.parse_keywords(&[IF, NOT, EXISTS]);
-    let copy_grants = parser.parse_keywords(&[COPY, GRANTS]);
+    let if_not_exists = exists_first || parser.parse_keywords(&[IF, NOT, EXISTS]);
+    let _ = parser.parse_keywords(&[COPY, GRANTS]);
     let columns = match parser.ahead(0) {
         Token::LParen => {
             parser.in_parens(|parser| parser.parse_comma_separated0(parse_column, Token::RParen))?
         }
         _ => Vec::new(),
     };
-    let with_options = parser.parse_options(WITH)?;
-    let cluster_by = parser.after(&[CLUSTER, BY], |parser| {
+    parser.parse_options(WITH)?;
+    parser.after(&[CLUSTER, BY], |parser| {
         parser.parse_parenthesized_column_list(IsOptional::Optional, false)
     })?;
-    let options = match parser.parse_options(Keyword::OPTIONS)? {
-        options if !options.is_empty() => CreateTableOptions::Options(options),
-        _ if !with_options.is_empty() => CreateTableOptions::With(with_options),
-        _ => CreateTableOptions::None,
-    };
-    let to = parser.after(&[TO], |parser| parser.parse_object_name(false))?;
-    let comment = parser.after(&[COMMENT], |parser| {
+    parser.parse_options(Keyword::OPTIONS)?;
+    parser.after(&[TO], |parser| parser.parse_object_name(false))?;
+    parser.after(&[COMMENT], |parser| {
         parser.expect_token(&Token::Eq)?;
         parser.parse_comment_value()
     })?;
     parser.expect_keyword_is(AS)?;
     let query = parse_query(parser)?;
-    Ok(Statement::CreateView(CreateView {
-        or_replace: modifiers.or_replace,
-        temporary: modifiers.temporary,
-        secure,
-        materialized,
-        if_not_exists: exists_first || name_before_not_exists,
-        name_before_not_exists,
-        copy_grants,
-        columns,
-        cluster_by: cluster_by.unwrap_or_default(),
-        options,
-        to,
-        comment,
-        // Every view is bound when it is read.
-        with_no_schema_binding: parser.parse_keywords(&[WITH, NO, SCHEMA, BINDING]),
-        ..build::view(name, query)
-    }))
+    // Every view is bound when it is read.
+    let _ = parser.parse_keywords(&[WITH, NO, SCHEMA, BINDING]);
+    let (if_exists, is_temporary) = (modifiers.if_exists(if_not_exists), modifiers.is_temporary);
+    let view = CreateView { name, if_exists, is_temporary, is_materialized, columns, query };
+    Ok(Statement::CreateView(Box::new(view)))
 }
 
 /// `[ALGORITHM = name] [DEFINER = user] [SQL SECURITY name]`, which `mysqldump` writes.
@@ -86,11 +70,8 @@ fn skip_mysql_parameters(parser: &mut Parser<'_>) -> Parse<()> {
     parser.after(&[Keyword::SQL, Keyword::SECURITY], Parser::parse_identifier).map(drop)
 }
 
-fn parse_column(parser: &mut Parser<'_>) -> Parse<ViewColumnDef> {
-    let (name, mut options) = (parser.parse_identifier()?, Vec::new());
-    while let Some(option) = parser.parse_optional_column_option()? {
-        options.push(option);
-    }
-    let options = (!options.is_empty()).then_some(ColumnOptions::CommaSeparated(options));
-    Ok(ViewColumnDef { name, data_type: None, options })
+fn parse_column(parser: &mut Parser<'_>) -> Parse<Ident> {
+    let name = parser.parse_identifier()?;
+    while parser.parse_optional_column_option()?.is_some() {}
+    Ok(name)
 }

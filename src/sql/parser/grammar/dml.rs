@@ -1,128 +1,211 @@
 //! INSERT, UPDATE and DELETE.
 
-use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
+use std::ops::ControlFlow;
+
 use datafusion::sql::sqlparser::ast::{
-    ConflictTarget, Delete, DoUpdate, FromTable, Insert, OnConflict, OnConflictAction, OnInsert,
-    SelectItem, SqliteOnConflict, Statement, TableAliasWithoutColumns, TableWithJoins, Update,
-    UpdateTableFromKind,
+    AssignmentTarget, Expr, Ident, ObjectName, Query, SetExpr, TableFactor, TableWithJoins, With,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::query::{is_query_in_parens, parse_query};
-use super::{from, join, sample, select};
+use super::{Checked, from, join, merge, position, refuse, sample, select};
+use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse};
-use crate::sql::parser::markers::BY_NAME;
+use crate::sql::ast::visit::visit_relations;
+use crate::sql::binder::identifiers::{ctes_of, name_parts, normalize, written_name};
+use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
+use crate::sql::statement::change::{
+    Action, Assignment, Change, ChangeKind, Clause, FilteredChange, Insert, InsertColumns, Rows,
+    Verb,
+};
+use crate::sql::statement::merge::{Merge, visible_name};
+use crate::sql::statement::on_conflict::{ConflictKey, OnConflict, Resolution};
+
+/// Parses an INSERT, UPDATE, DELETE or MERGE, or consumes nothing.
+pub(super) fn parse_change(parser: &mut Parser<'_>) -> Checked<Option<Change>> {
+    use Keyword::{DELETE, INSERT, MERGE, REPLACE, UPDATE};
+    let mut change = match parser.parse_one_of_keywords(&[DELETE, INSERT, MERGE, REPLACE, UPDATE]) {
+        None => return Ok(None),
+        Some(DELETE) => parse_delete(parser)?,
+        Some(MERGE) => merge::parse_merge(parser)?,
+        Some(UPDATE) => parse_update(parser)?,
+        Some(verb) => parse_insert(parser, verb == REPLACE)?,
+    };
+    change.returning = parser.after(&[Keyword::RETURNING], select::parse_items)?;
+    let is_limited = is_any_keyword(parser.ahead(0), &[Keyword::LIMIT, Keyword::ORDER]);
+    match change.verb() {
+        Verb::Delete if is_limited => refuse(unsupported_form("DELETE"), position(parser)),
+        Verb::Update if is_limited => refuse(unsupported_form("UPDATE"), position(parser)),
+        _ => Ok(Some(change)),
+    }
+}
+
+/// Gives a change the WITH clause before it.
+pub(super) fn attach_ctes(change: &mut Change, with: With) -> Result<()> {
+    let scope = Query { with: Some(with), ..build::select_query(build::select([], [])) };
+    let find_cte = |name: &ObjectName| {
+        let name = written_name(name).to_lowercase();
+        if ctes_of(&scope).any(|cte| cte == name) {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    };
+    match &mut change.kind {
+        ChangeKind::Insert(Insert { source, .. }) => {
+            *source = source.take().map(|rows| {
+                let rows =
+                    if rows.with.is_some() { build::query(SetExpr::Query(rows)) } else { *rows };
+                Box::new(Query { with: scope.with, ..rows })
+            });
+        }
+        ChangeKind::Merge(Merge { source, condition, clauses }) => {
+            // These run as separate queries, so each could get other rows from a CTE.
+            if visit_relations(&*condition, find_cte).is_break()
+                || visit_relations(&*clauses, find_cte).is_break()
+            {
+                return Err(Error::unsupported("reading a CTE in the ON or WHEN clause of MERGE").hint(
+                    "compute the value in the source: USING (SELECT *, (SELECT ...) AS x FROM s)",
+                ));
+            }
+            let rows = Query { with: scope.with, ..build::select_all(source.clone()) };
+            *source = build::derived(rows, visible_name(source).map(build::alias));
+        }
+        ChangeKind::Filtered(_) if find_cte(&change.table).is_break() => {
+            return Err(Error::unsupported("a CTE with the name of the target table")
+                .hint("rename the CTE"));
+        }
+        ChangeKind::Filtered(_) => change.with = Some(Box::new(scope)),
+    }
+    Ok(())
+}
 
 /// ```text
 /// {INSERT [OR {IGNORE | REPLACE}] | REPLACE} [INTO] [TABLE] name [AS alias] [(columns)]
-///     [BY {NAME | POSITION}] {query | DEFAULT VALUES} [ON CONFLICT ..] [RETURNING items]
+///     [BY {NAME | POSITION}] {query | DEFAULT VALUES} [ON CONFLICT ..]
 /// ```
-pub(super) fn parse_insert(parser: &mut Parser<'_>) -> Parse<Statement> {
+fn parse_insert(parser: &mut Parser<'_>, is_replace: bool) -> Checked<Change> {
     use Keyword::{
         AS, BY, CONFLICT, DEFAULT, IGNORE, INTO, NAME, ON, OR, POSITION, REPLACE, TABLE, VALUES,
     };
-    let replace_into = parser.is_ahead(0, REPLACE);
-    let insert_token = AttachedToken(parser.next_token());
-    let or = match parser.parse_keywords(&[OR, REPLACE]) || parser.parse_keyword(REPLACE) {
-        true => Some(SqliteOnConflict::Replace),
-        false => parser.parse_keywords(&[OR, IGNORE]).then_some(SqliteOnConflict::Ignore),
+    let short = match parser.parse_keywords(&[OR, REPLACE]) || parser.parse_keyword(REPLACE) {
+        true => Some(Resolution::Replace),
+        false if parser.parse_keywords(&[OR, IGNORE]) => Some(Resolution::Ignore),
+        false => is_replace.then_some(Resolution::Replace),
     };
-    let (into, has_table_keyword) = (parser.parse_keyword(INTO), parser.parse_keyword(TABLE));
+    let mut on_conflict = short.map(|resolution| OnConflict {
+        key: ConflictKey::Unstated,
+        resolution,
+        is_short: true,
+    });
+    let _ = (parser.parse_keyword(INTO), parser.parse_keyword(TABLE));
     let table = from::parse_table_name(parser)?;
-    let mut insert =
-        Insert { insert_token, or, into, has_table_keyword, replace_into, ..build::insert(table) };
     let alias = parser.after(&[AS], Parser::parse_identifier)?;
-    insert.table_alias = alias.map(|alias| TableAliasWithoutColumns { explicit: true, alias });
-    if parser.parse_keywords(&[BY, NAME]) {
-        insert.columns.push(build::object_name(BY_NAME));
-    } else {
+    let mut columns = InsertColumns::ByName;
+    if !parser.parse_keywords(&[BY, NAME]) {
         let _ = parser.parse_keywords(&[BY, POSITION]);
-        if !is_query_in_parens(parser) {
-            insert.columns =
-                parser.parse_parenthesized_qualified_column_list(IsOptional::Optional, false)?;
+        columns = InsertColumns::All;
+        if !is_query_in_parens(parser) && *parser.ahead(0) == Token::LParen {
+            let names =
+                parser.parse_parenthesized_qualified_column_list(IsOptional::Mandatory, false)?;
+            let name = |name: &ObjectName| {
+                Vec::from_iter(name_parts(name).iter().map(normalize)).join(".")
+            };
+            columns = InsertColumns::Listed(names.iter().map(name).collect());
         }
     }
-    if !(insert.columns.is_empty() && parser.parse_keywords(&[DEFAULT, VALUES])) {
-        insert.source = Some(parse_query(parser)?);
+    let has_no_query = columns == InsertColumns::All && parser.parse_keywords(&[DEFAULT, VALUES]);
+    let source = if has_no_query { None } else { Some(parse_query(parser)?) };
+    let start = position(parser);
+    if parser.parse_keywords(&[ON, CONFLICT])
+        && on_conflict.replace(parse_on_conflict(parser)?).is_some()
+    {
+        let error = Error::unsupported("this conflict clause of INSERT")
+            .hint("use ON CONFLICT (key) DO UPDATE SET x = excluded.x, or DO NOTHING");
+        return refuse(error, start);
     }
-    insert.on = parser.after(&[ON, CONFLICT], parse_on_conflict)?.map(OnInsert::OnConflict);
-    insert.returning = parse_returning(parser)?;
-    Ok(Statement::Insert(insert))
+    let insert = Insert { columns, source, on_conflict, is_copy: false };
+    Ok(Change { alias, ..Change::new(table, ChangeKind::Insert(insert)) })
 }
 
 /// `[(columns) | ON CONSTRAINT name] DO {NOTHING | UPDATE SET assignments [WHERE condition]}`
-fn parse_on_conflict(parser: &mut Parser<'_>) -> Parse<OnConflict> {
+fn parse_on_conflict(parser: &mut Parser<'_>) -> Checked<OnConflict> {
     use Keyword::{CONSTRAINT, DO, NOTHING, ON, SET, UPDATE};
-    let conflict_target = match parser.ahead(0) {
-        Token::LParen => Some(ConflictTarget::Columns(
-            parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?,
-        )),
-        _ => parser
-            .after(&[ON, CONSTRAINT], |parser| parser.parse_object_name(false))?
-            .map(ConflictTarget::OnConstraint),
+    let key = if *parser.ahead(0) == Token::LParen {
+        ConflictKey::Columns(parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?)
+    } else if parser.parse_keywords(&[ON, CONSTRAINT]) {
+        ConflictKey::Constraint(parser.parse_object_name(false)?)
+    } else {
+        ConflictKey::Unstated
     };
     parser.expect_keyword_is(DO)?;
-    let action = if parser.parse_keyword(NOTHING) {
-        OnConflictAction::DoNothing
+    let resolution = if parser.parse_keyword(NOTHING) {
+        Resolution::Ignore
     } else {
         parser.expect_keywords(&[UPDATE, SET])?;
-        let assignments = parser.parse_comma_separated(Parser::parse_assignment)?;
-        OnConflictAction::DoUpdate(DoUpdate { assignments, selection: parser.parse_where()? })
+        let (assignments, condition) = (parse_assignments(parser)?, parser.parse_where()?);
+        let (rows, action) = (Rows::Matched, Action::Update);
+        Resolution::Update(Box::new(Clause { rows, condition, action, assignments }))
     };
-    Ok(OnConflict { conflict_target, action })
+    Ok(OnConflict { key, resolution, is_short: false })
 }
 
-/// `UPDATE table SET assignments [FROM tables] [WHERE condition] [RETURNING items]`, with FROM before
-/// or after SET.
-pub(super) fn parse_update(parser: &mut Parser<'_>) -> Parse<Statement> {
-    let update_token = AttachedToken(parser.next_token());
-    let table = join::parse_joined_table(parser)?;
-    let mut from =
-        parser.after(&[Keyword::FROM], parse_others)?.map(UpdateTableFromKind::BeforeSet);
+/// What follows UPDATE: `table SET assignments [FROM tables] [WHERE condition]`, with FROM before or
+/// after SET.
+fn parse_update(parser: &mut Parser<'_>) -> Checked<Change> {
+    let target =
+        parse_target(parser, "UPDATE", |parser| Ok(vec![join::parse_joined_table(parser)?]))?;
+    let mut others = parser.after(&[Keyword::FROM], parse_others)?;
     parser.expect_keyword_is(Keyword::SET)?;
-    let assignments = parser.parse_comma_separated(Parser::parse_assignment)?;
-    if from.is_none() {
-        from = parser.after(&[Keyword::FROM], parse_others)?.map(UpdateTableFromKind::AfterSet);
+    let assignments = parse_assignments(parser)?;
+    if others.is_none() {
+        others = parser.after(&[Keyword::FROM], parse_others)?;
     }
-    Ok(Statement::Update(Update {
-        update_token,
-        table,
-        assignments,
-        from,
-        selection: parser.parse_where()?,
-        returning: parse_returning(parser)?,
-        // Lowering refuses these two with a hint.
-        order_by: parser.list_after(&[Keyword::ORDER, Keyword::BY], Parser::parse_order_by_expr)?,
-        limit: parser.after(&[Keyword::LIMIT], Parser::parse_expr)?,
-        optimizer_hints: Vec::new(),
-        output: None,
-        or: None,
-    }))
+    parse_filter(parser, target, (Action::Update, assignments), others)
 }
 
-/// `DELETE [FROM] table [USING tables] [WHERE condition] [RETURNING items]`
-pub(super) fn parse_delete(parser: &mut Parser<'_>) -> Parse<Statement> {
-    let delete_token = AttachedToken(parser.next_token());
-    let from = match parser.parse_keyword(Keyword::FROM) {
-        true => FromTable::WithFromKeyword(from::parse_tables(parser)?),
-        false => FromTable::WithoutKeyword(from::parse_tables(parser)?),
-    };
-    Ok(Statement::Delete(Delete {
-        delete_token,
-        from,
-        using: parser.after(&[Keyword::USING], parse_others)?,
+/// What follows DELETE: `[FROM] table [USING tables] [WHERE condition]`
+fn parse_delete(parser: &mut Parser<'_>) -> Checked<Change> {
+    let _ = parser.parse_keyword(Keyword::FROM);
+    let target = parse_target(parser, "DELETE", from::parse_tables)?;
+    let others = parser.after(&[Keyword::USING], parse_others)?;
+    parse_filter(parser, target, (Action::Delete, Vec::new()), others)
+}
+
+fn parse_filter(
+    parser: &mut Parser<'_>,
+    (table, alias): (ObjectName, Option<Ident>),
+    (action, assignments): (Action, Vec<Assignment>),
+    others: Option<Vec<TableWithJoins>>,
+) -> Checked<Change> {
+    let change = FilteredChange {
+        clause: Clause { rows: Rows::TargetOnly, condition: None, action, assignments },
+        others: others.unwrap_or_default(),
         selection: parser.parse_where()?,
-        returning: parse_returning(parser)?,
-        // Lowering refuses these two with a hint.
-        order_by: parser.list_after(&[Keyword::ORDER, Keyword::BY], Parser::parse_order_by_expr)?,
-        limit: parser.after(&[Keyword::LIMIT], Parser::parse_expr)?,
-        optimizer_hints: Vec::new(),
-        tables: Vec::new(),
-        output: None,
-    }))
+        is_truncate: false,
+    };
+    Ok(Change { alias, ..Change::new(table, ChangeKind::Filtered(change)) })
+}
+
+/// The name and the alias of the target. It is parsed as a FROM clause, so that the error can say
+/// what to write in place of a join.
+pub(super) fn parse_target(
+    parser: &mut Parser<'_>,
+    verb: &str,
+    parse: impl FnOnce(&mut Parser<'_>) -> Parse<Vec<TableWithJoins>>,
+) -> Checked<(ObjectName, Option<Ident>)> {
+    let (start, tables) = (position(parser), parse(parser)?);
+    if let [TableWithJoins { relation, joins }] = &tables[..]
+        && let TableFactor::Table { name, alias, .. } = relation
+        && joins.is_empty()
+        && alias.as_ref().is_none_or(|alias| alias.columns.is_empty())
+        && *relation == build::table(name.clone(), None, alias.clone())
+    {
+        return Ok((name.clone(), alias.as_ref().map(|alias| alias.name.clone())));
+    }
+    refuse(unsupported_form(verb), start)
 }
 
 /// The tables that a statement reads beside its target.
@@ -132,6 +215,28 @@ fn parse_others(parser: &mut Parser<'_>) -> Parse<Vec<TableWithJoins>> {
     Ok(tables)
 }
 
-pub(super) fn parse_returning(parser: &mut Parser<'_>) -> Parse<Option<Vec<SelectItem>>> {
-    parser.after(&[Keyword::RETURNING], select::parse_items)
+/// `column = value, ...` or `(columns) = (values), ...`
+pub(super) fn parse_assignments(parser: &mut Parser<'_>) -> Checked<Vec<Assignment>> {
+    let (start, mut all) = (position(parser), Vec::new());
+    for written in parser.parse_comma_separated(Parser::parse_assignment)? {
+        let (columns, values) = match (written.target.clone(), written.value) {
+            (AssignmentTarget::ColumnName(name), value) => (vec![name], vec![value]),
+            (AssignmentTarget::Tuple(names), Expr::Tuple(values)) => (names, values),
+            (AssignmentTarget::Tuple(names), value) => (names, vec![value]),
+        };
+        if columns.len() != values.len() {
+            let (target, count) = (written.target, columns.len());
+            let error = Error::sql(format!("SET {target} requires a list of {count} values")).hint(
+                "example: SET (a, b) = (1, 2); to take them from a query, use UPDATE ... FROM",
+            );
+            return refuse(error, start);
+        }
+        all.extend(columns.into_iter().zip(values).map(|(it, value)| Assignment::new(it, value)));
+    }
+    Ok(all)
+}
+
+pub(super) fn unsupported_form(verb: &str) -> Error {
+    Error::unsupported(format!("{verb} with more than one target table or with additional clauses"))
+        .hint("to refer to another table, use a subquery: WHERE id IN (SELECT id FROM other)")
 }

@@ -1,22 +1,19 @@
 //! Statements that inspect tables or settings and are other names for a query, a DESCRIBE or a SET:
 //! `DESCRIBE HISTORY`, `SHOW COLUMNS`, `SHOW PARTITIONS`, `PRAGMA table_info`, and DuckDB's settings.
 
-use datafusion::sql::sqlparser::ast::{
-    DescribeAlias, DropFunction, Expr, FunctionDesc, Ident, ObjectName, Query, Set, SetExpr,
-    Statement,
-};
+use datafusion::sql::sqlparser::ast::{self, Expr, Ident, ObjectName, Query, Set, SetExpr};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::from::{parse_table_name, table_argument};
-use super::query::{
-    Enclosed, enclosed, parse_query_or_tables, parse_rest, starts_query, starts_table_name,
-};
+use super::query::{parse_query_or_tables, parse_rest, starts_query, starts_table_name};
 use super::select::parse_select_all;
 use crate::sql::ast::build;
 use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
 use crate::sql::parser::markers::{ANSWER_OF, TABLE_OR_LOCATION};
+use crate::sql::statement::Statement;
+use crate::sql::statement::delegated::{Delegated, DelegatedKind};
 
 /// The settings that DuckDB has without the prefix `swath.`: their names there, here, and their defaults.
 const SETTINGS: [(&str, &str, &str); 3] = [
@@ -65,16 +62,12 @@ fn parse_call_query(parser: &mut Parser<'_>, function: &str) -> Parse<Statement>
 
 /// `DESCRIBE {query | table | HISTORY table}`
 pub(super) fn parse_describe(parser: &mut Parser<'_>) -> Parse<Statement> {
-    let is_short = parser.is_ahead(0, Keyword::DESC);
     parser.advance_token();
     if is_history(parser) {
         parser.advance_token();
         return parse_call_query(parser, "history");
     }
-    let is_query =
-        starts_query(parser.remaining()) || enclosed(parser.remaining()) != Enclosed::Other;
-    let alias = if is_short && is_query { DescribeAlias::Desc } else { DescribeAlias::Describe };
-    Ok(describe(alias, parse_query_or_tables(parser)?))
+    parse_query_or_tables(parser).map(Statement::Describe)
 }
 
 /// Whether `HISTORY table` follows. Otherwise `history` is the name of a table.
@@ -86,26 +79,13 @@ fn is_history(parser: &Parser<'_>) -> bool {
             || parser.is_ahead(name_end, Keyword::LIMIT))
 }
 
-fn describe(describe_alias: DescribeAlias, query: Box<Query>) -> Statement {
-    Statement::Explain {
-        describe_alias,
-        statement: Box::new(Statement::Query(query)),
-        analyze: false,
-        verbose: false,
-        query_plan: false,
-        estimate: false,
-        format: None,
-        options: None,
-    }
-}
-
 /// Parses a PRAGMA, RESET, SET or SHOW that is another name for a statement, or consumes nothing.
 pub(super) fn parse_alias_statement(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
     use Keyword::{COLUMNS, FROM, IN, PRAGMA, RESET, SHOW, VARIABLE};
     if parser.parse_keywords(&[SHOW, COLUMNS, FROM]) || parser.parse_keywords(&[SHOW, COLUMNS, IN])
     {
         let first = SetExpr::Select(parse_select_all(parser)?);
-        return Ok(Some(describe(DescribeAlias::Describe, parse_rest(parser, first)?)));
+        return Ok(Some(Statement::Describe(parse_rest(parser, first)?)));
     }
     let is_partitions = parser.is_ahead(0, SHOW)
         && is_word(parser.ahead(1), "partitions")
@@ -115,7 +95,8 @@ pub(super) fn parse_alias_statement(parser: &mut Parser<'_>) -> Parse<Option<Sta
         && parser.is_ahead(1, VARIABLE)
         && matches!(parser.ahead(2), Token::Word(_));
     if !(is_partitions || is_table_info || is_variable) {
-        return parse_setting(parser);
+        return parse_set_variable(parser)?
+            .map_or_else(|| parse_setting(parser), |it| Ok(Some(it)));
     }
     parser.advance_token();
     parser.advance_token();
@@ -124,12 +105,22 @@ pub(super) fn parse_alias_statement(parser: &mut Parser<'_>) -> Parse<Option<Sta
     } else if is_table_info {
         parser.in_parens(parse_table_info)?
     } else {
-        // A variable is the macro `$name`.
-        let name = format!("${}", parser.parse_identifier()?.value.to_lowercase());
-        let func_desc =
-            vec![FunctionDesc { name: Ident::with_quote('"', name).into(), args: None }];
-        Statement::DropFunction(DropFunction { if_exists: false, func_desc, drop_behavior: None })
+        Statement::ResetVariable(parser.parse_identifier()?.value)
     }))
+}
+
+/// `SET VARIABLE name {= | TO} value`, if that follows.
+fn parse_set_variable(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
+    if !matches!(parser.ahead(2), Token::Word(_)) {
+        return Ok(None);
+    }
+    parser.after(&[Keyword::SET, Keyword::VARIABLE], |parser| {
+        let name = parser.parse_identifier()?.value;
+        if !parser.consume_token(&Token::Eq) {
+            parser.expect_keyword(Keyword::TO)?;
+        }
+        Ok(Statement::SetVariable(name, Box::new(parser.parse_expr()?)))
+    })
 }
 
 fn parse_table_info(parser: &mut Parser<'_>) -> Parse<Statement> {
@@ -139,7 +130,7 @@ fn parse_table_info(parser: &mut Parser<'_>) -> Parse<Statement> {
         name.0.splice(..0, build::object_name(TABLE_OR_LOCATION).0);
     }
     let query = build::select_all(build::table(name, None, None));
-    Ok(describe(DescribeAlias::Describe, Box::new(query)))
+    Ok(Statement::Describe(Box::new(query)))
 }
 
 /// SET, PRAGMA, RESET or SHOW of one of [`SETTINGS`], if that follows.
@@ -155,7 +146,7 @@ fn parse_setting(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
     (0..=name_at).for_each(|_| parser.advance_token());
     let variable = vec![Ident::new("swath"), Ident::new(name)];
     if is_shown {
-        return Ok(Some(Statement::ShowVariable { variable }));
+        return Ok(Some(Statement::Show(variable)));
     }
     let value = if is_reset {
         build::text(default)
@@ -165,10 +156,6 @@ fn parse_setting(parser: &mut Parser<'_>) -> Parse<Option<Statement>> {
         return parser.fail("= or TO");
     };
     let (variable, values) = (ObjectName::from(variable), vec![value]);
-    Ok(Some(Statement::Set(Set::SingleAssignment {
-        scope: None,
-        hivevar: false,
-        variable,
-        values,
-    })))
+    let set = Set::SingleAssignment { scope: None, hivevar: false, variable, values };
+    Ok(Some(Delegated::wrap(DelegatedKind::Set, ast::Statement::Set(set))))
 }

@@ -1,158 +1,134 @@
-//! MERGE. In the short forms of an action, a marker takes the place of the columns;
-//! `sql/statement/merge.rs` reads it.
+//! MERGE.
 
-use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
-use datafusion::sql::sqlparser::ast::{
-    Assignment, AssignmentTarget, Expr, Merge, MergeAction, MergeClause, MergeClauseKind,
-    MergeInsertExpr, MergeInsertKind, MergeUpdateExpr, ObjectName, OutputClause, Parens, Statement,
-    Values,
-};
+use datafusion::sql::sqlparser::ast::{ObjectName, TableWithJoins};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::dml::parse_returning;
+use super::dml::{parse_assignments, parse_target};
 use super::from::parse_table;
-use crate::sql::ast::build;
-use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
-use crate::sql::parser::markers::BY_NAME;
-use crate::sql::parser::markers::merge::{
-    ALL_COLUMNS, BY_POSITION, DEFAULT_VALUES, DO_NOTHING, USING_COLUMNS,
+use super::{Checked, position, refuse};
+use crate::common::error::Error;
+use crate::sql::parser::cursor::{Cursor, is_any_keyword};
+use crate::sql::statement::change::{
+    Action, Assignment, Change, ChangeKind, Clause, Rows, is_default,
 };
+use crate::sql::statement::merge::{Merge, MergeClause, MergeColumns, MergeCondition, assign};
 
-/// `MERGE [INTO] table USING table {ON condition | USING (columns)} clauses [RETURNING items]`
-pub(super) fn parse_merge(parser: &mut Parser<'_>) -> Parse<Statement> {
+/// An action, how it names its columns, and its assignments.
+type WrittenAction = (Action, MergeColumns, Vec<Assignment>);
+
+/// What follows MERGE: `[INTO] table USING table {ON condition | USING (columns)} clauses`
+pub(super) fn parse_merge(parser: &mut Parser<'_>) -> Checked<Change> {
     use Keyword::{INTO, ON, USING, WHEN};
-    let merge_token = AttachedToken(parser.next_token());
-    let (into, table) = (parser.parse_keyword(INTO), parse_table(parser)?);
+    let _ = parser.parse_keyword(INTO);
+    let (table, alias) = parse_target(parser, "MERGE", |parser| {
+        Ok(vec![TableWithJoins { relation: parse_table(parser)?, joins: Vec::new() }])
+    })?;
     parser.expect_keyword_is(USING)?;
     let source = parse_table(parser)?;
-    let on = Box::new(match parser.expect_one_of_keywords(&[ON, USING])? {
-        ON => parser.parse_expr()?,
-        _ => {
-            let columns = parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?;
-            build::call(USING_COLUMNS, columns.into_iter().map(Expr::Identifier))
-        }
-    });
+    let condition = match parser.expect_one_of_keywords(&[ON, USING])? {
+        ON => MergeCondition::On(Box::new(parser.parse_expr()?)),
+        _ => MergeCondition::Using(
+            parser.parse_parenthesized_column_list(IsOptional::Mandatory, false)?,
+        ),
+    };
     let mut clauses = Vec::new();
-    while let Some(clause) = parser.after(&[WHEN], parse_clause)? {
-        clauses.push(clause);
+    while parser.parse_keyword(WHEN) {
+        clauses.push(parse_clause(parser)?);
     }
-    let output = parse_returning(parser)?.map(|select_items| OutputClause::Returning {
-        returning_token: AttachedToken::empty(),
-        select_items,
-    });
-    let optimizer_hints = Vec::new();
-    Ok(Statement::Merge(Merge {
-        merge_token,
-        optimizer_hints,
-        into,
-        table,
-        source,
-        on,
-        clauses,
-        output,
-    }))
+    if clauses.is_empty() {
+        let error = Error::sql("MERGE requires a WHEN clause")
+            .hint("add WHEN MATCHED THEN UPDATE WHEN NOT MATCHED THEN INSERT");
+        return refuse(error, parser.get_current_token().span.end);
+    }
+    Ok(Change {
+        alias,
+        ..Change::new(table, ChangeKind::Merge(Merge { source, condition, clauses }))
+    })
 }
 
 /// `[NOT] MATCHED [BY {SOURCE | TARGET}] [AND condition] THEN action`
-fn parse_clause(parser: &mut Parser<'_>) -> Parse<MergeClause> {
-    use Keyword::{AND, BY, MATCHED, NOT, SOURCE, TARGET, THEN};
-    let when_token = AttachedToken(parser.get_current_token().clone());
+fn parse_clause(parser: &mut Parser<'_>) -> Checked<MergeClause> {
+    use Keyword::{AND, BY, DO, MATCHED, NOT, NOTHING, SOURCE, TARGET, THEN};
     let is_matched = !parser.parse_keyword(NOT);
     parser.expect_keyword_is(MATCHED)?;
-    let clause_kind = match is_matched {
-        true => MergeClauseKind::Matched,
-        false if parser.parse_keywords(&[BY, SOURCE]) => MergeClauseKind::NotMatchedBySource,
-        false if parser.parse_keywords(&[BY, TARGET]) => MergeClauseKind::NotMatchedByTarget,
-        false => MergeClauseKind::NotMatched,
+    let rows = match is_matched {
+        true => Rows::Matched,
+        false if parser.parse_keywords(&[BY, SOURCE]) => Rows::TargetOnly,
+        false => {
+            let _ = parser.parse_keywords(&[BY, TARGET]);
+            Rows::SourceOnly
+        }
     };
-    let predicate = parser.after(&[AND], Parser::parse_expr)?;
+    let condition = parser.after(&[AND], Parser::parse_expr)?;
     parser.expect_keyword_is(THEN)?;
-    let action = match clause_kind {
-        MergeClauseKind::Matched | MergeClauseKind::NotMatchedBySource => parse_change(parser)?,
-        MergeClauseKind::NotMatched | MergeClauseKind::NotMatchedByTarget => parse_insert(parser)?,
+    let start = position(parser);
+    let (action, columns, assignments) = match rows {
+        _ if parser.parse_keywords(&[DO, NOTHING]) => {
+            (Action::Nothing, MergeColumns::Listed, Vec::new())
+        }
+        Rows::Matched | Rows::TargetOnly => parse_change(parser)?,
+        Rows::SourceOnly => parse_insert(parser)?,
     };
-    Ok(MergeClause { when_token, clause_kind, predicate, action })
+    if rows == Rows::TargetOnly && columns != MergeColumns::Listed {
+        let error = Error::sql("WHEN NOT MATCHED BY SOURCE has no source row to copy")
+            .hint("list the new values: UPDATE SET column = value");
+        return refuse(error, start);
+    }
+    Ok(MergeClause { clause: Clause { rows, condition, action, assignments }, columns })
 }
 
 /// The action for a row of the target.
-fn parse_change(parser: &mut Parser<'_>) -> Parse<MergeAction> {
-    use Keyword::{DELETE, DO, NOTHING, SET, UPDATE};
-    let token = AttachedToken(parser.peek_token());
-    let marker = if parser.parse_keyword(DELETE) {
-        return Ok(MergeAction::Delete { delete_token: token });
-    } else if parser.parse_keywords(&[DO, NOTHING]) {
-        Some(DO_NOTHING)
-    } else if parser.parse_keyword(UPDATE) {
-        parse_all_columns(parser)
-    } else {
-        return parser.fail("UPDATE, DELETE or DO NOTHING for a row of the target");
-    };
-    let assignments = match marker {
-        Some(marker) => {
-            let target = AssignmentTarget::ColumnName(build::object_name(marker));
-            vec![Assignment { target, value: build::null() }]
-        }
-        None => {
-            parser.expect_keyword_is(SET)?;
-            parser.parse_comma_separated(Parser::parse_assignment)?
-        }
-    };
-    Ok(MergeAction::Update(MergeUpdateExpr {
-        update_token: token,
-        assignments,
-        update_predicate: None,
-        delete_predicate: None,
-    }))
+fn parse_change(parser: &mut Parser<'_>) -> Checked<WrittenAction> {
+    if parser.parse_keyword(Keyword::DELETE) {
+        return Ok((Action::Delete, MergeColumns::Listed, Vec::new()));
+    }
+    if !parser.parse_keyword(Keyword::UPDATE) {
+        return Ok(parser.fail("UPDATE, DELETE or DO NOTHING for a row of the target")?);
+    }
+    if let Some(columns) = parse_all_columns(parser) {
+        return Ok((Action::Update, columns, Vec::new()));
+    }
+    parser.expect_keyword_is(Keyword::SET)?;
+    Ok((Action::Update, MergeColumns::Listed, parse_assignments(parser)?))
 }
 
 /// The action for a row of the source that has no match.
-fn parse_insert(parser: &mut Parser<'_>) -> Parse<MergeAction> {
-    use Keyword::{DEFAULT, DO, INSERT, NOTHING, VALUES};
-    let insert_token = AttachedToken(parser.peek_token());
-    let marker = if parser.parse_keywords(&[DO, NOTHING]) {
-        Some(DO_NOTHING)
-    } else if parser.parse_keywords(&[INSERT, DEFAULT, VALUES]) {
-        Some(DEFAULT_VALUES)
-    } else if parser.parse_keyword(INSERT) {
-        parse_all_columns(parser)
-    } else {
-        return parser.fail("INSERT or DO NOTHING for a row without a match");
-    };
-    let (columns, values): (Vec<ObjectName>, _) = match marker {
-        Some(marker) => {
-            let rows = vec![Parens::with_empty_span(vec![build::null()])];
-            (
-                vec![build::object_name(marker)],
-                Values { explicit_row: false, value_keyword: false, rows },
-            )
-        }
-        None => {
-            let columns =
-                parser.parse_parenthesized_qualified_column_list(IsOptional::Optional, false)?;
-            parser.expect_keyword_is(VALUES)?;
-            (columns, parser.parse_values(false, false)?)
-        }
-    };
-    Ok(MergeAction::Insert(MergeInsertExpr {
-        insert_token,
-        columns,
-        kind_token: AttachedToken::empty(),
-        kind: MergeInsertKind::Values(values),
-        insert_predicate: None,
-    }))
+fn parse_insert(parser: &mut Parser<'_>) -> Checked<WrittenAction> {
+    use Keyword::{DEFAULT, INSERT, VALUES};
+    if !parser.parse_keyword(INSERT) {
+        return Ok(parser.fail("INSERT or DO NOTHING for a row without a match")?);
+    }
+    if parser.parse_keywords(&[DEFAULT, VALUES]) {
+        return Ok((Action::Insert, MergeColumns::Listed, Vec::new()));
+    }
+    if let Some(columns) = parse_all_columns(parser) {
+        return Ok((Action::Insert, columns, Vec::new()));
+    }
+    let start = position(parser);
+    let mut names =
+        parser.parse_parenthesized_qualified_column_list(IsOptional::Optional, false)?;
+    parser.expect_keyword_is(VALUES)?;
+    let values = parser.in_parens(|parser| parser.parse_comma_separated(Parser::parse_expr))?;
+    let values =
+        Vec::from_iter(values.into_iter().map(|value| Some(value).filter(|it| !is_default(it))));
+    let columns = if names.is_empty() { MergeColumns::Unnamed } else { MergeColumns::Listed };
+    if names.is_empty() {
+        names.resize(values.len(), ObjectName(Vec::new()));
+    }
+    Ok((Action::Insert, columns, assign(names, values).or_else(|error| refuse(error, start))?))
 }
 
 /// `[BY {NAME | POSITION}] [[SET] *]`, if the action ends with that.
-fn parse_all_columns(parser: &mut Parser<'_>) -> Option<&'static str> {
+fn parse_all_columns(parser: &mut Parser<'_>) -> Option<MergeColumns> {
     use Keyword::{BY, NAME, POSITION, RETURNING, SET, WHEN};
     let order = match parser.parse_keywords(&[BY, NAME]) {
-        true => Some(BY_NAME),
-        false => parser.parse_keywords(&[BY, POSITION]).then_some(BY_POSITION),
+        true => Some(MergeColumns::ByName),
+        false => parser.parse_keywords(&[BY, POSITION]).then_some(MergeColumns::ByPosition),
     };
     let has_star =
         parser.parse_keyword_with_tokens(SET, &[Token::Mul]) || parser.consume_token(&Token::Mul);
     let is_end = parser.is_at_end() || is_any_keyword(parser.ahead(0), &[RETURNING, WHEN]);
-    order.or((has_star || is_end).then_some(ALL_COLUMNS))
+    order.or((has_star || is_end).then_some(MergeColumns::All))
 }

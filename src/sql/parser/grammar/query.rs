@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::{from, inspect, nest, parse_change, pipe, pivot, sample, select};
+use super::{from, inspect, nest, pipe, pivot, sample, select};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, skip_to_closing};
@@ -88,17 +88,18 @@ pub(super) fn parse_subquery(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
 pub(crate) fn parse_query(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
     nest(|| {
         let with = parser.after(&[Keyword::WITH], parse_with)?;
-        let mut query = match parse_change(parser)? {
-            Some((statement, as_body)) => Box::new(build::query(as_body(statement))),
-            None => parse_operand(parser).and_then(|first| parse_rest(parser, first))?,
-        };
-        query.with = with;
-        Ok(query)
+        parse_after_with(parser, with)
     })
 }
 
+pub(super) fn parse_after_with(parser: &mut Parser<'_>, with: Option<With>) -> Parse<Box<Query>> {
+    let mut query = parse_operand(parser).and_then(|first| parse_rest(parser, first))?;
+    query.with = with;
+    Ok(query)
+}
+
 /// What DESCRIBE and SUMMARIZE take: a query, or one without its `SELECT * FROM`.
-pub(crate) fn parse_query_or_tables(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
+pub(super) fn parse_query_or_tables(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
     if *parser.ahead(0) == Token::LParen || starts_query(parser.remaining()) {
         return parse_query(parser);
     }
@@ -192,7 +193,7 @@ fn parse_limit(parser: &mut Parser<'_>) -> Parse<Option<LimitClause>> {
     Ok(is_given.then_some(LimitClause::LimitOffset { limit, offset, limit_by }))
 }
 
-fn parse_with(parser: &mut Parser<'_>) -> Parse<With> {
+pub(super) fn parse_with(parser: &mut Parser<'_>) -> Parse<With> {
     let with_token = AttachedToken(parser.get_current_token().clone());
     let recursive = parser.parse_keyword(Keyword::RECURSIVE);
     Ok(With { with_token, recursive, cte_tables: parser.parse_comma_separated(parse_cte)? })

@@ -83,7 +83,7 @@ impl DeltaTable {
             }
         };
         let declared = StructType::try_new(given.fields().map(merge));
-        let declared = Arc::new(declared.map_err(|error| self.invalid(error))?);
+        let declared = declared.map_err(|error| self.invalid(error))?;
         let logical = self.to_arrow(&declared)?;
         let mut metadata = match &self.snapshot {
             Some(snapshot) => serde_json::to_value(snapshot.table_configuration().metadata())
@@ -95,7 +95,7 @@ impl DeltaTable {
                 "createdTime": now_ms(),
             }),
         };
-        let text = serde_json::to_string(declared.as_ref()).map_err(|error| self.invalid(error))?;
+        let text = serde_json::to_string(&declared).map_err(|error| self.invalid(error))?;
         metadata["schemaString"] = text.into();
         metadata["partitionColumns"] =
             keys.iter().map(|key| logical.field(*key).name().as_str()).collect();
@@ -103,10 +103,27 @@ impl DeltaTable {
         let has_ntz = logical.flattened_fields().iter().any(|field| is_ntz(field.data_type()));
         let protocol = self.required_protocol(has_ntz)?.map(|one| json!({"protocol": one}));
         let actions = protocol.into_iter().chain([json!({"metaData": metadata})]).collect();
-        Ok(Layout { physical: Arc::clone(&logical), logical, keys, declared, actions })
+        self.declared_layout(declared, keys, actions)
     }
 
-    fn to_arrow(&self, schema: &StructType) -> Result<SchemaRef> {
+    /// The layout of a table without column mapping after these actions.
+    pub(super) fn declared_layout(
+        &self,
+        declared: StructType,
+        keys: Vec<usize>,
+        actions: Vec<Value>,
+    ) -> Result<Layout> {
+        let logical = self.to_arrow(&declared)?;
+        Ok(Layout {
+            physical: Arc::clone(&logical),
+            logical,
+            keys,
+            declared: Arc::new(declared),
+            actions,
+        })
+    }
+
+    pub(super) fn to_arrow(&self, schema: &StructType) -> Result<SchemaRef> {
         Schema::try_from_kernel(schema).map(Arc::new).map_err(|error| self.invalid(error))
     }
 

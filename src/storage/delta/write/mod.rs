@@ -36,7 +36,7 @@ use url::Url;
 pub(crate) use self::actions::{NewFile, Operation, Transaction};
 pub(crate) use self::commit::Outcome;
 pub(crate) use self::layout::Layout;
-pub(crate) use self::maintain::Alteration;
+pub(crate) use self::maintain::{Alteration, DECLARATIONS};
 use super::DeltaLog;
 use crate::common::error::{Error, Place, Result};
 use crate::common::time_zone::UTC;
@@ -58,7 +58,7 @@ pub(crate) struct DeltaTable {
     zone: String,
     /// The source files that the next commit records as loaded.
     pub(crate) pending_load: Option<Arc<Load>>,
-    /// Set if the next commit adds columns.
+    /// Set if the next commit changes the columns.
     pending_layout: Option<Arc<Layout>>,
 }
 

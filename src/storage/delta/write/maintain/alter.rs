@@ -2,8 +2,9 @@
 //! as far as they need.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use datafusion::arrow::datatypes::{DataType, Field, Schema};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use delta_kernel::engine::arrow_conversion::TryFromArrow;
 use delta_kernel::schema::{StructField, StructType};
 use delta_kernel::table_properties::TableProperties;
@@ -18,6 +19,8 @@ use crate::storage::delta::write::features::add_feature;
 use crate::storage::delta::write::{DeltaTable, Operation};
 
 pub(super) const MAX_COLUMN_ID: &str = "delta.columnMapping.maxColumnId";
+/// The property that holds the keys, defaults and comments of a table, as SQL.
+pub(crate) const DECLARATIONS: &str = "swath.declarations";
 const MAPPING_MODE: &str = "delta.columnMapping.mode";
 const CHANGE_FEED: &str = "delta.enableChangeDataFeed";
 const CONSTRAINT_PREFIX: &str = "delta.constraints.";
@@ -56,8 +59,7 @@ impl DeltaTable {
 
     /// The names of the CHECK constraints, with their conditions in Spark SQL.
     pub(crate) fn constraints(&self) -> Vec<(String, String)> {
-        let all = self.properties().into_iter();
-        all.filter_map(|(key, text)| Some((constraint_name(&key)?, text))).collect()
+        constraints_in(&self.properties())
     }
 
     pub(crate) fn alter(&self) -> Result<Alteration> {
@@ -78,7 +80,7 @@ impl DeltaTable {
 }
 
 impl Alteration {
-    pub(crate) fn find_column(&self, name: &str) -> Option<usize> {
+    fn find_column(&self, name: &str) -> Option<usize> {
         let is_named = |own: &str| own.to_lowercase() == name.to_lowercase();
         self.fields.iter().position(|field| field["name"].as_str().is_some_and(is_named))
     }
@@ -88,8 +90,7 @@ impl Alteration {
         if self.find_column(field.name()).is_some() {
             return Err(already_exists("column", field.name()));
         }
-        let declared = StructField::try_from_arrow(field);
-        let mut declared = json!(declared.map_err(|error| self.table.invalid(error))?);
+        let mut declared = self.declare(field)?;
         if self.table.maps_columns() {
             let mut last_id = self
                 .last_column_id()
@@ -98,13 +99,76 @@ impl Alteration {
             map_fields(&mut declared, &mut last_id, &|_| format!("col-{}", uuid::Uuid::new_v4()));
             self.properties.insert(MAX_COLUMN_ID.to_string(), last_id.to_string());
         }
+        self.fields.push(declared);
+        self.operation = Some("ADD COLUMNS");
+        Ok(())
+    }
+
+    /// A column as the log has it. Adds the feature that its type needs.
+    fn declare(&mut self, field: &Field) -> Result<Value> {
         let is_ntz = |it: &&Field| matches!(it.data_type(), DataType::Timestamp(_, None));
         if Schema::new(vec![field.clone()]).flattened_fields().iter().any(is_ntz) {
             add_feature(&mut self.protocol, "timestampNtz");
         }
-        self.fields.push(declared);
-        self.operation = Some("ADD COLUMNS");
+        Ok(json!(StructField::try_from_arrow(field).map_err(|error| self.table.invalid(error))?))
+    }
+
+    /// The caller rewrites the data files.
+    pub(crate) fn set_type(&mut self, field: &Field) -> Result<()> {
+        self.check_unmapped()?;
+        let at =
+            self.find_column(field.name()).ok_or_else(|| Error::undefined_column(field.name()))?;
+        self.fields[at]["type"] = self.declare(field)?["type"].take();
+        self.operation = Some("CHANGE COLUMN");
         Ok(())
+    }
+
+    pub(crate) fn set_nullable(&mut self, column: usize, is_nullable: bool) {
+        if self.fields[column]["nullable"] == is_nullable {
+            return;
+        }
+        if !is_nullable {
+            add_feature(&mut self.protocol, "invariants");
+        }
+        self.fields[column]["nullable"] = is_nullable.into();
+        self.operation.get_or_insert("CHANGE COLUMN");
+    }
+
+    /// Sets or removes the property [`DECLARATIONS`].
+    pub(crate) fn set_declarations(&mut self, text: Option<String>) {
+        if self.properties.remove(DECLARATIONS) != text {
+            self.operation.get_or_insert("SET TBLPROPERTIES");
+        }
+        self.properties.extend(text.map(|text| (DECLARATIONS.to_string(), text)));
+    }
+
+    /// Makes any other commit a conflict, because the rows of this version were validated.
+    pub(crate) fn depend_on_rows(&mut self) {
+        self.reads_table = true;
+    }
+
+    pub(crate) fn constraints(&self) -> Vec<(String, String)> {
+        constraints_in(&self.properties)
+    }
+
+    pub(crate) fn schema(&self) -> Result<SchemaRef> {
+        self.table.to_arrow(&self.parse_schema()?.1)
+    }
+
+    /// A schema that the kernel rejects would make the table unreadable.
+    fn parse_schema(&self) -> Result<(String, StructType)> {
+        let text = json!({"type": "struct", "fields": self.fields}).to_string();
+        let parsed = serde_json::from_str(&text).map_err(|error| self.table.invalid(error))?;
+        Ok((text, parsed))
+    }
+
+    fn check_unmapped(&self) -> Result<()> {
+        match self.table.maps_columns() {
+            true => Err(self
+                .table
+                .refusal("ALTER TABLE would rewrite its rows under the feature `columnMapping`")),
+            false => Ok(()),
+        }
     }
 
     pub(crate) fn rename_column(&mut self, old: &str, new: &str) -> Result<()> {
@@ -165,14 +229,22 @@ impl Alteration {
     }
 
     /// The caller validates the rows of this version against `condition`, which is in Spark SQL.
-    pub(crate) fn add_constraint(&mut self, name: &str, condition: String) -> Result<()> {
-        if self.find_constraint(name).is_some() {
-            return Err(already_exists("constraint", name));
+    /// Returns the name of the constraint.
+    pub(crate) fn add_constraint(
+        &mut self,
+        name: Option<String>,
+        condition: String,
+    ) -> Result<String> {
+        let mut unused =
+            (1..).map(|n| format!("check_{n}")).filter(|it| self.find_constraint(it).is_none());
+        let name = name.or_else(|| unused.next()).unwrap_or_default().to_lowercase();
+        if self.find_constraint(&name).is_some() {
+            return Err(already_exists("constraint", &name));
         }
-        self.properties.insert(format!("{CONSTRAINT_PREFIX}{}", name.to_lowercase()), condition);
+        self.properties.insert(format!("{CONSTRAINT_PREFIX}{name}"), condition);
         add_feature(&mut self.protocol, "checkConstraints");
-        (self.operation, self.reads_table) = (Some("ADD CONSTRAINT"), true);
-        Ok(())
+        self.operation = Some("ADD CONSTRAINT");
+        Ok(name)
     }
 
     pub(crate) fn drop_constraint(&mut self, name: &str, if_exists: bool) -> Result<()> {
@@ -192,6 +264,10 @@ impl Alteration {
     }
 
     pub(crate) fn set_property(&mut self, key: &str, value: &str) -> Result<()> {
+        if key == DECLARATIONS {
+            return Err(Error::unsupported(format!("setting the property `{key}`"))
+                .hint("use ADD PRIMARY KEY, ADD UNIQUE, ALTER COLUMN or COMMENT ON"));
+        }
         let known = find_property(key)?;
         let (key, feature) = known.unwrap_or((key, None));
         let value = if known.is_some() { value.to_lowercase() } else { value.to_string() };
@@ -242,31 +318,42 @@ impl Alteration {
         Ok(())
     }
 
-    pub(crate) fn commit(self, gate: &CommitGate, notes: &Notes) -> Result<()> {
-        let (table, Some(operation)) = (&self.table, self.operation) else { return Ok(()) };
+    /// The `protocol` and `metaData` actions.
+    fn actions(&self) -> Result<Vec<Value>> {
+        let table = &self.table;
         if self.properties.get(CHANGE_FEED).is_some_and(|value| value == "true")
             && let Some(name) = CHANGE_COLUMNS.iter().find(|name| self.find_column(name).is_some())
         {
             return Err(table.invalid(format!("the change data feed reserves the name `{name}`")));
         }
-        let schema = json!({"type": "struct", "fields": self.fields}).to_string();
-        // A schema that the kernel rejects would make the table unreadable.
-        serde_json::from_str::<StructType>(&schema).map_err(|error| table.invalid(error))?;
-        let before = (table.metadata_json()?, table.protocol()?);
-        let mut metadata = before.0.clone();
-        metadata["schemaString"] = schema.into();
+        let mut metadata = table.metadata_json()?;
+        metadata["schemaString"] = self.parse_schema()?.0.into();
         metadata["partitionColumns"] = json!(self.keys);
         metadata["configuration"] = json!(self.properties);
+        let protocol =
+            (self.protocol != table.protocol()?).then(|| json!({"protocol": self.protocol}));
+        Ok(protocol.into_iter().chain([json!({"metaData": metadata})]).collect())
+    }
+
+    pub(crate) fn commit(self, gate: &CommitGate, notes: &Notes) -> Result<()> {
+        let (table, Some(operation)) = (&self.table, self.operation) else { return Ok(()) };
+        let (actions, before) = (self.actions()?, (table.metadata_json()?, table.protocol()?));
         table.commit_change(gate, notes, |latest, _| {
             if (latest.metadata_json()?, latest.protocol()?) != before
                 || self.reads_table && latest.version() != table.version()
             {
                 return Err(table.conflict("another writer changed it after the statement read it"));
             }
-            let protocol = (self.protocol != before.1).then(|| json!({"protocol": self.protocol}));
-            let actions = protocol.into_iter().chain([json!({"metaData": metadata})]).collect();
-            Ok(Change { operation, parameters: json!({}), actions })
+            Ok(Change { operation, parameters: json!({}), actions: actions.clone() })
         })
+    }
+
+    /// The table for a write that replaces all data files, and makes these changes in its commit.
+    pub(crate) fn into_rewritten(self) -> Result<DeltaTable> {
+        self.check_unmapped()?;
+        let keys = self.keys.iter().filter_map(|key| self.find_column(key)).collect();
+        let layout = self.table.declared_layout(self.parse_schema()?.1, keys, self.actions()?)?;
+        Ok(DeltaTable { pending_layout: Some(Arc::new(layout)), ..self.table })
     }
 
     fn undefined(&self, kind: &str, name: &str) -> Error {
@@ -279,6 +366,13 @@ impl Alteration {
 fn already_exists(kind: &str, name: &str) -> Error {
     Error::sql(format!("{kind} `{name}` already exists in the Delta table"))
         .with_code(ErrorCode::DuplicateObject)
+}
+
+fn constraints_in(properties: &BTreeMap<String, String>) -> Vec<(String, String)> {
+    properties
+        .iter()
+        .filter_map(|(key, text)| Some((constraint_name(key)?, text.clone())))
+        .collect()
 }
 
 fn constraint_name(key: &str) -> Option<String> {

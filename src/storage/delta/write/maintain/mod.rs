@@ -11,7 +11,7 @@ use std::ops::RangeBounds;
 
 use serde_json::{Value, json};
 
-pub(crate) use self::alter::Alteration;
+pub(crate) use self::alter::{Alteration, DECLARATIONS};
 use super::actions::now_ms;
 use super::commit::{Race, back_off};
 use super::{DeltaTable, Files, LiveFile};

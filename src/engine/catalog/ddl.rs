@@ -1,0 +1,261 @@
+//! CREATE, DROP and RENAME of the objects of a catalog.
+//!
+//! Whether a name is taken is decided inside the commit, so two processes cannot both create it.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::common::TableReference;
+
+use super::definitions::{Definitions, Entry, Object};
+use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA};
+use super::schema::Snapshot;
+use super::session_catalog::SessionCatalog;
+use super::stored::Catalog;
+use super::table::{StoredTable, format_table, with_load_record};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::engine::runtime::executor::Executor;
+use crate::sql::ast::ObjectName;
+use crate::sql::binder::identifiers;
+use crate::sql::statement::create::IfExists;
+use crate::sql::statement::declarations::Declarations;
+use crate::sql::statement::rename_view::replace_view_name;
+use crate::sql::types::logical::LogicalTypes;
+use crate::storage::catalog::{Change, FileId, Files, Kind, Store, with_data_files};
+
+/// Whether CREATE makes an object, given the kind of the one that has its name.
+pub(in crate::engine) fn creates(
+    if_exists: IfExists,
+    kind: Kind,
+    name: &str,
+    existing: Option<Kind>,
+) -> Result<bool> {
+    let Some(existing) = existing else { return Ok(true) };
+    let keyword = existing.name().to_uppercase();
+    let hint = match if_exists {
+        IfExists::Keep => return Ok(false),
+        IfExists::Replace if existing == kind => return Ok(true),
+        _ if existing == kind => format!("use CREATE OR REPLACE {keyword}"),
+        _ => format!("choose another name, or DROP {keyword} {name} first"),
+    };
+    Err(Error::sql(format!("{} `{name}` already exists", existing.name()))
+        .with_code(ErrorCode::DuplicateObject)
+        .hint(hint))
+}
+
+impl Definitions {
+    /// The changes that create a table or a view.
+    pub(in crate::engine) fn create_relation(
+        &self,
+        kind: Kind,
+        name: &str,
+        text: String,
+        if_exists: IfExists,
+    ) -> Result<Vec<Change>> {
+        let key = name.to_lowercase();
+        let existing = self.relations.get(&key).map(|entry| entry.file.kind);
+        if !creates(if_exists, kind, name, existing)? {
+            return Ok(Vec::new());
+        }
+        Ok(replace(self.files_of(&key, false), kind, name, text, &self.files))
+    }
+
+    /// The file of a table, unless the table has changed since a statement read it. Writers take
+    /// turns, so only an edit of the file or a statement without the lock can cause that.
+    pub(in crate::engine) fn unchanged(&self, table: &StoredTable) -> Result<FileId> {
+        match self.relations.get(&table.name.to_lowercase()) {
+            Some(Entry { file, object: Ok(Object::Table(now)), .. })
+                if now.definition == table.definition && now.files == table.files =>
+            {
+                Ok(file.clone())
+            }
+            _ => {
+                let message = format!("table {} was changed by a concurrent statement", table.name);
+                Err(Error::data(message)
+                    .with_code(ErrorCode::SerializationFailure)
+                    .hint("this statement changed nothing; run it again")
+                    .transient())
+            }
+        }
+    }
+}
+
+/// Writes a definition in the place of the old ones.
+fn replace<'a>(
+    old: impl Iterator<Item = &'a FileId>,
+    kind: Kind,
+    name: &str,
+    text: String,
+    files: &Files,
+) -> Vec<Change> {
+    let mut changes: Vec<Change> = old.map(delete).collect();
+    match changes.iter_mut().find(|change| change.file.kind == kind) {
+        Some(change) => change.text = Some(text),
+        None => changes.push(Change { file: FileId::unused(kind, name, files), text: Some(text) }),
+    }
+    changes
+}
+
+fn delete(file: &FileId) -> Change {
+    Change { file: file.clone(), text: None }
+}
+
+/// The name under which a catalog stores a table.
+pub(in crate::engine) fn stored_name(name: &TableReference) -> Result<TableReference> {
+    if name.catalog().is_some_and(|database| database != DATAFUSION_CATALOG) {
+        return Err(not_storable(Kind::Table));
+    }
+    match name.schema() {
+        None | Some(DEFAULT_SCHEMA) => Ok(TableReference::bare(name.table())),
+        Some(INFORMATION_SCHEMA) => Err(not_storable(Kind::Table)),
+        Some(schema) => Ok(TableReference::partial(schema, name.table())),
+    }
+}
+
+/// What a later process would load from this text.
+pub(in crate::engine) fn reload(kind: Kind, text: &str, store: &Store) -> Option<Object> {
+    let file = FileId { kind, stem: String::new() };
+    Entry::load(&file, &Ok(text.into()), store).object.ok()
+}
+
+/// Whether a change uses something that format version 1 lacks.
+pub(super) fn needs_version_2(change: &Change, store: &Store) -> bool {
+    match change.text.as_ref().and_then(|text| reload(change.file.kind, text, store)) {
+        Some(Object::Sequence(_)) => true,
+        Some(Object::Table(table)) => {
+            let Declarations { columns, checks, keys, comment } = &table.declared;
+            !checks.is_empty()
+                || !keys.is_empty()
+                || comment.is_some()
+                || columns.iter().any(|it| it.comment.is_some() || it.generated.is_some())
+        }
+        _ => false,
+    }
+}
+
+pub(in crate::engine) fn not_storable(kind: Kind) -> Error {
+    let keyword = kind.name().to_uppercase();
+    Error::unsupported(format!("storing this {} in a catalog", kind.name()))
+        .hint(format!("to keep it for this session only, use CREATE TEMP {keyword}"))
+}
+
+impl SessionCatalog {
+    pub(in crate::engine) fn open_snapshot(&self) -> Result<Arc<Snapshot>> {
+        self.snapshot().ok_or_else(|| Error::internal("no catalog is open"))
+    }
+
+    /// The statement in the file of the stored table or view with this lower-case name.
+    pub(in crate::engine) fn stored_definition(&self, key: &str) -> Result<Option<String>> {
+        let snapshot = self.snapshot().filter(|_| self.stored_kind(key).is_some());
+        let Some(now) = snapshot.as_ref().map(|snapshot| &snapshot.definitions) else {
+            return Ok(None);
+        };
+        let Some(entry) = now.relations.get(key) else { return Ok(None) };
+        entry.object.clone()?;
+        let text = now.files.get(&entry.file).and_then(|text| text.as_deref().ok());
+        let statements = crate::sql::parser::split_statements(text.unwrap_or_default());
+        Ok(statements.first().map(ToString::to_string))
+    }
+}
+
+/// Renames the view with this key. The rest of its file stays, including its base directory.
+pub(in crate::engine) fn rename_stored_view(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    key: &str,
+    name: &ObjectName,
+) -> Result<()> {
+    let persistent = &catalog.open_snapshot()?.catalog;
+    persistent.commit(None, executor, |now| {
+        let old = now.relations.get(key).filter(|entry| entry.file.kind == Kind::View);
+        let old = old.ok_or_else(|| Error::undefined_table(key))?;
+        old.object.clone()?;
+        let text = now.files.get(&old.file).and_then(|text| text.as_deref().ok());
+        let text = replace_view_name(text.unwrap_or_default(), name)?;
+        reload(Kind::View, &text, &persistent.store).ok_or_else(|| not_storable(Kind::View))?;
+        let new_key = identifiers::view_key(name);
+        let mut changes = now.create_relation(Kind::View, &new_key, text, IfExists::Fail)?;
+        changes.push(delete(&old.file));
+        Ok(changes)
+    })
+}
+
+impl Definitions {
+    /// The changes that create one overload of a macro, or a type. `others` are those of the same
+    /// statement so far, whose files are taken.
+    pub(in crate::engine) fn create_macro(
+        &self,
+        key: &(String, usize),
+        text: String,
+        if_exists: IfExists,
+        others: &[Change],
+    ) -> Result<Vec<Change>> {
+        let broken =
+            self.broken_macros.iter().filter(|entry| entry.name == key.0 && others.is_empty());
+        let old: Vec<&FileId> =
+            self.macro_files.get(key).into_iter().chain(broken.map(|it| &it.file)).collect();
+        if !creates(if_exists, Kind::Macro, &key.0, old.first().map(|file| file.kind))? {
+            return Ok(Vec::new());
+        }
+        let mut files = self.files.clone();
+        files.extend(others.iter().map(|change| (change.file.clone(), Ok("".into()))));
+        Ok(replace(old.into_iter(), Kind::Macro, &key.0, text, &files))
+    }
+}
+
+/// Deletes the tables and views, or the macros, with these lower-case names.
+pub(in crate::engine) fn drop_stored(
+    catalog: &SessionCatalog,
+    executor: &Executor,
+    keys: &[String],
+    are_macros: bool,
+) -> Result<()> {
+    if keys.is_empty() {
+        return executor.commit();
+    }
+    catalog.open_snapshot()?.catalog.commit(None, executor, |now| {
+        Ok(keys.iter().flat_map(|key| now.files_of(key, are_macros)).map(delete).collect())
+    })
+}
+
+/// The definition of a table, if a later process would load the same table from it.
+pub(in crate::engine) fn table_text(
+    name: &TableReference,
+    schema: &SchemaRef,
+    types: &LogicalTypes,
+    declared: &Declarations,
+    store: &Store,
+) -> Result<String> {
+    let text = format_table(name, schema, types, declared)?;
+    let constraints = |of: &Declarations| of.format_items(Vec::new(), schema);
+    let is_same = matches!(reload(Kind::Table, &text, store), Some(Object::Table(table))
+        if table.schema().is_ok_and(|loaded| loaded == *schema)
+            && table.files.is_empty()
+            && constraints(&table.declared) == constraints(declared));
+    if is_same { Ok(text) } else { Err(not_storable(Kind::Table)) }
+}
+
+/// Gives a table another name or other declarations, and keeps its data files.
+pub(in crate::engine) fn redeclare_stored(
+    persistent: &Catalog,
+    executor: &Executor,
+    table: &StoredTable,
+    name: &TableReference,
+    declared: &Declarations,
+) -> Result<()> {
+    let reference = stored_name(name)?;
+    let name = &reference.to_string();
+    let schema = Arc::new(declared.with_nullability(table.schema()?.as_ref()));
+    let definition =
+        table_text(&reference, &schema, &table.logical_types(), declared, &persistent.store)?;
+    let text = with_data_files(&with_load_record(&definition, &table.load_record()), &table.files);
+    persistent.commit(None, executor, |now| {
+        let old = now.unchanged(table)?;
+        if name.to_lowercase() == table.name.to_lowercase() {
+            return Ok(vec![Change { file: old, text: Some(text) }]);
+        }
+        let mut changes = now.create_relation(Kind::Table, name, text, IfExists::Fail)?;
+        changes.push(delete(&old));
+        Ok(changes)
+    })
+}

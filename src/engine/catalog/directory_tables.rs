@@ -1,0 +1,131 @@
+//! The entries of a directory as tables; see `EngineBuilder::table_directory`.
+//!
+//! The directory is listed whenever a name is looked up, so new files appear at once.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::{Path, PathBuf};
+
+use super::session_catalog::{SessionCatalog, View};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::paths::canonicalize;
+use crate::common::units::quote_literal;
+use crate::dataset::listing::is_hidden;
+use crate::formats::InputFormat;
+use crate::formats::compression::Compression;
+use crate::sql::ast::{ObjectName, build};
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::statement::table_names::location_name;
+
+/// A subdirectory is a table if a data file is among this many of its entries, breadth first.
+const SEARCHED_ENTRIES_MAX: usize = 10_000;
+
+impl SessionCatalog {
+    /// The lower-case names of the tables in the directory, including those that others hide.
+    pub(in crate::engine) fn directory_table_names(&self) -> Vec<String> {
+        let entries = self.directory_entries().into_iter();
+        entries.filter(|(_, path)| self.is_readable_data(path)).map(|(name, _)| name).collect()
+    }
+
+    /// The entries with data in the current directory whose table names pass a test, as SQL literals.
+    pub(in crate::engine) fn data_paths(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+        let entries = self.entries_in(Path::new(".")).into_iter();
+        entries
+            .filter(|(name, path)| is_wanted(name) && self.is_readable_data(path))
+            .filter_map(|(_, path)| Some(quote_literal(path.file_name()?.to_str()?)))
+            .collect()
+    }
+
+    fn is_readable_data(&self, path: &Path) -> bool {
+        self.sandbox().holds(path) && (path.is_file() || contains_data(path))
+    }
+
+    /// The view that reads the entry with this lower-case name, unless another table hides it.
+    pub(in crate::engine) fn directory_table(&self, name: &str) -> Option<View> {
+        let location = self.directory_entry(name)?.into_os_string().into_string().ok()?;
+        let query = build::select_table(location_name(location));
+        Some(View { query, is_materialized: false, source: None, unexpanded: None })
+    }
+
+    /// Refuses to drop an entry of the directory.
+    pub(in crate::engine) fn check_directory_table(&self, names: &[ObjectName]) -> Result<()> {
+        let mut entries = names.iter().filter_map(|name| self.directory_entry(&view_key(name)));
+        let Some(path) = entries.next() else { return Ok(()) };
+        Err(Error::sql(format!("cannot drop the file or directory {}", path.display()))
+            .with_code(ErrorCode::FeatureNotSupported)
+            .hint("to replace its rows, use COPY (SELECT ...) TO 'path' (OVERWRITE)"))
+    }
+
+    fn directory_entry(&self, name: &str) -> Option<PathBuf> {
+        self.table_directory()?;
+        self.relation_kind(name).is_none().then(|| self.directory_entries().remove(name))?
+    }
+
+    fn directory_entries(&self) -> BTreeMap<String, PathBuf> {
+        self.table_directory().map(|directory| self.entries_in(directory)).unwrap_or_default()
+    }
+
+    /// The data files and the subdirectories, by table name.
+    fn entries_in(&self, directory: &Path) -> BTreeMap<String, PathBuf> {
+        let catalog = self.catalog_directory();
+        let is_catalog = |path: &Path| {
+            catalog.as_deref().is_some_and(|catalog| {
+                catalog.file_name() == path.file_name()
+                    && canonicalize(catalog).ok() == canonicalize(path).ok()
+            })
+        };
+        let mut by_stem: BTreeMap<String, Vec<(String, PathBuf)>> = BTreeMap::new();
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+            let Some(name) = entry.file_name().to_str().map(str::to_lowercase) else { continue };
+            // A location with these characters would be a pattern.
+            if is_hidden(&name)
+                || name.contains(['*', '?', '[', '{', '\''])
+                || is_catalog(&entry.path())
+            {
+                continue;
+            }
+            let is_directory = entry
+                .file_type()
+                .is_ok_and(|kind| kind.is_dir() || kind.is_symlink() && entry.path().is_dir());
+            let stem = if is_directory { Some(name.as_str()) } else { data_file_stem(&name) };
+            if let Some(stem) = stem.map(str::to_string) {
+                by_stem.entry(stem).or_default().push((name, entry.path()));
+            }
+        }
+        let mut by_name: BTreeMap<String, Option<PathBuf>> = BTreeMap::new();
+        for (stem, entries) in by_stem {
+            let is_unique = entries.len() == 1;
+            for (name, path) in entries {
+                // Names that differ only in case are ambiguous.
+                let entry = by_name.entry(if is_unique { stem.clone() } else { name });
+                entry.and_modify(|known| *known = None).or_insert(Some(path));
+            }
+        }
+        by_name.into_iter().filter_map(|(name, path)| Some((name, path?))).collect()
+    }
+}
+
+/// The lower-case name of a data file without its extensions.
+fn data_file_stem(name: &str) -> Option<&str> {
+    let (stem, extension) = Compression::strip_extension(name).rsplit_once('.')?;
+    InputFormat::is_known_extension(extension).then_some(stem)
+}
+
+fn contains_data(directory: &Path) -> bool {
+    let mut pending = VecDeque::from([directory.to_path_buf()]);
+    let mut remaining = SEARCHED_ENTRIES_MAX;
+    while let Some(directory) = pending.pop_front() {
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten().take(remaining) {
+            remaining -= 1;
+            let name = entry.file_name().to_string_lossy().to_lowercase();
+            let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
+            match is_hidden(&name) {
+                true if name == "_delta_log" => return true,
+                true => {}
+                false if is_directory => pending.push_back(entry.path()),
+                false if data_file_stem(&name).is_some() => return true,
+                false => {}
+            }
+        }
+    }
+    false
+}

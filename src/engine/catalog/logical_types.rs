@@ -1,0 +1,84 @@
+//! The logical types of table columns: JSON, UUID and ENUM, which an Arrow schema shows as strings.
+
+use std::sync::{Arc, Weak};
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::catalog::TableProvider;
+use datafusion::common::{DFSchema, Result};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::Expr;
+use parking_lot::Mutex;
+
+use super::zoned_table::ZonedTable;
+use crate::dataset::logical_types::logical_types_of_files;
+use crate::output::{EMBEDDED_JSON, is_embedded_json};
+use crate::sql::types::logical::{LogicalType, LogicalTypes};
+
+/// The logical types of tables in memory. They belong to a table, not to its name.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct TableTypes(Mutex<Vec<(Weak<dyn TableProvider>, LogicalTypes)>>);
+
+impl TableTypes {
+    pub(in crate::engine) fn set(&self, table: &Arc<dyn TableProvider>, types: LogicalTypes) {
+        if types.iter().any(Option::is_some) {
+            let mut tables = self.0.lock();
+            tables.retain(|(known, _)| known.strong_count() > 0);
+            tables.push((Arc::downgrade(ZonedTable::stored(table)), types));
+        }
+    }
+
+    /// The types that were set, or else those of the files that the table reads.
+    pub(in crate::engine) fn get(&self, table: &Arc<dyn TableProvider>) -> LogicalTypes {
+        let table = ZonedTable::stored(table);
+        let wanted = Arc::downgrade(table);
+        let known = self.0.lock().iter().find(|(known, _)| known.ptr_eq(&wanted)).cloned();
+        known.map_or_else(|| logical_types_of_files(table.as_ref()), |(_, types)| types)
+    }
+}
+
+/// Converts new rows of a table to its logical types, as INSERT does.
+pub(in crate::engine) fn convert_rows(
+    rows: &mut [RecordBatch],
+    types: &[Option<LogicalType>],
+    state: &SessionState,
+) -> Result<()> {
+    let Some(first) = rows.first() else { return Ok(()) };
+    let schema = DFSchema::try_from(first.schema())?;
+    for (position, own) in types.iter().enumerate() {
+        let Some(own) = own else { continue };
+        let converted = own.convert(Expr::from(schema.qualified_field(position)), false, state)?;
+        let converted = state.create_physical_expr(converted, &schema)?;
+        for batch in rows.iter_mut() {
+            let values = converted.evaluate(batch)?.into_array(batch.num_rows())?;
+            let mut columns = batch.columns().to_vec();
+            columns[position] = cast(&values, columns[position].data_type())?;
+            *batch = RecordBatch::try_new(batch.schema(), columns)?;
+        }
+    }
+    Ok(())
+}
+
+/// The schema of a result whose JSON values the JSON writer embeds. It removes the marks of an
+/// earlier result, which DataFusion keeps on any cast of a column.
+pub(in crate::engine) fn with_embedded_json(
+    schema: &SchemaRef,
+    types: &[Option<LogicalType>],
+) -> SchemaRef {
+    if types.iter().all(Option::is_none) && !schema.fields().iter().any(|it| is_embedded_json(it)) {
+        return Arc::clone(schema);
+    }
+    let fields = schema.fields().iter().enumerate().map(|(position, field)| {
+        let mut metadata = field.metadata().clone();
+        let paths = types.get(position).and_then(Option::as_ref).map(LogicalType::json_paths);
+        match paths.filter(|paths| !paths.is_empty()) {
+            Some(paths) => {
+                metadata.insert(EMBEDDED_JSON.into(), serde_json::json!(paths).to_string())
+            }
+            None => metadata.remove(EMBEDDED_JSON),
+        };
+        field.as_ref().clone().with_metadata(metadata)
+    });
+    Arc::new(Schema::new_with_metadata(fields.collect::<Vec<Field>>(), schema.metadata().clone()))
+}

@@ -1,0 +1,17 @@
+//! The objects of a session and of its persistent catalog, and the resolution of their names.
+
+pub(super) mod ddl;
+pub(super) mod definitions;
+pub(super) mod directory_tables;
+pub(super) mod listing;
+pub(super) mod logical_types;
+pub(super) mod memory_tables;
+pub(super) mod names;
+pub(super) mod schema;
+pub(super) mod schemas;
+pub(super) mod sequences;
+pub(super) mod session_catalog;
+pub(super) mod stored;
+pub(super) mod table;
+pub(super) mod temporary_tables;
+pub(super) mod zoned_table;

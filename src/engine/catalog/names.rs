@@ -1,0 +1,309 @@
+//! Table name resolution: the search path, and the aliases of the database and the default schema.
+//!
+//! Invariant: a resolved name has a schema unless it is in the default one, and resolving it again
+//! does not change it. No later step knows the search path. Views hold resolved names.
+
+use datafusion::catalog::SchemaProvider;
+use datafusion::common::TableReference;
+
+use super::session_catalog::SessionCatalog;
+use super::temporary_tables::HIDING_SCHEMA;
+use crate::common::error::Result;
+use crate::sql::ast::{Ident, ObjectName, Query, build};
+use crate::sql::binder::identifiers::{
+    self, is_same_name, name_parts, normalize, table_reference, view_key,
+};
+use crate::sql::parser::markers::TABLE_OR_LOCATION;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::alter::Rename;
+pub(in crate::engine) use crate::sql::statement::table_names::{DEFAULT_SCHEMA, undefined_schema};
+use crate::sql::statement::table_names::{
+    MAIN_SCHEMA, as_location, change_references, is_database_name, is_in_main, quote_name,
+    unqualify_columns,
+};
+use crate::storage::catalog::Kind;
+
+pub(in crate::engine) const DATABASE: &str = "swath";
+/// The name of the database in DataFusion, and so in `information_schema`.
+pub(in crate::engine) const DATAFUSION_CATALOG: &str = "datafusion";
+pub(in crate::engine) const INFORMATION_SCHEMA: &str = "information_schema";
+
+/// A table or a view of the database.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::engine) struct RelationName {
+    pub(in crate::engine) schema: String,
+    pub(in crate::engine) name: String,
+}
+
+impl RelationName {
+    pub(in crate::engine) fn reference(&self) -> TableReference {
+        TableReference::partial(self.schema.as_str(), self.name.as_str())
+    }
+
+    pub(in crate::engine) fn key(&self) -> String {
+        relation_key(&self.reference())
+    }
+}
+
+/// The lower-case name under which views and stored tables are kept: `t`, or `s.t` outside the
+/// default schema.
+pub(in crate::engine) fn relation_key(name: &TableReference) -> String {
+    let database = name.catalog().filter(|database| *database != DATAFUSION_CATALOG);
+    let schema = name.schema().filter(|schema| database.is_some() || *schema != DEFAULT_SCHEMA);
+    let parts: Vec<&str> = database.into_iter().chain(schema).chain([name.table()]).collect();
+    parts.join(".").to_lowercase()
+}
+
+pub(in crate::engine) fn qualified_name(schema: &str, table: Ident) -> ObjectName {
+    let table = if table.quote_style == Some('\'') { build::name(table.value) } else { table };
+    let is_plain = schema == DEFAULT_SCHEMA || quote_name(schema) == schema;
+    ObjectName::from(vec![if is_plain { Ident::new(schema) } else { build::name(schema) }, table])
+}
+
+/// The name that an identifier matches exactly, or else the only one that differs from it in case.
+fn find_name(mut known: Vec<String>, written: &Ident) -> Option<String> {
+    let exact = normalize(written);
+    known.retain(|name| is_same_name(name, &exact));
+    if known.len() == 1 { known.pop() } else { known.into_iter().find(|name| *name == exact) }
+}
+
+impl SessionCatalog {
+    /// Resolves all table names of a statement.
+    pub(in crate::engine) async fn resolve_names(
+        &self,
+        statement: &mut SqlStatement,
+    ) -> Result<()> {
+        if let SqlStatement::Drop(drop) = statement {
+            // Here a name in single quotes is not a location.
+            for name in &mut drop.names {
+                if let Some(table) = as_location(name).map(build::name)
+                    && self.find_in_path(&table).is_some()
+                {
+                    *name = table.into();
+                }
+            }
+        }
+        if let Some(name) = statement.created_name_mut() {
+            self.resolve_new_name(name, &self.current_schema())?;
+            if let SqlStatement::CreateTable(table) = statement {
+                self.separate_temporary_table(table).await?;
+            }
+        }
+        self.resolve_references(statement)?;
+        match statement {
+            SqlStatement::Rename(rename) => self.resolve_rename(rename),
+            _ => Ok(()),
+        }
+    }
+
+    /// Resolves the names of existing tables, such as those that macros have added.
+    pub(in crate::engine) fn resolve_references(&self, statement: &mut SqlStatement) -> Result<()> {
+        let mut checked = Ok(());
+        statement.change_references(&mut |name, has_cte| {
+            self.resolve_reference(name, has_cte);
+            if checked.is_ok() {
+                checked = self.check_stored_key(name);
+            }
+        });
+        for table in self.hiding_table_names() {
+            unqualify_columns(statement, DEFAULT_SCHEMA, &table);
+            unqualify_columns(statement, MAIN_SCHEMA, &table);
+        }
+        checked
+    }
+
+    /// Qualifies the names in a view to which the search path would give another meaning.
+    pub(in crate::engine) fn pin_references(&self, view: &mut Query) {
+        change_references(view, &mut |name, has_cte| match &name_parts(name)[..] {
+            [table] if self.find_in_path(table).is_some() => {
+                *name = qualified_name(DEFAULT_SCHEMA, table.clone());
+            }
+            _ => self.resolve_reference(name, has_cte),
+        });
+    }
+
+    /// The key of the table or view that a name refers to.
+    pub(in crate::engine) fn resolve_key(&self, name: &ObjectName) -> String {
+        let mut name = name.clone();
+        self.resolve_reference(&mut name, false);
+        view_key(&name)
+    }
+
+    /// The resolved name of the table or view that a string such as `s.t` names.
+    fn find_relation(&self, text: &str) -> Option<ObjectName> {
+        let mut name = ObjectName::from(text.split('.').map(build::name).collect::<Vec<_>>());
+        self.resolve_reference(&mut name, false);
+        let key = view_key(&name);
+        (self.relation_kind(&key).is_some() || self.directory_table(&key).is_some()).then_some(name)
+    }
+
+    /// A name that refers to nothing stays as it is: its statement reports that, or has IF EXISTS.
+    fn resolve_reference(&self, name: &mut ObjectName, has_cte: bool) {
+        let parts = name_parts(name);
+        let Some((table, qualifier)) = parts.split_last() else { return };
+        let hiding = self.find_hiding_table(table);
+        let is_schema =
+            |written: &Ident| [DEFAULT_SCHEMA, MAIN_SCHEMA].contains(&normalize(written).as_str());
+        let schema = match qualifier {
+            [] if let Some(schema) = self.find_in_path(table) => Some(schema),
+            [] | [_]
+                if qualifier.iter().all(is_schema)
+                    && let Some(hiding) = &hiding =>
+            {
+                return name.clone_from(hiding);
+            }
+            // A view may have been created while its table was hidden.
+            [only] if only.value == HIDING_SCHEMA && hiding.is_none() => {
+                Some(DEFAULT_SCHEMA.to_string())
+            }
+            [] => None,
+            [marker] if marker.value == TABLE_OR_LOCATION => {
+                *name = self.find_relation(&table.value).unwrap_or_else(|| table.clone().into());
+                return;
+            }
+            _ if self.is_view_as_written(name) => None,
+            _ => self.find_schema(qualifier),
+        };
+        let Some(schema) = schema else { return };
+        // Only this spelling does not lead to the temporary table when it is resolved again.
+        if schema == DEFAULT_SCHEMA && hiding.is_some() {
+            *name = vec![Ident::new(DATAFUSION_CATALOG), Ident::new(schema), table.clone()].into();
+            return;
+        }
+        let is_alias = qualifier.last().is_some_and(|written| normalize(written) != schema);
+        if schema == DEFAULT_SCHEMA && is_alias && !has_cte && self.find_in_path(table).is_none() {
+            // The columns of a table without a schema can be qualified by the alias too.
+            *name = ObjectName::from(vec![table.clone()]);
+            return;
+        }
+        let tables = self.schema_provider(&schema).map(|it| it.table_names()).unwrap_or_default();
+        let spelling = find_name(tables, table)
+            .filter(|found| table.quote_style.is_none() && *found != normalize(table));
+        *name = qualified_name(&schema, spelling.map_or_else(|| table.clone(), build::name));
+    }
+
+    /// Resolves the name of a new table or view, which is in `schema` unless it is qualified.
+    fn resolve_new_name(&self, name: &mut ObjectName, schema: &str) -> Result<()> {
+        let parts = name_parts(name);
+        let Some((table, qualifier)) = parts.split_last() else { return Ok(()) };
+        let qualifier = match qualifier {
+            [] if schema == DEFAULT_SCHEMA => return self.check_stored_key(name),
+            [] => vec![build::name(schema)],
+            _ if self.is_view_as_written(name) => return Ok(()),
+            [database, _] if self.is_other_database(database) => return Ok(()),
+            written => written.to_vec(),
+        };
+        *name = match self.find_schema(&qualifier).as_deref() {
+            None => return Err(undefined_schema(&qualifier)),
+            Some(DEFAULT_SCHEMA) if normalize(&qualifier[0]) != DEFAULT_SCHEMA => {
+                ObjectName::from(vec![table.clone()])
+            }
+            Some(schema) => qualified_name(schema, table.clone()),
+        };
+        self.check_stored_key(name)
+    }
+
+    /// A renamed table or view stays in its schema. For compatibility, a table in memory moves to the
+    /// default schema if the session has no search path.
+    fn resolve_rename(&self, rename: &mut Rename) -> Result<()> {
+        let old = table_reference(&rename.old)?;
+        let stays = self.is_stored(&old)
+            || self.is_view(&relation_key(&old))
+            || !self.search_path().is_empty();
+        self.resolve_new_name(
+            &mut rename.new,
+            old.schema().filter(|it| stays && *it != HIDING_SCHEMA).unwrap_or(DEFAULT_SCHEMA),
+        )
+    }
+
+    /// A catalog may hold a view whose qualifier is not a schema, such as `a.b.v`.
+    fn is_view_as_written(&self, name: &ObjectName) -> bool {
+        !is_in_main(name) && self.is_view(&view_key(name))
+    }
+
+    /// The first schema of the search path that has a table or view of this name. `None` stands for
+    /// the default schema, which is searched last unless the path names it.
+    fn find_in_path(&self, table: &Ident) -> Option<String> {
+        if table.quote_style == Some('\'') {
+            return None;
+        }
+        let has_table = |schema: &String| {
+            let key = relation_key(&TableReference::partial(schema.as_str(), table.value.as_str()));
+            self.relation_kind(&key).is_some()
+                || schema == DEFAULT_SCHEMA && self.directory_table(&key).is_some()
+        };
+        self.search_path().into_iter().find(has_table).filter(|schema| schema != DEFAULT_SCHEMA)
+    }
+
+    /// The schema that `schema`, `database.schema` or `database` refers to.
+    pub(in crate::engine) fn find_schema(&self, qualifier: &[Ident]) -> Option<String> {
+        let by_name = |schema: &Ident| match normalize(schema).as_str() {
+            MAIN_SCHEMA => Some(DEFAULT_SCHEMA.to_string()),
+            INFORMATION_SCHEMA => Some(INFORMATION_SCHEMA.to_string()),
+            _ => find_name(self.schema_names(), schema),
+        };
+        match qualifier {
+            [only] => by_name(only)
+                .or_else(|| self.is_own_database(only).then(|| DEFAULT_SCHEMA.to_string())),
+            [database, schema] if self.is_own_database(database) => by_name(schema),
+            _ => None,
+        }
+    }
+
+    pub(in crate::engine) fn is_own_database(&self, name: &Ident) -> bool {
+        is_database_name(name) && !self.is_other_database(name)
+    }
+
+    /// Whether CREATE DATABASE has added this database. DataFusion resolves the names in it.
+    pub(in crate::engine) fn is_other_database(&self, name: &Ident) -> bool {
+        let name = normalize(name);
+        name != DATAFUSION_CATALOG && self.context().catalog(&name).is_some()
+    }
+
+    /// The schema of new tables and views.
+    pub(in crate::engine) fn current_schema(&self) -> String {
+        self.search_path().into_iter().next().unwrap_or_else(|| DEFAULT_SCHEMA.to_string())
+    }
+
+    /// The tables and views of all schemas, sorted.
+    pub(in crate::engine) fn relation_names(&self) -> Vec<RelationName> {
+        let schemas = self.schema_names();
+        let others = || schemas.iter().filter(|schema| *schema != DEFAULT_SCHEMA);
+        let mut found = Vec::new();
+        // This list has the views of all schemas, by key.
+        for listed in self.listed_table_names() {
+            let in_schema = others().find_map(|schema| {
+                let name = listed.strip_prefix(&schema.to_lowercase())?.strip_prefix('.')?;
+                let name = RelationName { schema: schema.clone(), name: name.to_string() };
+                self.is_view(&listed).then_some(name)
+            });
+            let schema = DEFAULT_SCHEMA.to_string();
+            found.push(in_schema.unwrap_or(RelationName { schema, name: listed }));
+        }
+        for schema in others() {
+            let names = self.schema_provider(schema).into_iter().flat_map(|it| it.table_names());
+            found.extend(names.map(|name| RelationName { schema: schema.clone(), name }));
+        }
+        found.sort();
+        found.dedup();
+        found
+    }
+
+    /// Whether a view has this lower-case name, even if its definition is invalid.
+    pub(in crate::engine) fn is_view(&self, name: &str) -> bool {
+        self.relation_kind(name) == Some(Kind::View)
+    }
+
+    /// Gives unquoted table names the case of the tables that they refer to.
+    pub(in crate::engine) fn resolve_table_case(&self, statement: &mut SqlStatement) {
+        identifiers::resolve_table_case(statement, &self.known_table_names());
+    }
+
+    /// The kind of the table or view with this lower-case name, stored or not.
+    pub(in crate::engine) fn relation_kind(&self, key: &str) -> Option<Kind> {
+        if self.has_temporary_view(key) {
+            return Some(Kind::View);
+        }
+        self.own_table(key).map(|_| Kind::Table).or_else(|| self.stored_kind(key))
+    }
+}

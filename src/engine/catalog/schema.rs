@@ -1,0 +1,220 @@
+//! A schema of a session: its own tables first, then those of its catalog. It presents each table
+//! in the session time zone.
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+
+use datafusion::catalog::{MemorySchemaProvider, SchemaProvider, TableProvider};
+use datafusion::error::DataFusionError;
+use datafusion::execution::session_state::SessionState;
+use datafusion::prelude::SessionContext;
+use futures::future::BoxFuture;
+use parking_lot::{Mutex, RwLock};
+
+use super::definitions::{Definitions, Entry, Object, invalid_definition};
+use super::logical_types::TableTypes;
+use super::memory_tables::DetailsByTable;
+use super::sequences::SessionSequences;
+use super::stored::Catalog;
+use super::zoned_table::ZonedTable;
+use crate::common::error::{Error, Result};
+use crate::common::time_zone::{UTC, schema_in_time_zone};
+use crate::exec::array_bounds::ArrayBounds;
+use crate::sql::binder::identifiers::is_same_name;
+use crate::storage::catalog::Kind;
+
+#[derive(Debug, Default)]
+pub(in crate::engine) struct SessionSchema {
+    /// `None` for the default schema.
+    name: Option<String>,
+    /// The tables in memory, and those that the program has registered.
+    pub(in crate::engine) own: MemorySchemaProvider,
+    /// Unlisted tables, which exist for as long as their statement holds them.
+    hidden: Mutex<HashMap<String, Weak<dyn TableProvider>>>,
+    hidden_count: AtomicU64,
+    /// The default schema keeps this field and the next three for all schemas.
+    pub(in crate::engine) logical_types: TableTypes,
+    pub(in crate::engine) details: DetailsByTable,
+    pub(in crate::engine) bounds: Arc<ArrayBounds>,
+    pub(in crate::engine) sequences: Mutex<SessionSequences>,
+    /// The schemas of a session share it.
+    snapshot: Arc<Mutex<Option<Arc<Snapshot>>>>,
+    /// The state that owns this schema, and has the settings.
+    state: Weak<RwLock<SessionState>>,
+}
+
+/// The catalog as the latest statement of a session found it.
+#[derive(Debug)]
+pub(in crate::engine) struct Snapshot {
+    pub(in crate::engine) catalog: Arc<Catalog>,
+    pub(in crate::engine) definitions: Arc<Definitions>,
+    pub(in crate::engine) time_zone: String,
+    /// The tables that were opened, and the views that could not be expanded, by lower-case name.
+    opened: Mutex<HashMap<String, Result<Arc<dyn TableProvider>>>>,
+}
+
+impl Snapshot {
+    pub(in crate::engine) fn record_failure(&self, key: &str, error: Error) {
+        self.opened.lock().insert(key.to_string(), Err(error));
+    }
+
+    fn entry(&self, schema: Option<&str>, name: &str) -> Option<&Entry> {
+        let key = schema.map_or_else(|| name.to_string(), |schema| format!("{schema}.{name}"));
+        self.definitions
+            .relations
+            .get(&key.to_lowercase())
+            .filter(|entry| entry.name.ends_with(name))
+    }
+
+    /// A view that can be used is inlined before DataFusion asks for it.
+    fn open(&self, entry: &Entry) -> Result<Option<Arc<dyn TableProvider>>> {
+        let key = entry.name.to_lowercase();
+        if let Some(opened) = self.opened.lock().get(&key) {
+            return opened.clone().map(Some);
+        }
+        let Object::Table(table) = entry.object.clone()? else { return Ok(None) };
+        let schema = table.schema().map_err(|cause| {
+            invalid_definition(&entry.file, &entry.name, cause.message(), &self.catalog.store)
+        })?;
+        let opened =
+            self.catalog.scan(&schema_in_time_zone(&schema, &self.time_zone), &table.files)?;
+        self.opened.lock().insert(key, Ok(Arc::clone(&opened)));
+        Ok(Some(opened))
+    }
+}
+
+impl SessionSchema {
+    pub(in crate::engine) fn new(context: &SessionContext) -> Self {
+        SessionSchema { state: context.state_weak_ref(), ..SessionSchema::default() }
+    }
+
+    /// A new schema of the same session and catalog.
+    pub(in crate::engine) fn sibling(&self, name: &str) -> Arc<Self> {
+        Arc::new(SessionSchema {
+            name: Some(name.to_string()),
+            snapshot: Arc::clone(&self.snapshot),
+            state: Weak::clone(&self.state),
+            ..SessionSchema::default()
+        })
+    }
+
+    /// The name under which this schema lists an object of the catalog, if it does.
+    fn listed_name<'a>(&self, entry: &'a Entry) -> Option<&'a str> {
+        match (&self.name, entry.schema().filter(|_| entry.file.kind == Kind::Table)) {
+            (None, None) => Some(entry.name.as_str()),
+            (Some(own), Some(schema)) if is_same_name(own, schema) => {
+                entry.name.get(schema.len() + 1..)
+            }
+            _ => None,
+        }
+    }
+
+    /// Replaces the empty schemas that DataFusion's CREATE SCHEMA has added to other databases.
+    pub(in crate::engine) fn replace_new_schemas(context: &SessionContext) -> Result<()> {
+        for catalog in context.catalog_names().iter().filter_map(|name| context.catalog(name)) {
+            for name in catalog.schema_names() {
+                if catalog.schema(&name).is_some_and(|it| it.is::<MemorySchemaProvider>()) {
+                    catalog.register_schema(&name, Arc::new(SessionSchema::new(context)))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(in crate::engine) fn time_zone(&self) -> String {
+        let Some(state) = self.state.upgrade() else { return UTC.to_string() };
+        let zone = state.read().config_options().execution.time_zone.clone();
+        zone.unwrap_or_else(|| UTC.to_string())
+    }
+
+    pub(super) fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.snapshot.lock().clone()
+    }
+
+    pub(super) fn set_snapshot(
+        &self,
+        catalog: &Arc<Catalog>,
+        definitions: Arc<Definitions>,
+        time_zone: String,
+    ) {
+        let (catalog, opened) = (Arc::clone(catalog), Mutex::default());
+        *self.snapshot.lock() =
+            Some(Arc::new(Snapshot { catalog, definitions, time_zone, opened }));
+    }
+
+    /// Makes a table available under a new name until it is dropped.
+    pub(in crate::engine) fn add_hidden(&self, table: &Arc<dyn TableProvider>) -> String {
+        let name = format!("__swath_hidden_{}", self.hidden_count.fetch_add(1, Ordering::Relaxed));
+        let mut hidden = self.hidden.lock();
+        hidden.retain(|_, table| table.strong_count() > 0);
+        hidden.insert(name.clone(), Arc::downgrade(table));
+        name
+    }
+
+    /// The name of the session's own table that has this lower-case name.
+    pub(super) fn own_name(&self, key: &str) -> Option<String> {
+        self.own.table_names().into_iter().find(|name| name.to_lowercase() == key)
+    }
+}
+
+type TableFuture<'a> = BoxFuture<'a, Result<Option<Arc<dyn TableProvider>>, DataFusionError>>;
+
+impl SessionSchema {
+    fn open_table<'a>(&'a self, name: &'a str) -> TableFuture<'a> {
+        Box::pin(async move {
+            let hidden = self.hidden.lock().get(name).and_then(Weak::upgrade);
+            if let Some(table) = hidden.or(self.own.table(name).await?) {
+                return ZonedTable::wrap(name, table, &self.time_zone()).map(Some);
+            }
+            let Some(snapshot) = self.snapshot() else { return Ok(None) };
+            Ok(snapshot
+                .entry(self.name.as_deref(), name)
+                .map_or(Ok(None), |entry| snapshot.open(entry))?)
+        })
+    }
+}
+
+impl SchemaProvider for SessionSchema {
+    /// The default schema includes all views of the catalog, by key.
+    fn table_names(&self) -> Vec<String> {
+        let mut names = self.own.table_names();
+        if let Some(snapshot) = self.snapshot() {
+            let own: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
+            let stored =
+                snapshot.definitions.relations.values().filter_map(|it| self.listed_name(it));
+            names.extend(stored.filter(|it| !own.contains(&it.to_lowercase())).map(String::from));
+        }
+        names
+    }
+
+    // Without `#[async_trait]`, for the reason given in `common/forward_scan.rs`.
+    fn table<'a: 'future, 'b: 'future, 'future>(&'a self, name: &'b str) -> TableFuture<'future>
+    where
+        Self: 'future,
+    {
+        self.open_table(name)
+    }
+
+    fn register_table(
+        &self,
+        name: String,
+        table: Arc<dyn TableProvider>,
+    ) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
+        self.own.register_table(name, table)
+    }
+
+    fn deregister_table(
+        &self,
+        name: &str,
+    ) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
+        self.own.deregister_table(name)
+    }
+
+    fn table_exist(&self, name: &str) -> bool {
+        self.own.table_exist(name)
+            || self
+                .snapshot()
+                .is_some_and(|snapshot| snapshot.entry(self.name.as_deref(), name).is_some())
+    }
+}

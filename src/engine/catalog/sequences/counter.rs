@@ -1,0 +1,93 @@
+//! The options and the position of a sequence, and the text of its file in a catalog.
+
+use datafusion::common::TableReference;
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::sql::statement::create::SequenceOptions;
+use crate::sql::statement::table_names::quote_name;
+
+/// Begins the last line of the file once the sequence has been used.
+const LAST_VALUE_LINE: &str = "-- last value: ";
+
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct Sequence {
+    pub(in crate::engine) name: TableReference,
+    pub(in crate::engine) start: i64,
+    pub(in crate::engine) min: i64,
+    pub(in crate::engine) max: i64,
+    pub(in crate::engine) increment: i64,
+    pub(in crate::engine) cycles: bool,
+    pub(in crate::engine) last: Option<i64>,
+}
+
+impl Sequence {
+    pub(in crate::engine) fn new(name: TableReference, options: &SequenceOptions) -> Result<Self> {
+        let number = |text: &Option<String>| text.as_deref().map(parse_value).transpose();
+        let (start, min, max) =
+            (number(&options.start)?, number(&options.min)?, number(&options.max)?);
+        let (increment, cycles) = (number(&options.increment)?.unwrap_or(1), options.cycles);
+        let (lowest, highest) = if increment > 0 { (1, i64::MAX) } else { (i64::MIN, -1) };
+        let (min, max) = (min.unwrap_or(lowest), max.unwrap_or(highest));
+        let start = start.unwrap_or(if increment > 0 { min } else { max });
+        let message = if increment == 0 {
+            "INCREMENT must not be zero".to_string()
+        } else if min >= max {
+            format!("MINVALUE {min} must be less than MAXVALUE {max}")
+        } else if !(min..=max).contains(&start) {
+            format!("START {start} must be between MINVALUE {min} and MAXVALUE {max}")
+        } else {
+            return Ok(Sequence { name, start, min, max, increment, cycles, last: None });
+        };
+        Err(Error::sql(message).with_code(ErrorCode::InvalidParameterValue))
+    }
+
+    /// Continues at the position that its file records.
+    pub(in crate::engine) fn resume(self, text: &str) -> Result<Self> {
+        let last =
+            text.lines().rev().find_map(|line| line.trim_start().strip_prefix(LAST_VALUE_LINE));
+        Ok(Sequence { last: last.map(parse_value).transpose()?, ..self })
+    }
+
+    /// The next values.
+    pub(super) fn advance(&mut self, count: usize) -> Result<Vec<i64>> {
+        let (first, limit) =
+            if self.increment > 0 { (self.min, self.max) } else { (self.max, self.min) };
+        let (mut last, mut values) = (self.last, Vec::with_capacity(count));
+        for _ in 0..count {
+            let next = last.map_or(Some(self.start), |last| last.checked_add(self.increment));
+            last = next
+                .filter(|it| (self.min..=self.max).contains(it))
+                .or(self.cycles.then_some(first));
+            values.push(last.ok_or_else(|| {
+                Error::data(format!(
+                    "sequence `{}` has reached its limit of {limit}",
+                    self.name.table()
+                ))
+                .with_code(ErrorCode::SequenceExhausted)
+            })?);
+        }
+        self.last = last;
+        Ok(values)
+    }
+
+    pub(in crate::engine) fn to_sql(&self) -> String {
+        let Sequence { start, min, max, increment, .. } = self;
+        let parts: Vec<String> = self.name.to_vec().iter().map(|part| quote_name(part)).collect();
+        let (name, cycle) = (parts.join("."), if self.cycles { "CYCLE" } else { "NO CYCLE" });
+        format!(
+            "CREATE SEQUENCE {name} INCREMENT BY {increment} MINVALUE {min} MAXVALUE {max} START {start} {cycle}"
+        )
+    }
+
+    pub(in crate::engine) fn file_text(&self) -> String {
+        let position = self.last.map(|last| format!("{LAST_VALUE_LINE}{last}\n"));
+        format!("{};\n{}", self.to_sql(), position.unwrap_or_default())
+    }
+}
+
+fn parse_value(text: &str) -> Result<i64> {
+    text.trim().parse().map_err(|_| {
+        Error::sql(format!("a sequence requires BIGINT values, got {text}"))
+            .with_code(ErrorCode::InvalidParameterValue)
+    })
+}

@@ -1,0 +1,125 @@
+//! Sequences of a session and of its catalog.
+//!
+//! Invariant: a catalog commits the position of a sequence before its values are used. A statement
+//! that fails or is killed leaves a gap, and never causes a repeated value.
+
+mod counter;
+mod functions;
+
+use std::collections::{BTreeMap, HashMap};
+
+use datafusion::common::TableReference;
+
+pub(in crate::engine) use self::counter::Sequence;
+use super::definitions::Object;
+use super::names::{DEFAULT_SCHEMA, relation_key, undefined_schema};
+use super::schema::SessionSchema;
+use super::session_catalog::SessionCatalog;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::sql::ast::ObjectName;
+use crate::sql::binder::identifiers::{name_parts, normalize};
+use crate::storage::catalog::Change;
+
+/// By lower-case name.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct SessionSequences {
+    pub(in crate::engine) temporary: BTreeMap<String, Sequence>,
+    /// What `nextval` last returned in this session.
+    current: HashMap<String, i64>,
+}
+
+impl SessionSchema {
+    fn next_values(&self, key: &str, count: usize) -> Result<Vec<i64>> {
+        let mut own = self.sequences.lock();
+        let values = match own.temporary.get_mut(key) {
+            Some(sequence) => sequence.advance(count)?,
+            None => self.next_stored_values(key, count)?,
+        };
+        own.current.extend(values.last().map(|last| (key.to_string(), *last)));
+        Ok(values)
+    }
+
+    fn next_stored_values(&self, key: &str, count: usize) -> Result<Vec<i64>> {
+        let snapshot = self.snapshot().ok_or_else(|| undefined_sequence(key))?;
+        let mut values = Vec::new();
+        // Not the commit of the statement, which keeps its lease and can still be canceled.
+        snapshot.catalog.store.commit(None, |files| {
+            let now = snapshot.catalog.definitions(files);
+            let entry = now.sequences.get(key).ok_or_else(|| undefined_sequence(key))?;
+            let Object::Sequence(mut sequence) = entry.object.clone()? else {
+                return Err(undefined_sequence(key));
+            };
+            values = sequence.advance(count)?;
+            Ok(vec![Change { file: entry.file.clone(), text: Some(sequence.file_text()) }])
+        })?;
+        Ok(values)
+    }
+
+    fn current_value(&self, key: &str) -> Result<i64> {
+        self.sequences.lock().current.get(key).copied().ok_or_else(|| {
+            Error::sql(format!("sequence `{key}` has no current value in this session"))
+                .hint("call nextval first")
+        })
+    }
+}
+
+impl SessionCatalog {
+    /// All valid sequences, and whether each ends with the session.
+    pub(in crate::engine) fn sequences(&self) -> Vec<(Sequence, bool)> {
+        let own = self.default_schema().sequences.lock().temporary.clone();
+        let mut found: Vec<_> = own.into_values().map(|sequence| (sequence, true)).collect();
+        for entry in self.snapshot().iter().flat_map(|now| now.definitions.sequences.values()) {
+            if let Ok(Object::Sequence(sequence)) = &entry.object {
+                found.push((Sequence::clone(sequence), false));
+            }
+        }
+        found
+    }
+
+    pub(in crate::engine) fn has_own_sequence(&self, key: &str) -> bool {
+        self.default_schema().sequences.lock().temporary.contains_key(key)
+    }
+
+    pub(in crate::engine) fn has_sequence(&self, key: &str) -> bool {
+        self.has_own_sequence(key)
+            || self.snapshot().is_some_and(|now| now.definitions.sequences.contains_key(key))
+    }
+
+    pub(in crate::engine) fn forget_sequence(&self, key: &str) {
+        let mut own = self.default_schema().sequences.lock();
+        own.temporary.remove(key);
+        own.current.remove(key);
+    }
+
+    /// The name with its schema, which is the current one unless it is written.
+    pub(in crate::engine) fn qualify_sequence(&self, name: &ObjectName) -> Result<TableReference> {
+        let parts = name_parts(name);
+        let Some((last, qualifier)) = parts.split_last().filter(|(it, _)| !it.value.contains('.'))
+        else {
+            return Err(
+                Error::sql(format!("invalid sequence name {name}")).hint("use a name without dots")
+            );
+        };
+        let schema = match qualifier {
+            [] => self.current_schema(),
+            _ => self.find_schema(qualifier).ok_or_else(|| undefined_schema(qualifier))?,
+        };
+        Ok(TableReference::partial(schema, normalize(last)))
+    }
+
+    /// Looks for a sequence in the search path. The result may not exist.
+    pub(in crate::engine) fn resolve_sequence(&self, name: &ObjectName) -> Result<TableReference> {
+        let qualified = self.qualify_sequence(name)?;
+        let path = self.search_path().into_iter().chain([DEFAULT_SCHEMA.to_string()]);
+        let found = path
+            .map(|schema| TableReference::partial(schema, qualified.table()))
+            .find(|it| name.0.len() == 1 && self.has_sequence(&relation_key(it)));
+        Ok(found.unwrap_or(qualified))
+    }
+}
+
+pub(in crate::engine) fn undefined_sequence(key: &str) -> Error {
+    Error::sql(format!("sequence `{key}` does not exist"))
+        .with_code(ErrorCode::UndefinedObject)
+        .hint("FROM duckdb_sequences() lists the sequences, and CREATE SEQUENCE adds one")
+}

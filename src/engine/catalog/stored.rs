@@ -1,0 +1,275 @@
+//! The persistent catalog of a session: views, macros and tables that outlive the process.
+//!
+//! Each statement begins by reading the committed definitions, and holds a lease on their data
+//! files until it ends. The objects of the session itself hide stored ones of the same name.
+//! `storage::catalog` has the files and the commit protocol.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::{SchemaProvider, TableProvider};
+use datafusion::common::TableReference;
+use datafusion::datasource::empty::EmptyTable;
+use parking_lot::Mutex;
+
+use super::ddl::needs_version_2;
+use super::definitions::{Definitions, Object};
+use super::names::relation_key;
+use super::schema::Snapshot;
+use super::session_catalog::SessionCatalog;
+use super::table::StoredTable;
+use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
+use crate::dataset::provider::DatasetTable;
+use crate::dataset::{Dataset, LayoutCache};
+use crate::engine::runtime::executor::Executor;
+use crate::formats::source_file::SourceFile;
+use crate::sql::binder::identifiers;
+use crate::sql::macros::Macros;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::table_names::as_location;
+use crate::storage::catalog::{Change, Files, Kind, Lease, StagedFile, Store};
+
+/// How often a writer checks whether the one before it has finished.
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// An open catalog. The sessions of an engine share it.
+#[derive(Debug)]
+pub(in crate::engine) struct Catalog {
+    pub(in crate::engine) store: Store,
+    latest: Mutex<Arc<Definitions>>,
+    layouts: LayoutCache,
+}
+
+impl Catalog {
+    pub(in crate::engine) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
+        let store = Store::open(directory, is_confined)?;
+        let catalog = Catalog { store, latest: Mutex::default(), layouts: LayoutCache::default() };
+        catalog.store.read(|files| drop(catalog.definitions(files)))?;
+        Ok(Arc::new(catalog))
+    }
+
+    pub(in crate::engine) fn definitions(&self, files: &Files) -> Arc<Definitions> {
+        let mut latest = self.latest.lock();
+        if latest.files != *files {
+            *latest = Arc::new(latest.updated(files, &self.store));
+        }
+        Arc::clone(&latest)
+    }
+
+    /// A table over data files.
+    pub(in crate::engine) fn scan(
+        &self,
+        schema: &SchemaRef,
+        files: &[String],
+    ) -> Result<Arc<dyn TableProvider>> {
+        let dataset = self.open_dataset(schema, files)?;
+        Ok(match files.is_empty() {
+            true => Arc::new(EmptyTable::new(dataset.schema)),
+            false => Arc::new(DatasetTable::new(Arc::new(dataset))),
+        })
+    }
+
+    pub(in crate::engine) fn open_dataset(
+        &self,
+        schema: &SchemaRef,
+        files: &[String],
+    ) -> Result<Dataset> {
+        let source = |name: &String| -> Result<Arc<SourceFile>> {
+            let path = self.store.data_path(name);
+            let shown = path.display().to_string();
+            let metadata = std::fs::metadata(&path)
+                .map_err(|error| Error::io("read a data file of the catalog", &shown, &error))?;
+            Ok(Arc::new(SourceFile::within(self.store.sandbox().clone(), shown, path, &metadata)))
+        };
+        let sources = files.iter().map(source).collect::<Result<Vec<_>>>()?;
+        // The datasets of locations are numbered from 1.
+        Dataset::from_declared(0, schema, &sources, &self.layouts)
+    }
+
+    /// Commits the changes that `decide` derives from the latest definitions.
+    pub(in crate::engine) fn commit(
+        &self,
+        staged: impl IntoIterator<Item = StagedFile>,
+        executor: &Executor,
+        decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
+    ) -> Result<()> {
+        executor.files.check_confirmed()?;
+        if let Some(lease) = &executor.catalog_lease {
+            lease.release();
+        }
+        self.store.commit(staged, |files| {
+            let changes = decide(&self.definitions(files))?;
+            executor.commit()?;
+            if changes.iter().any(|change| needs_version_2(change, &self.store)) {
+                self.store.upgrade_format()?;
+            }
+            Ok(changes)
+        })
+    }
+}
+
+impl SessionCatalog {
+    pub(in crate::engine) fn catalog_directory(&self) -> Option<PathBuf> {
+        Some(self.snapshot()?.catalog.store.directory().to_path_buf())
+    }
+
+    pub(in crate::engine) fn catalog_cache_directory(&self) -> Option<PathBuf> {
+        Some(self.snapshot()?.catalog.store.cache_directory())
+    }
+
+    pub(in crate::engine) fn use_catalog(&self, catalog: &Arc<Catalog>) {
+        let definitions = Arc::clone(&catalog.latest.lock());
+        self.use_definitions(catalog, definitions);
+    }
+
+    fn use_definitions(&self, catalog: &Arc<Catalog>, definitions: Arc<Definitions>) {
+        let before = self.snapshot();
+        self.default_schema().set_snapshot(catalog, Arc::clone(&definitions), self.time_zone());
+        self.sync_schemas(before.as_ref().map(|before| &*before.definitions), &definitions);
+    }
+
+    pub(in crate::engine) fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.default_schema().snapshot()
+    }
+
+    pub(in crate::engine) fn has_catalog(&self) -> bool {
+        self.snapshot().is_some()
+    }
+
+    /// Reads the latest committed definitions.
+    pub(in crate::engine) fn refresh_catalog(&self) -> Result<Option<Lease>> {
+        let Some(snapshot) = self.snapshot() else { return Ok(None) };
+        let catalog = &snapshot.catalog;
+        let load = |files: &Files| self.use_definitions(catalog, catalog.definitions(files));
+        catalog.store.read(load).map(Some)
+    }
+
+    /// Whether the session has its own table or view with this lower-case name.
+    pub(in crate::engine) fn has_own_relation(&self, key: &str) -> bool {
+        self.has_temporary_view(key) || self.own_table(key).is_some()
+    }
+
+    /// What this lower-case name refers to in the catalog, even if its definition is invalid.
+    pub(in crate::engine) fn stored_kind(&self, key: &str) -> Option<Kind> {
+        let kind = self.snapshot()?.definitions.relations.get(key)?.file.kind;
+        (!self.has_own_relation(key)).then_some(kind)
+    }
+
+    /// Whether a name refers to an object of the catalog.
+    pub(in crate::engine) fn is_stored(&self, name: &TableReference) -> bool {
+        self.stored_kind(&relation_key(name)).is_some()
+    }
+
+    /// The table of the catalog that a name refers to.
+    pub(in crate::engine) fn stored_table(
+        &self,
+        name: &TableReference,
+    ) -> Result<Option<Arc<StoredTable>>> {
+        let key = relation_key(name);
+        let Some(snapshot) = self.snapshot() else { return Ok(None) };
+        if self.has_own_relation(&key) {
+            return Ok(None);
+        }
+        let entry = snapshot.definitions.relations.get(&key);
+        Ok(match entry.map(|entry| entry.object.clone()).transpose()? {
+            Some(Object::Table(table)) => Some(table),
+            _ => None,
+        })
+    }
+
+    pub(in crate::engine) fn is_relation(&self, name: &str) -> bool {
+        let key = name.to_lowercase();
+        self.has_own_relation(&key) || self.stored_kind(&key).is_some()
+    }
+
+    /// The macros and variables of the session, and the macros of its catalog.
+    pub(in crate::engine) fn macros(&self) -> Macros {
+        let stored = self.snapshot().map(|snapshot| snapshot.definitions.macros.clone());
+        let mut macros = stored.unwrap_or_default();
+        macros.extend(self.temporary_macros());
+        macros
+    }
+
+    /// Whether the catalog has a macro of this lower-case name, even if its definition is invalid.
+    pub(in crate::engine) fn has_stored_macro(&self, name: &str) -> bool {
+        self.snapshot().is_some_and(|now| now.definitions.files_of(name, true).next().is_some())
+    }
+
+    /// Why the catalog's macro of this name cannot be used.
+    pub(in crate::engine) fn macro_failure(&self, name: &str) -> Option<Error> {
+        let snapshot = self.snapshot()?;
+        let mut broken = snapshot.definitions.broken_macros.iter();
+        broken.find(|entry| entry.name.eq_ignore_ascii_case(name))?.object.clone().err()
+    }
+
+    /// Removes the session's own table or view, which another one replaces.
+    pub(in crate::engine) fn drop_own_relation(&self, key: &str) -> Result<()> {
+        self.remove_view(key);
+        if let Some((schema, name)) = self.own_table(key) {
+            schema.own.deregister_table(&name)?;
+        }
+        Ok(())
+    }
+}
+
+/// Brings the catalog up to date for a statement.
+pub(in crate::engine) fn enter_catalog(
+    catalog: &SessionCatalog,
+    executor: &mut Executor,
+) -> Result<()> {
+    executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
+    let Some(snapshot) = catalog.snapshot() else { return Ok(()) };
+    // A built-in function of the same name would be called in its place.
+    for entry in &snapshot.definitions.broken_macros {
+        if let Err(error) = &entry.object {
+            let path = snapshot.catalog.store.definition_path(&entry.file);
+            let message = format!("skipped {}: {}", path.display(), error.message());
+            executor.notes.add(NoteKind::Skipped, message);
+        }
+    }
+    Ok(())
+}
+
+/// If a statement changes a stored table, waits for the table's other writers, and returns the
+/// lock that makes later ones wait.
+pub(in crate::engine) async fn lock_written_table(
+    catalog: &SessionCatalog,
+    executor: &mut Executor,
+    statement: &SqlStatement,
+) -> Result<Option<File>> {
+    let Some(written) = statement.written_table().filter(|name| as_location(name).is_none()) else {
+        return Ok(None);
+    };
+    let key = identifiers::view_key(written);
+    let is_stored = match statement {
+        SqlStatement::CreateTable(table) => !table.is_temporary && catalog.has_catalog(),
+        _ => catalog.stored_kind(&key) == Some(Kind::Table),
+    };
+    if !is_stored {
+        return Ok(None);
+    }
+    lock_table(catalog, executor, &key).await.map(Some)
+}
+
+/// Takes the lock of the stored table with this lower-case name, and rereads the definitions.
+pub(in crate::engine) async fn lock_table(
+    catalog: &SessionCatalog,
+    executor: &mut Executor,
+    key: &str,
+) -> Result<File> {
+    let snapshot = catalog.open_snapshot()?;
+    let _paused = executor.timer.pause();
+    let started = std::time::Instant::now();
+    loop {
+        if let Some(lock) = snapshot.catalog.store.try_lock_table(key)? {
+            executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
+            return Ok(lock);
+        }
+        executor.cancellation.gate.check_lock_wait(started)?;
+        tokio::time::sleep(LOCK_POLL_INTERVAL).await;
+    }
+}

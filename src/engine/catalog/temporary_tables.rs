@@ -1,0 +1,90 @@
+//! Temporary tables that hide another table or view.
+//!
+//! A temporary table is in the default schema while its name is free there. Otherwise it is in
+//! [`HIDING_SCHEMA`], which every name without a database reaches first.
+
+use std::sync::Arc;
+
+use datafusion::catalog::SchemaProvider;
+
+use super::names::{DEFAULT_SCHEMA, qualified_name};
+use super::schema::SessionSchema;
+use super::session_catalog::SessionCatalog;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::sql::ast::{Ident, ObjectName, build};
+use crate::sql::binder::identifiers::{name_parts, table_reference, view_key, written_name};
+use crate::sql::statement::create::{CreateTable, IfExists};
+
+pub(in crate::engine) const HIDING_SCHEMA: &str = "pg_temp";
+
+/// The resolved name of a table, for messages.
+pub(in crate::engine) fn shown_name(name: &ObjectName) -> String {
+    match &name_parts(name)[..] {
+        [schema, table] if schema.value == HIDING_SCHEMA => table.value.clone(),
+        _ => written_name(name),
+    }
+}
+
+impl SessionCatalog {
+    pub(super) fn hiding_table_names(&self) -> Vec<String> {
+        self.schema_provider(HIDING_SCHEMA).map(|it| it.own.table_names()).unwrap_or_default()
+    }
+
+    /// The resolved name of the temporary table that hides others of this name.
+    pub(super) fn find_hiding_table(&self, table: &Ident) -> Option<ObjectName> {
+        let name = self.schema_provider(HIDING_SCHEMA)?.own_name(&table.value.to_lowercase())?;
+        (table.quote_style != Some('\'')).then(|| qualified_name(HIDING_SCHEMA, build::name(name)))
+    }
+
+    /// Keeps a new temporary table from replacing a permanent one, and from being in the way of a new
+    /// one without OR REPLACE. Its name must be resolved, and its query not yet.
+    pub(super) async fn separate_temporary_table(&self, new: &mut CreateTable) -> Result<()> {
+        let (key, reference) = (view_key(&new.name), table_reference(&new.name)?);
+        let Some(table) = name_parts(&new.name).pop() else { return Ok(()) };
+        let own = match self.own_table(&key) {
+            Some((schema, name)) => schema.own.table(&name).await?.map(|it| (schema, name, it)),
+            None => None,
+        };
+        let details = &self.default_schema().details;
+        let is_temporary = own.as_ref().is_some_and(|(.., it)| details.get(it).is_temporary);
+        let is_in_default = reference.schema().is_none_or(|schema| schema == DEFAULT_SCHEMA);
+        match own {
+            Some(_) if !is_in_default && new.is_temporary && !is_temporary => {
+                return Err(Error::sql(format!(
+                    "table `{key}` already exists, and is not temporary"
+                ))
+                .with_code(ErrorCode::DuplicateObject)
+                .hint("only a table of the default schema can be hidden; choose another name"));
+            }
+            _ if !is_in_default => {}
+            Some((schema, name, provider))
+                if is_temporary && !new.is_temporary && new.if_exists != IfExists::Replace =>
+            {
+                self.hiding_schema().own.register_table(name.clone(), provider)?;
+                schema.own.deregister_table(&name)?;
+            }
+            _ if !new.is_temporary => {}
+            _ if let Some(hiding) = self.find_hiding_table(&table) => new.name = hiding,
+            _ if !is_temporary && self.relation_kind(&key).is_some() => {
+                self.hiding_schema();
+                new.name = qualified_name(HIDING_SCHEMA, table);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Drops the temporary table that would hide the new table or view with this key.
+    pub(in crate::engine) fn drop_hiding_table(&self, key: &str) -> Result<()> {
+        if let Some(schema) = self.schema_provider(HIDING_SCHEMA)
+            && let Some(name) = schema.own_name(key)
+        {
+            schema.own.deregister_table(&name)?;
+        }
+        Ok(())
+    }
+
+    fn hiding_schema(&self) -> Arc<SessionSchema> {
+        self.add_schema(HIDING_SCHEMA, self.default_schema().sibling(HIDING_SCHEMA))
+    }
+}

@@ -1,0 +1,78 @@
+//! Tables, views and settings as the SQL that defines them.
+
+use super::resolve::Resolver;
+use crate::common::error::Result;
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::format_bytes;
+use crate::engine::catalog::memory_tables::table_declarations;
+use crate::engine::catalog::names::DEFAULT_SCHEMA;
+use crate::engine::catalog::session_catalog::SessionCatalog;
+use crate::engine::catalog::temporary_tables::HIDING_SCHEMA;
+use crate::engine::runtime::session_runtime::SessionRuntime;
+use crate::sql::ast::build;
+use crate::sql::parser;
+use crate::sql::statement::setting::StandardSetting;
+use crate::sql::statement::table_names::quote_name;
+use crate::sql::types::type_names::UTC;
+
+/// The statement that creates a view or a table like the one with this lower-case name.
+pub(in crate::engine) async fn create_statement(
+    resolver: Resolver<'_>,
+    key: &str,
+) -> Result<Option<String>> {
+    if let Some(definition) = resolver.catalog.stored_definition(key)? {
+        return Ok(Some(definition));
+    }
+    let quoted = |name: &str| match parser::is_plain_name(name) {
+        true => name.to_string(),
+        false => build::name(name).to_string(),
+    };
+    if let Some(view) = resolver.view_definition(key) {
+        if let Some(source) = &view.source {
+            return Ok(Some(source.to_string()));
+        }
+        let kind = if view.is_materialized { "MATERIALIZED VIEW" } else { "VIEW" };
+        return Ok(Some(format!("CREATE {kind} {} AS {}", quoted(key), view.query)));
+    }
+    let Some(table) =
+        resolver.catalog.relation_names().into_iter().find(|table| table.key() == key)
+    else {
+        return Ok(None);
+    };
+    let schema = resolver.catalog.context().table_provider(table.reference()).await?.schema();
+    let columns = schema
+        .fields()
+        .iter()
+        .map(|field| format!("{} {}", quoted(field.name()), sql_type_name(field.data_type())));
+    let name = match table.schema.as_str() {
+        DEFAULT_SCHEMA | HIDING_SCHEMA => quoted(&table.name),
+        other => format!("{}.{}", quoted(other), quoted(&table.name)),
+    };
+    let declared = table_declarations(resolver.catalog, &table.reference()).await?;
+    let items = declared.format_items(columns.collect(), &schema).join(", ");
+    Ok(Some(format!("CREATE TABLE {name} ({items}){}", declared.format_options())))
+}
+
+/// The value of a setting in a form that SET accepts.
+pub(in crate::engine) fn standard_setting(
+    catalog: &SessionCatalog,
+    runtime: &SessionRuntime,
+    setting: StandardSetting,
+) -> String {
+    match setting {
+        StandardSetting::MemoryLimit => format_bytes(runtime.memory_limit_bytes() as u64),
+        StandardSetting::PreserveInsertionOrder => runtime.preserves_insertion_order().to_string(),
+        StandardSetting::SearchPath => {
+            let path = catalog.search_path().into_iter();
+            let names = path.map(|it| if it == DEFAULT_SCHEMA { it } else { quote_name(&it) });
+            names.collect::<Vec<_>>().join(",")
+        }
+        StandardSetting::Threads => {
+            catalog.context().copied_config().target_partitions().to_string()
+        }
+        StandardSetting::TimeZone => {
+            let zone = catalog.time_zone();
+            if zone == UTC { "UTC".to_string() } else { zone }
+        }
+    }
+}

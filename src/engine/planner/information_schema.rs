@@ -1,0 +1,204 @@
+//! `information_schema.tables`, `columns` and `views`, with all views and stored tables.
+//!
+//! DataFusion does not know our views, and would open every table. So it builds these three tables
+//! from descriptions, and they replace its own in the statement.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::catalog::information_schema::InformationSchemaProvider;
+use datafusion::catalog::{
+    CatalogProvider, CatalogProviderList, MemoryCatalogProvider, MemoryCatalogProviderList,
+    MemorySchemaProvider, SchemaProvider, TableProvider,
+};
+use datafusion::common::{TableReference, internal_err};
+use datafusion::datasource::TableType;
+use datafusion::logical_expr::Expr;
+use datafusion::physical_plan::ExecutionPlan;
+
+use super::definitions::create_statement;
+use super::metadata_functions::bind_metadata_functions;
+use super::statement::Statement;
+use super::{Planner, Request};
+use crate::common::error::{Error, Result};
+use crate::common::forward_scan::forward_scan;
+use crate::common::notes::NoteKind;
+use crate::engine::catalog::names::{
+    DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA, qualified_name,
+};
+use crate::engine::catalog::session_catalog::SessionCatalog;
+use crate::sql::ast::visit::visit_relations;
+use crate::sql::ast::{ObjectName, build};
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::params::Params;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::table_names::{Replacement, replace_tables, unqualify_columns};
+use crate::storage::catalog::Kind;
+
+const REPLACED: [&str; 3] = ["columns", "tables", "views"];
+
+pub(super) async fn bind_information_schema(
+    planner: &mut Planner<'_>,
+    statement: &mut SqlStatement,
+) -> Result<()> {
+    bind_metadata_functions(planner, statement).await?;
+    let mut used = Vec::new();
+    let _ = visit_relations(&*statement, |name| {
+        used.extend(replaced_table(name).filter(|table| !used.contains(table)));
+        ControlFlow::<()>::Continue(())
+    });
+    // Only the columns of these tables matter for a view over them, and those never change.
+    if planner.lists_columns_only {
+        return Ok(());
+    }
+    for table in used {
+        let provider = information_table(planner, table).await?;
+        let name = planner.add_hidden_table(provider);
+        replace_tables(statement, &mut |found| {
+            (replaced_table(found.name) == Some(table)).then(|| Replacement::Table(name.clone()))
+        });
+        unqualify_columns(statement, INFORMATION_SCHEMA, table);
+    }
+    Ok(())
+}
+
+async fn information_table(planner: &Planner<'_>, table: &str) -> Result<Arc<dyn TableProvider>> {
+    let public = MemorySchemaProvider::new();
+    for name in planner.catalog.listed_table_names() {
+        let key = name.to_lowercase();
+        let is_view = planner.catalog.relation_kind(&key) == Some(Kind::View);
+        if name == "_" || table == "views" && !is_view {
+            continue;
+        }
+        let schema = match table {
+            "columns" => columns_of(planner, DEFAULT_SCHEMA, &name).await.map_err(|error| {
+                let message = format!("skipped the columns of `{name}`: {}", error.message());
+                planner.executor.notes.add(NoteKind::Skipped, message);
+            }),
+            _ => Err(()),
+        };
+        let description = Description {
+            schema: schema.unwrap_or_else(|()| Arc::new(Schema::empty())),
+            table_type: if is_view { TableType::View } else { TableType::Base },
+            definition: match table {
+                "views" => create_statement(planner.resolver(), &key).await.ok().flatten(),
+                _ => None,
+            },
+        };
+        public.register_table(name, Arc::new(description))?;
+    }
+    let catalogs = Arc::new(MemoryCatalogProviderList::new());
+    let context = planner.catalog.context();
+    let public: Arc<dyn SchemaProvider> = Arc::new(public);
+    for name in context.catalog_names() {
+        let Some(catalog) = context.catalog(&name) else { continue };
+        let copy = MemoryCatalogProvider::new();
+        for schema in catalog.schema_names() {
+            let provider = match (name.as_str(), schema.as_str()) {
+                (DATAFUSION_CATALOG, DEFAULT_SCHEMA) => Some(Arc::clone(&public)),
+                (DATAFUSION_CATALOG, _) => {
+                    Some(describe_schema(planner.catalog, &schema, table).await?)
+                }
+                _ => catalog.schema(&schema),
+            };
+            provider.map(|provider| copy.register_schema(&schema, provider)).transpose()?;
+        }
+        catalogs.register_catalog(name, Arc::new(copy));
+    }
+    let provider = InformationSchemaProvider::new(catalogs).table(table).await?;
+    provider.ok_or_else(|| Error::undefined_table(table))
+}
+
+/// The tables of a schema other than the default one, without opening those that are stored.
+async fn describe_schema(
+    catalog: &SessionCatalog,
+    schema: &str,
+    table: &str,
+) -> Result<Arc<dyn SchemaProvider>> {
+    let copy = MemorySchemaProvider::new();
+    let Some(provider) = catalog.schema_provider(schema) else { return Ok(Arc::new(copy)) };
+    for name in provider.table_names() {
+        let stored = catalog.stored_table(&TableReference::partial(schema, name.as_str()))?;
+        let described: Option<Arc<dyn TableProvider>> = match stored {
+            Some(_) if table == "views" => None,
+            Some(stored) => Some(Arc::new(Description {
+                schema: stored.schema().unwrap_or_else(|_| Arc::new(Schema::empty())),
+                table_type: TableType::Base,
+                definition: None,
+            })),
+            None => provider.table(&name).await?,
+        };
+        described.map(|described| copy.register_table(name, described)).transpose()?;
+    }
+    Ok(Arc::new(copy))
+}
+
+/// The schema of a table or view. No data file of a stored table is opened.
+pub(super) async fn columns_of(
+    planner: &Planner<'_>,
+    schema: &str,
+    name: &str,
+) -> Result<SchemaRef> {
+    if let Some(table) = planner.catalog.stored_table(&TableReference::partial(schema, name))? {
+        return table.schema();
+    }
+    let name = qualified_name(schema, build::name(name));
+    let query = build::select_all(build::table(name, None, None));
+    let statement = Statement::nested(query);
+    let request = Request { statement: &statement, params: &Params::new() };
+    let mut own = planner.detached();
+    own.executor.cancellation = planner.executor.cancellation.clone();
+    own.lists_columns_only = true;
+    own.executor.files.select_all();
+    let _paused = planner.executor.timer.pause();
+    own.plan_with(&statement.parsed, request, async |planner, bound| {
+        Ok(Arc::clone(planner.logical(&bound.statement).await?.schema().inner()))
+    })
+    .await
+}
+
+fn replaced_table(name: &ObjectName) -> Option<&'static str> {
+    if name.0.len() < 2 {
+        return None;
+    }
+    let key = view_key(name);
+    let table = key.trim_start_matches("datafusion.").strip_prefix("information_schema.")?;
+    REPLACED.into_iter().find(|replaced| *replaced == table)
+}
+
+/// What `information_schema` shows of a table or view.
+#[derive(Debug)]
+struct Description {
+    schema: SchemaRef,
+    table_type: TableType,
+    definition: Option<String>,
+}
+
+impl TableProvider for Description {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        self.table_type
+    }
+
+    fn get_table_definition(&self) -> Option<&str> {
+        self.definition.as_deref()
+    }
+
+    forward_scan!(Description);
+}
+
+impl Description {
+    async fn plan_scan(
+        &self,
+        _state: &dyn datafusion::catalog::Session,
+        _projection: Option<&Vec<usize>>,
+        _filters: &[Expr],
+        _limit: Option<usize>,
+    ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
+        internal_err!("the description of a table has no rows")
+    }
+}

@@ -1,0 +1,87 @@
+//! Statements that run inside another one, such as the refresh of a materialized view.
+//!
+//! They take the whole path of a statement, which starts above the planner, so it gets a trait.
+
+use datafusion::common::ScalarValue;
+use futures::future::BoxFuture;
+
+use super::Planner;
+use super::statement::Statement;
+use crate::common::error::{Error, Place, Result};
+use crate::engine::results::answer::{Answer, AnswerStream};
+use crate::engine::runtime::handle::Handle;
+use crate::engine::runtime::read_set::ReadSet;
+use crate::sql::ast::Query;
+use crate::sql::params::Params;
+
+/// What a statement passes on to those nested in it.
+#[derive(Clone, Default)]
+pub(in crate::engine) struct Inherited {
+    /// Whether the aggregate cache is used whenever there is one, regardless of the setting.
+    pub(in crate::engine) reuses_aggregates: bool,
+    /// Set for the query of a write.
+    pub(in crate::engine) read_set: Option<ReadSet>,
+}
+
+pub(in crate::engine) trait StartNested: Send + Sync {
+    /// Parses statements with the scoped names of the session.
+    fn parse(&self, sql: &str) -> Result<Vec<Statement>>;
+
+    fn start_nested(
+        &self,
+        statement: Statement,
+        params: Params,
+        inherited: Inherited,
+        cancel: Handle,
+    ) -> BoxFuture<'_, Result<AnswerStream>>;
+}
+
+impl Planner<'_> {
+    /// Starts a nested statement.
+    pub(super) async fn start_nested(
+        &self,
+        statement: Statement,
+        params: &Params,
+    ) -> Result<AnswerStream> {
+        let (inherited, cancel) =
+            (self.inherited.clone(), self.executor.cancellation.handle.clone());
+        let started = self.runner.start_nested(statement, params.clone(), inherited, cancel);
+        started.await.map_err(without_sql_position)
+    }
+
+    /// Runs a nested statement, and returns its whole result.
+    pub(in crate::engine) async fn run_nested(
+        &self,
+        statement: Statement,
+        params: &Params,
+    ) -> Result<Answer> {
+        let _paused = self.executor.timer.pause();
+        let stream = self.start_nested(statement, params).await?;
+        let answer = stream.collect_async().await.map_err(without_sql_position)?;
+        answer
+            .notes()
+            .iter()
+            .for_each(|note| self.executor.notes.add(note.kind, note.message.clone()));
+        Ok(answer)
+    }
+
+    /// The first value of a query, or NULL if it has no rows.
+    pub(in crate::engine) async fn first_value(
+        &self,
+        query: Query,
+        params: &Params,
+    ) -> Result<ScalarValue> {
+        let answer = self.run_nested(Statement::nested(query), params).await?;
+        let batch = answer.batches().iter().find(|batch| batch.num_rows() > 0);
+        Ok(batch
+            .map_or(Ok(ScalarValue::Null), |it| ScalarValue::try_from_array(it.column(0), 0))?)
+    }
+}
+
+/// A position in the text of a nested statement means nothing in the outer one.
+fn without_sql_position(error: Error) -> Error {
+    match error.place() {
+        Some(Place::Sql { .. }) => error.without_place(),
+        _ => error,
+    }
+}

@@ -1,0 +1,295 @@
+//! The dataset opener: turns a source into a table, with what earlier reads of the session found.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::error::DataFusionError;
+use parking_lot::Mutex;
+
+use super::open::reads_stdin;
+use crate::common::error::{Error, Place, Result, TypeMismatch};
+use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
+use crate::common::scan_budget::ScanBudget;
+#[cfg(feature = "delta")]
+use crate::dataset::delta::{self, DeltaTable};
+use crate::dataset::file_selection::ScanHints;
+use crate::dataset::listing::StorageContext;
+use crate::dataset::options::ReadOptions;
+use crate::dataset::provider::DatasetTable;
+use crate::dataset::schema_merge::{TypeMismatches, format_widening_note};
+use crate::dataset::snapshot::no_delta_support;
+use crate::dataset::table_functions::{check, files, sniff, sniff_csv};
+use crate::dataset::{Dataset, LayoutCache, OpenRequest};
+use crate::engine::runtime::executor::Executor;
+use crate::engine::runtime::read_set::ReadSet;
+use crate::engine::runtime::shared::Inner;
+use crate::formats::csv::dialect::Ragged;
+use crate::formats::csv::reject::OnError;
+use crate::formats::source_file::SourceFile;
+use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::types::type_names;
+
+#[derive(Default)]
+pub(in crate::engine) struct DatasetOpener {
+    layouts: Arc<LayoutCache>,
+    /// Values that did not fit, by location. A type stays widened once it had to be.
+    mismatches: Mutex<HashMap<String, Vec<ObservedMismatch>>>,
+    /// The options of the last read of each location that could skip rows, for `rejects()`.
+    reject_options: Mutex<HashMap<Vec<String>, ReadOptions>>,
+}
+
+/// How a statement uses a source.
+pub(in crate::engine) struct SourceUse {
+    /// The lower-case names in the statement.
+    pub(in crate::engine) mentioned: HashSet<String>,
+    /// The case of the columns of earlier tables, by lower-case name.
+    pub(in crate::engine) spelling: HashMap<String, String>,
+    pub(in crate::engine) hints: ScanHints,
+    pub(in crate::engine) is_view_refresh: bool,
+    pub(in crate::engine) reuses_aggregates: bool,
+    pub(in crate::engine) read_set: Option<ReadSet>,
+}
+
+/// A value that did not fit the type of its column, and the file that held it.
+#[derive(Debug)]
+struct ObservedMismatch {
+    column: String,
+    text: String,
+    file: Option<SourceFile>,
+}
+
+impl ObservedMismatch {
+    /// Whether the file is unchanged, as far as that is known.
+    fn is_current(&self) -> bool {
+        let Some((file, path)) = self.file.as_ref().and_then(|file| Some((file, file.path()?)))
+        else {
+            return true;
+        };
+        std::fs::metadata(path).is_ok_and(|metadata| {
+            SourceFile::local("", path.to_path_buf(), &metadata).state() == file.state()
+        })
+    }
+}
+
+impl DatasetOpener {
+    pub(in crate::engine) fn reject_options(&self, locations: &[String]) -> Option<ReadOptions> {
+        self.reject_options.lock().get(locations).cloned()
+    }
+
+    /// The values that earlier attempts found not to fit the inferred types of a source.
+    fn known_mismatches(&self, source: &Source) -> TypeMismatches {
+        let mut mismatches = TypeMismatches::new();
+        let known = self.mismatches.lock();
+        for observed in known
+            .get(&source_key(source))
+            .into_iter()
+            .flatten()
+            .filter(|observed| observed.is_current())
+        {
+            mismatches.entry(observed.column.clone()).or_default().push(observed.text.clone());
+        }
+        mismatches
+    }
+
+    /// Remembers a value that did not fit, so that the next attempt widens its column.
+    pub(in crate::engine) fn record_mismatch(
+        &self,
+        error: &Error,
+        sources: &[Source],
+        engine: &Inner,
+    ) -> Option<FileNote> {
+        let mismatch = error.type_mismatch()?;
+        let source = sources.iter().find(|source| source.id == mismatch.dataset)?;
+        if reads_stdin(std::slice::from_ref(source)) {
+            return None;
+        }
+        let observed = ObservedMismatch {
+            column: mismatch.column.to_lowercase(),
+            text: mismatch.text.clone(),
+            file: store_mismatch(error, source, mismatch, engine),
+        };
+        let mut known = self.mismatches.lock();
+        known.entry(source_key(source)).or_default().push(observed);
+        let place = error.place().map_or_else(String::new, |place| format!(" at {place}"));
+        let message = format!("{}{place}", format_widening_note(&mismatch.column, &mismatch.text));
+        let tag = NoteTag::TypeMismatch(mismatch.column.to_lowercase());
+        Some(FileNote::tagged(NoteKind::Widened, tag, message))
+    }
+
+    /// Remembers the options of a read that may skip rows, so that a later `rejects()` uses them.
+    pub(in crate::engine) fn remember_reject_options(&self, source: &Source) {
+        let csv = &source.options.format.csv;
+        let may_skip = csv.on_error != OnError::Error || csv.ragged == Ragged::Reject;
+        if source.purpose == Purpose::Read && may_skip {
+            let options = ReadOptions { subset: None, ..source.options.clone() };
+            self.reject_options.lock().insert(source.locations.clone(), options);
+        }
+    }
+
+    /// Opens a source as a table, and returns it with the names of its stored columns. It blocks.
+    pub(in crate::engine) fn open_table(
+        &self,
+        source: &Source,
+        usage: &SourceUse,
+        executor: &Executor,
+    ) -> Result<(Arc<dyn TableProvider>, Vec<String>)> {
+        let SourceUse { mentioned, spelling, .. } = usage;
+        let engine = executor.runtime.engine();
+        // For a function that describes files, the findings are the result and not notes.
+        let notes = match source.purpose {
+            Purpose::Read | Purpose::Rejects | Purpose::Listed(_) => {
+                executor.notes.of_dataset(source.id)
+            }
+            _ => Notes::default(),
+        };
+        // Such a function is about all files, so none are pruned by the columns it mentions.
+        let none = HashSet::new();
+        let mentioned = if source.purpose == Purpose::Read { mentioned } else { &none };
+        let zone = executor.runtime.context().copied_config().options().execution.time_zone.clone();
+        let settings = executor.runtime.settings();
+        // The aggregate cache identifies files by how they are read, and executors have their own
+        // memory.
+        let caches_columns = settings.column_cache
+            && !settings.reuse
+            && !usage.reuses_aggregates
+            && !executor.remote.is_set()
+            && !engine.options.plain_plans;
+        let request = OpenRequest {
+            id: source.id,
+            locations: &source.locations,
+            options: source.options.clone(),
+            // The stored result of a view is our own file, wherever the sandbox is.
+            places: match source.purpose {
+                Purpose::MaterializedView => &StorageContext::default(),
+                _ => &engine.options.places,
+            },
+            mismatches: &self.known_mismatches(source),
+            spelling,
+            mentioned,
+            hints: usage.hints,
+            selection: &executor.files,
+            layouts: &self.layouts,
+            zone: zone.filter(|zone| zone != type_names::UTC).map(Into::into),
+            cache: engine.options.cache.as_ref(),
+            // A view has the states of the files already, so only a filter could use their bounds.
+            uses_zone_maps: !usage.is_view_refresh || usage.hints.has_filter,
+            column_cache: caches_columns.then(|| engine.column_cache.clone()),
+            thread_count: engine.options.thread_count(),
+            notes: &notes,
+            in_flight: &executor.in_flight,
+        };
+        let read_set = usage.read_set.as_ref();
+        if let Some(reads) = read_set {
+            reads.add_locations(&source.locations);
+        }
+        if let Purpose::Listed(function) = source.purpose {
+            let files = function.list(&request)?;
+            if let Some(reads) = read_set {
+                reads.add_files(files.iter());
+            }
+            return Ok(function.open(files, &request)?);
+        }
+        let thread_count = request.thread_count;
+        #[cfg(feature = "delta")]
+        {
+            let zone = request.zone.clone().unwrap_or_else(|| type_names::UTC.into());
+            if source.purpose == Purpose::History {
+                let history = delta::history_table(&source.locations, request.places, &zone)?;
+                return Ok((memory_table(history)?, Vec::new()));
+            }
+            let timer = executor.timer.clone();
+            let run_untimed = Arc::new(move |work: &mut dyn FnMut()| {
+                let _paused = timer.pause();
+                work();
+            });
+            if !executor.files.was_listed(&request)
+                && let Some(table) = DeltaTable::open(&request, &zone, run_untimed)?
+            {
+                if source.purpose != Purpose::Read {
+                    return Ok(dataset_table(
+                        source.purpose,
+                        Arc::new(table.open_all_files()?),
+                        thread_count,
+                    )?);
+                }
+                let stored = table.version().columns.iter().map(|it| it.name.clone()).collect();
+                return Ok((Arc::new(table), stored));
+            }
+        }
+        let dataset = Arc::new(Dataset::open(request)?);
+        if let Some(reads) = read_set {
+            reads.add_files(dataset.files.iter().map(|file| &file.source));
+            reads.add_dataset(&source.locations, &dataset);
+        }
+        if matches!(source.purpose, Purpose::Check | Purpose::Rejects) {
+            // These read all rows now, before the statement has a plan.
+            let budget = ScanBudget::default();
+            budget.start(executor.runtime.settings().max_scan_bytes);
+            let len_bytes = dataset.files.iter().map(|file| file.source.identity.len).sum();
+            budget.charge(len_bytes, dataset.files.len())?;
+        }
+        Ok(dataset_table(source.purpose, dataset, thread_count)?)
+    }
+}
+
+/// The rows of a dataset, or the result of a table function that describes its files; and the names
+/// of its stored columns.
+fn dataset_table(
+    purpose: Purpose,
+    dataset: Arc<Dataset>,
+    thread_count: usize,
+) -> Result<(Arc<dyn TableProvider>, Vec<String>), DataFusionError> {
+    let stored = dataset.columns.iter().map(|column| column.name.clone()).collect();
+    let description = match purpose {
+        Purpose::Read | Purpose::Answer | Purpose::MaterializedView => {
+            return Ok((Arc::new(DatasetTable::new(dataset)), stored));
+        }
+        Purpose::Listed(_) => {
+            return Err(Error::internal("a listing was opened as a dataset").into());
+        }
+        Purpose::SniffCsv => sniff_csv::sniff_csv_table(&dataset)?,
+        Purpose::History => return Err(no_delta_support().into()),
+        Purpose::Sniff => sniff::sniff_table(&dataset)?,
+        Purpose::Rejects => check::rejects_table(&check::pass(&dataset, thread_count))?,
+        Purpose::Check => check::findings_table(&dataset, thread_count)?,
+        Purpose::Files => files::files_table(&dataset)?,
+        Purpose::Partitions => files::partitions_table(&dataset)?,
+        Purpose::Parquet => files::parquet_table(&dataset)?,
+    };
+    Ok((memory_table(description)?, stored))
+}
+
+fn memory_table(batch: RecordBatch) -> Result<Arc<dyn TableProvider>> {
+    Ok(Arc::new(MemTable::try_new(batch.schema(), vec![vec![batch]])?))
+}
+
+/// Identifies a location and its options across statements.
+fn source_key(source: &Source) -> String {
+    format!("{:?} {:?}", source.locations, source.options.format)
+}
+
+/// Writes the value to the metadata cache for later processes, and returns its file.
+fn store_mismatch(
+    error: &Error,
+    source: &Source,
+    mismatch: &TypeMismatch,
+    engine: &Inner,
+) -> Option<SourceFile> {
+    let Some(Place::File { path, .. }) = error.place() else { return None };
+    let file = if crate::storage::object_store::shown(path) != *path {
+        // The URL holds credentials, which must not be stored.
+        None
+    } else if crate::storage::object_store::is_url(path) {
+        engine.options.places.objects.find(path).ok().flatten().map(SourceFile::object)
+    } else {
+        let local = |metadata| SourceFile::local(String::new(), path.into(), &metadata);
+        std::fs::metadata(path).map(local).ok()
+    };
+    if let (Some(file), Some(cache)) = (&file, &engine.options.cache) {
+        let options = crate::dataset::options_key(&source.options);
+        cache.store_mismatch(file, &options, &mismatch.column, &mismatch.text);
+    }
+    file
+}

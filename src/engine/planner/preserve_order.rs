@@ -1,0 +1,88 @@
+//! Insertion order: decides which queries run in one partition so that rows keep the order of their
+//! files.
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::MemTable;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
+
+use crate::common::traverse::{Traverse, TraverseSubqueries};
+use crate::dataset::provider::file_bytes;
+use crate::functions::registry::{Property, has_property};
+use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
+
+/// Up to so much is read by one task where that keeps the rows in their order ...
+const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
+/// ... and up to so many rows of a table in memory.
+const IN_ORDER_ROWS_MAX: usize = 1_000_000;
+
+/// Whether rows are to come as they lie in files: those of a head whatever there is, for others it must cost
+/// no time that anyone notices, unless the user has asked for it.
+pub(in crate::engine) fn comes_in_order(plan: &LogicalPlan, ties: Ties) -> bool {
+    let share = share_in_order(plan, false, false);
+    share.or_else(|| share_if_ordered(plan)).is_some_and(|share| share <= 1.0)
+        || needs_single_task(plan, ties)
+}
+
+/// The share of all that a plan reads, if a function asks for rows in an order that the statement does not give.
+fn share_if_ordered(plan: &LogicalPlan) -> Option<f64> {
+    let (mut asks, mut share) = (false, Some(0.0));
+    let seen = plan.apply_deep(|node| {
+        if let LogicalPlan::TableScan(scan) = node {
+            share = share.and_then(|share| Some(share + share_of(scan)?));
+        }
+        node.apply_expressions(|expr| {
+            expr.apply(|expr| {
+                asks |= match expr {
+                    Expr::AggregateFunction(call) => {
+                        call.params.order_by.is_empty()
+                            && has_property(call.func.name(), Property::OrderSensitive)
+                    }
+                    Expr::WindowFunction(call) => {
+                        call.params.order_by.is_empty()
+                            && has_property(call.fun.name(), Property::OrderSensitive)
+                    }
+                    _ => false,
+                };
+                Ok(TreeNodeRecursion::Continue)
+            })
+        })
+    });
+    share.filter(|_| asks && seen.is_ok())
+}
+
+/// How much of what may be read by one task a plan reads so; None where its rows have no order.
+fn share_in_order(plan: &LogicalPlan, is_head: bool, is_filtered: bool) -> Option<f64> {
+    let input = match plan {
+        LogicalPlan::Projection(projection) => &projection.input,
+        LogicalPlan::SubqueryAlias(alias) => &alias.input,
+        LogicalPlan::Limit(limit) => return share_in_order(&limit.input, true, is_filtered),
+        LogicalPlan::Filter(filter) => return share_in_order(&filter.input, is_head, true),
+        LogicalPlan::Union(union) => {
+            let shares =
+                union.inputs.iter().map(|input| share_in_order(input, is_head, is_filtered));
+            return shares.sum();
+        }
+        LogicalPlan::EmptyRelation(_) | LogicalPlan::Values(_) => return Some(0.0),
+        LogicalPlan::TableScan(_) if is_head && !is_filtered => return Some(0.0),
+        LogicalPlan::TableScan(scan) => return share_of(scan),
+        _ => return None,
+    };
+    share_in_order(input, is_head, is_filtered)
+}
+
+fn share_of(scan: &TableScan) -> Option<f64> {
+    let provider = source_as_provider(&scan.source).ok()?;
+    if let Some(len_bytes) = file_bytes(provider.as_ref()) {
+        return Some(len_bytes as f64 / IN_ORDER_LEN_MAX_BYTES as f64);
+    }
+    if let Some(table) = provider.downcast_ref::<MemTable>() {
+        let rows = table.batches.iter().map(|partition| {
+            let batches = partition.try_read().ok()?;
+            Some(batches.iter().map(RecordBatch::num_rows).sum::<usize>())
+        });
+        return Some(rows.sum::<Option<usize>>()? as f64 / IN_ORDER_ROWS_MAX as f64);
+    }
+    Some(0.0)
+}

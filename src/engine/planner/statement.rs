@@ -1,0 +1,153 @@
+//! A parsed statement.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
+use parking_lot::Mutex;
+
+use super::materialized_view::Refresh;
+use crate::common::error::Result;
+use crate::engine::runtime::session_runtime::SessionRuntime;
+use crate::sql::ast::Query;
+use crate::sql::binder::references;
+use crate::sql::parser::location_parameters::unmark;
+use crate::sql::parser::{self, with_stack};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::{complexity_limits, error_span, unsupported};
+
+/// The parameters of a statement by key, with the types that planning found.
+pub(in crate::engine) type ParameterTypes = HashMap<String, Option<DataType>>;
+
+/// One parsed statement.
+#[derive(Debug, Clone)]
+pub struct Statement {
+    pub(in crate::engine) parsed: SqlStatement,
+    /// The SQL text that contains it. Error positions refer to this text.
+    pub(in crate::engine) text: Arc<str>,
+    /// Its number among the statements of that text, if it was parsed from there.
+    pub(in crate::engine) index: Option<usize>,
+    /// Its own part of that text, if it defines a view or a macro.
+    pub(in crate::engine) source: Option<Arc<str>>,
+    /// Its share of the time that the text took to parse.
+    pub(in crate::engine) parsed_in: Duration,
+    /// Set if it is the query of a materialized view.
+    pub(in crate::engine) refresh: Option<Arc<Refresh>>,
+    pub(in crate::engine) mode: Mode,
+}
+
+/// What a statement is planned for.
+#[derive(Debug, Clone)]
+pub(in crate::engine) enum Mode {
+    Run,
+    /// To run only if its result has this schema.
+    Expect(SchemaRef),
+    /// For the schema of its result. The types of its parameters are stored here.
+    Describe(Arc<Mutex<ParameterTypes>>),
+    /// For the types of the parameters that have no value, which stay in the plan.
+    KeepPlaceholders,
+}
+
+impl Statement {
+    pub(in crate::engine) fn new(parsed: SqlStatement, text: Arc<str>) -> Self {
+        Statement {
+            parsed,
+            text,
+            index: None,
+            source: None,
+            parsed_in: Duration::ZERO,
+            refresh: None,
+            mode: Mode::Run,
+        }
+    }
+
+    /// A query that is part of another statement.
+    pub(in crate::engine) fn nested(query: Query) -> Self {
+        Statement::new(query.into(), "".into())
+    }
+
+    /// Parses a text within the planning limit of a session.
+    pub(in crate::engine) fn parse_all(
+        sql: &str,
+        runtime: &SessionRuntime,
+    ) -> Result<Vec<Statement>> {
+        let started = std::time::Instant::now();
+        complexity_limits::check_len(sql, runtime.settings().planning_limit)?;
+        with_stack(|| {
+            let statements = parser::parse(sql)?;
+            statements
+                .iter()
+                .try_for_each(unsupported::check)
+                .map_err(|it| error_span::locate(it, sql))?;
+            let text: Arc<str> = sql.into();
+            let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);
+            let defines = statements.iter().any(SqlStatement::is_definition);
+            let sources = if defines { parser::split_statements(sql) } else { Vec::new() };
+            let statement = |(idx, parsed): (usize, SqlStatement)| Statement {
+                index: Some(idx),
+                source: sources
+                    .get(idx)
+                    .filter(|_| parsed.is_definition())
+                    .map(|it| Arc::from(*it)),
+                parsed_in,
+                ..Statement::new(parsed, Arc::clone(&text))
+            };
+            Ok(statements.into_iter().enumerate().map(statement).collect())
+        })
+    }
+
+    /// The distinct keys that it looks up in [`crate::Params`], in order of appearance: `day` for
+    /// `$day`, and `1` for `$1` or the first `?`. A variable of the session can also supply one.
+    /// Those that stand for a location or a BATCH name come first.
+    pub fn parameters(&self) -> Vec<String> {
+        with_stack(|| references::parameters(&self.parsed))
+    }
+
+    /// The distinct unqualified names of the tables and views that it reads, as written but without
+    /// quotes. CTEs, locations and table functions are not included.
+    pub fn table_names(&self) -> Vec<String> {
+        with_stack(|| references::table_names(&self.parsed))
+    }
+
+    /// The same statement, which returns batches of this schema or fails before its first row with
+    /// [`crate::ErrorCode::SchemaChanged`]. A column of type `Null` accepts any type.
+    ///
+    /// The result of a statement that writes or changes something is not checked.
+    #[must_use]
+    pub fn with_expected_schema(&self, schema: SchemaRef) -> Statement {
+        Statement { mode: Mode::Expect(schema), ..self.clone() }
+    }
+
+    /// Whether it changes rows, and returns them through a RETURNING clause.
+    pub fn has_returning(&self) -> bool {
+        matches!(&self.parsed, SqlStatement::Change(change) if change.returning.is_some())
+    }
+
+    /// Whether it is a SUMMARIZE.
+    pub fn is_summary(&self) -> bool {
+        matches!(self.parsed, SqlStatement::Summarize(_))
+    }
+
+    /// Whether its result is the number of rows that it wrote or changed.
+    pub fn gives_count(&self) -> bool {
+        self.parsed.gives_count()
+    }
+
+    /// Whether it returns rows, as opposed to only taking effect.
+    pub fn gives_rows(&self) -> bool {
+        self.parsed.gives_rows()
+    }
+}
+
+/// A query prints in its normal form, and any other statement as it was written.
+impl std::fmt::Display for Statement {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if let Some(query) = self.parsed.as_query() {
+            return f.write_str(&unmark(&query.to_string()));
+        }
+        let written =
+            self.index.and_then(|idx| parser::split_statements(&self.text).get(idx).copied());
+        f.write_str(written.unwrap_or(&self.text))
+    }
+}

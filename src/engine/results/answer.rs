@@ -1,0 +1,274 @@
+//! Results: a stream of batches, and a collected result.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+use futures::Stream;
+use tokio::sync::mpsc;
+
+use crate::common::error::Result;
+use crate::common::notes::{Note, Notes};
+use crate::engine::runtime::batches::Message;
+use crate::engine::runtime::executor::Executor;
+use crate::engine::runtime::handle::Handle;
+
+/// What a result consists of.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AnswerKind {
+    /// Rows of a query.
+    Rows,
+    /// Lines of text, such as a plan: one VARCHAR column.
+    Text,
+    /// No rows: the statement only had an effect.
+    Done,
+}
+
+/// The batches of a result as they are produced, in bounded memory.
+///
+/// It is a blocking iterator; async code uses [`AnswerStream::next_batch`] or
+/// [`AnswerStream::into_stream`]. It ends after the first error. Dropping it cancels the statement.
+pub struct AnswerStream {
+    schema: SchemaRef,
+    kind: AnswerKind,
+    notes: Notes,
+    cancel: Handle,
+    receiver: mpsc::Receiver<Message>,
+    done: bool,
+    started: Instant,
+    pub(in crate::engine) origin: Origin,
+}
+
+/// What a result remembers of its statement and engine.
+#[derive(Debug, Clone, Copy, Default)]
+pub(in crate::engine) struct Origin {
+    /// Whether the result is the number of rows that were written or changed.
+    pub(in crate::engine) gives_count: bool,
+    /// The threads that may encode the result when it is written.
+    pub(in crate::engine) thread_count: usize,
+    pub(in crate::engine) row_group_len_max_bytes: Option<usize>,
+}
+
+impl fmt::Debug for AnswerStream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AnswerStream").field("schema", &self.schema).finish_non_exhaustive()
+    }
+}
+
+impl AnswerStream {
+    pub(in crate::engine) fn new(
+        schema: SchemaRef,
+        kind: AnswerKind,
+        receiver: mpsc::Receiver<Message>,
+        executor: &Executor,
+    ) -> Self {
+        let (notes, cancel) = (executor.notes.clone(), executor.cancellation.handle.clone());
+        AnswerStream {
+            schema,
+            kind,
+            notes,
+            cancel,
+            receiver,
+            done: false,
+            started: executor.started,
+            origin: Origin::default(),
+        }
+    }
+
+    pub(in crate::engine) fn with_origin(mut self, origin: Origin) -> Self {
+        self.origin = origin;
+        self
+    }
+
+    /// A stream whose batches are all known.
+    pub(in crate::engine) fn finished(
+        schema: SchemaRef,
+        kind: AnswerKind,
+        batches: Vec<RecordBatch>,
+        executor: &Executor,
+    ) -> Self {
+        let (sender, receiver) = mpsc::channel(batches.len() + 1);
+        for message in batches.into_iter().map(Message::Batch).chain([Message::End]) {
+            // The channel has room for every message.
+            let _ = sender.try_send(message);
+        }
+        AnswerStream::new(schema, kind, receiver, executor)
+    }
+
+    /// The schema of all batches.
+    pub fn schema(&self) -> &SchemaRef {
+        &self.schema
+    }
+
+    /// What the result consists of.
+    pub fn kind(&self) -> AnswerKind {
+        self.kind
+    }
+
+    /// Whether its only row is the number of rows that the statement wrote or changed. Unlike
+    /// [`Statement::gives_count`], this also covers EXECUTE.
+    pub fn gives_count(&self) -> bool {
+        self.origin.gives_count
+    }
+
+    /// The notes so far. They are complete once the stream has ended.
+    pub fn notes(&self) -> &Notes {
+        &self.notes
+    }
+
+    /// A handle that cancels the statement and reports its progress.
+    pub fn handle(&self) -> Handle {
+        self.cancel.clone()
+    }
+
+    fn take(&mut self, message: Option<Message>) -> Option<Result<RecordBatch>> {
+        match message {
+            Some(Message::Batch(batch)) => Some(Ok(batch)),
+            Some(Message::Failed(error)) => {
+                self.done = true;
+                Some(Err(error))
+            }
+            Some(Message::End) => {
+                self.done = true;
+                None
+            }
+            None => {
+                self.done = true;
+                Some(Err(crate::common::error::Error::new(
+                    crate::common::error::ErrorKind::Internal,
+                    "the statement ended unexpectedly",
+                )))
+            }
+        }
+    }
+
+    /// Reads the rest of the stream into memory.
+    ///
+    /// # Errors
+    /// The first error of the stream.
+    pub fn collect_all(mut self) -> Result<Answer> {
+        let batches = self.by_ref().collect::<Result<Vec<_>>>()?;
+        Ok(self.into_answer(batches))
+    }
+
+    /// The next batch, or `None` after the last. It works on any async runtime.
+    ///
+    /// # Errors
+    /// When the statement fails. The stream ends after that.
+    pub async fn next_batch(&mut self) -> Result<Option<RecordBatch>> {
+        if self.done {
+            return Ok(None);
+        }
+        let message = self.receiver.recv().await;
+        self.take(message).transpose()
+    }
+
+    /// The batches as a `futures::Stream`.
+    pub fn into_stream(self) -> impl Stream<Item = Result<RecordBatch>> + Send {
+        futures::stream::unfold(self, |mut answer| async move {
+            let batch = answer.next_batch().await.transpose()?;
+            Some((batch, answer))
+        })
+    }
+
+    pub(in crate::engine) async fn collect_async(mut self) -> Result<Answer> {
+        let mut batches = Vec::new();
+        while let Some(batch) = self.next_batch().await? {
+            batches.push(batch);
+        }
+        Ok(self.into_answer(batches))
+    }
+
+    fn into_answer(self, batches: Vec<RecordBatch>) -> Answer {
+        Answer {
+            schema: Arc::clone(&self.schema),
+            kind: self.kind,
+            batches,
+            notes: self.notes.list(),
+            elapsed: self.started.elapsed(),
+            origin: self.origin,
+        }
+    }
+}
+
+impl Iterator for AnswerStream {
+    type Item = Result<RecordBatch>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        if self.done {
+            return None;
+        }
+        let message = pollster::block_on(self.receiver.recv());
+        self.take(message)
+    }
+}
+
+impl Drop for AnswerStream {
+    fn drop(&mut self) {
+        if !self.done {
+            self.cancel.cancel();
+        }
+    }
+}
+
+/// A whole result in memory. It displays as a table.
+#[derive(Debug, Clone)]
+pub struct Answer {
+    schema: SchemaRef,
+    kind: AnswerKind,
+    batches: Vec<RecordBatch>,
+    notes: Vec<Note>,
+    elapsed: Duration,
+    pub(in crate::engine) origin: Origin,
+}
+
+impl Answer {
+    /// The schema of all batches.
+    pub fn schema(&self) -> &SchemaRef {
+        &self.schema
+    }
+
+    /// What the result consists of.
+    pub fn kind(&self) -> AnswerKind {
+        self.kind
+    }
+
+    /// The rows, in batches that share the schema.
+    pub fn batches(&self) -> &[RecordBatch] {
+        &self.batches
+    }
+
+    /// The number of rows.
+    pub fn row_count(&self) -> usize {
+        self.batches.iter().map(RecordBatch::num_rows).sum()
+    }
+
+    /// The number of rows that an INSERT, UPDATE, DELETE, MERGE, TRUNCATE or COPY wrote or changed.
+    /// `None` for other statements, and for a COPY that returns statistics.
+    pub fn rows_affected(&self) -> Option<u64> {
+        if self.origin.gives_count { self.scalar().ok() } else { None }
+    }
+
+    /// Notes about what was inferred, skipped or converted.
+    pub fn notes(&self) -> &[Note] {
+        &self.notes
+    }
+
+    /// The time from the start of planning to the last row.
+    pub fn elapsed(&self) -> Duration {
+        self.elapsed
+    }
+}
+
+impl fmt::Display for Answer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.kind == AnswerKind::Text {
+            return f.write_str(&crate::output::text_lines(&self.batches));
+        }
+        let options = crate::output::TableOptions::default();
+        let table = crate::output::Table::of(&self.schema, &self.batches, &options);
+        f.write_str(&table.to_string())
+    }
+}

@@ -1,0 +1,149 @@
+//! Results for other programs: as an Arrow `RecordBatchReader`, or written in an output format.
+
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{RecordBatch, RecordBatchReader};
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::error::ArrowError;
+
+use super::answer::{Answer, AnswerKind, AnswerStream, Origin};
+use crate::common::error::{Error, Result};
+use crate::common::notes::{Note, NoteKind, Notes};
+use crate::engine::runtime::handle::Handle;
+use crate::output::{FileOptions, OutputFormat, TableOptions, text_lines};
+
+/// An [`AnswerStream`] as an Arrow `RecordBatchReader`. Dropping it cancels the statement.
+///
+/// A failure is an `ArrowError::ExternalError` that holds an [`Error`].
+#[derive(Debug)]
+pub struct AnswerReader(AnswerStream);
+
+impl AnswerReader {
+    /// The notes so far. They are complete once the reader has ended.
+    pub fn notes(&self) -> &Notes {
+        self.0.notes()
+    }
+
+    /// A handle that cancels the statement and reports its progress.
+    pub fn handle(&self) -> Handle {
+        self.0.handle()
+    }
+}
+
+impl Iterator for AnswerReader {
+    type Item = Result<RecordBatch, ArrowError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        Some(self.0.next()?.map_err(|error| ArrowError::ExternalError(Box::new(error))))
+    }
+}
+
+impl RecordBatchReader for AnswerReader {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(self.0.schema())
+    }
+}
+
+/// What was written by [`Answer::write_to`] or [`AnswerStream::write_to`].
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct WriteReport {
+    /// The number of rows.
+    pub row_count: u64,
+    /// The notes of the statement, and notes about values that the format cannot represent.
+    pub notes: Vec<Note>,
+}
+
+impl AnswerStream {
+    /// The batches as an Arrow `RecordBatchReader`.
+    pub fn into_reader(self) -> AnswerReader {
+        AnswerReader(self)
+    }
+
+    /// Writes the rest of the stream, and flushes `out`. The table formats hold all rows in
+    /// memory to align them; the others do not.
+    ///
+    /// # Errors
+    /// When the statement or the output fails. What was written until then is incomplete.
+    pub fn write_to(self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {
+        let (schema, notes) = (Arc::clone(self.schema()), self.notes().clone());
+        let export = Export { schema: &schema, kind: self.kind(), origin: self.origin, format };
+        let mut report = export.write(self, out)?;
+        report.notes.extend(notes.list());
+        Ok(report)
+    }
+}
+
+impl Answer {
+    /// Writes all rows, and flushes `out`.
+    ///
+    /// # Errors
+    /// When the output fails, or the format does not support the type of a column.
+    pub fn write_to(&self, out: impl Write + Send, format: OutputFormat) -> Result<WriteReport> {
+        let export =
+            Export { schema: self.schema(), kind: self.kind(), origin: self.origin, format };
+        let mut report = export.write(self.batches().iter().cloned().map(Ok), out)?;
+        report.notes.extend_from_slice(self.notes());
+        Ok(report)
+    }
+}
+
+struct Export<'a> {
+    schema: &'a SchemaRef,
+    kind: AnswerKind,
+    origin: Origin,
+    format: OutputFormat,
+}
+
+impl Export<'_> {
+    fn write(
+        &self,
+        mut batches: impl Iterator<Item = Result<RecordBatch>>,
+        mut out: impl Write + Send,
+    ) -> Result<WriteReport> {
+        self.write_batches(&mut batches, &mut out)
+            .and_then(|report| out.flush().map(|()| report))
+            .map_err(|error| Error::cannot_write("the result".as_ref(), &error))
+    }
+
+    fn write_batches(
+        &self,
+        batches: &mut dyn Iterator<Item = Result<RecordBatch>>,
+        out: &mut (dyn Write + Send),
+    ) -> io::Result<WriteReport> {
+        let Export { schema, kind, origin, format } = *self;
+        let mut report = WriteReport::default();
+        if kind == AnswerKind::Text && matches!(format, OutputFormat::Table | OutputFormat::Box) {
+            for batch in batches {
+                let batch = batch?;
+                report.row_count += batch.num_rows() as u64;
+                out.write_all(text_lines(&[batch]).as_bytes())?;
+            }
+            return Ok(report);
+        }
+        let options = FileOptions {
+            thread_count: origin.thread_count,
+            row_group_len_bytes: origin.row_group_len_max_bytes,
+            ..FileOptions::default()
+        };
+        let out = Box::new(out);
+        let mut writer = match format {
+            // The stream format, because the other end may not be able to seek.
+            OutputFormat::Arrow => format.writer(out, schema, &TableOptions::default(), false)?,
+            _ => format.file_writer(out, schema, &options)?,
+        };
+        let losses = Notes::default();
+        for batch in batches {
+            let batch = batch?;
+            report.row_count += batch.num_rows() as u64;
+            if let Some(loss) = format.loss(&batch) {
+                losses.add(NoteKind::Lost, loss);
+            }
+            writer.write(&batch)?;
+        }
+        writer.finish()?;
+        report.notes = losses.list();
+        Ok(report)
+    }
+}

@@ -1,0 +1,5 @@
+//! The results of statements: as batches, as rows of Rust values, and in an output format.
+
+pub(super) mod answer;
+pub(super) mod export;
+pub(super) mod rows;

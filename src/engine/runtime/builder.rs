@@ -1,0 +1,325 @@
+//! The builder that configures an engine.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
+
+use datafusion::arrow::datatypes::DataType;
+use object_store::ObjectStore;
+
+use super::remote::Remote;
+use super::shared::Inner;
+use super::workers::Workers;
+use crate::common::error::{Error, Result};
+use crate::dataset::listing::StorageContext;
+use crate::dataset::metadata_cache::MetadataCache;
+use crate::dataset::options::{OptionDoc, OptionValue, ReadOptions};
+use crate::exec::aggregate_cache::AggregateCache;
+use crate::exec::resources::RuntimeResources;
+use crate::formats::source_file::StreamSource;
+use crate::storage::sandbox::Sandbox;
+
+/// Configures an [`crate::Engine`].
+#[derive(Debug, Clone, Default)]
+pub struct EngineBuilder {
+    memory_bytes: Option<usize>,
+    pub(in crate::engine) is_whole_process: bool,
+    threads: Option<usize>,
+    thread_pools: Option<usize>,
+    pub(in crate::engine) table_directory: Option<PathBuf>,
+    spill_dir: Option<PathBuf>,
+    pub(in crate::engine) catalog: Option<PathBuf>,
+    pub(in crate::engine) batch_rows: Option<usize>,
+    pub(in crate::engine) timeout: Option<Duration>,
+    pub(in crate::engine) places: StorageContext,
+    pub(in crate::engine) csv_options: Vec<(String, OptionValue)>,
+    pub(in crate::engine) cache: Option<MetadataCache>,
+    pub(in crate::engine) aggregate_cache: Option<AggregateCache>,
+    pub(in crate::engine) reuse: bool,
+    pub(in crate::engine) max_scan_bytes: Option<u64>,
+    pub(crate) has_fatal_notes: bool,
+    /// The default of `swath.embed_json`.
+    pub(crate) embeds_json: bool,
+    pub(in crate::engine) plain_plans: bool,
+    pub(in crate::engine) remote: Remote,
+}
+
+impl EngineBuilder {
+    /// Sets the memory limit, such as `"4GB"`.
+    ///
+    /// # Errors
+    /// When the size is invalid.
+    pub fn memory(mut self, size: &str) -> Result<Self> {
+        self.memory_bytes = Some(crate::common::units::parse_bytes(size)?);
+        Ok(self)
+    }
+
+    /// Applies the memory limit to the whole process. Operators do not account for the values that
+    /// expressions build; with this option, a statement that makes the process grow far beyond the
+    /// limit fails before the operating system kills the process.
+    #[must_use]
+    pub fn whole_process(mut self) -> Self {
+        self.is_whole_process = true;
+        self
+    }
+
+    /// Sets the number of threads, which is also the number of tasks that a stage runs at once.
+    #[must_use]
+    pub fn threads(mut self, count: usize) -> Self {
+        self.threads = Some(count.max(1));
+        self
+    }
+
+    /// Runs concurrent statements on up to this many thread pools, each with the number of threads
+    /// given by [`EngineBuilder::threads`]. A statement that keeps its threads busy then cannot stall
+    /// another. Pools are started when they are needed, and end when idle. The default is one.
+    #[must_use]
+    pub fn thread_pools(mut self, count: usize) -> Self {
+        self.thread_pools = Some(count.max(1));
+        self
+    }
+
+    /// Sets the directory for spill files.
+    #[must_use]
+    pub fn spill_dir(mut self, dir: impl Into<PathBuf>) -> Self {
+        self.spill_dir = Some(dir.into());
+        self
+    }
+
+    /// Sets the maximum number of rows in a batch. Results do not depend on it.
+    #[must_use]
+    pub fn batch_rows(mut self, rows: usize) -> Self {
+        self.batch_rows = Some(rows.max(1));
+        self
+    }
+
+    /// Disables the optimizer rules that exist only for speed. Results do not depend on it.
+    #[must_use]
+    pub fn plain_plans(mut self, is_on: bool) -> Self {
+        self.plain_plans = is_on;
+        self
+    }
+
+    /// Runs statements on the cluster whose scheduler has this address, such as `df://host:50050`.
+    /// They are planned locally and give the same results. A statement that the cluster cannot run
+    /// runs locally, with a note.
+    ///
+    /// # Errors
+    /// When the address is invalid.
+    #[cfg(feature = "cluster")]
+    pub fn cluster(mut self, address: &str) -> Result<Self> {
+        let cluster = crate::cluster::Cluster::new(address)?;
+        self.remote.cluster = Some(cluster.with_key(self.remote.key.clone()));
+        Ok(self)
+    }
+
+    /// Authenticates to the cluster with the key in this file, and encrypts all connections.
+    ///
+    /// # Errors
+    /// When the file does not hold a key.
+    #[cfg(feature = "cluster")]
+    pub fn cluster_key(mut self, path: impl AsRef<std::path::Path>) -> Result<Self> {
+        self.remote.key = crate::cluster::Key::read(path.as_ref())?;
+        let key = self.remote.key.clone();
+        self.remote.cluster = self.remote.cluster.map(|cluster| cluster.with_key(key));
+        Ok(self)
+    }
+
+    /// Also runs this fraction (0 to 1) of the files of each cluster statement locally, and fails
+    /// if the rows differ.
+    ///
+    /// # Errors
+    /// When no cluster is set, or the fraction is out of range.
+    #[cfg(feature = "cluster")]
+    pub fn verify_local(mut self, share: f64) -> Result<Self> {
+        if !(share > 0.0 && share <= 1.0) {
+            return Err(Error::usage(format!(
+                "the fraction of files to verify must be above 0 and at most 1, got {share}"
+            ))
+            .hint("0.01 also runs one file in a hundred locally"));
+        }
+        let Some(cluster) = self.remote.cluster.take() else {
+            return Err(Error::usage("local verification requires a cluster")
+                .hint("add --cluster df://host:50050"));
+        };
+        self.remote.cluster = Some(cluster.verified(share));
+        Ok(self)
+    }
+
+    /// Cancels each statement after this time, with an error.
+    #[must_use]
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = Some(timeout);
+        self
+    }
+
+    /// Rejects statements that would read more than this from files, such as `"10GB"`, before they
+    /// run.
+    ///
+    /// # Errors
+    /// When the size is invalid.
+    pub fn max_scan_bytes(mut self, size: &str) -> Result<Self> {
+        self.max_scan_bytes = Some(crate::common::units::parse_bytes(size)? as u64);
+        Ok(self)
+    }
+
+    /// Sets the directory that `~` expands to in locations. The library never reads `HOME`.
+    #[must_use]
+    pub fn home(mut self, home: impl Into<PathBuf>) -> Self {
+        self.places.home = Some(home.into());
+        self
+    }
+
+    /// Supplies the bytes that `FROM stdin` reads. They can be read once.
+    #[must_use]
+    pub fn stdin(mut self, reader: impl std::io::Read + Send + 'static) -> Self {
+        self.places.stdin = Some(Arc::new(StreamSource::new(Box::new(reader))));
+        self
+    }
+
+    /// Sets an object store option. The names are those of the usual environment variables, in
+    /// lower case: `aws_region`, `aws_access_key_id`, `aws_endpoint_url`,
+    /// `google_application_credentials`, `azure_storage_account_name` and so on. The environment
+    /// is read only after [`EngineBuilder::credentials_from_env`]. Values are never displayed and
+    /// never sent to a cluster; executors use their own.
+    #[must_use]
+    pub fn object_store_option(mut self, name: &str, value: &str) -> Self {
+        self.places.objects = self.places.objects.with(name, value);
+        self
+    }
+
+    /// Takes object store credentials and settings from where the command line does: the `AWS_*`,
+    /// `GOOGLE_*` and `AZURE_*` variables, AWS profiles, the default credentials of `gcloud`, and
+    /// the role of the machine or container. Nothing is read until a statement uses a store.
+    /// Options and credentials given with [`EngineBuilder::object_store_option`] take precedence.
+    #[must_use]
+    pub fn credentials_from_env(mut self) -> Self {
+        self.places.objects = self.places.objects.with_env();
+        self
+    }
+
+    /// Logs a line for each object store request.
+    #[cfg(feature = "shell")]
+    #[must_use]
+    pub(crate) fn trace_requests(self, trace: fn(&str)) -> Self {
+        self.places.objects.set_trace(trace);
+        self
+    }
+
+    /// Registers the store for URLs that begin with `root`, such as `s3://bucket` or `memory://x`.
+    #[must_use]
+    pub fn object_store(self, root: &str, store: Arc<dyn ObjectStore>) -> Self {
+        self.places.objects.register(root, store);
+        self
+    }
+
+    /// Confines statements to these directories (a sandbox). Reading or writing outside them is an
+    /// error, also through symbolic links, `..` or HTTP redirects. A root may be a URL, such as
+    /// `s3://bucket/prefix`. The spill and cache directories are not confined.
+    ///
+    /// # Errors
+    /// When a root is not a directory, or the operating system does not support the sandbox.
+    pub fn roots(mut self, folders: &[PathBuf]) -> Result<Self> {
+        self.places.roots = Sandbox::new(folders)?;
+        Ok(self)
+    }
+
+    /// Like [`EngineBuilder::roots`], but statements can neither read, list nor write the files and
+    /// directories below a local root whose names start with a period, such as `.env` and `.git`.
+    ///
+    /// # Errors
+    /// As [`EngineBuilder::roots`].
+    pub fn roots_without_hidden(mut self, folders: &[PathBuf]) -> Result<Self> {
+        self.places.roots = Sandbox::without_hidden(folders)?;
+        Ok(self)
+    }
+
+    /// Sets a default for an option of `read_csv`, such as `("delim", ";")`. Lists are written
+    /// `a,b`, and types `id=BIGINT,day=DATE`.
+    ///
+    /// # Errors
+    /// When the option is unknown or the value is invalid.
+    pub fn csv_option(mut self, name: &str, value: &str) -> Result<Self> {
+        let doc = OptionDoc::find(name)?;
+        let value = OptionValue::parse(doc, value)?;
+        // Types are read when there is a session that knows them.
+        ReadOptions::default().set(name, &value, &|_| Ok((DataType::Null, None)))?;
+        self.csv_options.push((name.to_string(), value));
+        Ok(self)
+    }
+
+    /// Sets the directory for cached file statistics (row counts, minimums and maximums), with
+    /// which later statements count and skip data without reading it. Without it, nothing is cached
+    /// on disk. Several processes can share one directory.
+    #[must_use]
+    pub fn cache_dir(mut self, folder: impl Into<PathBuf>) -> Self {
+        let folder = folder.into();
+        self.aggregate_cache = Some(AggregateCache::new(&folder));
+        self.cache = Some(MetadataCache::new(folder));
+        self
+    }
+
+    /// Caches the partial aggregates of files in a directory, so that a repeated aggregation reads
+    /// only new and changed files. A session can turn it off with `SET swath.reuse = off`.
+    #[must_use]
+    pub fn reuse(mut self, folder: impl Into<PathBuf>) -> Self {
+        self.aggregate_cache = Some(AggregateCache::new(folder));
+        self.reuse = true;
+        self
+    }
+
+    /// Keeps views, macros and tables in this directory, which is created if it is missing. All
+    /// sessions of the engine share them, and so do other processes. `TEMP` objects and registered
+    /// tables stay in their session. The directory may be outside [`EngineBuilder::roots`].
+    #[must_use]
+    pub fn catalog(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.catalog = Some(directory.into());
+        self
+    }
+
+    /// Makes each data file and each subdirectory with data files in this directory a table. Its name
+    /// is the file name in lower case, without the extension unless two names would then be equal.
+    /// Other tables and views of the same name hide it.
+    #[must_use]
+    pub fn table_directory(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.table_directory = Some(directory.into());
+        self
+    }
+
+    /// Starts the threads and creates the caches.
+    pub(in crate::engine) fn start(mut self) -> Result<Arc<Inner>> {
+        self.places = self.places.confined();
+        self.places.objects = self.places.objects.with_temp_dir(self.spill_dir.clone());
+        let RuntimeResources { environment, column_cache, spill_directory } =
+            crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
+        let pool = Arc::clone(&environment.memory_pool);
+        self.places.objects = self.places.objects.with_memory_pool(pool);
+        let workers = Workers::new(
+            self.thread_count(),
+            self.thread_pools.unwrap_or(1),
+            self.is_whole_process,
+        )?;
+        Ok(Arc::new(Inner {
+            workers,
+            environment,
+            column_cache,
+            next_id: AtomicU64::new(1),
+            options: self,
+            spill_directory,
+        }))
+    }
+
+    pub(in crate::engine) fn memory_bytes(&self) -> usize {
+        self.memory_bytes.unwrap_or_else(crate::exec::resources::default_memory_bytes)
+    }
+
+    /// The memory limit, if it is one for all of the process.
+    pub(in crate::engine) fn process_bytes(&self) -> Option<usize> {
+        self.is_whole_process.then(|| self.memory_bytes())
+    }
+
+    pub(in crate::engine) fn thread_count(&self) -> usize {
+        self.threads.unwrap_or_else(crate::exec::resources::default_threads)
+    }
+}

@@ -1,0 +1,100 @@
+//! Cancellation and timeouts.
+//!
+//! Invariant: a statement that is reported as canceled has changed nothing, and never will.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::handle::Handle;
+use super::planning_timeout::GRACE;
+use crate::common::commit_gate::{CommitGate, interrupted};
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::functions::bounds::Bounds;
+
+/// How long a stop waits for a disk or a store to say whether it has taken a commit.
+const COMMIT_WAIT: Duration = Duration::from_secs(5);
+
+/// What stops one statement. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct Cancellation {
+    pub(in crate::engine) handle: Handle,
+    pub(in crate::engine) gate: CommitGate,
+    deadline: Option<Instant>,
+    /// Dropped when the statement ends, although some of its tasks may still be in a kernel.
+    alive: Arc<()>,
+}
+
+impl Cancellation {
+    /// For a statement that starts now.
+    pub(in crate::engine) fn new(handle: Handle, timeout: Option<Duration>) -> Self {
+        let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
+        Cancellation { handle, gate: CommitGate::default(), deadline, alive: Arc::default() }
+    }
+
+    /// Makes kernels stop with the statement. Every reason to give it up closes the gate.
+    pub(in crate::engine) fn attach(&self, bounds: Bounds) -> Bounds {
+        bounds.until(self.gate.clone(), &self.alive)
+    }
+
+    /// Runs work until it ends, or is stopped.
+    pub(in crate::engine) async fn bounded<T>(
+        &self,
+        work: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        tokio::select! {
+            biased;
+            error = self.after(self.cause()) => Err(error),
+            result = work => result.map_err(|error| self.worded(error)),
+        }
+    }
+
+    /// Asks the statement to stop, and gives it time to delete what it has on disk.
+    pub(in crate::engine) async fn ask(&self) {
+        self.handle.cancel();
+        tokio::time::sleep(GRACE).await;
+    }
+
+    /// Waits until it should have stopped and has not: it computes on one batch, and looks at no clock.
+    pub(in crate::engine) async fn ignored(&self) -> Error {
+        let error = self.after(self.cause()).await;
+        tokio::time::sleep(GRACE).await;
+        error
+    }
+
+    /// Waits for a reason to give the statement up, and then until it can no longer take effect.
+    pub(in crate::engine) async fn after(&self, cause: impl Future<Output = Error>) -> Error {
+        let error = cause.await;
+        match tokio::time::timeout(COMMIT_WAIT, self.gate.close()).await {
+            Ok(()) => error,
+            Err(_) => error.hint("the write was being committed and may have succeeded; check before you run it again"),
+        }
+    }
+
+    async fn cause(&self) -> Error {
+        let time_is_up = async {
+            match self.deadline {
+                Some(deadline) => tokio::time::sleep_until(deadline).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.handle.cancelled() => interrupted(),
+            () = time_is_up => too_late(),
+        }
+    }
+
+    /// Whoever finds the gate closed does not know why it is.
+    fn worded(&self, error: Error) -> Error {
+        let is_late = self.deadline.is_some_and(|deadline| deadline <= Instant::now());
+        if is_late && error.kind() == ErrorKind::Interrupted { too_late() } else { error }
+    }
+}
+
+fn too_late() -> Error {
+    Error::new(ErrorKind::Limit, "statement timed out")
+        .with_code(ErrorCode::QueryCanceled)
+        .hint("raise the limit with --timeout 5m")
+}

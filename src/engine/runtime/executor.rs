@@ -1,0 +1,160 @@
+//! The executor: runs the plans of one attempt at a statement under its limits, locally or on a
+//! cluster, and decides whether the statement takes effect.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::execution::TaskContext;
+use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
+use futures::{StreamExt, TryFutureExt};
+
+use super::batches::{Batches, relabel};
+use super::cancel::Cancellation;
+use super::handle::{Handle, Running};
+use super::planning_timeout::PlanningTimer;
+use super::remote::Remote;
+use super::session_runtime::SessionRuntime;
+use crate::common::error::{Error, Result};
+use crate::common::notes::Notes;
+use crate::common::scan_budget::ScanBudget;
+use crate::dataset::file_selection::FileSelection;
+use crate::exec::progress::RemoteProgress;
+use crate::exec::spool::SpoolWriter;
+use crate::explain::stages;
+use crate::formats::parquet::InFlight;
+use crate::functions::bounds::Bounds;
+use crate::optimizer::trace;
+
+/// The runtime state of one attempt. Cheap to clone.
+#[derive(Clone)]
+pub(in crate::engine) struct Executor {
+    pub(in crate::engine) runtime: Arc<SessionRuntime>,
+    pub(in crate::engine) cancellation: Cancellation,
+    pub(in crate::engine) bounds: Bounds,
+    pub(in crate::engine) scan_budget: Arc<ScanBudget>,
+    pub(in crate::engine) timer: PlanningTimer,
+    pub(in crate::engine) started: std::time::Instant,
+    /// Where plans run.
+    pub(in crate::engine) remote: Remote,
+    pub(in crate::engine) notes: Notes,
+    /// Which files are inspected, and whether scans have confirmed their layouts.
+    pub(in crate::engine) files: FileSelection,
+    pub(in crate::engine) in_flight: InFlight,
+    /// Set once rows have been written to a pipe, after which the statement cannot run again.
+    pub(in crate::engine) has_emitted_rows: Arc<AtomicBool>,
+    /// Keeps the data files of the catalog that the statement reads.
+    pub(in crate::engine) catalog_lease: Option<Arc<crate::storage::catalog::Lease>>,
+}
+
+impl Executor {
+    /// A local executor with its own notes and no time limit.
+    pub(in crate::engine) fn new(runtime: &Arc<SessionRuntime>) -> Self {
+        Executor {
+            runtime: Arc::clone(runtime),
+            cancellation: Cancellation::default(),
+            bounds: runtime.bounds(),
+            scan_budget: Arc::default(),
+            timer: PlanningTimer::new(None, Handle::default()),
+            started: std::time::Instant::now(),
+            remote: Remote::default(),
+            notes: Notes::default(),
+            files: FileSelection::default(),
+            in_flight: InFlight::default(),
+            has_emitted_rows: Arc::default(),
+            catalog_lease: None,
+        }
+    }
+
+    /// What the plans of the statement are executed with.
+    pub(in crate::engine) fn task_context(&self) -> Arc<TaskContext> {
+        self.runtime.task_context_within(self.bounds.clone(), Arc::clone(&self.scan_budget))
+    }
+
+    /// A statement has up to four spools at once, beside the operators that fill them.
+    pub(in crate::engine) fn new_spool(&self) -> SpoolWriter {
+        SpoolWriter::new(&self.runtime.task_context(), self.runtime.memory_limit_bytes() / 32)
+    }
+
+    /// The point of no return for a change of the session. Fails if the statement was canceled.
+    pub(in crate::engine) fn commit(&self) -> Result<()> {
+        self.timer.check()?;
+        self.cancellation.gate.pass()
+    }
+
+    pub(in crate::engine) async fn execute(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        schema: SchemaRef,
+    ) -> Result<Batches> {
+        let plan = self.prepare_to_run(plan).await?;
+        let batches = execute_stream(plan, self.task_context())?;
+        Ok(batches.map(move |batch| relabel(&batch?, &schema)).boxed())
+    }
+
+    /// The rows of a plan that a statement writes. It starts when the first of them is needed.
+    pub(in crate::engine) fn execute_lazily(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        schema: SchemaRef,
+    ) -> Batches {
+        trace::record_operators(&plan);
+        let executor = self.clone();
+        async move { executor.execute(plan, schema).await }.try_flatten_stream().boxed()
+    }
+
+    /// Starts the scan budget of a plan, and charges it with the scans of datasets.
+    pub(in crate::engine) fn check_scan(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
+        let max_bytes = self.runtime.settings().max_scan_bytes;
+        self.scan_budget.start(max_bytes);
+        if max_bytes.is_none() {
+            return Ok(());
+        }
+        let graph = stages::split(plan, false);
+        let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
+        let len_bytes = scans().map(|scan| scan.len_bytes).sum();
+        self.scan_budget.charge(len_bytes, scans().map(|scan| scan.file_count).sum())
+    }
+
+    /// Checks the scan limit of a plan, attaches progress reporting, and sends it to the cluster if
+    /// there is one.
+    async fn prepare_to_run(
+        &self,
+        physical: Arc<dyn ExecutionPlan>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        self.check_scan(&physical)?;
+        let progress = RemoteProgress::default();
+        self.cancellation.handle.watch(Some(Running {
+            plan: Arc::clone(&physical),
+            notes: self.notes.clone(),
+            memory: Arc::clone(self.runtime.task_context().memory_pool()),
+            started: self.started,
+            remote: progress.clone(),
+        }));
+        self.remote.submit(physical, &self.notes, &progress).await
+    }
+
+    /// Runs a plan while its statement is being planned. Returns the batches of each partition.
+    pub(in crate::engine) async fn collect(
+        &self,
+        physical: Arc<dyn ExecutionPlan>,
+    ) -> Result<Vec<Vec<RecordBatch>>> {
+        // This is execution, so it does not count as planning time.
+        let _paused = self.timer.pause();
+        let plan = self.prepare_to_run(physical).await?;
+        let batches = collect_partitioned(plan, self.task_context());
+        self.cancellation.bounded(async { Ok(batches.await?) }).await
+    }
+
+    /// Starts a plan whose rows the statement itself consumes.
+    pub(in crate::engine) async fn stream_rows(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+    ) -> Result<Batches> {
+        let _paused = self.timer.pause();
+        let plan = self.prepare_to_run(plan).await?;
+        let rows = execute_stream(plan, self.task_context())?;
+        Ok(rows.map(|batch| batch.map_err(Error::from)).boxed())
+    }
+}

@@ -1,0 +1,112 @@
+//! The handle that cancels a statement and reports its progress.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use datafusion::execution::memory_pool::MemoryPool;
+use datafusion::physical_plan::ExecutionPlan;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use crate::common::notes::Notes;
+use crate::exec::progress::{Progress, RemoteProgress};
+use crate::exec::stage_graph::StageGraph;
+
+/// Cancels a statement and reports its progress, from any thread. Cheap to clone.
+#[derive(Clone)]
+pub struct Handle(Arc<HandleState>);
+
+struct HandleState {
+    stop: watch::Sender<bool>,
+    running: Mutex<Option<Running>>,
+}
+
+/// What progress is read from.
+pub(in crate::engine) struct Running {
+    pub(in crate::engine) plan: Arc<dyn ExecutionPlan>,
+    pub(in crate::engine) notes: Notes,
+    pub(in crate::engine) memory: Arc<dyn MemoryPool>,
+    pub(in crate::engine) started: Instant,
+    /// Its progress, if it runs on a cluster.
+    pub(in crate::engine) remote: RemoteProgress,
+}
+
+impl Default for Handle {
+    fn default() -> Self {
+        let (stop, running) = (watch::Sender::new(false), Mutex::default());
+        Handle(Arc::new(HandleState { stop, running }))
+    }
+}
+
+impl fmt::Debug for Handle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Handle")
+    }
+}
+
+impl Handle {
+    /// Cancels the statement. Its stream ends with an error, and it has changed nothing. A write
+    /// that is already being committed completes normally.
+    pub fn cancel(&self) {
+        self.0.stop.send_replace(true);
+    }
+
+    /// Whether [`Handle::cancel`] has been called.
+    pub fn is_cancelled(&self) -> bool {
+        *self.0.stop.borrow()
+    }
+
+    /// The stages of the statement's plan with their metrics so far, or `None` before it is
+    /// planned.
+    pub fn stages(&self) -> Option<StageGraph> {
+        let running = self.0.running.lock();
+        running.as_ref().map(|running| crate::explain::stages::split(&running.plan, true))
+    }
+
+    /// The progress of the statement, or `None` before it is planned or if it has no plan.
+    pub fn progress(&self) -> Option<Progress> {
+        let running = self.0.running.lock();
+        let running = running.as_ref()?;
+        let graph = crate::explain::stages::split(&running.plan, true);
+        let measured = || graph.stages.iter().filter_map(|stage| stage.measured.as_ref());
+        let scans = || graph.stages.iter().flat_map(|stage| &stage.scans);
+        let counts = running.notes.counts();
+        let mut progress = Progress {
+            seconds: running.started.elapsed().as_secs_f64(),
+            stages_done: graph
+                .stages
+                .iter()
+                .zip(measured())
+                .filter(|(stage, measured)| measured.task_done_count == stage.task_count)
+                .count(),
+            stage_count: graph.stages.len(),
+            tasks_done: measured().map(|measured| measured.task_done_count).sum(),
+            task_count: graph.task_count(),
+            rows_read: counts.rows_read.load(Ordering::Relaxed),
+            bytes_read: counts.bytes_passed.load(Ordering::Relaxed),
+            bytes_total: scans().map(|scan| scan.len_bytes).sum(),
+            file_count: scans().map(|scan| scan.file_count as u64).sum(),
+            partition_count: counts.partitions_read.load(Ordering::Relaxed),
+            partition_total: counts.partitions_total.load(Ordering::Relaxed),
+            memory_bytes: running.memory.reserved() as u64,
+            spilled_bytes: measured().map(|measured| measured.spilled_bytes).sum(),
+        };
+        running.remote.put_into(&mut progress);
+        Some(progress)
+    }
+
+    /// Says from what progress is to be read from now on.
+    pub(in crate::engine) fn watch(&self, running: Option<Running>) {
+        *self.0.running.lock() = running;
+    }
+
+    /// Waits until someone asks for a stop.
+    pub(in crate::engine) async fn cancelled(&self) {
+        let mut receiver = self.0.stop.subscribe();
+        if receiver.wait_for(|cancelled| *cancelled).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}

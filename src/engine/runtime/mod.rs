@@ -1,0 +1,20 @@
+//! What runs statements: the threads, limits and settings of an engine and of a session, and the
+//! executor of one attempt at a statement. Nothing here knows SQL or tables.
+
+pub(super) mod allocations;
+pub(super) mod batches;
+pub(super) mod builder;
+pub(super) mod cancel;
+pub(super) mod config;
+pub(super) mod executor;
+pub(super) mod handle;
+pub(super) mod planning_timeout;
+pub(super) mod read_set;
+pub(super) mod remote;
+pub(super) mod sampling;
+pub(super) mod session_options;
+pub(super) mod session_runtime;
+pub(super) mod settings;
+pub(super) mod shared;
+pub(super) mod watchdog;
+pub(super) mod workers;

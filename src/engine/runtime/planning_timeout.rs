@@ -1,0 +1,342 @@
+//! The planning timeout.
+//!
+//! Planning never yields: a statement with thousands of joins can hold a thread for minutes. It
+//! therefore runs outside the async workers, and rules inserted between those of the optimizer stop
+//! it after the timeout or a cancellation. The caller is told immediately.
+//!
+//! There is no timeout unless the session sets one, because machine load must not decide whether a
+//! statement succeeds. The timer counts CPU time where the operating system reports it.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use datafusion::common::Result as DataFusionResult;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::Transformed;
+use datafusion::error::DataFusionError;
+use datafusion::execution::SessionState;
+use datafusion::execution::session_state::SessionStateBuilder;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::ExecutionPlan;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::handle::Handle;
+use crate::common::commit_gate::interrupted;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::platform::usage::cpu_time;
+use crate::common::units::show_seconds;
+
+/// What is asked to stop and can, does so in this time.
+pub(in crate::engine) const GRACE: Duration = Duration::from_millis(100);
+
+/// So many times longer than its limit may planning take in all, however little a processor has worked.
+const PATIENCE: u32 = 8;
+
+/// Runs while a statement is planned, and stands still while files are opened.
+#[derive(Clone)]
+pub(in crate::engine) struct PlanningTimer(Arc<State>);
+
+struct State {
+    state: watch::Sender<TimerState>,
+    limit: Option<Duration>,
+    /// What parsing has left of it.
+    for_planning: Option<Duration>,
+    cancel: Handle,
+}
+
+/// What the clock does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum TimerState {
+    Still,
+    Since(Start),
+    /// The statement was given up: it must not do anything any more, however late it is planned.
+    GivenUp,
+}
+
+/// When planning began.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Start {
+    at: Instant,
+    worked: Option<Duration>,
+}
+
+impl Start {
+    fn now() -> Self {
+        Start { at: Instant::now(), worked: recently_worked() }
+    }
+
+    /// Later by the time that has passed since a pause began.
+    fn without(self, pause: Start) -> Self {
+        let later = || Some(self.worked? + recently_worked()?.saturating_sub(pause.worked?));
+        Start { at: self.at + pause.at.elapsed(), worked: later() }
+    }
+
+    /// How much is left of a limit, at least; zero if it is over.
+    fn left(self, limit: Duration) -> Duration {
+        let passed = self.at.elapsed();
+        if passed < limit {
+            return limit - passed;
+        }
+        let spent = match cpu_time().zip(self.worked) {
+            Some((now, then)) => now.saturating_sub(then).clamp(passed / PATIENCE, passed),
+            None => passed,
+        };
+        limit.saturating_sub(spent)
+    }
+}
+
+/// As [`cpu_time`], but a reading is reused for one tick of that clock: the timer is paused for every
+/// table, and each reading opens a file.
+fn recently_worked() -> Option<Duration> {
+    const TICK: Duration = Duration::from_millis(10);
+    static LAST: Mutex<Option<(std::time::Instant, Duration)>> = Mutex::new(None);
+    let mut last = LAST.lock();
+    if last.is_none_or(|(at, _)| at.elapsed() >= TICK) {
+        *last = Some((std::time::Instant::now(), cpu_time()?));
+    }
+    last.map(|(_, worked)| worked)
+}
+
+impl fmt::Debug for PlanningTimer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Clock")
+    }
+}
+
+impl PlanningTimer {
+    pub(in crate::engine) fn new(limit: Option<Duration>, cancel: Handle) -> Self {
+        PlanningTimer::after_parsing(Duration::ZERO, limit, cancel)
+    }
+
+    /// For a statement whose text took so long to parse. Half the limit is left in any case: it may have waited for a processor.
+    pub(in crate::engine) fn after_parsing(
+        parsed_in: Duration,
+        limit: Option<Duration>,
+        cancel: Handle,
+    ) -> Self {
+        let for_planning = limit.map(|limit| limit - parsed_in.min(limit / 2));
+        PlanningTimer(Arc::new(State {
+            state: watch::Sender::new(TimerState::Still),
+            limit,
+            for_planning,
+            cancel,
+        }))
+    }
+
+    /// Lets it run until the guard is dropped.
+    pub(in crate::engine) fn run(&self) -> Running {
+        if self.0.limit.is_some() {
+            self.turn(TimerState::Since(Start::now()));
+        }
+        Running(self.clone())
+    }
+
+    /// Moves the hand, unless the statement was given up; says where it stood.
+    fn turn(&self, to: TimerState) -> TimerState {
+        let mut before = TimerState::GivenUp;
+        self.0.state.send_if_modified(|state| {
+            before = *state;
+            let moves = before != TimerState::GivenUp;
+            if moves {
+                *state = to;
+            }
+            moves
+        });
+        before
+    }
+
+    /// Lets it stand still until the guard is dropped, if it runs.
+    pub(in crate::engine) fn pause(&self) -> Paused<'_> {
+        let TimerState::Since(start) = self.turn(TimerState::Still) else {
+            return Paused(self, None);
+        };
+        Paused(self, Some((start, Start::now())))
+    }
+
+    /// Fails when the time is up, the statement was given up, or the user wants no more.
+    pub(in crate::engine) fn check(&self) -> Result<()> {
+        if self.0.cancel.is_cancelled() {
+            return Err(interrupted());
+        }
+        match *self.0.state.borrow() {
+            TimerState::GivenUp => Err(self.overdue()),
+            TimerState::Since(start) if self.left(start).is_zero() => Err(self.overdue()),
+            _ => Ok(()),
+        }
+    }
+
+    fn left(&self, start: Start) -> Duration {
+        self.0.for_planning.map_or(Duration::MAX, |limit| start.left(limit))
+    }
+
+    fn overdue(&self) -> Error {
+        let limit = self.0.limit.unwrap_or_default();
+        let minutes = match limit.as_secs() / 60 {
+            0 => 1,
+            minutes => minutes * 5,
+        };
+        let limit = show_seconds(limit);
+        Error::new(ErrorKind::Limit, format!("planning the statement took longer than {limit}"))
+            .hint(format!(
+                "simplify the statement, or raise the limit: SET swath.planning_limit = '{minutes}min'"
+            ))
+    }
+
+    /// Waits until planning has taken too long.
+    pub(in crate::engine) async fn given_up(&self) -> Error {
+        let mut state = self.0.state.subscribe();
+        loop {
+            let seen = *state.borrow_and_update();
+            let TimerState::Since(start) = seen else {
+                // This clock holds the sender: it is never closed.
+                let _ = state.changed().await;
+                continue;
+            };
+            let left = self.left(start);
+            if !left.is_zero() {
+                tokio::select! {
+                    () = tokio::time::sleep(left) => {}
+                    _ = state.changed() => {}
+                }
+                continue;
+            }
+            let is_late = self.0.state.send_if_modified(|state| {
+                let is_late = *state == seen;
+                if is_late {
+                    *state = TimerState::GivenUp;
+                }
+                is_late
+            });
+            if is_late {
+                return self.overdue();
+            }
+        }
+    }
+
+    /// The same state with this clock looked at before each rule.
+    pub(in crate::engine) fn watch(&self, state: SessionState) -> SessionState {
+        let analyzer = between(&state.analyzer().rules, || Arc::new(self.clone()) as _);
+        let optimizer = between(state.optimizers(), || Arc::new(self.clone()) as _);
+        let physical = between(state.physical_optimizers(), || Arc::new(self.clone()) as _);
+        SessionStateBuilder::new_from_existing(state)
+            .with_analyzer_rules(analyzer)
+            .with_optimizer_rules(optimizer)
+            .with_physical_optimizer_rules(physical)
+            .build()
+    }
+}
+
+fn between<T: ?Sized>(rules: &[Arc<T>], look: impl Fn() -> Arc<T>) -> Vec<Arc<T>> {
+    rules.iter().flat_map(|rule| [look(), Arc::clone(rule)]).collect()
+}
+
+/// Stops a clock when dropped.
+pub(in crate::engine) struct Running(PlanningTimer);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.turn(TimerState::Still);
+    }
+}
+
+/// Lets a clock go on when dropped.
+pub(in crate::engine) struct Paused<'a>(&'a PlanningTimer, Option<(Start, Start)>);
+
+impl Drop for Paused<'_> {
+    fn drop(&mut self) {
+        if let Some((start, pause)) = self.1 {
+            self.0.turn(TimerState::Since(start.without(pause)));
+        }
+    }
+}
+
+impl AnalyzerRule for PlanningTimer {
+    fn name(&self) -> &str {
+        "clock"
+    }
+
+    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> DataFusionResult<LogicalPlan> {
+        self.check().map(|()| plan).map_err(DataFusionError::from)
+    }
+}
+
+impl OptimizerRule for PlanningTimer {
+    fn name(&self) -> &str {
+        "clock"
+    }
+
+    fn rewrite(
+        &self,
+        plan: LogicalPlan,
+        _: &dyn OptimizerConfig,
+    ) -> DataFusionResult<Transformed<LogicalPlan>> {
+        self.check().map(|()| Transformed::no(plan)).map_err(DataFusionError::from)
+    }
+}
+
+impl PhysicalOptimizerRule for PlanningTimer {
+    fn name(&self) -> &str {
+        "clock"
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+
+    fn optimize(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        _: &ConfigOptions,
+    ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
+        self.check().map(|()| plan).map_err(DataFusionError::from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn wait<T>(work: impl Future<Output = T>) -> T {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        runtime.expect("a runtime").block_on(work)
+    }
+
+    /// Whoever was told that a statement is too large must not find its file later.
+    #[test]
+    fn what_was_given_up_does_nothing_any_more() {
+        let timer = PlanningTimer::new(Some(Duration::ZERO), Handle::default());
+        let running = timer.run();
+        assert_eq!(wait(timer.given_up()).kind(), ErrorKind::Limit);
+        drop(running);
+        assert_eq!(timer.check().expect_err("given up").kind(), ErrorKind::Limit);
+        drop(timer.run());
+        assert_eq!(timer.check().expect_err("for good").kind(), ErrorKind::Limit);
+    }
+
+    #[test]
+    fn without_a_limit_the_timer_never_runs() {
+        let timer = PlanningTimer::new(None, Handle::default());
+        let _running = timer.run();
+        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        assert!(timer.check().is_ok());
+    }
+
+    #[test]
+    fn opening_files_does_not_count() {
+        let timer = PlanningTimer::new(Some(Duration::from_secs(3600)), Handle::default());
+        let running = timer.run();
+        let paused = timer.pause();
+        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        drop(paused);
+        assert!(matches!(*timer.0.state.borrow(), TimerState::Since(_)));
+        drop(running);
+        drop(timer.pause());
+        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        assert!(timer.check().is_ok());
+    }
+}

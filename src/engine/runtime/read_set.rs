@@ -1,0 +1,94 @@
+//! The read set of a write: everything that its query opens, at any depth of nested statements.
+//!
+//! A write that reads its own target must not commit after another writer has, and keeps the
+//! target's BATCH names. The set travels with the `Runner`, of which every nested statement runs
+//! in a clone, and is filled by `opener`, where every location is opened.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use crate::common::platform::paths::canonicalize;
+use crate::dataset::Dataset;
+use crate::dataset::listing::{self, StorageContext};
+use crate::formats::source_file::SourceFile;
+use crate::storage::object_store::is_url;
+
+/// What one attempt of a write has opened. All clones share it.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct ReadSet(Arc<Mutex<Reads>>);
+
+#[derive(Debug, Default)]
+struct Reads {
+    /// The locations, and the directories of their files. A location can be read without a file, as
+    /// an empty table is, and a pattern or a link can lead to files anywhere.
+    places: BTreeSet<String>,
+    datasets: Vec<ReadDataset>,
+}
+
+/// A dataset whose rows are read.
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct ReadDataset {
+    pub(in crate::engine) locations: Vec<String>,
+    pub(in crate::engine) dataset: Arc<Dataset>,
+}
+
+impl ReadSet {
+    pub(in crate::engine) fn add_locations(&self, locations: &[String]) {
+        let paths = locations.iter().filter(|location| *location != "stdin");
+        self.0.lock().places.extend(paths.cloned());
+    }
+
+    pub(in crate::engine) fn add_files<'a>(
+        &self,
+        files: impl Iterator<Item = &'a Arc<SourceFile>>,
+    ) {
+        let directory = |file: &'a Arc<SourceFile>| -> Option<&'a Path> {
+            let stored: &'a SourceFile = file.outermost();
+            let object = stored.as_object().map(|_| Path::new(&stored.name));
+            stored.path().or(object)?.parent()
+        };
+        let directories: BTreeSet<&Path> = files.filter_map(directory).collect();
+        let names = directories.into_iter().map(|path| path.to_string_lossy().into_owned());
+        self.0.lock().places.extend(names);
+    }
+
+    pub(in crate::engine) fn add_dataset(&self, locations: &[String], dataset: &Arc<Dataset>) {
+        let read = ReadDataset { locations: locations.to_vec(), dataset: Arc::clone(dataset) };
+        self.0.lock().datasets.push(read);
+    }
+
+    /// Keeps only the first datasets, because the others are opened again.
+    pub(in crate::engine) fn truncate_datasets(&self, count: usize) {
+        self.0.lock().datasets.truncate(count);
+    }
+
+    /// The datasets of plain files, in the order in which they were opened.
+    pub(in crate::engine) fn datasets(&self) -> Vec<ReadDataset> {
+        self.0.lock().datasets.clone()
+    }
+
+    /// Whether anything in a directory was read, however its location was spelled.
+    pub(in crate::engine) fn includes(&self, directory: &Path, places: &StorageContext) -> bool {
+        let Some(directory) = canonical(&directory.to_string_lossy(), places) else { return false };
+        let is_inside = |place: &String| {
+            canonical(place, places).is_some_and(|read| read.starts_with(&directory))
+        };
+        self.0.lock().places.iter().any(is_inside)
+    }
+}
+
+/// One path for all spellings of a location. What follows a wildcard, or does not exist, stays as
+/// it is written.
+fn canonical(location: &str, places: &StorageContext) -> Option<PathBuf> {
+    if is_url(location) {
+        // Schemes have aliases, such as `s3a`.
+        return location.split_once("://").map(|(_, rest)| rest.into());
+    }
+    let path = Path::new(".").join(listing::resolve(location, places).ok()?);
+    path.ancestors().find_map(|existing| {
+        Some(canonicalize(existing).ok()?.join(path.strip_prefix(existing).ok()?))
+    })
+}

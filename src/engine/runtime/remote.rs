@@ -1,0 +1,126 @@
+//! Whether the statements of a session run locally or on a cluster.
+
+use std::sync::Arc;
+
+use datafusion::common::config::ConfigOptions;
+use datafusion::execution::session_state::SessionState;
+use datafusion::physical_plan::ExecutionPlan;
+
+use crate::common::error::Result;
+use crate::common::notes::Notes;
+use crate::exec::progress::RemoteProgress;
+use crate::exec::stage_graph::StageGraph;
+
+/// A cluster, if there is one; none is ever set in a build without the feature.
+#[derive(Debug, Clone, Default)]
+pub(in crate::engine) struct Remote {
+    #[cfg(feature = "cluster")]
+    pub(in crate::engine) cluster: Option<crate::cluster::Cluster>,
+    /// What its processes ask for.
+    #[cfg(feature = "cluster")]
+    pub(in crate::engine) key: crate::cluster::Key,
+}
+
+#[cfg(feature = "cluster")]
+impl Remote {
+    pub(in crate::engine) fn is_set(&self) -> bool {
+        self.cluster.is_some()
+    }
+
+    /// The state that plans for the cluster, with a task for each of its cores.
+    pub(in crate::engine) async fn planning(&self, state: SessionState) -> Result<SessionState> {
+        use datafusion::execution::session_state::SessionStateBuilder;
+
+        use crate::common::error::Error;
+
+        let Some(cluster) = &self.cluster else { return Ok(state) };
+        let cores: u32 = cluster.members().await?.iter().map(|member| member.cores).sum();
+        if cores == 0 {
+            let address = cluster.address();
+            return Err(Error::data(format!("the cluster at {address} has no executors"))
+                .with_code(crate::common::error::ErrorCode::ConnectionFailure)
+                .hint(format!("start one: swath executor --scheduler {address}")));
+        }
+        // One task keeps rows in their order; that is not to be lost.
+        let task_count = match state.config().target_partitions() {
+            1 => 1,
+            _ => cores as usize,
+        };
+        let mut config = state.config().clone().with_target_partitions(task_count);
+        crate::cluster::configure(config.options_mut());
+        let logical = crate::cluster::optimizer_rules(state.optimizers());
+        Ok(SessionStateBuilder::new_from_existing(state)
+            .with_config(config)
+            .with_optimizer_rules(logical)
+            .with_physical_optimizer_rules(crate::cluster::physical_rules())
+            .build())
+    }
+
+    /// The plan with the operators that executors choose.
+    pub(in crate::engine) fn as_executed(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(if self.is_set() { crate::optimizer::apply_executor_rules(plan)? } else { plan })
+    }
+
+    /// The stages that the cluster will make of a plan; None if it would run here.
+    pub(in crate::engine) fn stages(
+        &self,
+        plan: &Arc<dyn ExecutionPlan>,
+        options: &ConfigOptions,
+    ) -> Result<Option<StageGraph>> {
+        match self.is_set() {
+            true => crate::cluster::stages(plan, options),
+            false => Ok(None),
+        }
+    }
+
+    /// The plan as it is to be run.
+    pub(in crate::engine) async fn submit(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        notes: &Notes,
+        elsewhere: &RemoteProgress,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        match &self.cluster {
+            Some(cluster) => crate::cluster::submit(plan, cluster, notes, elsewhere).await,
+            None => Ok(plan),
+        }
+    }
+}
+
+#[cfg(not(feature = "cluster"))]
+impl Remote {
+    pub(in crate::engine) fn is_set(&self) -> bool {
+        false
+    }
+
+    pub(in crate::engine) fn as_executed(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(plan)
+    }
+
+    pub(in crate::engine) async fn planning(&self, state: SessionState) -> Result<SessionState> {
+        Ok(state)
+    }
+
+    pub(in crate::engine) fn stages(
+        &self,
+        _plan: &Arc<dyn ExecutionPlan>,
+        _options: &ConfigOptions,
+    ) -> Result<Option<StageGraph>> {
+        Ok(None)
+    }
+
+    pub(in crate::engine) async fn submit(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        _notes: &Notes,
+        _elsewhere: &RemoteProgress,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        Ok(plan)
+    }
+}

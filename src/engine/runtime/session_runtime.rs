@@ -1,0 +1,193 @@
+//! The runtime of a session: its settings, restrictions, memory limit and cluster.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use datafusion::execution::TaskContext;
+use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::prelude::SessionContext;
+use parking_lot::Mutex;
+
+use super::config::{limit_sort_reservation, session_state};
+use super::remote::Remote;
+use super::session_options::SessionOptions;
+use super::settings::Settings;
+use super::shared::Inner;
+use super::watchdog::held_max_bytes;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::scan_budget::ScanBudget;
+use crate::common::units::format_bytes;
+use crate::dataset::listing::StorageContext;
+use crate::exec::spill::Frugal;
+use crate::functions::bounds::Bounds;
+
+pub(in crate::engine) struct SessionRuntime {
+    /// Dropped before the engine, whose files it may still hold.
+    context: SessionContext,
+    engine: Arc<Inner>,
+    options: SessionOptions,
+    /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
+    lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
+    /// Switching it off permits any row order, so no plan needs to change.
+    preserves_insertion_order: AtomicBool,
+    /// See `Session::set_read_only`.
+    refuses_writes: AtomicBool,
+    pub(in crate::engine) lock_timeout: Mutex<Option<std::time::Duration>>,
+    remote: Mutex<Remote>,
+}
+
+impl SessionRuntime {
+    pub(in crate::engine) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
+        let context = SessionContext::new_with_state(session_state(&engine, &options));
+        let remote = Mutex::new(engine.options.remote.clone());
+        SessionRuntime {
+            context,
+            engine,
+            options,
+            lowered_memory: Mutex::default(),
+            lock_timeout: Mutex::default(),
+            refuses_writes: AtomicBool::new(false),
+            preserves_insertion_order: AtomicBool::new(true),
+            remote,
+        }
+    }
+
+    pub(in crate::engine) fn context(&self) -> &SessionContext {
+        &self.context
+    }
+
+    pub(in crate::engine) fn engine(&self) -> &Arc<Inner> {
+        &self.engine
+    }
+
+    pub(in crate::engine) fn options(&self) -> &SessionOptions {
+        &self.options
+    }
+
+    pub(in crate::engine) fn is_read_only(&self) -> bool {
+        self.options.is_read_only || self.refuses_writes.load(Ordering::Relaxed)
+    }
+
+    pub(in crate::engine) fn set_read_only(&self, is_on: bool) {
+        self.refuses_writes.store(is_on, Ordering::Relaxed);
+    }
+
+    /// Where statements run.
+    pub(in crate::engine) fn remote(&self) -> Remote {
+        self.remote.lock().clone()
+    }
+
+    /// Returns where statements ran before.
+    #[cfg(feature = "cluster")]
+    pub(in crate::engine) fn replace_remote(&self, remote: Remote) -> Remote {
+        std::mem::replace(&mut *self.remote.lock(), remote)
+    }
+
+    pub(in crate::engine) fn preserves_insertion_order(&self) -> bool {
+        self.preserves_insertion_order.load(Ordering::Relaxed)
+    }
+
+    pub(in crate::engine) fn set_preserves_insertion_order(&self, is_on: bool) {
+        self.preserves_insertion_order.store(is_on, Ordering::Relaxed);
+    }
+
+    pub(in crate::engine) fn memory_limit_bytes(&self) -> usize {
+        let lowered = self.lowered_memory.lock().as_ref().map(|(bytes, _)| *bytes);
+        lowered.unwrap_or_else(|| self.options.memory_within(&self.engine))
+    }
+
+    /// Lowers the memory limit of the session, or restores it. No statement can raise it.
+    pub(in crate::engine) fn set_memory_limit(
+        &self,
+        bytes: Option<usize>,
+        commit: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        self.check_unrestricted("change memory_limit")?;
+        let engine = &self.engine;
+        let most = self.options.memory_within(engine);
+        if bytes.is_some_and(|bytes| bytes > most) {
+            let most = format_bytes(most as u64);
+            return Err(Error::sql(format!("a statement cannot raise memory_limit above {most}"))
+                .with_code(ErrorCode::InsufficientPrivilege)
+                .hint("start swath with a higher --memory"));
+        }
+        commit()?;
+        let lowered =
+            |bytes| (bytes, SessionOptions::default().memory_bytes(bytes).environment(engine));
+        *self.lowered_memory.lock() = bytes.map(lowered);
+        Ok(())
+    }
+
+    /// The size limit of kernels. It has the same margin as the limit of the process.
+    pub(in crate::engine) fn bounds(&self) -> Bounds {
+        let limit = self.memory_limit_bytes();
+        Bounds::new(limit, held_max_bytes(limit))
+    }
+
+    /// What plans are executed with.
+    pub(in crate::engine) fn task_context(&self) -> Arc<TaskContext> {
+        self.task_context_within(self.bounds(), Arc::default())
+    }
+
+    pub(in crate::engine) fn task_context_within(
+        &self,
+        bounds: Bounds,
+        scan_budget: Arc<ScanBudget>,
+    ) -> Arc<TaskContext> {
+        let context = &self.context;
+        let (mut task, mut config) = (TaskContext::from(context), context.copied_config());
+        config.options_mut().extensions.insert(bounds);
+        config.set_extension(scan_budget);
+        if self.settings().frugal {
+            config.set_extension(Arc::new(Frugal));
+        }
+        let lowered = self.lowered_memory.lock().clone();
+        if let Some((bytes, environment)) = lowered {
+            limit_sort_reservation(config.options_mut(), bytes, self.thread_count());
+            task = task.with_runtime(environment);
+        }
+        Arc::new(task.with_session_config(config))
+    }
+
+    /// Checks that the setting with this lower-case name may be changed.
+    pub(in crate::engine) fn check_setting_access(&self, name: &str) -> Result<()> {
+        let is_locked = name == "swath.planning_limit"
+            || name.starts_with("datafusion.") && name != "datafusion.execution.time_zone";
+        match is_locked {
+            true => self.check_unrestricted(&format!("change {name}")),
+            false => Ok(()),
+        }
+    }
+
+    pub(in crate::engine) fn check_unrestricted(&self, action: &str) -> Result<()> {
+        match self.options.is_restricted {
+            true => Err(Error::sql(format!("permission denied to {action}"))
+                .with_code(ErrorCode::InsufficientPrivilege)),
+            false => Ok(()),
+        }
+    }
+
+    pub(in crate::engine) fn row_group_len_max_bytes(&self) -> usize {
+        (self.memory_limit_bytes() / 8).max(1 << 20)
+    }
+
+    pub(in crate::engine) fn thread_count(&self) -> usize {
+        self.engine.options.thread_count()
+    }
+
+    /// Where locations are looked up.
+    pub(in crate::engine) fn places(&self) -> &StorageContext {
+        &self.engine.options.places
+    }
+
+    pub(in crate::engine) fn settings(&self) -> Settings {
+        let config = self.context.copied_config();
+        config.options().extensions.get::<Settings>().cloned().unwrap_or_default()
+    }
+
+    /// The value of `current_user`. A restricted session serves a client whose name only the server
+    /// knows, so a fixed name would be wrong there.
+    pub(in crate::engine) fn user_name(&self) -> Option<&'static str> {
+        (!self.options.is_restricted).then_some("swath")
+    }
+}

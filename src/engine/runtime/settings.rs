@@ -1,0 +1,250 @@
+//! The session settings that start with `swath.`, such as `SET swath.reuse = on`.
+
+use std::any::Any;
+use std::time::Duration;
+
+use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
+use datafusion::error::{DataFusionError, Result};
+use datafusion::logical_expr::SetVariable;
+
+use super::shared::Inner;
+use crate::common::error::{Error, ErrorCode, nearest};
+use crate::sql::macros::{DefaultOrder, NullOrder};
+
+/// The settings whose names begin with `swath.`.
+#[derive(Debug, Clone)]
+pub(in crate::engine) struct Settings {
+    /// Whether partial aggregates of files are kept and used again.
+    pub(in crate::engine) reuse: bool,
+    /// Whether columns that are read more than once stay in memory.
+    pub(in crate::engine) column_cache: bool,
+    /// Whether operators spill without waiting for memory to run out.
+    pub(in crate::engine) frugal: bool,
+    /// Whether a statement gives the same rows in the same order whatever the tasks, at the price of time.
+    pub(in crate::engine) repeatable: bool,
+    /// How long planning a statement may take.
+    pub(in crate::engine) planning_limit: Option<Duration>,
+    /// What a statement may read from files.
+    pub(in crate::engine) max_scan_bytes: Option<u64>,
+    /// The limit of the engine, which a session can lower but not raise.
+    engine_scan_bytes: Option<u64>,
+    /// The order of sort keys that specify none.
+    pub(in crate::engine) default_order: DefaultOrder,
+    /// Whether notes name the rules and the operators of each plan.
+    pub(in crate::engine) trace: bool,
+    /// Whether JSON output embeds JSON values instead of quoting them.
+    pub(in crate::engine) embed_json: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Settings {
+            reuse: false,
+            column_cache: true,
+            frugal: false,
+            repeatable: false,
+            planning_limit: None,
+            max_scan_bytes: None,
+            engine_scan_bytes: None,
+            default_order: DefaultOrder::default(),
+            trace: false,
+            embed_json: false,
+        }
+    }
+}
+
+const NAMES: [&str; 10] = [
+    "swath.reuse",
+    "swath.column_cache",
+    "swath.frugal",
+    "swath.repeatable",
+    "swath.planning_limit",
+    "swath.max_scan_bytes",
+    "swath.default_order",
+    "swath.default_null_order",
+    "swath.trace",
+    "swath.embed_json",
+];
+
+impl Settings {
+    /// The settings of a new session.
+    pub(in crate::engine) fn new(engine: &Inner) -> Self {
+        let (reuse, limit) = (engine.options.reuse, engine.options.max_scan_bytes);
+        Settings {
+            reuse,
+            embed_json: engine.options.embeds_json,
+            max_scan_bytes: limit,
+            engine_scan_bytes: limit,
+            ..Settings::default()
+        }
+    }
+}
+
+/// The SET that resets a setting with this lower-case name. DataFusion resets only its own.
+pub(in crate::engine) fn reset(name: &str, engine: &Inner) -> Option<SetVariable> {
+    let entry = Settings::new(engine).entries().into_iter().find(|entry| entry.key == name)?;
+    Some(SetVariable { variable: entry.key, value: entry.value? })
+}
+
+impl ConfigExtension for Settings {
+    const PREFIX: &'static str = "swath";
+}
+
+impl ExtensionOptions for Settings {
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
+
+    fn as_any_mut(&mut self) -> &mut dyn Any {
+        self
+    }
+
+    fn cloned(&self) -> Box<dyn ExtensionOptions> {
+        Box::new(self.clone())
+    }
+
+    fn set(&mut self, key: &str, value: &str) -> Result<()> {
+        let fail = |error: Error| Err(DataFusionError::from(error));
+        match (key, value.to_lowercase().as_str()) {
+            ("reuse" | "column_cache" | "frugal" | "repeatable" | "trace" | "embed_json", text) => {
+                let Some(is_on) = parse_switch(text) else {
+                    return fail(
+                        Error::sql(format!("swath.{key} must be on or off, got {value}"))
+                            .with_code(ErrorCode::InvalidParameterValue)
+                            .hint(format!("SET swath.{key} = on")),
+                    );
+                };
+                match key {
+                    "reuse" => self.reuse = is_on,
+                    "frugal" => self.frugal = is_on,
+                    "repeatable" => self.repeatable = is_on,
+                    "trace" => self.trace = is_on,
+                    "embed_json" => self.embed_json = is_on,
+                    _ => self.column_cache = is_on,
+                }
+            }
+            ("planning_limit", "off" | "none") => self.planning_limit = None,
+            ("planning_limit", text) => match crate::common::units::parse_duration(text) {
+                Ok(limit) => self.planning_limit = Some(limit),
+                Err(error) => return fail(error),
+            },
+            ("max_scan_bytes", "off" | "none") => self.max_scan_bytes = self.engine_scan_bytes,
+            ("max_scan_bytes", text) => match crate::common::units::parse_bytes(text) {
+                Ok(len) => {
+                    self.max_scan_bytes =
+                        Some(self.engine_scan_bytes.unwrap_or(u64::MAX).min(len as u64))
+                }
+                Err(error) => return fail(error),
+            },
+            ("default_order", "asc" | "ascending") => self.default_order.is_descending = false,
+            ("default_order", "desc" | "descending") => self.default_order.is_descending = true,
+            ("default_order", _) => return fail(invalid_value(key, value, "asc or desc")),
+            ("default_null_order", text) => match NullOrder::parse(text) {
+                Some(nulls) => self.default_order.nulls = nulls,
+                None => {
+                    let valid = "nulls_first, nulls_last, postgres, sqlite or mysql";
+                    return fail(invalid_value(key, value, valid));
+                }
+            },
+            _ => {
+                let keys = NAMES.map(|name| name.trim_start_matches("swath."));
+                let hint = match nearest(key, keys) {
+                    Some(key) => format!("did you mean swath.{key}?"),
+                    None => format!("valid settings: {}", NAMES.join(", ")),
+                };
+                return fail(
+                    Error::sql(format!("setting `swath.{key}` does not exist"))
+                        .with_code(ErrorCode::UndefinedObject)
+                        .hint(hint),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    fn entries(&self) -> Vec<ConfigEntry> {
+        let switch = |is_on| if is_on { "on" } else { "off" }.to_string();
+        let planning_limit = self
+            .planning_limit
+            .map_or("off".to_string(), |limit| format!("{}ms", limit.as_millis()));
+        let max_scan_bytes = self.max_scan_bytes.map_or("off".to_string(), |len| len.to_string());
+        let descriptions = [
+            "Cache the partial aggregates of files, and read only new or changed files",
+            "Keep columns that are read more than once in memory",
+            "Operators spill to disk from the start, instead of when memory runs out",
+            "Make ties and row order independent of the thread count, at some cost in speed",
+            "Maximum time for planning a statement",
+            "Maximum number of bytes that a statement may read from files",
+            "Direction of a sort key without ASC or DESC",
+            "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
+            "Add notes that name the optimizer rules that changed a plan, and its operators",
+            "In JSON output and exports, write values of type JSON as they are, not as strings",
+        ];
+        let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
+        let direction = if self.default_order.is_descending { "desc" } else { "asc" };
+        let order = [direction, self.default_order.nulls.name()].map(String::from);
+        let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
+        let entries = NAMES
+            .into_iter()
+            .zip(values.chain([self.trace, self.embed_json].map(switch)))
+            .zip(descriptions);
+        entries
+            .map(|((key, value), description)| ConfigEntry {
+                key: key.to_string(),
+                value: Some(value),
+                description,
+            })
+            .collect()
+    }
+}
+
+pub(in crate::engine) fn parse_switch(value: &str) -> Option<bool> {
+    match value.to_lowercase().as_str() {
+        "on" | "true" | "1" => Some(true),
+        "off" | "false" | "0" => Some(false),
+        _ => None,
+    }
+}
+
+pub(in crate::engine) fn invalid_value(key: &str, value: &str, valid: &str) -> Error {
+    Error::sql(format!("{key} must be {valid}, got {value}"))
+        .with_code(ErrorCode::InvalidParameterValue)
+}
+
+/// Refuses a value of a setting by which DataFusion makes room at once, more than a process may survive.
+pub(in crate::engine) fn check_size(name: &str, value: &str) -> Result<(), Error> {
+    let most: u64 = match name {
+        "datafusion.execution.target_partitions" => 1 << 10,
+        "datafusion.execution.batch_size" => 1 << 20,
+        _ => return Ok(()),
+    };
+    match value.parse::<u64>() {
+        Ok(size) if size > most => Err(Error::sql(format!("{name} must be at most {most}"))
+            .with_code(ErrorCode::InvalidParameterValue)
+            .hint(format!("SHOW {name} gives the current value"))),
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::common::generated_docs::check_section;
+    use crate::common::generated_docs::table;
+
+    #[test]
+    fn the_manual_lists_the_settings() {
+        let rows = Settings::default().entries().into_iter().map(|entry| {
+            [
+                format!("`{}`", entry.key),
+                entry.value.unwrap_or_default(),
+                entry.description.to_string(),
+            ]
+        });
+        check_section(
+            "docs/options.md",
+            "settings",
+            &table(["Setting", "Default", "Description"], rows),
+        );
+    }
+}

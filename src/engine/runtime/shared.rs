@@ -1,0 +1,77 @@
+//! The threads, limits and caches that the sessions of an engine share.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use datafusion::execution::runtime_env::RuntimeEnv;
+use tokio::task::JoinHandle;
+
+use super::allocations::spawn_blocking;
+use super::builder::EngineBuilder;
+use super::workers::Workers;
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::dataset::metadata_cache::MetadataCache;
+use crate::exec::aggregate_cache::AggregateCache;
+use crate::exec::resources::SpillDirectory;
+use crate::formats::column_cache::ColumnCache;
+use crate::storage::disk_cache::DiskCache;
+
+#[derive(Debug)]
+pub(in crate::engine) struct Inner {
+    pub(in crate::engine) workers: Workers,
+    pub(in crate::engine) environment: Arc<RuntimeEnv>,
+    /// Decoded columns that statements have read more than once.
+    pub(in crate::engine) column_cache: ColumnCache,
+    /// Numbers the datasets of all sessions, so that the column cache can tell scans apart.
+    pub(in crate::engine) next_id: AtomicU64,
+    pub(in crate::engine) options: EngineBuilder,
+    /// Dropped after the environment, whose spill files are in it.
+    pub(in crate::engine) spill_directory: SpillDirectory,
+}
+
+impl Inner {
+    /// Writes the metadata and aggregate caches to disk.
+    pub(in crate::engine) fn flush_caches(&self) {
+        let cache = self.options.cache.as_ref().map(MetadataCache::store);
+        let aggregate_cache = self.options.aggregate_cache.as_ref().map(AggregateCache::store);
+        cache.into_iter().chain(aggregate_cache).for_each(DiskCache::flush);
+    }
+
+    /// Runs a future on the engine's threads; await it from anywhere.
+    pub(in crate::engine) fn spawn<T, F>(
+        &self,
+        future: F,
+    ) -> impl Future<Output = Result<T>> + use<T, F>
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let task = self.workers.lease().map(|lease| {
+            let lease = Arc::new(lease);
+            let held = Arc::clone(&lease);
+            lease.spawn(async move {
+                let _held = held;
+                future.await
+            })
+        });
+        async move { done(Some(task?)).await }
+    }
+}
+
+/// The output of a task, or an error if it panicked.
+pub(in crate::engine) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T> {
+    match task {
+        Some(task) => task.await.map_err(|error| {
+            Error::internal(format!("a task failed: {error}"))
+                .hint("this is a bug in swath; please report it")
+        }),
+        None => Err(Error::new(ErrorKind::Internal, "the engine is shut down")),
+    }
+}
+
+/// Runs work that blocks, without holding up other tasks.
+pub(in crate::engine) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    done(Some(spawn_blocking(work))).await?
+}

@@ -1,0 +1,123 @@
+//! The watchdog: fails a statement that ignores its cancellation or exhausts the memory of the
+//! process. It runs on a runtime that never computes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+
+use super::allocations::{Account, RELEASE_FREE_MEMORY};
+use super::batches::Message;
+use super::cancel::Cancellation;
+use super::shared::Inner;
+use super::workers::Lease;
+use crate::common::error::{Error, ErrorCode, ErrorKind};
+use crate::common::platform::usage::resident_bytes;
+use crate::common::units::format_bytes;
+
+/// How often the memory of the process is checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How many checks memory that was just freed has to leave the process, before another statement fails.
+const RELEASE_POLLS: usize = 10;
+/// After this many checks, growth that no account explains is blamed on a statement that computes.
+const UNCOUNTED_POLLS: usize = 100;
+/// Failing a statement that holds less would not relieve the process.
+const SMALL_BYTES: usize = 32 << 20;
+
+/// Sends an error to the reader of a result if its statement does not stop when it should.
+pub(in crate::engine) async fn run_watchdog(
+    sender: mpsc::Sender<Message>,
+    cancellation: Cancellation,
+    ended: oneshot::Receiver<()>,
+    engine: Arc<Inner>,
+    lease: Arc<Lease>,
+) {
+    let error = tokio::select! {
+        biased;
+        _ = ended => return,
+        error = cancellation.ignored() => lease.fail(error),
+        error = cancellation.after(memory_exceeded(&engine, &lease)) => {
+            cancellation.ask().await;
+            error
+        }
+    };
+    // A reader that has paused may not take the error for a long time.
+    drop(lease);
+    let _ = sender.send(Message::Failed(error)).await;
+}
+
+/// Waits until a statement has to fail for memory that no operator counts.
+pub(in crate::engine) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
+    let message = tokio::select! {
+        message = resident_memory_exceeded(engine, &lease.account) => message,
+        () = lease.account.refusal.notified() => {
+            let bytes = lease.account.refused_bytes.get().map_or(0, |bytes| *bytes as u64);
+            format!("a single allocation of {} exceeds the limit", format_bytes(bytes))
+        }
+    };
+    let error = Error::new(ErrorKind::Limit, format!("out of memory: {message}"))
+        .with_code(ErrorCode::OutOfMemory)
+        .hint("long strings and lists use more memory than operators account for; use shorter or fewer values")
+        .hint("raise the limit with --memory 8GB");
+    lease.fail(error)
+}
+
+/// Waits until the process holds far more than its limit, and this statement is the cause.
+async fn resident_memory_exceeded(engine: &Inner, own: &Arc<Account>) -> String {
+    // Most statements end before that, and need not know.
+    tokio::time::sleep(POLL_INTERVAL).await;
+    let Some(limit) = engine.options.process_bytes() else { return std::future::pending().await };
+    let is_alone = engine.workers.pool_count_max == 1;
+    // How many checks in a row have blamed it, and what the process held at the first.
+    let mut blamed = None;
+    loop {
+        if let Some(held) = blamed_bytes(engine, own, limit) {
+            let (polls, first) = blamed.unwrap_or((0, held));
+            blamed = Some((polls + 1, first));
+            // Small blocks are not counted, and another allocator counts nothing.
+            let has_grown = held > first + SMALL_BYTES;
+            let is_cause = match own.held_bytes() {
+                ..SMALL_BYTES => has_grown && (is_alone || polls >= UNCOUNTED_POLLS),
+                bytes => is_alone || bytes > limit || polls >= RELEASE_POLLS,
+            };
+            if is_cause {
+                let (held, limit) = (format_bytes(held as u64), format_bytes(limit as u64));
+                return format!("the statement used {held} (limit: {limit})");
+            }
+        } else {
+            blamed = None;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// What the process holds, if that is too much and no other statement holds more than this one.
+fn blamed_bytes(engine: &Inner, own: &Arc<Account>, limit: usize) -> Option<usize> {
+    let is_candidate = |account: &Account| {
+        account.is_computing() || !account.has_ended() && account.held_bytes() >= SMALL_BYTES
+    };
+    if !is_candidate(own) || resident_bytes()? <= limit {
+        return None;
+    }
+    if let Some(release) = RELEASE_FREE_MEMORY.get() {
+        release();
+    }
+    let mut held = resident_bytes()?;
+    // One that exceeds the limit by itself need not wait for its turn.
+    let is_rival = |other: &&Arc<Account>| !Arc::ptr_eq(other, own) && own.held_bytes() <= limit;
+    for other in engine.workers.accounts().iter().filter(is_rival) {
+        if other.has_ended() {
+            // Nobody else fails for what a failed statement has yet to free.
+            held = held.saturating_sub(other.held_bytes());
+        } else if is_candidate(other) && other.held_bytes() > own.held_bytes() {
+            return None;
+        }
+    }
+    (held > held_max_bytes(limit)).then_some(held)
+}
+
+/// A memory limit with what the program itself takes, and what operators count too late.
+pub(in crate::engine) fn held_max_bytes(limit: usize) -> usize {
+    limit.saturating_add(limit / 3 + (150 << 20))
+}

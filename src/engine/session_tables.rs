@@ -1,0 +1,168 @@
+//! The methods of a session that register and compact tables, open a catalog, and list tables and functions.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::arrow::array::{RecordBatch, RecordBatchOptions, RecordBatchReader};
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::arrow::error::ArrowError;
+use datafusion::catalog::{MemTable, TableProvider};
+use datafusion::common::TableReference;
+
+use super::catalog::stored::Catalog;
+use super::compact::{CompactOptions, CompactReport, compact};
+use super::runtime::handle::Handle;
+use super::session::Session;
+use crate::common::error::{Error, Result};
+use crate::formats::canonical_nan::one_nan;
+use crate::functions::registry::FunctionDoc;
+
+/// A table of batches from a program. Like the readers of files, it returns only the canonical NaN.
+fn memory_table(
+    schema: SchemaRef,
+    batches: &[RecordBatch],
+) -> datafusion::common::Result<MemTable> {
+    let canonical = batches.iter().map(|batch| {
+        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+        let columns = batch.columns().iter().map(|column| match column.data_type().is_floating() {
+            true => one_nan(column),
+            false => Arc::clone(column),
+        });
+        RecordBatch::try_new_with_options(batch.schema(), columns.collect(), &options)
+    });
+    MemTable::try_new(schema, vec![canonical.collect::<Result<Vec<_>, _>>()?])
+}
+
+impl Session {
+    /// The data files and the directories with data in the current directory, as SQL literals.
+    #[cfg(feature = "shell")]
+    pub(crate) fn data_paths(&self) -> Vec<String> {
+        self.catalog.data_paths(|_| true)
+    }
+
+    /// The names of all tables and views, sorted.
+    pub fn table_names(&self) -> Vec<String> {
+        // The next statement reports a catalog that cannot be read.
+        let _ = self.catalog.refresh_catalog();
+        self.catalog.listed_table_names()
+    }
+
+    /// Names of all prepared statements, sorted.
+    pub(crate) fn prepared_names(&self) -> Vec<String> {
+        self.catalog.prepared_names()
+    }
+
+    /// The name and syntax of every function, such as `round(number [, decimals])`, sorted by name.
+    pub fn function_signatures(&self) -> Vec<(String, String)> {
+        self.catalog.function_signatures()
+    }
+
+    /// The description of every function that no macro of the user replaces, sorted by name.
+    pub(crate) fn function_docs(&self) -> Vec<FunctionDoc> {
+        self.catalog.function_docs()
+    }
+
+    /// Gives a location a name, as `CREATE TEMP VIEW name AS SELECT * FROM 'location'` does.
+    ///
+    /// # Errors
+    /// When the location cannot be read.
+    pub fn register(&self, name: &str, location: &str) -> Result<()> {
+        let location = crate::common::units::quote_literal(location);
+        let name = crate::sql::ast::build::name(name);
+        let sql = format!("CREATE OR REPLACE TEMP VIEW {name} AS SELECT * FROM {location}");
+        self.query(&sql).map(drop)
+    }
+
+    /// Registers batches as a table.
+    ///
+    /// # Errors
+    /// When their schemas differ, or a table of that name exists.
+    pub fn register_batches(&self, name: &str, batches: Vec<RecordBatch>) -> Result<()> {
+        let schema = batches.first().map_or_else(|| Arc::new(Schema::empty()), RecordBatch::schema);
+        let table = memory_table(schema, &batches)?;
+        self.register_table(name, Arc::new(table))
+    }
+
+    /// Reads all batches of a reader into memory and registers them as a table with the reader's
+    /// schema. It replaces the session's table or view of that name, if there is one.
+    ///
+    /// # Errors
+    /// When the reader fails or a batch has another schema. Nothing is replaced then.
+    pub fn register_reader(&self, name: &str, reader: impl RecordBatchReader) -> Result<()> {
+        let failure = |cause: String| Error::data(format!("cannot register `{name}`: {cause}"));
+        let schema = reader.schema();
+        let batches = reader.collect::<Result<Vec<_>, _>>().map_err(|error| {
+            let own = match &error {
+                ArrowError::ExternalError(cause) => cause.downcast_ref::<Error>().cloned(),
+                _ => None,
+            };
+            own.unwrap_or_else(|| failure(error.to_string()))
+        })?;
+        let table = memory_table(schema, &batches)
+            .map_err(|_| failure("a batch does not have the schema of the reader".into()))?;
+        self.catalog.drop_own_relation(&name.to_lowercase())?;
+        self.register_table(name, Arc::new(table))
+    }
+
+    /// Registers a DataFusion table provider. Its floats are compared as it returns them, so a NaN
+    /// must have the bits of [`f64::NAN`] or [`f32::NAN`].
+    ///
+    /// # Errors
+    /// When a table of that name exists.
+    pub fn register_table(&self, name: &str, table: Arc<dyn TableProvider>) -> Result<()> {
+        self.catalog.context().register_table(TableReference::bare(name), table)?;
+        Ok(())
+    }
+
+    /// Removes a registered table, if there is one of that name.
+    pub fn deregister(&self, name: &str) {
+        let _ = self.catalog.context().deregister_table(TableReference::bare(name));
+    }
+}
+
+impl Session {
+    /// Keeps views, macros and tables in a directory from now on, and makes those that it holds
+    /// available; see [`crate::EngineBuilder::catalog`]. It replaces the catalog that was open.
+    /// Objects that the session created without a catalog stay temporary.
+    ///
+    /// # Errors
+    /// When the directory is outside the allowed ones, holds something other than a catalog, or has
+    /// a newer format version.
+    pub fn open_catalog(&self, directory: impl AsRef<Path>) -> Result<()> {
+        let roots = &self.runtime.places().roots;
+        roots.check(directory.as_ref())?;
+        self.catalog.use_catalog(&Catalog::open(directory.as_ref(), roots.is_confined())?);
+        Ok(())
+    }
+
+    /// The directory of the open catalog, as an absolute path.
+    pub fn catalog_directory(&self) -> Option<PathBuf> {
+        self.catalog.catalog_directory()
+    }
+
+    /// The directory in the open catalog for files that can be recomputed. It may not exist yet.
+    pub fn catalog_cache_directory(&self) -> Option<PathBuf> {
+        self.catalog.catalog_cache_directory()
+    }
+
+    /// The names of the tables, views and macros that end with the session.
+    #[cfg(feature = "shell")]
+    pub(crate) fn temporary_names(&self) -> Vec<String> {
+        self.catalog.temporary_names()
+    }
+}
+
+impl Session {
+    /// [`crate::Engine::compact`] with a handle that cancels it.
+    ///
+    /// # Errors
+    /// As [`crate::Engine::compact`].
+    pub fn compact(
+        &self,
+        location: &str,
+        options: &CompactOptions,
+        cancel: &Handle,
+    ) -> Result<CompactReport> {
+        compact(&self.runtime, location, options, cancel)
+    }
+}

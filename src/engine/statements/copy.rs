@@ -1,0 +1,77 @@
+//! COPY ... TO.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::physical_plan::ExecutionPlan;
+
+use crate::common::error::Result;
+use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::results::answer::AnswerKind;
+use crate::engine::runtime::read_set::ReadSet;
+use crate::engine::runtime::sampling::{fail_unless_confirmed, hold_until_confirmed};
+use crate::engine::runtime::shared::blocking;
+use crate::engine::table::definition::Definition;
+use crate::engine::table::files::copy_constraints::{open_existing, stage_checked};
+use crate::engine::write::Target;
+use crate::sql::ast::Query;
+use crate::sql::statement::copy::CopyTo;
+
+pub(super) async fn run_copy(
+    planner: &mut Planner<'_>,
+    copy: &CopyTo,
+    request: Request<'_>,
+) -> Result<Planned> {
+    #[cfg_attr(not(feature = "delta"), expect(unused_mut))]
+    let mut target =
+        Target::from_copy(&copy.target, &copy.options, planner.executor.runtime.places())?;
+    #[cfg(feature = "delta")]
+    target.configure_delta(planner.catalog.time_zone(), false);
+    PlannedWrite::new(planner, &copy.query, target, request).await?.run(planner).await
+}
+
+/// The rows of a query, on their way to files.
+pub(super) struct PlannedWrite {
+    pub(super) target: Target,
+    pub(super) schema: SchemaRef,
+    plan: Arc<dyn ExecutionPlan>,
+    /// The table that they are added to, if it has constraints or defaults.
+    existing: Option<Definition>,
+}
+
+impl PlannedWrite {
+    pub(super) async fn new(
+        planner: &mut Planner<'_>,
+        query: &Query,
+        target: Target,
+        request: Request<'_>,
+    ) -> Result<Self> {
+        let existing = open_existing(planner, &target).await?;
+        let columns = existing.as_ref().map_or(&[][..], |table| &table.columns);
+        planner.inherited.read_set = Some(ReadSet::default());
+        let (plan, schema) = planner
+            .plan_with(&query.clone().into(), request, async |planner, bound| {
+                target.plan_rows(planner, bound, columns).await
+            })
+            .await?;
+        Ok(PlannedWrite { target, schema, plan, existing })
+    }
+
+    pub(super) async fn run(self, planner: &Planner<'_>) -> Result<Planned> {
+        let PlannedWrite { target, schema, plan, existing } = self;
+        planner.executor.timer.check()?;
+        let (rows, files) = (
+            planner.executor.execute_lazily(plan, Arc::clone(&schema)),
+            planner.executor.files.clone(),
+        );
+        let rows = match target.is_pipe() {
+            true => hold_until_confirmed(rows, files),
+            false => fail_unless_confirmed(rows, files),
+        };
+        // Rows on stdout are the result, so no count follows them.
+        let kind = if target.is_stdout() { AnswerKind::Done } else { AnswerKind::Rows };
+        let staged = stage_checked(planner, target, existing.as_ref(), schema, rows).await?;
+        let result = blocking(move || staged.commit()).await?;
+        Ok(Planned { kind, is_written: true, ..Planned::from_batch(result) })
+    }
+}

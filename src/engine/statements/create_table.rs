@@ -1,0 +1,176 @@
+//! CREATE TABLE: in memory, in the catalog, or at a location.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use datafusion::logical_expr::{DdlStatement, LogicalPlan};
+
+use super::copy::PlannedWrite;
+use crate::common::error::{Error, Result};
+use crate::engine::catalog::ddl::{creates, stored_name};
+use crate::engine::catalog::memory_tables::TableDetails;
+use crate::engine::catalog::names::relation_key;
+use crate::engine::catalog::temporary_tables::shown_name;
+use crate::engine::planner::{Planned, Planner, Request};
+use crate::engine::table::create::{NewTable, plan_new_rows};
+use crate::engine::table::definition::{Definition, TableKind};
+use crate::engine::table::files::check_not_generated;
+use crate::engine::table::memory::create_in_memory;
+use crate::engine::table::stored::create_stored;
+use crate::engine::write::Target;
+use crate::optimizer::logical::tie_break;
+use crate::sql::binder::identifiers::{table_reference, view_key};
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::copy::CopyTo;
+use crate::sql::statement::create::{CreateTable, IfExists, is_generated};
+use crate::sql::statement::declarations::Declarations;
+use crate::storage::catalog::Kind;
+
+pub(super) async fn create_table(
+    planner: &mut Planner<'_>,
+    table: &CreateTable,
+    request: Request<'_>,
+) -> Result<Planned> {
+    let (catalog, declared) = (planner.catalog, declarations_of(planner, table, request)?);
+    if let Some(copy) = table.as_copy()? {
+        return create_files(planner, table, &copy, declared, request).await;
+    }
+    let name = table_reference(&table.name)?;
+    let (kind, existing) = match catalog.has_catalog() && !table.is_temporary {
+        true => (
+            TableKind::Catalog,
+            catalog.relation_kind(&stored_name(&name)?.to_string().to_lowercase()),
+        ),
+        // A temporary table hides a stored one.
+        false if catalog.is_stored(&name) => (TableKind::Memory, None),
+        false => {
+            (TableKind::Memory, catalog.context().table_exist(name.clone())?.then_some(Kind::Table))
+        }
+    };
+    let shown = shown_name(&table.name);
+    // For a table in memory, this has the exit code of an error in the data.
+    let as_released = |error: Error| match kind {
+        TableKind::Memory => {
+            Error::data(error.message()).with_code(error.code()).hint("use CREATE OR REPLACE TABLE")
+        }
+        _ => error,
+    };
+    if !creates(table.if_exists, Kind::Table, &shown, existing).map_err(as_released)? {
+        return Ok(Planned::done());
+    }
+    let new = plan_table(planner, table, (shown, kind), declared, request).await?;
+    if kind == TableKind::Catalog {
+        create_stored(planner, &name, new, table.if_exists, &HashSet::new())
+            .await?
+            .commit()
+            .await?;
+        catalog.drop_own_relation(&relation_key(&name))?;
+    } else {
+        let details = TableDetails { is_temporary: table.is_temporary, ..TableDetails::default() };
+        create_in_memory(planner, name, new, details).await?.commit().await?;
+    }
+    if table.if_exists == IfExists::Replace && !table.is_temporary {
+        catalog.drop_hiding_table(&view_key(&table.name))?;
+    }
+    Ok(Planned::done())
+}
+
+fn declarations_of(
+    planner: &Planner<'_>,
+    table: &CreateTable,
+    request: Request<'_>,
+) -> Result<Declarations> {
+    let CreateTable { name, if_exists, columns, constraints, comment, .. } = table;
+    let (columns, constraints, comment) = (columns.clone(), constraints.clone(), comment.clone());
+    let definition = CreateTable {
+        columns,
+        constraints,
+        comment,
+        ..CreateTable::new(name.clone(), *if_exists, None)
+    };
+    let mut definition = SqlStatement::CreateTable(Box::new(definition));
+    // Later statements have other parameters.
+    planner.resolver().bind_params(&mut definition, request.params, false)?;
+    let SqlStatement::CreateTable(definition) = definition else {
+        return Err(Error::internal("expected CREATE TABLE"));
+    };
+    let mut declared = Declarations::from_sql(&definition, &planner.executor.notes)?;
+    planner.catalog.pin_sequences(&mut declared)?;
+    Ok(declared)
+}
+
+async fn plan_table(
+    planner: &mut Planner<'_>,
+    table: &CreateTable,
+    (name, kind): (String, TableKind),
+    declared: Declarations,
+    request: Request<'_>,
+) -> Result<NewTable> {
+    let has_generated = table.columns.iter().any(is_generated);
+    if has_generated && table.query.is_some() {
+        return Err(Error::unsupported("CREATE TABLE with a generated column and a query")
+            .hint("create the table, and then use INSERT"));
+    }
+    // The types of generated columns are those of their expressions.
+    let mut planned = match has_generated {
+        true => CreateTable::new(
+            table.name.clone(),
+            table.if_exists,
+            Some(Box::new(table.select_no_rows())),
+        ),
+        false => table.clone(),
+    };
+    planned.remove_constraints();
+    let mut new = planner
+        .plan_with(
+            &SqlStatement::CreateTable(Box::new(planned)),
+            request,
+            async |planner, bound| {
+                let (plan, types) = planner.logical_with_types(&bound.statement).await?;
+                let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else {
+                    return Err(Error::internal("expected CREATE TABLE").into());
+                };
+                let (mut schema, mut rows) = (Arc::clone(create.input.schema().inner()), None);
+                if table.query.is_some() {
+                    let query =
+                        tie_break::break_ties(Arc::unwrap_or_clone(create.input), planner.ties)?;
+                    schema = rows
+                        .insert(plan_new_rows(planner, &query, kind, bound.keeps_order).await?)
+                        .schema();
+                }
+                let mut new =
+                    NewTable::new(name.clone(), kind, (&schema, &types), declared.clone(), rows);
+                new.definition.set_defaults(create.column_defaults);
+                Ok(new)
+            },
+        )
+        .await?;
+    if has_generated {
+        new.definition = new.definition.bind_defaults(planner).await?;
+    }
+    Ok(new)
+}
+
+async fn create_files(
+    planner: &mut Planner<'_>,
+    table: &CreateTable,
+    copy: &CopyTo,
+    declared: Declarations,
+    request: Request<'_>,
+) -> Result<Planned> {
+    check_not_generated(&declared)?;
+    let replaces = table.if_exists == IfExists::Replace;
+    let mut target =
+        Target::from_copy(&copy.target, &copy.options, planner.executor.runtime.places())?;
+    target.check_free(replaces)?;
+    #[cfg(feature = "delta")]
+    target.configure_delta(planner.catalog.time_zone(), replaces);
+    let mut write = PlannedWrite::new(planner, &copy.query, target, request).await?;
+    if let Some(text) = declared.to_text(&write.schema)? {
+        let definition =
+            Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);
+        definition.bind_defaults(planner).await?;
+        write.target.set_declarations(text)?;
+    }
+    write.run(planner).await
+}

@@ -1,0 +1,78 @@
+//! Classification of statements by what they can change.
+//!
+//! Read-only sessions depend on it, so a statement that is not known to be harmless is a write.
+
+use super::macros::dropped_macros;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::engine::catalog::session_catalog::SessionCatalog;
+use crate::engine::runtime::session_runtime::SessionRuntime;
+use crate::sql::parser::with_stack;
+use crate::sql::statement::delegated::DelegatedKind;
+use crate::sql::statement::prepare::PreparedAction;
+use crate::sql::statement::{ObjectKind, Statement as SqlStatement};
+
+/// What a statement can change; see [`crate::Session::effect`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Effect {
+    /// Nothing, apart from caches.
+    Read,
+    /// A setting, a variable or a prepared statement of the session.
+    Setting,
+    /// A temporary view or macro.
+    Temporary,
+    /// Files, tables or the catalog.
+    Write,
+}
+
+pub(in crate::engine) fn effect_of(catalog: &SessionCatalog, statement: &SqlStatement) -> Effect {
+    let unless_stored =
+        |is_temporary: bool| if is_temporary { Effect::Temporary } else { Effect::Write };
+    match statement {
+        SqlStatement::Prepared(action @ PreparedAction::Run(..)) => with_stack(|| {
+            // Otherwise the statement fails.
+            let prepared = catalog.apply_prepared(action).ok().flatten();
+            prepared.map_or(Effect::Read, |run| effect_of(catalog, &run))
+        }),
+        // A write is explained by its query.
+        SqlStatement::Analyze(_)
+        | SqlStatement::Explain(_)
+        | SqlStatement::NoEffect(_)
+        | SqlStatement::Query(_)
+        | SqlStatement::Summarize(_) => Effect::Read,
+        SqlStatement::Maintenance(maintenance) if maintenance.command.only_reads() => Effect::Read,
+        _ if statement.only_inspects() => Effect::Read,
+        SqlStatement::Prepared(_)
+        | SqlStatement::ResetVariable(_)
+        | SqlStatement::Set(..)
+        | SqlStatement::SetVariable(..) => Effect::Setting,
+        SqlStatement::Delegated(delegated) if delegated.kind == DelegatedKind::Set => {
+            Effect::Setting
+        }
+        SqlStatement::CreateMacro(create) => unless_stored(create.is_temporary),
+        SqlStatement::CreateView(view) => unless_stored(view.is_temporary && !view.is_materialized),
+        SqlStatement::Drop(drop) if matches!(drop.kind, ObjectKind::Macro | ObjectKind::Type) => {
+            unless_stored(dropped_macros(drop).all(|name| catalog.has_own_macro(&name)))
+        }
+        SqlStatement::Drop(drop) if drop.kind == ObjectKind::View => {
+            unless_stored(drop.names.iter().map(|name| catalog.resolve_key(name)).all(|key| {
+                catalog.has_temporary_view(&key)
+                    || drop.if_exists && catalog.relation_kind(&key).is_none()
+            }))
+        }
+        _ => Effect::Write,
+    }
+}
+
+pub(super) fn check_read_only(
+    catalog: &SessionCatalog,
+    runtime: &SessionRuntime,
+    statement: &SqlStatement,
+) -> Result<()> {
+    if !runtime.is_read_only() || effect_of(catalog, statement) != Effect::Write {
+        return Ok(());
+    }
+    Err(Error::sql("cannot run this statement in a read-only session")
+        .with_code(ErrorCode::ReadOnlySession)
+        .hint("to name a query for this session, use CREATE TEMP VIEW"))
+}

@@ -1,0 +1,91 @@
+//! CREATE SEQUENCE and DROP SEQUENCE.
+
+use crate::common::error::{Error, Result};
+use crate::engine::catalog::ddl::creates;
+use crate::engine::catalog::memory_tables::all_declarations;
+use crate::engine::catalog::names::relation_key;
+use crate::engine::catalog::sequences::{Sequence, undefined_sequence};
+use crate::engine::catalog::session_catalog::SessionCatalog;
+use crate::engine::planner::{Planned, Planner};
+use crate::sql::ast::visit::has;
+use crate::sql::ast::{Expr as SqlExpr, ObjectName};
+use crate::sql::statement::create::CreateSequence;
+use crate::storage::catalog::{Change, FileId, Kind};
+
+pub(super) async fn create_sequence(
+    planner: &Planner<'_>,
+    create: &CreateSequence,
+) -> Result<Planned> {
+    let catalog = planner.catalog;
+    let sequence = Sequence::new(catalog.qualify_sequence(&create.name)?, &create.options)?;
+    let key = relation_key(&sequence.name);
+    let creates = |exists: bool| {
+        creates(create.if_exists, Kind::Sequence, &key, exists.then_some(Kind::Sequence))
+    };
+    if catalog.has_sequence(&key) {
+        if !creates(true)? {
+            return Ok(Planned::done());
+        }
+        check_unused(catalog, &key).await?;
+    }
+    let Some(snapshot) = catalog.snapshot().filter(|_| !create.is_temporary) else {
+        planner.executor.commit()?;
+        catalog.forget_sequence(&key);
+        catalog.default_schema().sequences.lock().temporary.insert(key, sequence);
+        return Ok(Planned::done());
+    };
+    snapshot.catalog.commit(None, &planner.executor, |now| {
+        let old = now.sequences.get(&key).map(|entry| entry.file.clone());
+        if !creates(old.is_some())? {
+            return Ok(Vec::new());
+        }
+        let file = old.unwrap_or_else(|| FileId::unused(Kind::Sequence, &key, &now.files));
+        Ok(vec![Change { file, text: Some(sequence.file_text()) }])
+    })?;
+    catalog.forget_sequence(&key);
+    Ok(Planned::done())
+}
+
+pub(super) async fn drop_sequences(
+    planner: &Planner<'_>,
+    names: &[ObjectName],
+    if_exists: bool,
+) -> Result<Planned> {
+    let (catalog, mut keys) = (planner.catalog, Vec::new());
+    for name in names {
+        match catalog.resolve_sequence(name).map(|it| relation_key(&it)) {
+            Ok(key) if catalog.has_sequence(&key) => {
+                check_unused(catalog, &key).await?;
+                keys.push(key);
+            }
+            _ if if_exists => {}
+            key => return Err(undefined_sequence(&key?)),
+        }
+    }
+    let stored: Vec<&String> = keys.iter().filter(|key| !catalog.has_own_sequence(key)).collect();
+    match catalog.snapshot().filter(|_| !stored.is_empty()) {
+        Some(snapshot) => snapshot.catalog.commit(None, &planner.executor, |now| {
+            let entries = stored.iter().filter_map(|key| now.sequences.get(*key));
+            Ok(entries.map(|entry| Change { file: entry.file.clone(), text: None }).collect())
+        })?,
+        None => planner.executor.commit()?,
+    }
+    keys.iter().for_each(|key| catalog.forget_sequence(key));
+    Ok(Planned::done())
+}
+
+async fn check_unused(catalog: &SessionCatalog, key: &str) -> Result<()> {
+    let is_use = |expr: &SqlExpr| matches!(catalog.sequence_call(expr), Ok(Some((_, name))) if relation_key(&name) == key);
+    for (table, declared) in all_declarations(catalog).await {
+        if declared.columns.iter().any(|column| has(&column.default, is_use)) {
+            let table = table.key();
+            return Err(Error::sql(format!(
+                "cannot drop sequence `{key}`: a default of table {table} uses it"
+            ))
+            .hint(format!(
+                "first drop the table, or use ALTER TABLE {table} ALTER ... DROP DEFAULT"
+            )));
+        }
+    }
+    Ok(())
+}

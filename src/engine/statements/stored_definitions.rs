@@ -1,0 +1,100 @@
+//! Stores views and macros in a catalog, as SQL that a later process reads with the same meaning.
+
+use super::macros::NewMacro;
+use crate::common::error::Result;
+use crate::common::notes::Notes;
+use crate::engine::catalog::ddl::{creates, not_storable, reload};
+use crate::engine::catalog::definitions::{Object, base_line};
+use crate::engine::planner::Planner;
+use crate::engine::planner::resolve::Resolver;
+use crate::sql::binder::locations::anchor_locations;
+use crate::sql::parser::markers::without_markers;
+use crate::sql::statement::Statement as SqlStatement;
+use crate::sql::statement::create::{CreateView, IfExists};
+use crate::storage::catalog::{Kind, Store};
+
+/// `source` is the text of the statement.
+pub(super) fn store_view(
+    planner: &Planner<'_>,
+    key: &str,
+    view: &CreateView,
+    source: Option<&str>,
+) -> Result<()> {
+    let (catalog, if_exists) = (planner.catalog, view.if_exists);
+    if !creates(if_exists, Kind::View, key, catalog.relation_kind(key))? {
+        return Ok(());
+    }
+    let persistent = &catalog.open_snapshot()?.catalog;
+    let definition = SqlStatement::CreateView(Box::new(view.clone()));
+    let text =
+        definition_text(planner.resolver(), Kind::View, &definition, source, &persistent.store)?;
+    persistent.commit(None, &planner.executor, |now| {
+        now.create_relation(Kind::View, key, text, if_exists)
+    })?;
+    catalog.drop_own_relation(key)
+}
+
+pub(super) fn store_macros(
+    planner: &Planner<'_>,
+    macros: &[NewMacro],
+    source: Option<&str>,
+    if_exists: IfExists,
+) -> Result<()> {
+    let persistent = &planner.catalog.open_snapshot()?.catalog;
+    let text = |(_, statement): &NewMacro| {
+        definition_text(planner.resolver(), Kind::Macro, statement, source, &persistent.store)
+    };
+    let texts = macros.iter().map(text).collect::<Result<Vec<_>>>()?;
+    let keys = || macros.iter().map(|((key, _), _)| key);
+    persistent.commit(None, &planner.executor, |now| {
+        let mut changes = Vec::new();
+        for (key, text) in keys().zip(texts) {
+            changes.extend(now.create_macro(key, text, if_exists, &changes)?);
+        }
+        Ok(changes)
+    })?;
+    planner.catalog.retain_macros(|known| keys().all(|key| key != known));
+    Ok(())
+}
+
+/// The text of a definition: as it was written if that has the same meaning, and otherwise printed.
+fn definition_text(
+    resolver: Resolver<'_>,
+    kind: Kind,
+    definition: &SqlStatement,
+    source: Option<&str>,
+    store: &Store,
+) -> Result<String> {
+    // The argument of a macro may become a location.
+    let mut expanded = definition.clone();
+    resolver.expand(&mut expanded, &Notes::default())?;
+    let header = match anchor_locations(&mut expanded, store.directory(), &|name| {
+        resolver.catalog.is_relation(name)
+    }) {
+        true => base_line(store.directory())?,
+        false => String::new(),
+    };
+    let printed = match definition {
+        SqlStatement::CreateMacro(create) => create.to_string(),
+        SqlStatement::CreateType(create) => create.to_string(),
+        SqlStatement::CreateView(view) => view.to_string(),
+        _ => return Err(not_storable(kind)),
+    };
+    // Without a search path, names such as `main.t` resolve the same way in every session.
+    let resolves_to_it = |stored: &SqlStatement| {
+        let mut stored = stored.clone();
+        resolver.catalog.search_path().is_empty()
+            && resolver.catalog.resolve_references(&mut stored).is_ok()
+            && stored == *definition
+    };
+    let means_the_same = |text: &String| {
+        matches!(reload(kind, text, store), Some(Object::View(stored) | Object::Macro(stored))
+            if stored.statement == *definition || resolves_to_it(&stored.statement))
+    };
+    let candidates =
+        source.map(str::to_string).into_iter().chain([without_markers(&printed), printed]);
+    candidates
+        .map(|text| format!("{header}{text};\n"))
+        .find(means_the_same)
+        .ok_or_else(|| not_storable(kind))
+}

@@ -1,0 +1,36 @@
+//! The interface between UPDATE, DELETE, MERGE and TRUNCATE and each kind of table.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::TableProvider;
+
+use super::Staged;
+use super::definition::Definition;
+use crate::common::error::Result;
+use crate::common::row_edits::RowEdits;
+
+/// One version of a table that a statement changes.
+pub(in crate::engine) struct ChangeTarget {
+    /// The caller enforces its constraints.
+    pub(in crate::engine) definition: Definition,
+    /// The rows, with the columns of the table and then their row IDs.
+    pub(in crate::engine) rows: Arc<dyn TableProvider>,
+    pub(in crate::engine) writer: Box<dyn ChangeWriter>,
+}
+
+/// Applies the changes of one statement, on a thread that may block. It writes nothing until it
+/// gets the first change.
+pub(in crate::engine) trait ChangeWriter: Send {
+    /// Updates or deletes rows of a file. Row IDs ascend from call to call.
+    fn edit(&mut self, file: usize, edits: RowEdits) -> Result<()>;
+
+    /// Adds rows with the schema of the table. Calls may alternate with those of `edit`.
+    fn insert(&mut self, rows: RecordBatch) -> Result<()>;
+
+    /// Deletes all rows without reading them, and returns their number. No edit follows.
+    fn truncate(&mut self) -> Result<u64>;
+
+    /// Completes the files of the changes.
+    fn stage(self: Box<Self>) -> Result<Staged>;
+}

@@ -1,0 +1,149 @@
+//! The constraints and defaults of a table that COPY writes to.
+//!
+//! Unlike INSERT, COPY matches columns by name, and may add, widen or replace them. So constraints
+//! are bound to the columns that the table has after the write. One that is added meanwhile makes
+//! the commit a conflict.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{RecordBatch, new_null_array};
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::catalog::TableProvider;
+use futures::StreamExt;
+
+use super::directory::define_directory;
+use super::open_whole;
+use crate::common::error::{ErrorCode, Result};
+use crate::engine::planner::Planner;
+use crate::engine::table::NewRows;
+use crate::engine::table::definition::Definition;
+use crate::engine::table::unique::OldRows;
+use crate::engine::table::validator::{Validator, conform};
+use crate::engine::write::type_guard::widen_without_strings;
+use crate::engine::write::writer::StagedWrite;
+use crate::engine::write::{Target, partition_positions};
+use crate::output::commit::IfExists;
+use crate::sql::binder::identifiers::is_same_name;
+use crate::sql::binder::tables::Source;
+
+/// Converts the rows of the query to the columns of the table.
+type Convert = Box<dyn Fn(&RecordBatch) -> Result<RecordBatch>>;
+
+/// The existing table, if it has declarations and the write adds to it. Its defaults are bound.
+pub(in crate::engine) async fn open_existing(
+    planner: &Planner<'_>,
+    target: &Target,
+) -> Result<Option<Definition>> {
+    let Some(text) = target.declarations().filter(|_| target.if_exists().adds()) else {
+        return Ok(None);
+    };
+    let Some(rows) = scan_target(planner, target).await? else { return Ok(None) };
+    #[cfg(feature = "delta")]
+    if let Some(write) = target.as_delta() {
+        let definition = super::delta::define(
+            &target.shown(),
+            &write.table,
+            &super::delta::layout_of(&write.table)?,
+            &rows.schema(),
+        )?;
+        return definition.bind_defaults(planner).await.map(Some);
+    }
+    let definition =
+        define_directory(&target.shown(), target.path(), Some(text), &rows.schema(), &[])?;
+    definition.bind_defaults(planner).await.map(Some)
+}
+
+/// Stages a write whose rows have the columns `schema`, unless they violate a constraint.
+pub(in crate::engine) async fn stage_checked(
+    planner: &Planner<'_>,
+    mut target: Target,
+    existing: Option<&Definition>,
+    schema: SchemaRef,
+    rows: NewRows<'_>,
+) -> Result<StagedWrite> {
+    let Some((definition, convert)) = define_written(&target, existing, &schema)? else {
+        return target.stage(planner, schema, rows).await;
+    };
+    let mut validator = Validator::compile(planner, &definition).await?;
+    let mut old = OldRows::None;
+    if validator.keys.has_keys() && target.if_exists().adds() {
+        target.depend_on_rows()?;
+        let kept = if target.if_exists() == IfExists::Append {
+            OldRows::All
+        } else {
+            OldRows::OtherPartitions
+        };
+        old = scan_target(planner, &target).await?.map_or(OldRows::None, kept);
+    }
+    let rows = rows.map(|batch| {
+        let batch = batch?;
+        if batch.num_rows() > 0 {
+            validator.validate(convert(&batch)?)?;
+        }
+        Ok(batch)
+    });
+    let staged = target.stage(planner, schema, rows).await?;
+    validator.keys.run(planner, old).await?;
+    Ok(staged)
+}
+
+/// `None` if the target has no files.
+async fn scan_target(
+    planner: &Planner<'_>,
+    target: &Target,
+) -> Result<Option<Arc<dyn TableProvider>>> {
+    match open_whole(&planner.quiet(), &Source::at(target.path().to_string_lossy().into_owned()))
+        .await
+    {
+        Err(error) if error.code() == ErrorCode::UndefinedFile && !error.is_transient() => Ok(None),
+        opened => Ok(Some(opened?.into_provider())),
+    }
+}
+
+/// The table after the write, if it has constraints or defaults.
+fn define_written(
+    target: &Target,
+    existing: Option<&Definition>,
+    given: &Schema,
+) -> Result<Option<(Definition, Convert)>> {
+    let names: Vec<String> = given.fields().iter().map(|field| field.name().clone()).collect();
+    let keys = || partition_positions(target.partition_keys(), &names);
+    #[cfg(feature = "delta")]
+    if let Some(write) = target.as_delta() {
+        if target.declarations().is_none() && write.table.constraints().is_empty() {
+            return Ok(None);
+        }
+        let stored = crate::output::delta::StoredRows::new(write, given, keys()?)?;
+        let definition = super::delta::define_with_checks(
+            &target.shown(),
+            &write.table,
+            &stored.layout,
+            &stored.layout.logical,
+        )?;
+        return Ok(Some((definition, Box::new(move |rows| stored.convert(rows)))));
+    }
+    let Some(text) = target.declarations() else { return Ok(None) };
+    let stored = || existing.into_iter().flat_map(|table| table.schema.fields());
+    let widened = given.fields().iter().map(|field| {
+        let data_type = match stored()
+            .find(|own| is_same_name(own.name(), field.name()))
+            .map(|own| own.data_type())
+        {
+            Some(own) => {
+                widen_without_strings(own, field.data_type()).unwrap_or_else(|| own.clone())
+            }
+            None => field.data_type().clone(),
+        };
+        Field::new(field.name(), data_type, true)
+    });
+    let missing = stored().filter(|own| !names.iter().any(|name| is_same_name(own.name(), name)));
+    let missing = missing.map(|own| own.as_ref().clone().with_nullable(true));
+    let schema = Arc::new(Schema::new(widened.chain(missing).collect::<Vec<_>>()));
+    let definition = define_directory(&target.shown(), target.path(), Some(text), &schema, &[])?;
+    let convert = move |rows: &RecordBatch| {
+        let missing = schema.fields()[rows.num_columns()..].iter();
+        let nulls = missing.map(|field| new_null_array(field.data_type(), rows.num_rows()));
+        conform(&rows.columns().iter().cloned().chain(nulls).collect::<Vec<_>>(), &schema)
+    };
+    Ok(Some((Definition { partition_columns: keys()?, ..definition }, Box::new(convert))))
+}

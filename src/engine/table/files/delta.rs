@@ -1,0 +1,217 @@
+//! Delta tables. The scan of a change and its commit use the same version.
+//!
+//! NOT NULL and CHECK are stored as Delta defines them. Keys, defaults and comments are in a table
+//! property, which other tools ignore.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::arrow::array::{ArrayRef, UInt64Array};
+use datafusion::arrow::compute::take;
+use datafusion::arrow::datatypes::{FieldRef, Schema};
+use datafusion::catalog::TableProvider;
+use datafusion::error::DataFusionError;
+
+use super::writer::{FileTable, FileWriter, Removed, count_rows};
+use super::{
+    FileAppender, IsReopened, Location, open_whole, parse_declarations, refusal, watch_reads,
+    write_options,
+};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::row_edits::ColumnEdits;
+use crate::common::time_zone::schema_in_time_zone;
+use crate::dataset::DatasetFile;
+use crate::dataset::delta::DeltaTable as TableReader;
+use crate::dataset::row_ids::add_row_ids;
+use crate::engine::planner::Planner;
+use crate::engine::runtime::shared::blocking;
+use crate::engine::table::change::{ChangeTarget, ChangeWriter};
+use crate::engine::table::definition::{Definition, TableKind};
+use crate::engine::table::{AppendTarget, Staged, Table};
+use crate::engine::write::Target;
+use crate::output::commit::CreateFile;
+use crate::output::delta::{DeltaChange, storable_schema};
+use crate::output::{PartitionedWriter, Written};
+use crate::sql::statement::alter::AlterOperation;
+use crate::sql::statement::change::Verb;
+use crate::sql::statement::spark_conditions::parse_checks;
+use crate::storage::delta::write::{DECLARATIONS, DeltaTable, Layout, Operation};
+
+pub(super) struct DeltaLocation(pub(super) Location);
+
+impl DeltaLocation {
+    /// Opens the latest version for reading and for writing.
+    pub(super) async fn open(&self, planner: &Planner<'_>) -> Result<(TableReader, DeltaTable)> {
+        self.0.check_changeable()?;
+        let reader = open_whole(planner, &self.0.source).await?.as_delta_table().cloned();
+        let reader =
+            reader.ok_or_else(|| refusal(&self.0.shown, "it is not read as a Delta table"))?;
+        let (location, version) =
+            (self.0.path.to_string_lossy().into_owned(), reader.version().number());
+        let places = planner.executor.runtime.places().clone();
+        let load = move || {
+            let mut table = DeltaTable::open(&location, &places.objects, &places.roots)?;
+            table.rewind_to(version).map(|()| table)
+        };
+        Ok((reader, blocking(load).await?))
+    }
+}
+
+/// The definition of a table whose columns have the types of `seen`, without its CHECK constraints.
+pub(super) fn define(
+    name: &str,
+    table: &DeltaTable,
+    layout: &Layout,
+    seen: &Schema,
+) -> Result<Definition> {
+    let fields = seen.fields().iter().zip(layout.logical.fields());
+    let fields = fields.map(|(seen, own)| seen.as_ref().clone().with_nullable(own.is_nullable()));
+    let schema = Schema::new(fields.collect::<Vec<_>>());
+    let reset = format!("use ALTER TABLE {name} UNSET TBLPROPERTIES ('{DECLARATIONS}')");
+    let declared = parse_declarations(table.property(DECLARATIONS), name, &schema, &reset)?;
+    let definition = Definition::new(name.to_string(), TableKind::Files, &schema, &[], declared);
+    Ok(Definition { partition_columns: layout.keys.clone(), ..definition })
+}
+
+/// The same with them.
+pub(super) fn define_with_checks(
+    name: &str,
+    table: &DeltaTable,
+    layout: &Layout,
+    seen: &Schema,
+) -> Result<Definition> {
+    let mut definition = define(name, table, layout, seen)?;
+    definition.declared.checks = parse_checks(table.constraints(), table.shown(), &layout.logical)?;
+    Ok(definition)
+}
+
+pub(super) fn layout_of(table: &DeltaTable) -> Result<Layout> {
+    table.layout()?.ok_or_else(|| {
+        Error::sql(format!("the Delta table {} has no version yet", table.shown()))
+            .with_code(ErrorCode::UndefinedTable)
+            .hint("create it with COPY ... TO 'table' (FORMAT delta)")
+    })
+}
+
+#[async_trait(?Send)]
+impl Table for DeltaLocation {
+    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
+        let mut source = self.0.source.clone();
+        source.options.as_of = None;
+        Ok(open_whole(&planner.quiet(), &source).await?.into_provider())
+    }
+
+    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
+        let places = planner.executor.runtime.places();
+        let table =
+            DeltaTable::open(&self.0.path.to_string_lossy(), &places.objects, &places.roots)?;
+        table.check_writable(&Operation::Append)?;
+        let layout = layout_of(&table)?;
+        let schema =
+            schema_in_time_zone(&storable_schema(&layout.logical)?, &planner.catalog.time_zone());
+        let definition = define_with_checks(&self.0.shown, &table, &layout, &schema)?;
+        FileAppender::open(
+            planner,
+            definition,
+            Target::for_delta_insert(self.0.path.clone(), table, places),
+        )
+        .await
+    }
+
+    async fn change(&self, planner: &Planner<'_>, verb: Verb) -> Result<ChangeTarget> {
+        let (reader, table) = self.open(planner).await?;
+        let definition =
+            define_with_checks(&self.0.shown, &table, &layout_of(&table)?, &reader.schema())?;
+        let operation = match verb {
+            Verb::Delete => "DELETE",
+            Verb::Insert | Verb::Merge => "MERGE",
+            Verb::Truncate => "TRUNCATE",
+            Verb::Update => "UPDATE",
+        };
+        let rows = add_row_ids(Arc::new(reader.clone()))?;
+        let is_reopened = watch_reads(planner, self.0.path.clone(), &definition);
+        let writer =
+            open_writer(planner, (reader, table), operation, &definition.schema, is_reopened)?;
+        Ok(ChangeTarget { definition: definition.bind_defaults(planner).await?, rows, writer })
+    }
+
+    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
+        super::delta_alter::alter(planner, self, operations).await
+    }
+}
+
+/// `operation` is for the history of the table. New rows have the columns `schema`.
+pub(super) fn open_writer(
+    planner: &Planner<'_>,
+    (reader, table): (TableReader, DeltaTable),
+    operation: &'static str,
+    schema: &Schema,
+    is_reopened: IsReopened,
+) -> Result<Box<dyn ChangeWriter>> {
+    let (executor, options) = (&planner.executor, write_options(planner));
+    let change = DeltaChange::new(
+        table,
+        operation,
+        schema,
+        options,
+        &executor.runtime.places().objects,
+        &executor.notes,
+    )?;
+    Ok(Box::new(FileWriter::new(ChangedTable { reader, change, is_reopened }, executor)))
+}
+
+struct ChangedTable {
+    reader: TableReader,
+    change: DeltaChange,
+    is_reopened: IsReopened,
+}
+
+impl FileTable for ChangedTable {
+    fn stored_fields(&self) -> Vec<Option<FieldRef>> {
+        let layout = self.change.layout();
+        let fields = layout.physical.fields().iter().enumerate();
+        fields
+            .map(|(idx, field)| (!layout.keys.contains(&idx)).then(|| Arc::clone(field)))
+            .collect()
+    }
+
+    fn matches_field_ids(&self) -> bool {
+        self.change.matches_field_ids()
+    }
+
+    fn replace(&mut self, file: usize) -> Result<(DatasetFile, Vec<u64>, CreateFile)> {
+        let file = &self.reader.files()[file];
+        let (stored, deleted_rows) = self.reader.open_stored(file)?;
+        Ok((stored, deleted_rows, self.change.replace(&file.path)?))
+    }
+
+    fn remove_all(&mut self) -> Result<Vec<u64>> {
+        self.change.check_removable()?;
+        let counts = self.reader.files().iter().map(|file| {
+            let stored = match file.stored_row_count {
+                Some(count) => count,
+                None => count_rows(&self.reader.open_stored(file)?.0)?,
+            };
+            Ok(stored.saturating_sub(file.deleted_row_count))
+        });
+        counts.collect()
+    }
+
+    fn convert_values(&self, edits: &ColumnEdits) -> Result<ArrayRef> {
+        // A value that is not assigned must not fail the conversion.
+        let rows = edits.is_assigned.iter().zip(0_u64..);
+        let rows: UInt64Array = rows.map(|(is_assigned, row)| is_assigned.then_some(row)).collect();
+        let values = take(&edits.values, &rows, None).map_err(DataFusionError::from)?;
+        self.change.convert(edits.column, &values)
+    }
+
+    fn row_writer(&mut self) -> Result<PartitionedWriter> {
+        self.change.row_writer()
+    }
+
+    fn commit(self, removed: Vec<Removed>, added: Vec<Written>) -> Result<()> {
+        let files = self.reader.files();
+        let removed = removed.into_iter().map(|(idx, new)| (files[idx].path.as_str(), new));
+        self.change.commit(removed.collect(), added, (self.is_reopened)())
+    }
+}

@@ -1,0 +1,125 @@
+//! ALTER TABLE on a Delta table. Data files are rewritten only if existing rows get other values.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::{Field, Schema};
+use datafusion::catalog::TableProvider;
+
+use super::delta::{DeltaLocation, define, layout_of, open_writer};
+use super::{check_not_generated, rewrite};
+use crate::common::error::Result;
+use crate::engine::planner::Planner;
+use crate::engine::table::Staged;
+use crate::engine::table::create::NewTable;
+use crate::engine::table::definition::Definition;
+use crate::output::delta::storable_schema;
+use crate::sql::ast::Ident;
+use crate::sql::binder::identifiers::is_same_name;
+use crate::sql::statement::alter::{AlterOperation, ColumnChange};
+use crate::sql::statement::alteration::Alteration;
+use crate::sql::statement::spark_conditions::{parse_checks, to_portable};
+use crate::storage::delta::write::{Alteration as LogAlteration, DeltaTable};
+
+pub(super) async fn alter(
+    planner: &Planner<'_>,
+    location: &DeltaLocation,
+    operations: &[AlterOperation],
+) -> Result<Staged> {
+    let (reader, table) = location.open(planner).await?;
+    let old = define(&location.0.shown, &table, &layout_of(&table)?, &reader.schema())?;
+    let plan = async |alteration: &Alteration| {
+        old.plan_altered(planner, (&location.0.name, Arc::new(reader.clone())), alteration).await
+    };
+    let (mut alteration, mut log) = (old.begin_alteration(), table.alter()?);
+    for operation in operations {
+        match operation {
+            AlterOperation::DropConstraint { name, if_exists }
+                if !alteration.declared.has_constraint(&name.value) =>
+            {
+                log.drop_constraint(&name.value, *if_exists)?;
+                continue;
+            }
+            AlterOperation::AddColumn { column, if_not_exists: true }
+                if alteration.has_column(&column.name) =>
+            {
+                continue;
+            }
+            AlterOperation::DropColumn { name, if_exists: true }
+                if !alteration.has_column(name) =>
+            {
+                continue;
+            }
+            AlterOperation::DropColumn { name, .. } => log.drop_column(&name.value)?,
+            AlterOperation::RenameColumn { old, new } => {
+                log.rename_column(&old.value, &new.value)?
+            }
+            _ => {}
+        }
+        // Delta lets a name change in nothing but case.
+        if !matches!(operation, AlterOperation::RenameColumn { old, new } if is_same_name(&old.value, &new.value))
+        {
+            alteration.apply(operation, &planner.executor.notes)?;
+        }
+        check_not_generated(&alteration.declared)?;
+        let field = |table: NewTable, name: &Ident| -> Result<Field> {
+            let own = table.definition.schema.field(table.definition.find_column(&name.value)?);
+            let schema = Schema::new(vec![Field::new(&name.value, own.data_type().clone(), true)]);
+            Ok(storable_schema(&schema)?.field(0).clone())
+        };
+        match operation {
+            AlterOperation::AddColumn { column, .. } => {
+                log.add_column(&field(plan(&alteration).await?, &column.name)?)?
+            }
+            AlterOperation::AlterColumn(name, ColumnChange::Type(..)) => {
+                log.set_type(&field(plan(&alteration).await?, name)?)?
+            }
+            _ => {}
+        }
+    }
+    let mut new = plan(&alteration).await?;
+    declare(&mut log, &mut new.definition, &table, alteration.changes_values)?;
+    if alteration.changes_values && !reader.files().is_empty() {
+        let opened = (reader.clone(), log.into_rewritten()?);
+        let writer = open_writer(
+            planner,
+            opened,
+            "CHANGE COLUMN",
+            &new.definition.schema,
+            Box::new(|| true),
+        )?;
+        return rewrite(planner, &new, writer).await;
+    }
+    if alteration.adds_constraint || alteration.changes_values {
+        log.depend_on_rows();
+        new.validate(planner).await?;
+    }
+    let executor = planner.executor.clone();
+    Ok(Staged::new(move || log.commit(&executor.cancellation.gate, &executor.notes)))
+}
+
+/// Stores the declarations of a table. Its CHECK constraints, which are only the new ones so far,
+/// become those that its rows must be validated against.
+fn declare(
+    log: &mut LogAlteration,
+    table: &mut Definition,
+    old: &DeltaTable,
+    changes_values: bool,
+) -> Result<()> {
+    let (schema, mut validated) = (log.schema()?, Vec::new());
+    if changes_values {
+        validated = log.constraints();
+    }
+    for check in std::mem::take(&mut table.declared.checks) {
+        let condition = to_portable(&check.condition, &schema)?.to_string();
+        validated.push((log.add_constraint(check.name, condition.clone())?, condition));
+    }
+    let mut declared = table.declared.clone();
+    for (idx, column) in declared.columns.iter_mut().enumerate() {
+        log.set_nullable(idx, !column.is_not_null);
+        column.is_not_null =
+            declared.keys.iter().any(|key| key.is_primary && key.columns.contains(&idx));
+    }
+    log.set_declarations(declared.to_text(&schema)?);
+    table.declared.checks = parse_checks(validated, old.shown(), &schema)?;
+    Ok(())
+}

@@ -1,0 +1,116 @@
+//! Directories of plain files. Their journal holds their constraints and defaults.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
+use datafusion::catalog::TableProvider;
+
+use super::directory_writer::ChangedDirectory;
+use super::writer::FileWriter;
+use super::{FileAppender, Location, open_whole, parse_declarations};
+use crate::common::error::Result;
+use crate::dataset::Dataset;
+use crate::dataset::row_ids::with_row_ids;
+use crate::engine::planner::Planner;
+use crate::engine::table::change::ChangeTarget;
+use crate::engine::table::definition::{Definition, TableKind};
+use crate::engine::table::{AppendTarget, Staged, Table};
+use crate::engine::write::Target;
+use crate::formats::csv::decode::ColumnSpec;
+use crate::output::commit::declarations_directory;
+use crate::sql::binder::tables::Source;
+use crate::sql::statement::alter::AlterOperation;
+use crate::sql::statement::change::Verb;
+use crate::sql::types::logical::{LogicalType, LogicalTypes};
+use crate::storage::table_format::check_outside_table;
+
+pub(super) struct Directory(pub(super) Location);
+
+/// The definition of a directory with these columns and the declarations in `text`.
+pub(super) fn define_directory(
+    name: &str,
+    path: &Path,
+    text: Option<&str>,
+    schema: &Schema,
+    types: &[Option<LogicalType>],
+) -> Result<Definition> {
+    let reset = format!("delete {}", declarations_directory(path).display());
+    let declared = parse_declarations(text, name, schema, &reset)?;
+    Ok(Definition::new(name.to_string(), TableKind::Files, schema, types, declared))
+}
+
+#[async_trait(?Send)]
+impl Table for Directory {
+    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
+        Ok(open_whole(&planner.quiet(), &self.0.source).await?.into_provider())
+    }
+
+    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
+        let (Location { shown, source, path, .. }, places) =
+            (&self.0, planner.executor.runtime.places());
+        // Before the directory is opened: the log of a table may not be readable as data.
+        check_outside_table(path, &places.objects, &places.roots)?;
+        let inferred = planner.open_dataset(source).await?;
+        let dataset = open_as_written(planner, source, &inferred).await?;
+        let target = Target::from_dataset(path.clone(), &dataset, Arc::clone(&inferred), places)?;
+
+        let mut fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
+        let keys = dataset
+            .partitions
+            .fields
+            .iter()
+            .filter(|key| target.partition_keys().contains(key.name()));
+        fields.extend(keys.cloned().map(Arc::new));
+        let declared_type = |field: &FieldRef| {
+            inferred.options.logical_types.get(&field.name().to_lowercase()).cloned()
+        };
+        let types: LogicalTypes = fields.iter().map(declared_type).collect();
+        let mut definition =
+            define_directory(shown, path, target.declarations(), &Schema::new(fields), &types)?;
+        for (idx, column) in definition.columns.iter_mut().enumerate() {
+            column.is_in_path = idx >= dataset.columns.len();
+            column.is_inferred =
+                inferred.columns.get(idx).is_none_or(|own| own.guessed || own.is_converted);
+        }
+        let has_commas = |(_, column): &(usize, &ColumnSpec)| {
+            column.is_converted && column.notation.decimal == b','
+        };
+        definition.decimal_comma_columns =
+            inferred.columns.iter().enumerate().filter(has_commas).map(|(idx, _)| idx).collect();
+        FileAppender::open(planner, definition, target).await
+    }
+
+    async fn change(&self, planner: &Planner<'_>, _: Verb) -> Result<ChangeTarget> {
+        let (directory, definition) = ChangedDirectory::open(planner, &self.0).await?;
+        let rows = with_row_ids(&directory.dataset)?;
+        let writer = Box::new(FileWriter::new(directory, &planner.executor));
+        Ok(ChangeTarget { definition: definition.bind_defaults(planner).await?, rows, writer })
+    }
+
+    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
+        super::directory_alter::alter(planner, &self.0, operations).await
+    }
+}
+
+/// Opens a directory with its converted columns as VARCHAR. Writers cannot produce notations such
+/// as `$1,200`, so strings are added as they are given.
+async fn open_as_written(
+    planner: &Planner<'_>,
+    source: &Source,
+    dataset: &Arc<Dataset>,
+) -> Result<Arc<Dataset>> {
+    let (converted, others): (Vec<_>, Vec<_>) =
+        dataset.columns.iter().partition(|column| column.is_converted);
+    if converted.is_empty() {
+        return Ok(Arc::clone(dataset));
+    }
+    dataset.notes.use_columns(others.iter().map(|column| column.name.as_str()));
+    let mut source = source.clone();
+    source
+        .options
+        .types
+        .extend(converted.iter().map(|column| (column.name.to_lowercase(), DataType::Utf8View)));
+    planner.open_dataset(&source).await
+}

@@ -1,0 +1,75 @@
+//! ALTER TABLE on a directory. Only its files record its columns, so a change of those rewrites it.
+
+use std::sync::Arc;
+
+use super::directory_checks::{find_lossy_column, find_metadata_keys};
+use super::directory_writer::ChangedDirectory;
+use super::writer::{FileTable, FileWriter};
+use super::{Location, check_not_generated, refusal, rewrite};
+use crate::common::error::Result;
+use crate::common::notes::NoteKind;
+use crate::dataset::hive_partitions;
+use crate::dataset::provider::DatasetTable;
+use crate::engine::planner::Planner;
+use crate::engine::table::Staged;
+use crate::sql::binder::identifiers::is_same_name;
+use crate::sql::statement::alter::{AlterOperation, ColumnChange};
+
+pub(super) async fn alter(
+    planner: &Planner<'_>,
+    location: &Location,
+    operations: &[AlterOperation],
+) -> Result<Staged> {
+    let (mut directory, old) = ChangedDirectory::open(planner, location).await?;
+    let (dataset, shown) = (Arc::clone(&directory.dataset), &location.shown);
+    let (keys, above) = (&dataset.partitions.fields, format!("{}/", location.path.display()));
+    if keys.iter().any(|key| hive_partitions::has_key(&above, key.name())) {
+        return Err(refusal(shown, "it is a partition of a larger directory"));
+    }
+    let is_key = |name: &str| keys.iter().any(|key| is_same_name(key.name(), name));
+    for operation in operations {
+        if let AlterOperation::DropColumn { name, .. }
+        | AlterOperation::RenameColumn { old: name, .. }
+        | AlterOperation::AlterColumn(name, ColumnChange::Type(..)) = operation
+            && is_key(&name.value)
+        {
+            return Err(refusal(shown, &format!("column `{}` is a partition key", name.value)));
+        }
+    }
+    let alteration = old.alter(planner, operations)?;
+    check_not_generated(&alteration.declared)?;
+    let rows = Arc::new(DatasetTable::new(Arc::clone(&dataset)));
+    let new = old.plan_altered(planner, (&location.name, rows), &alteration).await?;
+    let mut fields = new.definition.nullable_schema().fields().to_vec();
+    fields.retain(|field| !is_key(field.name()));
+    directory.redefine(planner, fields, new.definition.declared.to_text(&new.definition.schema)?);
+    if alteration.changes_columns() {
+        for file in &dataset.files {
+            if directory.relative_path(file)?.components().count() != keys.len() + 1 {
+                return Err(refusal(shown, "it has subdirectories that are not partitions"));
+            }
+        }
+        let replaces = |column: &str, operation: &AlterOperation| {
+            matches!(operation, AlterOperation::DropColumn { name, .. } | AlterOperation::AlterColumn(name, ColumnChange::Type(..))
+                if is_same_name(&name.value, column))
+        };
+        if let Some(reason) =
+            find_lossy_column(&dataset, |column| operations.iter().any(|it| replaces(column, it)))
+        {
+            return Err(refusal(shown, &reason));
+        }
+        for key in find_metadata_keys(&dataset) {
+            planner.executor.notes.add(
+                NoteKind::Lost,
+                format!("the new files of {shown} lack the Parquet metadata `{key}`"),
+            );
+        }
+        directory.keep_permissions()?;
+        return rewrite(planner, &new, Box::new(FileWriter::new(directory, &planner.executor)))
+            .await;
+    }
+    if alteration.adds_constraint {
+        new.validate(planner).await?;
+    }
+    Ok(Staged::new(move || directory.commit(Vec::new(), Vec::new())))
+}

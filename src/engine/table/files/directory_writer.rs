@@ -1,0 +1,320 @@
+//! Changes to a local directory of Parquet files.
+//!
+//! Only its files record the columns of a directory, and only their paths the partition keys. So a
+//! change that removes the last file with a column leaves a file without rows.
+
+use std::collections::HashSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::compute::kernels::cmp::distinct;
+use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
+use datafusion::common::ScalarValue;
+
+use super::directory::define_directory;
+use super::directory_checks::{find_obstacle, find_unwritable_column, is_parquet, stored_fields};
+use super::writer::{FileTable, Removed, count_rows};
+use super::{
+    IsReopened, Location, open_whole, refusal, unsupported_location, watch_reads, write_options,
+};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::platform::paths::{canonicalize, path_text};
+use crate::dataset::row_ids::with_row_ids;
+use crate::dataset::{Dataset, DatasetFile, hive_partitions, listing};
+use crate::engine::planner::Planner;
+use crate::engine::runtime::shared::blocking;
+use crate::engine::table::definition::Definition;
+use crate::engine::table::validator::cast_exactly;
+use crate::formats::parquet::viewed;
+use crate::formats::source_file::Identity;
+use crate::output::commit::{
+    CreateFile, DeclarationsChange, DirectoryChange, NewFiles, Turn, Version,
+    check_outside_declared, read_declarations,
+};
+use crate::output::partition::names;
+use crate::output::{PartitionedWriter, Written, has_nanoseconds};
+use crate::sql::binder::tables::Source;
+use crate::storage::catalog::check_no_catalog_below;
+use crate::storage::object_store;
+use crate::storage::table_format::{check_no_table_below, check_outside_table};
+
+impl ChangedDirectory {
+    /// Waits for other changes of a directory, and opens it.
+    pub(super) async fn open(
+        planner: &Planner<'_>,
+        location: &Location,
+    ) -> Result<(Self, Definition)> {
+        let (Location { shown, source, path, .. }, places) =
+            (location, planner.executor.runtime.places());
+        location.check_changeable()?;
+        check_outside_table(path, &places.objects, &places.roots).map_err(|error| {
+            error.hint("to change a part of a table, name the table and choose its rows with WHERE")
+        })?;
+        let is_remote = object_store::is_url(&source.locations[0]);
+        if is_remote || !path.is_dir() {
+            if !is_remote && !path.exists() {
+                // Reports a misspelled path as a query does.
+                listing::list(&source.locations, places)?;
+            }
+            return Err(unsupported_location(planner, &source.locations[0], shown));
+        }
+        let top = canonicalize(path).map_err(|error| Error::cannot_write(path, &error))?;
+        check_outside_declared(path, &places.roots)?;
+        if !Turn::exists(&top) {
+            // A directory that is refused must not get a lock file.
+            open_checked(&planner.quiet(), source, path, shown).await?;
+        }
+        let (roots, gate) = (places.roots.clone(), planner.executor.cancellation.gate.clone());
+        let take = move || {
+            check_no_table_below(&top, &roots)?;
+            check_no_catalog_below(&top, &top, &roots)?;
+            Turn::take(&top, &roots, &gate)
+        };
+        let turn = blocking(take).await?;
+        let failed = |error| Error::cannot_write(path, &error).transient();
+        let (version, text) =
+            (Version::of(path).map_err(failed)?, read_declarations(path).map_err(failed)?);
+        let dataset = open_checked(planner, source, path, shown).await?;
+        let types = planner.catalog.default_schema().logical_types.get(&with_row_ids(&dataset)?);
+        let mut definition =
+            define_directory(shown, path, text.as_deref(), &dataset.schema, &types)?;
+        definition.partition_columns =
+            (dataset.columns.len()..dataset.schema.fields().len()).collect();
+        let fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
+        let mut new = plan_new_files(planner, &dataset, path, fields);
+        new.options.declarations = Some(DeclarationsChange::keeping(text));
+        let is_reopened = watch_reads(planner, path.clone(), &definition);
+        let (path, shown) = (path.clone(), shown.clone());
+        Ok((
+            ChangedDirectory {
+                change: None,
+                turn,
+                version,
+                is_reopened,
+                path,
+                shown,
+                dataset,
+                new,
+            },
+            definition,
+        ))
+    }
+
+    /// Prepares for ALTER TABLE. Rows get the columns `fields`, besides the partition keys.
+    pub(super) fn redefine(
+        &mut self,
+        planner: &Planner<'_>,
+        fields: Vec<FieldRef>,
+        declarations: Option<String>,
+    ) {
+        let before = self.new.options.declarations.take().and_then(|change| change.before);
+        self.new = plan_new_files(planner, &self.dataset, &self.path, fields);
+        self.new.options.declarations = Some(DeclarationsChange { before, after: declarations });
+        self.is_reopened = Box::new(|| true);
+    }
+
+    /// Gives new files the permissions of the old ones, unless those differ.
+    pub(super) fn keep_permissions(&mut self) -> Result<()> {
+        for path in self.dataset.files.iter().filter_map(|file| file.source.path()) {
+            let own = fs::metadata(path)
+                .map_err(|it| Error::cannot_write(path, &it).transient())?
+                .permissions();
+            if *self.new.permissions.get_or_insert_with(|| own.clone()) != own {
+                return Err(refusal(&self.shown, "its files have different permissions"));
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn open_checked(
+    planner: &Planner<'_>,
+    source: &Source,
+    path: &Path,
+    shown: &str,
+) -> Result<Arc<Dataset>> {
+    let opened = open_whole(planner, source).await?;
+    let dataset = opened.as_dataset().map(|table| table.dataset()).filter(|it| is_parquet(it));
+    let dataset =
+        dataset.ok_or_else(|| unsupported_location(planner, &source.locations[0], shown))?;
+    match find_obstacle(dataset, path) {
+        Some(reason) => Err(refusal(shown, &reason)),
+        None => Ok(Arc::clone(dataset)),
+    }
+}
+
+/// New files have the columns `fields`, and the partition keys that are not in `path` itself.
+fn plan_new_files(
+    planner: &Planner<'_>,
+    dataset: &Dataset,
+    path: &Path,
+    mut fields: Vec<FieldRef>,
+) -> NewFiles {
+    let (mut file, mut options) = write_options(planner);
+    let exact = stored_fields(dataset).filter(|field| has_nanoseconds(field.data_type()));
+    let exact: HashSet<String> = exact.map(|field| field.name().to_lowercase()).collect();
+    let columns = dataset.columns.iter().filter(|it| exact.contains(&it.name.to_lowercase()));
+    file.nanosecond_types = columns.map(|column| column.data_type.clone()).collect();
+    let key_start = fields.len();
+    let (above, mut is_padded) = (format!("{}/", path.display()), Vec::new());
+    for key in
+        dataset.partitions.fields.iter().filter(|it| !hive_partitions::has_key(&above, it.name()))
+    {
+        let is_integer = key.data_type().is_integer();
+        let stored =
+            stored_fields(dataset).find(|field| field.name().eq_ignore_ascii_case(key.name()));
+        options.keeps_keys |= stored.is_some();
+        // A key that files store too keeps their type, if that gives the same directory names.
+        let data_type = stored.map(|field| field.data_type()).filter(|stored| {
+            is_integer && stored.is_integer()
+                || stored.is_string() && (is_integer || *key.data_type() == DataType::Date32)
+        });
+        fields.push(Arc::new(
+            key.clone().with_data_type(data_type.unwrap_or(key.data_type()).clone()),
+        ));
+        is_padded.push(is_integer && dataset.partitions.is_converted(key.name()));
+    }
+    let keys = (key_start..fields.len()).collect();
+    NewFiles {
+        schema: Arc::new(Schema::new(fields)),
+        keys,
+        is_padded,
+        permissions: None,
+        file,
+        options,
+    }
+}
+
+pub(super) struct ChangedDirectory {
+    /// Begun by the first change.
+    change: Option<DirectoryChange>,
+    turn: Turn,
+    version: Version,
+    is_reopened: IsReopened,
+    path: PathBuf,
+    shown: String,
+    pub(super) dataset: Arc<Dataset>,
+    new: NewFiles,
+}
+
+impl ChangedDirectory {
+    fn change(&mut self) -> Result<&DirectoryChange> {
+        let change = self.change.take().map_or_else(|| self.begin(), Ok)?;
+        Ok(self.change.insert(change))
+    }
+
+    fn begin(&self) -> Result<DirectoryChange> {
+        let read = self.dataset.files.iter().map(|file| {
+            let path = self.relative_path(file)?;
+            let full = self.path.join(&path);
+            match fs::metadata(&full) {
+                Ok(now) if Identity::of(&full, &now) == file.source.identity => Ok((path, now)),
+                _ => Err(Error::data("another writer changed the file after it was listed")
+                    .with_code(ErrorCode::SerializationFailure)
+                    .at(Place::file(&file.source.name))
+                    .transient()),
+            }
+        });
+        let read = read.collect::<Result<_>>()?;
+        DirectoryChange::begin(&self.path, read, &self.turn, self.new.clone())
+    }
+
+    pub(super) fn relative_path(&self, file: &DatasetFile) -> Result<PathBuf> {
+        let relative = file.source.path().and_then(|path| {
+            let (path, base) =
+                (std::path::absolute(path).ok()?, std::path::absolute(&self.path).ok()?);
+            path.strip_prefix(base).map(Path::to_path_buf).ok()
+        });
+        relative.ok_or_else(|| refusal(&self.shown, "it has files outside its directory"))
+    }
+
+    /// The partition for a file without rows, if a column or a type would be lost without one.
+    fn place_empty_file(&self, removed: &[Removed]) -> Result<Option<String>> {
+        let gone = removed.iter().filter(|(_, new)| new.is_none());
+        let gone: HashSet<usize> = gone.map(|(idx, _)| *idx).collect();
+        let files = &self.dataset.files;
+        let columns = |idx: usize| {
+            let footer = files[idx].layout.as_ref().ok().and_then(|layout| layout.parquet());
+            let fields = footer.into_iter().flat_map(|footer| footer.schema.fields());
+            fields.map(|field| (field.name(), viewed(field.data_type())))
+        };
+        let mut kept = (0..files.len()).filter(|idx| !gone.contains(idx));
+        let kept_columns: HashSet<_> = kept.clone().flat_map(columns).collect();
+        if gone.iter().copied().flat_map(columns).all(|column| kept_columns.contains(&column)) {
+            return Ok(None);
+        }
+        if let Some(idx) = kept.next() {
+            let path = self.relative_path(&files[idx])?;
+            return Ok(path.parent().map(path_text));
+        }
+        // A zero keeps the type of a key without showing a deleted value. NULL is read as VARCHAR.
+        let keys = self.dataset.partitions.fields.iter();
+        let keys = keys.filter(|key| self.new.schema.column_with_name(key.name()).is_some());
+        let folders = keys.map(|key| {
+            let zero = ScalarValue::new_default(key.data_type())?.cast_to(&DataType::Utf8)?;
+            let value = zero.try_as_str().flatten().filter(|text| !text.is_empty());
+            Ok(names::format(key.name(), value))
+        });
+        Ok(Some(folders.collect::<Result<Vec<_>>>()?.join("/")))
+    }
+}
+
+impl FileTable for ChangedDirectory {
+    fn stored_fields(&self) -> Vec<Option<FieldRef>> {
+        let fields = self.dataset.schema.fields().iter().enumerate();
+        let count = self.dataset.columns.len();
+        fields.map(|(idx, field)| (idx < count).then(|| Arc::clone(field))).collect()
+    }
+
+    fn replace(&mut self, file: usize) -> Result<(DatasetFile, Vec<u64>, CreateFile)> {
+        Ok((self.dataset.files[file].clone(), Vec::new(), self.change()?.replace(file)?))
+    }
+
+    fn remove_all(&mut self) -> Result<Vec<u64>> {
+        (0..self.dataset.files.len()).map(|idx| count_rows(&self.replace(idx)?.0)).collect()
+    }
+
+    fn convert_rows(&self, rows: RecordBatch) -> Result<RecordBatch> {
+        let keys =
+            self.dataset.partitions.fields.iter().zip(&self.dataset.files[0].partition_values);
+        for (key, value) in keys.filter(|(key, _)| self.new.schema.index_of(key.name()).is_err()) {
+            let name = key.name();
+            if distinct(rows.column(rows.schema().index_of(name)?), &value.to_scalar()?)?
+                .true_count()
+                > 0
+            {
+                let (shown, value) = (&self.shown, hive_partitions::format_value(value));
+                return Err(Error::data(format!(
+                    "`{name}` must be {value} in all rows of {shown}"
+                ))
+                .hint("to write to other partitions, name the directory above them"));
+            }
+        }
+        let column = |field: &FieldRef| {
+            cast_exactly(rows.column(rows.schema().index_of(field.name())?), field.data_type())
+        };
+        let columns = self.new.schema.fields().iter().map(column).collect::<Result<_>>()?;
+        Ok(RecordBatch::try_new(Arc::clone(&self.new.schema), columns)?)
+    }
+
+    fn row_writer(&mut self) -> Result<PartitionedWriter> {
+        if let Some(name) = find_unwritable_column(&self.dataset) {
+            let reason =
+                format!("new or moved rows cannot keep the Parquet type of column `{name}`");
+            return Err(refusal(&self.shown, &reason));
+        }
+        self.change()?.row_writer()
+    }
+
+    fn commit(mut self, removed: Vec<Removed>, added: Vec<Written>) -> Result<()> {
+        if added.is_empty()
+            && let Some(partition) = self.place_empty_file(&removed)?
+        {
+            self.change()?.add_empty_file(&partition)?;
+        }
+        let version = (self.is_reopened)().then(|| self.version.clone());
+        self.change()?.publish(version)
+    }
+}

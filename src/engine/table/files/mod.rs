@@ -1,0 +1,270 @@
+//! Tables of files: Delta tables and directories.
+//!
+//! Any directory can be appended to. Only Delta tables and local directories of Parquet files can be
+//! changed atomically, and without reinterpreting values.
+
+pub(in crate::engine) mod copy_constraints;
+#[cfg(feature = "delta")]
+mod delta;
+#[cfg(feature = "delta")]
+mod delta_alter;
+mod directory;
+mod directory_alter;
+mod directory_checks;
+mod directory_writer;
+mod writer;
+
+use std::collections::HashSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use futures::{StreamExt, TryStreamExt};
+
+use super::change::ChangeWriter;
+use super::create::NewTable;
+use super::definition::Definition;
+use super::validator::conform;
+use super::{AppendTarget, Appender, NewRows, Staged, Table, not_a_table};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::NoteTag;
+use crate::common::units::quote_literal;
+use crate::dataset::file_selection::FileSelection;
+use crate::dataset::listing;
+use crate::engine::planner::Planner;
+use crate::engine::planner::open::OpenTable;
+use crate::engine::runtime::batches::relabel;
+use crate::engine::runtime::shared::blocking;
+use crate::engine::write::{Target, rewrite_options};
+use crate::exec::write_spill::WriteSpill;
+use crate::output::commit::IfExists;
+use crate::output::{FileOptions, PartitionedWriteOptions};
+use crate::sql::ast::{ObjectName, build};
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::binder::view_location::only_table;
+use crate::sql::statement::declarations::Declarations;
+use crate::sql::statement::table_names::as_location;
+use crate::sql::types::logical::LogicalTypes;
+#[cfg(feature = "delta")]
+use crate::storage::delta::DeltaLog;
+use crate::storage::load_record::Load;
+use crate::storage::object_store::{self, Objects};
+
+/// A location, or a view that is nothing but one.
+#[derive(Clone)]
+struct Location {
+    name: ObjectName,
+    /// The name of the view, or the location in quotes.
+    shown: String,
+    source: Source,
+    /// A path or a URL.
+    path: PathBuf,
+}
+
+pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box<dyn Table>> {
+    let sources = planner.resolver().bind(&mut build::select_table(name.clone()).into())?;
+    let mut source = match &sources[..] {
+        [one] if one.purpose == Purpose::Read && is_whole_table(planner, name) => one.clone(),
+        _ => {
+            let hint =
+                "to change the files that a view reads, name them: INSERT INTO 'directory' ...";
+            return Err(not_a_table(&name.to_string()).hint(hint));
+        }
+    };
+    (source.options.filename, source.options.file_row_number) = (false, false);
+    let [location] = &source.locations[..] else {
+        return Err(refusal(&name.to_string(), "it is a list of locations"));
+    };
+    let shown = match as_location(name) {
+        Some(_) => quote_literal(&object_store::shown(location)),
+        None => name.to_string(),
+    };
+    let places = planner.executor.runtime.places();
+    let path = PathBuf::from(match object_store::is_url(location) {
+        true => Objects::check_writable(location).map(|()| location.clone())?,
+        false => listing::resolve(location, places)?,
+    });
+    places.roots.check_target(&path)?;
+    let location = Location { name: name.clone(), shown, source, path };
+    #[cfg(feature = "delta")]
+    if DeltaLog::find(&location.path.to_string_lossy(), &places.objects, &places.roots)?.is_some() {
+        return Ok(Box::new(delta::DeltaLocation(location)));
+    }
+    Ok(Box::new(directory::Directory(location)))
+}
+
+impl Location {
+    /// Fails if its options show something else than the latest rows with all their columns.
+    fn check_changeable(&self) -> Result<()> {
+        let options = &self.source.options;
+        if options.as_of.is_some() {
+            return Err(refusal(&self.shown, "it is a fixed version of a table"));
+        }
+        if options.first_schema || options.no_partitions || options.ignore_table_log {
+            return Err(refusal(&self.shown, "its options hide columns or a table log"));
+        }
+        Ok(())
+    }
+}
+
+/// Adds new files to a directory or a Delta table.
+struct FileAppender {
+    target: Target,
+    types: LogicalTypes,
+}
+
+impl FileAppender {
+    async fn open(
+        planner: &Planner<'_>,
+        definition: Definition,
+        mut target: Target,
+    ) -> Result<AppendTarget> {
+        if !definition.declared.keys.is_empty() {
+            target.depend_on_rows()?;
+        }
+        let writer = Box::new(FileAppender { target, types: definition.logical_types() });
+        Ok(AppendTarget { definition: definition.bind_defaults(planner).await?, writer })
+    }
+}
+
+#[async_trait(?Send)]
+impl Appender for FileAppender {
+    fn load_record(&mut self) -> Result<HashSet<String>> {
+        self.target.begin_load(false)
+    }
+
+    async fn stage(
+        self: Box<Self>,
+        planner: &Planner<'_>,
+        schema: SchemaRef,
+        rows: NewRows<'_>,
+        load: Option<Load>,
+    ) -> Result<Staged> {
+        let FileAppender { mut target, types } = *self;
+        if let Some(load) = load {
+            target.set_load(load);
+        }
+        let schema = target.mark_json(&planner.executor.runtime, &schema, &types);
+        let rows = rows.map(|batch| relabel(&batch?, &schema));
+        let staged = target.stage(planner, Arc::clone(&schema), rows).await?;
+        Ok(Staged::new(move || staged.commit().map(drop)))
+    }
+}
+
+/// The declarations that a table stores as text, if it has any. `reset` says how to remove them.
+fn parse_declarations(
+    text: Option<&str>,
+    table: &str,
+    schema: &Schema,
+    reset: &str,
+) -> Result<Declarations> {
+    let Some(text) = text else { return Ok(Declarations::default()) };
+    Declarations::from_text(text, schema).map_err(|cause| {
+        Error::data(format!(
+            "the constraints and defaults of {table} do not fit its columns: {}",
+            cause.message()
+        ))
+        .with_code(cause.code())
+        .hint(format!("to remove all of them, {reset}"))
+    })
+}
+
+/// Writes a table again with other columns.
+async fn rewrite(
+    planner: &Planner<'_>,
+    table: &NewTable,
+    mut writer: Box<dyn ChangeWriter>,
+) -> Result<Staged> {
+    let schema = &table.definition.schema;
+    let write = async |mut rows: NewRows<'_>| {
+        writer = blocking(move || writer.truncate().map(|_| writer)).await?;
+        while let Some(batch) = rows.try_next().await? {
+            let batch = conform(batch.columns(), schema)?;
+            writer = blocking(move || writer.insert(batch).map(|()| writer)).await?;
+        }
+        blocking(move || writer.stage()).await
+    };
+    let staged = table.write(planner, write).await?;
+    match planner.executor.notes.tagged(&NoteTag::LossyRead).first() {
+        Some(note) => Err(refusal(&table.definition.name, &note.message)),
+        None => Ok(staged),
+    }
+}
+
+pub(in crate::engine) fn check_not_generated(declared: &Declarations) -> Result<()> {
+    if declared.columns.iter().all(|column| column.generated.is_none()) {
+        return Ok(());
+    }
+    Err(Error::unsupported("a generated column in a directory or a Delta table")
+        .hint("compute the column in a view"))
+}
+
+/// Whether a name is not a view, or one with all rows and columns of what it reads.
+fn is_whole_table(planner: &Planner<'_>, name: &ObjectName) -> bool {
+    let Some(view) = planner.resolver().view_definition(&view_key(name)) else { return true };
+    let Some((inner, args)) = only_table(&view.query) else { return false };
+    let is_location = args.is_some() || as_location(inner).is_some();
+    !view.is_materialized
+        && (is_location || view_key(inner) != view_key(name) && is_whole_table(planner, inner))
+}
+
+/// Opens all files of a source, from a new listing.
+async fn open_whole(planner: &Planner<'_>, source: &Source) -> Result<OpenTable> {
+    let mut planner = planner.clone();
+    planner.executor.files = FileSelection::default();
+    planner.executor.files.select_all();
+    planner.inherited.read_set = None;
+    planner.open_table(source).await
+}
+
+/// Tells, once the queries of a statement have run, whether one has opened the target again. It
+/// may then have seen appended rows that the scan with row IDs lacks, so any commit is a conflict.
+type IsReopened = Box<dyn Fn() -> bool + Send>;
+
+/// Appended rows may also have the keys of new ones.
+fn watch_reads(planner: &Planner<'_>, path: PathBuf, table: &Definition) -> IsReopened {
+    let has_keys = !table.declared.keys.is_empty();
+    let (reads, places) =
+        (planner.inherited.read_set.clone(), planner.executor.runtime.places().clone());
+    Box::new(move || has_keys || reads.as_ref().is_some_and(|reads| reads.includes(&path, &places)))
+}
+
+fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions) {
+    let runtime = &planner.executor.runtime;
+    let memory_bytes = runtime.row_group_len_max_bytes();
+    let file = FileOptions {
+        row_group_len_bytes: Some(memory_bytes),
+        thread_count: runtime.thread_count(),
+        ..FileOptions::default()
+    };
+    let options = PartitionedWriteOptions {
+        roots: runtime.places().roots.clone(),
+        gate: planner.executor.cancellation.gate.clone(),
+        if_exists: IfExists::Append,
+        spill: Some(Arc::new(WriteSpill(runtime.task_context()))),
+        memory_bytes,
+        ..PartitionedWriteOptions::default()
+    };
+    (file, options)
+}
+
+/// `table` is a view or a quoted location.
+fn refusal(table: &str, reason: &str) -> Error {
+    Error::sql(format!("cannot modify {table}: {reason}"))
+        .with_code(ErrorCode::FeatureNotSupported)
+        .hint(conversion_hint(table))
+}
+
+fn unsupported_location(planner: &Planner<'_>, location: &str, table: &str) -> Error {
+    let options = rewrite_options(&planner.executor.runtime, location);
+    Error::location_as_target(&object_store::shown(location), &options)
+        .hint("only Delta tables and local directories of Parquet files can be modified")
+        .hint(conversion_hint(table))
+}
+
+fn conversion_hint(table: &str) -> String {
+    let format = if cfg!(feature = "delta") { "delta" } else { "parquet" };
+    format!("to convert it: COPY (FROM {table}) TO 'new_table/' (FORMAT {format})")
+}

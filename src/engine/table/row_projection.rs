@@ -1,0 +1,99 @@
+//! Expressions on single rows: CHECK constraints and generated columns.
+//!
+//! They are planned as a query, so that they mean what they would in one, and its projections are
+//! then evaluated on each batch of new rows.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{ArrayRef, RecordBatch, RecordBatchOptions};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::empty::EmptyTable;
+use datafusion::error::DataFusionError;
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_expr::PhysicalExpr;
+
+use super::definition::Definition;
+use crate::common::error::{Error, Result};
+use crate::engine::planner::Planner;
+use crate::sql::ast::inspect::is_subquery;
+use crate::sql::ast::visit::has;
+use crate::sql::ast::{Expr as SqlExpr, build};
+use crate::sql::binder::has_columns;
+
+#[derive(Debug)]
+pub(super) struct RowProjection {
+    used_columns: Vec<usize>,
+    /// Each with the schema of its input. The last one gives the result.
+    projections: Vec<(SchemaRef, Vec<Arc<dyn PhysicalExpr>>)>,
+}
+
+impl RowProjection {
+    /// Compiles named values, which may refer to earlier ones and to the columns `inputs`.
+    pub(super) async fn compile(
+        planner: &Planner<'_>,
+        table: &Definition,
+        inputs: Vec<usize>,
+        values: Vec<(String, SqlExpr)>,
+    ) -> Result<Self> {
+        if values.iter().any(|(_, value)| has(value, is_subquery) || has_columns(value)) {
+            return Err(not_on_one_row());
+        }
+        let schema = table.nullable_schema().project(&inputs)?;
+        let rows: Arc<dyn TableProvider> = Arc::new(EmptyTable::new(Arc::new(schema)));
+        let types = inputs.iter().map(|idx| table.columns[*idx].logical_type.clone()).collect();
+        planner.catalog.default_schema().logical_types.set(&rows, types);
+        let mut own = planner.detached();
+        let rows = build::table(own.add_hidden_table(rows), None, None);
+        let items = values.into_iter().map(|(name, value)| build::item(value, build::name(name)));
+        let plan = own.bind_part(build::select_from(items, rows).into()).await?;
+        let mut compiled = RowProjection { used_columns: Vec::new(), projections: Vec::new() };
+        let state = planner.executor.bounds.apply(planner.catalog.context().state());
+        compiled.add_plan(&state.optimize(&plan)?, &state)?;
+        compiled.used_columns.iter_mut().for_each(|idx| *idx = inputs[*idx]);
+        Ok(compiled)
+    }
+
+    fn add_plan(&mut self, plan: &LogicalPlan, state: &SessionState) -> Result<()> {
+        match plan {
+            LogicalPlan::TableScan(scan) => {
+                let all = || (0..plan.schema().fields().len()).collect();
+                self.used_columns = scan.projection.clone().unwrap_or_else(all);
+            }
+            LogicalPlan::SubqueryAlias(alias) => self.add_plan(&alias.input, state)?,
+            LogicalPlan::Projection(projection) => {
+                self.add_plan(&projection.input, state)?;
+                let schema = projection.input.schema();
+                let exprs =
+                    projection.expr.iter().map(|it| state.create_physical_expr(it.clone(), schema));
+                let exprs = exprs.collect::<Result<Vec<_>, DataFusionError>>()?;
+                self.projections.push((Arc::clone(schema.inner()), exprs));
+            }
+            _ => return Err(not_on_one_row()),
+        }
+        Ok(())
+    }
+
+    /// The values for rows that start with the columns of the table.
+    pub(super) fn evaluate(&self, rows: &RecordBatch) -> Result<Vec<ArrayRef>, DataFusionError> {
+        let options = RecordBatchOptions::new().with_row_count(Some(rows.num_rows()));
+        let mut columns = rows.project(&self.used_columns)?.columns().to_vec();
+        for (schema, exprs) in &self.projections {
+            // The rows may differ in representation, such as their time zone.
+            let inputs = columns.iter().zip(schema.fields().iter());
+            let inputs = inputs.map(|(column, field)| cast(column, field.data_type()));
+            let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
+            let input = RecordBatch::try_new_with_options(Arc::clone(schema), inputs, &options)?;
+            let values = exprs.iter().map(|it| it.evaluate(&input)?.into_array(rows.num_rows()));
+            columns = values.collect::<Result<_, DataFusionError>>()?;
+        }
+        Ok(columns)
+    }
+}
+
+fn not_on_one_row() -> Error {
+    Error::sql("a CHECK constraint or a generated column must be computed from one row")
+        .hint("remove subqueries, aggregates, window functions, unnest and COLUMNS")
+}

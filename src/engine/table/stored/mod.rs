@@ -1,0 +1,254 @@
+//! The tables of a catalog.
+//!
+//! A statement streams its rows into one new Parquet file, and then commits a definition that
+//! lists it. It holds the lock of the table, and runs on a thread that may block.
+
+mod writer;
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::catalog::TableProvider;
+use datafusion::common::TableReference;
+use futures::{StreamExt, TryStreamExt, stream};
+
+use super::change::ChangeTarget;
+use super::create::NewTable;
+use super::definition::{Definition, TableKind};
+use super::validator::conform;
+use super::{AppendTarget, Appender, NewRows, Staged, Table};
+use crate::common::error::Result;
+use crate::common::platform::files::sync_file;
+use crate::common::time_zone::schema_in_time_zone;
+use crate::engine::catalog::ddl::{redeclare_stored, stored_name, table_text};
+use crate::engine::catalog::stored::Catalog;
+use crate::engine::catalog::table::{StoredTable, stored_schema, with_load_record};
+use crate::engine::planner::Planner;
+use crate::engine::runtime::executor::Executor;
+use crate::output::{FileOptions, OutputFormat};
+use crate::sql::ast::ObjectName;
+use crate::sql::binder::identifiers::table_reference;
+use crate::sql::statement::alter::AlterOperation;
+use crate::sql::statement::change::Verb;
+use crate::sql::statement::create::IfExists;
+use crate::storage::catalog::{Change, Kind, StagedFile, with_data_files};
+use crate::storage::load_record::Load;
+
+/// An INSERT merges the last files of a table into its own if there are this many small ones.
+const MERGED_FILES_MIN: usize = 8;
+/// The most that an INSERT rewrites.
+const MERGED_LEN_MAX_BYTES: u64 = 8 << 20;
+/// The files that one line of the load record names.
+const KEYS_PER_PART: usize = 256;
+
+#[derive(Clone)]
+pub(super) struct CatalogTable {
+    pub(super) name: ObjectName,
+    pub(super) table: Arc<StoredTable>,
+}
+
+impl CatalogTable {
+    fn definition(&self, planner: &Planner<'_>) -> Result<Definition> {
+        let (table, zone) = (&self.table, &planner.catalog.open_snapshot()?.time_zone);
+        let schema = schema_in_time_zone(table.schema()?.as_ref(), zone);
+        Ok(Definition::new(
+            self.name.to_string(),
+            TableKind::Catalog,
+            &schema,
+            &table.logical_types(),
+            table.declared.clone(),
+        ))
+    }
+}
+
+#[async_trait(?Send)]
+impl Table for CatalogTable {
+    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
+        planner
+            .catalog
+            .open_snapshot()?
+            .catalog
+            .scan(&self.definition(planner)?.schema, &self.table.files)
+    }
+
+    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
+        let definition = self.definition(planner)?.bind_defaults(planner).await?;
+        Ok(AppendTarget { definition, writer: Box::new(self.clone()) })
+    }
+
+    async fn change(&self, planner: &Planner<'_>, _: Verb) -> Result<ChangeTarget> {
+        let definition = self.definition(planner)?.bind_defaults(planner).await?;
+        writer::open_stored(planner, Arc::clone(&self.table), definition).await
+    }
+
+    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
+        let (definition, name) = (self.definition(planner)?, table_reference(&self.name)?);
+        let alteration = definition.alter(planner, operations)?;
+        let new = definition
+            .plan_altered(planner, (&self.name, self.scan(planner).await?), &alteration)
+            .await?;
+        if alteration.changes_columns() {
+            return create_stored(
+                planner,
+                &name,
+                new,
+                IfExists::Replace,
+                &self.table.load_record(),
+            )
+            .await;
+        }
+        if alteration.adds_constraint {
+            new.validate(planner).await?;
+        }
+        let (catalog, executor) =
+            (Arc::clone(&planner.catalog.open_snapshot()?.catalog), planner.executor.clone());
+        let table = Arc::clone(&self.table);
+        Ok(Staged::new(move || {
+            redeclare_stored(&catalog, &executor, &table, &name, &new.definition.declared)
+        }))
+    }
+}
+
+#[async_trait(?Send)]
+impl Appender for CatalogTable {
+    fn load_record(&mut self) -> Result<HashSet<String>> {
+        Ok(self.table.load_record())
+    }
+
+    async fn stage(
+        self: Box<Self>,
+        planner: &Planner<'_>,
+        _: SchemaRef,
+        rows: NewRows<'_>,
+        load: Option<Load>,
+    ) -> Result<Staged> {
+        let (catalog, table) = (Arc::clone(&planner.catalog.open_snapshot()?.catalog), self.table);
+        let (kept, small) = table.files.split_at(kept_file_count(&catalog, &table.files));
+        let rows = stream::iter(read_data_files(planner, &table, small).await?).map(Ok).chain(rows);
+        let staged = write_data_file(
+            &planner.executor,
+            &catalog,
+            &table.name,
+            &table.schema()?,
+            rows.boxed_local(),
+        )
+        .await?;
+        let mut files = kept.to_vec();
+        files.extend(staged.iter().map(|file| file.name().to_string()));
+        let loaded =
+            load.map(|load| load.new_parts(&table.load_record(), KEYS_PER_PART)).transpose()?;
+        let text = Some(with_data_files(
+            &with_load_record(&table.definition, loaded.iter().flatten()),
+            &files,
+        ));
+        let executor = planner.executor.clone();
+        Ok(Staged::new(move || {
+            catalog.commit(staged, &executor, |now| {
+                Ok(vec![Change { file: now.unchanged(&table)?, text }])
+            })
+        }))
+    }
+}
+
+/// Stages a new table with these parts of a load record.
+pub(in crate::engine) async fn create_stored(
+    planner: &Planner<'_>,
+    name: &TableReference,
+    table: NewTable,
+    if_exists: IfExists,
+    load_record: &HashSet<String>,
+) -> Result<Staged> {
+    let (catalog, executor) =
+        (Arc::clone(&planner.catalog.open_snapshot()?.catalog), planner.executor.clone());
+    let (reference, Definition { schema, declared, .. }) = (stored_name(name)?, &table.definition);
+    let (name, schema) = (reference.to_string(), stored_schema(schema, declared)?);
+    let definition = table_text(
+        &reference,
+        &schema,
+        &table.definition.logical_types(),
+        declared,
+        &catalog.store,
+    )?;
+    let staged = table
+        .write(planner, async |rows| {
+            write_data_file(&executor, &catalog, &name, &schema, rows).await
+        })
+        .await?;
+    let files: Vec<String> = staged.iter().map(|file| file.name().to_string()).collect();
+    let text = with_data_files(&with_load_record(&definition, load_record), &files);
+    Ok(Staged::new(move || {
+        catalog.commit(staged, &executor, |now| {
+            now.create_relation(Kind::Table, &name, text, if_exists)
+        })
+    }))
+}
+
+async fn read_data_files(
+    planner: &Planner<'_>,
+    table: &StoredTable,
+    files: &[String],
+) -> Result<Vec<RecordBatch>> {
+    if files.is_empty() {
+        return Ok(Vec::new());
+    }
+    let snapshot = planner.catalog.open_snapshot()?;
+    let schema = schema_in_time_zone(table.schema()?.as_ref(), &snapshot.time_zone);
+    let plan = planner.plan_full_scan(snapshot.catalog.scan(&schema, files)?).await?;
+    Ok(planner.executor.collect(plan).await?.concat())
+}
+
+/// Writes a data file, unless there are no rows.
+async fn write_data_file(
+    executor: &Executor,
+    persistent: &Catalog,
+    table: &str,
+    schema: &SchemaRef,
+    rows: NewRows<'_>,
+) -> Result<Option<StagedFile>> {
+    let failed = |error: std::io::Error| persistent.store.cannot_write(&error);
+    let mut rows = rows.try_filter(|batch| std::future::ready(batch.num_rows() > 0));
+    let Some(first) = rows.try_next().await? else { return Ok(None) };
+    let options = data_file_options(executor, schema);
+    let (staged, file) = persistent.store.stage(table).map_err(failed)?;
+    let mut writer =
+        OutputFormat::Parquet.file_writer(Box::new(&file), schema, &options).map_err(failed)?;
+    let mut next = Some(first);
+    while let Some(batch) = next {
+        writer.write(&conform(batch.columns(), schema)?).map_err(failed)?;
+        // A stream that is always ready would keep a cancellation from being noticed.
+        tokio::task::yield_now().await;
+        next = rows.try_next().await?;
+    }
+    writer.finish().and_then(|()| sync_file(&file)).map_err(failed)?;
+    // A file that would not read back with the types of its table must not be committed.
+    persistent.scan(schema, &[staged.name().to_string()])?;
+    Ok(Some(staged))
+}
+
+/// How many files of a table an INSERT leaves as they are. A file is merged only with later ones
+/// that are together at least half as large, so each row is rewritten a logarithmic number of times.
+fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
+    let mut total = 0;
+    let is_merged = |name: &&String| {
+        let Ok(metadata) = std::fs::metadata(catalog.store.data_path(name)) else { return false };
+        let is_small = total == 0 || metadata.len() <= 2 * total;
+        total += metadata.len();
+        is_small && total <= MERGED_LEN_MAX_BYTES
+    };
+    match files.iter().rev().take_while(is_merged).count() {
+        count if count >= MERGED_FILES_MIN => files.len() - count,
+        _ => files.len(),
+    }
+}
+
+fn data_file_options(executor: &Executor, schema: &Schema) -> FileOptions {
+    FileOptions {
+        row_group_len_bytes: Some(executor.runtime.row_group_len_max_bytes()),
+        nanosecond_types: schema.fields().iter().map(|it| it.data_type().clone()).collect(),
+        thread_count: executor.runtime.thread_count(),
+        ..FileOptions::default()
+    }
+}

@@ -1,0 +1,165 @@
+//! Changes to the rows of a catalog table: data files with edits are replaced, and new rows go to
+//! one more file. Small files at the end of the table are merged into that one.
+
+use std::fs::File;
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::compute::concat_batches;
+
+use super::{data_file_options, kept_file_count, read_data_files};
+use crate::common::error::Result;
+use crate::common::platform::files::sync_file;
+use crate::common::row_edits::RowEdits;
+use crate::dataset::Dataset;
+use crate::dataset::row_ids::with_row_ids;
+use crate::engine::catalog::stored::Catalog;
+use crate::engine::catalog::table::StoredTable;
+use crate::engine::planner::Planner;
+use crate::engine::runtime::executor::Executor;
+use crate::engine::table::Staged;
+use crate::engine::table::change::{ChangeTarget, ChangeWriter};
+use crate::engine::table::definition::Definition;
+use crate::engine::table::memory_writer::EditedBatches;
+use crate::engine::table::validator::conform;
+use crate::exec::spool::Spool;
+use crate::output::patch::{PatchOptions, Patcher};
+use crate::output::{OutputFormat, RowWriter};
+use crate::storage::catalog::{Change, StagedFile, with_data_files};
+
+struct StoredWriter {
+    catalog: Arc<Catalog>,
+    table: Arc<StoredTable>,
+    executor: Executor,
+    dataset: Dataset,
+    /// The data files after the change. Until it is finished, those before the small ones.
+    files: Vec<String>,
+    /// A batch for each small file.
+    small_files: EditedBatches,
+    patcher: Patcher,
+    /// The index of the file that each of the first staged files replaces.
+    patched: Vec<usize>,
+    appender: Option<Box<dyn RowWriter>>,
+    staged: Vec<(StagedFile, Arc<File>)>,
+}
+
+pub(super) async fn open_stored(
+    planner: &Planner<'_>,
+    table: Arc<StoredTable>,
+    definition: Definition,
+) -> Result<ChangeTarget> {
+    let schema = Arc::clone(&definition.schema);
+    let catalog = Arc::clone(&planner.catalog.open_snapshot()?.catalog);
+    let dataset = catalog.open_dataset(&schema, &table.files)?;
+    let rows = match table.files.is_empty() {
+        true => Arc::new(Spool::from_batches(&schema, &[])),
+        false => with_row_ids(&dataset)?,
+    };
+    let (kept, small) = table.files.split_at(kept_file_count(&catalog, &table.files));
+    let mut small_files = EditedBatches::default();
+    for file in small.chunks(1) {
+        small_files.push(concat_batches(&schema, &read_data_files(planner, &table, file).await?)?);
+    }
+    let writer = Box::new(StoredWriter {
+        files: kept.to_vec(),
+        catalog,
+        table,
+        executor: planner.executor.clone(),
+        dataset,
+        small_files,
+        patcher: Patcher::new(),
+        patched: Vec::new(),
+        appender: None,
+        staged: Vec::new(),
+    });
+    Ok(ChangeTarget { definition, rows, writer })
+}
+
+impl StoredWriter {
+    fn stage_file(&mut self) -> Result<Arc<File>> {
+        let store = &self.catalog.store;
+        let (staged, file) = store.stage(&self.table.name).map_err(|it| store.cannot_write(&it))?;
+        let file = Arc::new(file);
+        self.staged.push((staged, Arc::clone(&file)));
+        Ok(file)
+    }
+
+    /// Writes the rows of the small files, and then `rows`. No edit can follow, because only a
+    /// partitioned table gets new rows between its edits.
+    fn append(&mut self, rows: Option<RecordBatch>) -> Result<()> {
+        let (schema, catalog) = (self.table.schema()?, Arc::clone(&self.catalog));
+        let failed = |error| catalog.store.cannot_write(&error);
+        for batch in self.small_files.take()?.into_iter().chain(rows) {
+            let appender = match self.appender.take() {
+                Some(appender) => appender,
+                None => {
+                    let (file, options) =
+                        (self.stage_file()?, data_file_options(&self.executor, &schema));
+                    OutputFormat::Parquet
+                        .file_writer(Box::new(file), &schema, &options)
+                        .map_err(failed)?
+                }
+            };
+            let batch = conform(batch.columns(), &schema)?;
+            self.appender.insert(appender).write(&batch).map_err(failed)?;
+        }
+        Ok(())
+    }
+}
+
+impl ChangeWriter for StoredWriter {
+    fn edit(&mut self, file: usize, edits: RowEdits) -> Result<()> {
+        if let Some(small) = file.checked_sub(self.files.len()) {
+            return self.small_files.edit(small, &edits);
+        }
+        if self.patched.last() != Some(&file) {
+            let options = PatchOptions {
+                fields: self.table.schema()?.fields().iter().cloned().map(Some).collect(),
+                matches_field_ids: false,
+                deleted_rows: Vec::new(),
+                thread_count: self.executor.runtime.thread_count(),
+                memory_bytes: self.executor.runtime.row_group_len_max_bytes(),
+                gate: self.executor.cancellation.gate.clone(),
+            };
+            let (source, output) =
+                (Arc::clone(&self.dataset.files[file].source), self.stage_file()?);
+            self.patcher.start_file(source, options, Box::new(move || Ok(Box::new(output))))?;
+            self.patched.push(file);
+        }
+        self.patcher.edit(edits)
+    }
+
+    fn insert(&mut self, rows: RecordBatch) -> Result<()> {
+        self.append(Some(rows))
+    }
+
+    fn truncate(&mut self) -> Result<u64> {
+        (self.files, self.small_files) = Default::default();
+        let footers = self.dataset.files.iter().filter_map(|it| it.layout.as_ref().ok()?.parquet());
+        Ok(footers.map(|footer| footer.row_count()).sum())
+    }
+
+    fn stage(mut self: Box<Self>) -> Result<Staged> {
+        self.append(None)?;
+        let failed = |error| self.catalog.store.cannot_write(&error);
+        self.appender.take().map_or(Ok(()), |appender| appender.finish()).map_err(failed)?;
+        let mut files: Vec<Option<String>> = self.files.drain(..).map(Some).collect();
+        let mut names = self.staged.iter().map(|(staged, _)| staged.name().to_string());
+        for (file, footer) in self.patched.iter().zip(self.patcher.finish()?) {
+            files[*file] = names.next().filter(|_| footer.is_some());
+        }
+        self.files = files.into_iter().flatten().chain(names).collect();
+        self.staged.retain(|(staged, _)| self.files.iter().any(|name| name == staged.name()));
+        self.staged.iter().try_for_each(|(_, file)| sync_file(file)).map_err(failed)?;
+        // This also fails for a file that would not read back with the types of its table.
+        self.catalog.scan(&self.dataset.schema, &self.files)?;
+        let StoredWriter { catalog, table, executor, files, staged, .. } = *self;
+        let text = Some(with_data_files(&table.definition, &files));
+        Ok(Staged::new(move || {
+            let staged = staged.into_iter().map(|(staged, _)| staged);
+            catalog.commit(staged, &executor, |now| {
+                Ok(vec![Change { file: now.unchanged(&table)?, text }])
+            })
+        }))
+    }
+}

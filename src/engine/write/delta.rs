@@ -1,0 +1,124 @@
+//! COPY and INSERT into a Delta table: recognizes the target, and checks the statement against it.
+
+use std::path::{Path, PathBuf};
+
+use super::options::CopyOptions;
+use super::{Directory, DirectoryKind, Target, append_check};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::listing::StorageContext;
+use crate::output::commit::IfExists;
+use crate::output::delta::DeltaWrite;
+use crate::output::{OutputFormat, PartitionedWriteOptions};
+use crate::storage::delta::DeltaLog;
+use crate::storage::delta::write::{DeltaTable, Operation};
+use crate::storage::object_store;
+use crate::storage::table_format::check_outside_table;
+
+/// Whether a COPY without FORMAT goes to an existing Delta table.
+pub(super) fn is_table(path: &Path, places: &StorageContext) -> Result<bool> {
+    has_log(&path.to_string_lossy(), places)
+}
+
+fn has_log(location: &str, places: &StorageContext) -> Result<bool> {
+    Ok(DeltaLog::find(location, &places.objects, &places.roots)?.is_some())
+}
+
+impl Target {
+    /// The target of a COPY to a new or existing table.
+    pub(super) fn for_delta_copy(
+        path: PathBuf,
+        keys: &[String],
+        options: CopyOptions,
+        places: &StorageContext,
+    ) -> Result<Self> {
+        let CopyOptions { file, directory: options, returns_stats, .. } = options;
+        super::options::check_format(OutputFormat::Parquet, &file)?;
+        if path.is_file() {
+            return Err(Error::usage(format!("{} is a file, not a directory", path.display()))
+                .with_code(ErrorCode::DuplicateFile)
+                .hint("a Delta table is a directory; choose another name"));
+        }
+        let table = DeltaTable::open(&path.to_string_lossy(), &places.objects, &places.roots)?;
+        if table.version().is_none() {
+            check_new_table(&path, places)?;
+        }
+        let operation = match options.if_exists {
+            IfExists::Error | IfExists::Append => Operation::Append,
+            IfExists::Overwrite => Operation::Overwrite,
+            IfExists::ReplacePartitions => Operation::ReplacePartitions,
+        };
+        let keys = if keys.is_empty() { table.partition_columns() } else { keys }.to_vec();
+        if options.if_exists.adds() && table.version().is_some() {
+            append_check::check_same_keys(table.shown(), table.partition_columns(), &keys)?;
+        }
+        super::options::check_keys(options.if_exists, &keys)?;
+        let kind = DirectoryKind::Delta(DeltaWrite { table, operation, reads_table: false });
+        let folder = Directory { kind, options, keys };
+        Ok(Target { file, returns_stats, ..Target::for_delta(path, folder, places) })
+    }
+
+    pub(in crate::engine) fn for_delta_insert(
+        path: PathBuf,
+        table: DeltaTable,
+        places: &StorageContext,
+    ) -> Self {
+        let keys = table.partition_columns().to_vec();
+        let kind = DirectoryKind::Delta(DeltaWrite {
+            table,
+            operation: Operation::Append,
+            reads_table: false,
+        });
+        let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..Default::default() };
+        Target {
+            is_insert: true,
+            ..Target::for_delta(path, Directory { kind, options, keys }, places)
+        }
+    }
+
+    pub(in crate::engine) fn as_delta(&self) -> Option<&DeltaWrite> {
+        match &self.folder.as_ref()?.kind {
+            DirectoryKind::Delta(write) => Some(write),
+            _ => None,
+        }
+    }
+
+    fn for_delta(path: PathBuf, folder: Directory, places: &StorageContext) -> Self {
+        Target::new(path, OutputFormat::Parquet, Some(folder), places)
+    }
+
+    /// Adapts a COPY to a Delta table to its session. `CREATE OR REPLACE TABLE`, which `replaces`
+    /// the table, has no PARTITION_BY.
+    pub(in crate::engine) fn configure_delta(&mut self, zone: String, replaces: bool) {
+        let Some(Directory { kind: DirectoryKind::Delta(write), keys, .. }) = &mut self.folder
+        else {
+            return;
+        };
+        write.table.set_time_zone(zone);
+        if replaces {
+            write.operation = Operation::Overwrite;
+            keys.clear();
+        }
+    }
+}
+
+/// Refuses to create a table among other files, which it would hide, or in another table.
+fn check_new_table(path: &Path, places: &StorageContext) -> Result<()> {
+    let location = path.to_string_lossy();
+    let is_empty = match object_store::is_url(&location) {
+        true => !super::has_objects(&location, places)?,
+        false => std::fs::read_dir(path).into_iter().flatten().next().is_none(),
+    };
+    let outside = check_outside_table(path, &places.objects, &places.roots);
+    // Checked last, because a concurrent writer creates the log directory before its files.
+    if has_log(&location, places)? {
+        return Ok(());
+    }
+    outside?;
+    if is_empty {
+        return Ok(());
+    }
+    let shown = object_store::shown(&location);
+    Err(Error::usage(format!("directory {shown} is not empty and is not a Delta table"))
+        .with_code(ErrorCode::DuplicateFile)
+        .hint("write the table to a new directory"))
+}

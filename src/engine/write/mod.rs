@@ -1,0 +1,518 @@
+//! Writes the rows of a COPY or an INSERT to a file, a directory or a Delta table.
+//!
+//! Nothing is visible until all files are complete, so a failed statement can be retried.
+
+mod append_check;
+#[cfg(feature = "delta")]
+mod delta;
+mod existing_files;
+pub(super) mod load;
+pub(super) mod options;
+pub(super) mod plan;
+mod refused_value;
+mod replaced_rows;
+mod time_formats;
+mod time_zones;
+pub(super) mod type_guard;
+pub(super) mod writer;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::SchemaRef;
+
+use self::existing_files::ExistingFiles;
+use self::options::CopyOptions;
+#[cfg(feature = "shell")]
+pub(crate) use self::options::OPTION_DOCS;
+use self::type_guard::TypeGuard;
+use super::catalog::logical_types::with_embedded_json;
+use super::runtime::read_set::ReadSet;
+use super::runtime::session_runtime::SessionRuntime;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::files::is_stdout;
+use crate::common::platform::paths::{path_text, portable_path};
+use crate::common::units::quote_literal;
+use crate::dataset::listing::{self, StorageContext};
+use crate::dataset::{Dataset, hive_partitions};
+use crate::formats::InputFormat;
+use crate::output::commit::{
+    DeclarationsChange, IfExists, Version, check_outside_declared, read_declarations,
+};
+#[cfg(feature = "delta")]
+use crate::output::delta::DeltaWrite;
+use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions, StoreDirectory};
+use crate::sql::statement::copy::WrittenOptions;
+use crate::sql::statement::table_names::quote_name;
+use crate::sql::types::logical::LogicalType;
+use crate::storage::object_store::{self, Objects};
+use crate::storage::table_format;
+
+/// Where the rows of a statement are written.
+#[derive(Debug, Clone)]
+pub(super) struct Target {
+    path: PathBuf,
+    format: OutputFormat,
+    file: FileOptions,
+    /// Set if the target is a directory.
+    folder: Option<Directory>,
+    returns_stats: bool,
+    /// Whether one file may replace an existing one.
+    may_replace: bool,
+    /// Whether the statement says OVERWRITE of one file, so that its old rows are reported.
+    overwrites_file: bool,
+    places: StorageContext,
+    /// The existing files as an INSERT has opened them, with the options of its view.
+    stored: Option<Arc<Dataset>>,
+    existing: Option<ExistingFiles>,
+    guard: Option<TypeGuard>,
+    /// Whether the rows have exactly the columns of an existing table.
+    is_insert: bool,
+    /// Whether they were checked against its rows, so that any other commit is a conflict.
+    depends_on_rows: bool,
+    /// Set for COPY INTO.
+    pub(super) load: Option<load::LoadedColumns>,
+}
+
+/// How rows are written into a directory.
+#[derive(Debug, Clone)]
+struct Directory {
+    kind: DirectoryKind,
+    options: PartitionedWriteOptions,
+    /// The names of the partition keys.
+    keys: Vec<String>,
+}
+
+#[derive(Debug, Clone)]
+enum DirectoryKind {
+    Local,
+    Store(StoreDirectory),
+    #[cfg(feature = "delta")]
+    Delta(DeltaWrite),
+}
+
+impl DirectoryKind {
+    /// The kind for plain files at a path or URL.
+    fn plain(path: &Path, places: &StorageContext) -> Result<Self> {
+        let location = path.to_string_lossy();
+        if !object_store::is_url(&location) {
+            return Ok(DirectoryKind::Local);
+        }
+        StoreDirectory::list(&location, &places.objects, &places.roots).map(DirectoryKind::Store)
+    }
+
+    /// The format of the existing files.
+    fn format(&self, path: &Path) -> Option<OutputFormat> {
+        match self {
+            DirectoryKind::Store(directory) => Some(append_check::first_object(directory)?.1),
+            _ => append_check::format(path),
+        }
+    }
+
+    /// The path or URL of one of the existing data files.
+    fn first_file(&self, path: &Path) -> Option<PathBuf> {
+        match self {
+            DirectoryKind::Store(directory) => {
+                Some(portable_path(path.join(append_check::first_object(directory)?.0)))
+            }
+            _ => append_check::first_data_file(path),
+        }
+    }
+
+    /// The partition keys of the existing files, if there are files.
+    fn existing_keys(&self, path: &Path) -> Option<Vec<String>> {
+        let first = self.first_file(path)?;
+        let keys = hive_partitions::keys_in(&path_text(first.strip_prefix(path).ok()?));
+        Some(keys.into_iter().map(|(key, _)| key).collect())
+    }
+
+    /// Refuses other partition keys than those of the existing files.
+    fn check_keys(&self, path: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
+        let DirectoryKind::Store(directory) = self else {
+            return append_check::check_keys(path, keys, format);
+        };
+        let Some((name, _)) = append_check::first_object(directory) else { return Ok(()) };
+        let existing: Vec<_> =
+            hive_partitions::keys_in(name).into_iter().map(|(key, _)| key).collect();
+        append_check::check_same_keys(&path.to_string_lossy(), &existing, keys)
+    }
+}
+
+/// The options of a COPY that replaces a location and keeps its partitions.
+pub(super) fn rewrite_options(runtime: &SessionRuntime, location: &str) -> String {
+    let places = runtime.places();
+    let find_keys = || {
+        let path = PathBuf::from(match object_store::is_url(location) {
+            true => location.to_string(),
+            false => listing::resolve(location, places).ok()?,
+        });
+        places.roots.check_target(&path).ok()?;
+        // A Delta table keeps its partition columns by itself.
+        table_format::check_outside_table(&path, &places.objects, &places.roots).ok()?;
+        DirectoryKind::plain(&path, places).ok()?.existing_keys(&path)
+    };
+    format_rewrite_options(&find_keys().unwrap_or_default())
+}
+
+/// The options of a COPY that replaces a directory and keeps its partition keys.
+fn format_rewrite_options(keys: &[String]) -> String {
+    let keys: Vec<String> = keys.iter().map(|key| quote_name(key)).collect();
+    match keys.is_empty() {
+        true => "OVERWRITE".to_string(),
+        false => format!("OVERWRITE, PARTITION_BY ({})", keys.join(", ")),
+    }
+}
+
+/// Whether there are objects below a URL, apart from the marker of an empty directory.
+fn has_objects(url: &str, places: &StorageContext) -> Result<bool> {
+    let key = object_store::bucket_and_key(url)?.1.trim_end_matches('/');
+    let names = places.objects.probe_prefixes(url, &[key.to_string()], 2)?;
+    Ok(names.iter().flatten().any(|name| !name.is_empty()))
+}
+
+impl Target {
+    fn new(
+        path: PathBuf,
+        format: OutputFormat,
+        folder: Option<Directory>,
+        places: &StorageContext,
+    ) -> Self {
+        Target {
+            path,
+            format,
+            file: FileOptions::default(),
+            folder,
+            returns_stats: false,
+            may_replace: true,
+            overwrites_file: false,
+            places: places.clone(),
+            stored: None,
+            existing: None,
+            guard: None,
+            is_insert: false,
+            depends_on_rows: false,
+            load: None,
+        }
+    }
+
+    /// Fails if the target exists and may not be replaced.
+    pub(super) fn check_free(&mut self, may_replace: bool) -> Result<()> {
+        self.may_replace &= may_replace;
+        if may_replace {
+            return Ok(());
+        }
+        let location = self.path.to_string_lossy();
+        let exists = match object_store::is_url(&location) {
+            true => self.places.objects.is_known_to_exist(&location)?,
+            false => self.path.exists(),
+        };
+        if exists { Err(object_store::already_exists(&location)) } else { Ok(()) }
+    }
+
+    pub(super) fn from_copy(
+        location: &str,
+        written: &WrittenOptions,
+        places: &StorageContext,
+    ) -> Result<Self> {
+        let is_object = object_store::is_url(location);
+        let path = match is_object || location == "~" {
+            true => PathBuf::from(location),
+            false => listing::resolve(location, places)?.into(),
+        };
+        if is_object {
+            Objects::check_writable(location)?;
+        }
+        places.roots.check_target(&path)?;
+        let parsed = CopyOptions::parse(written)?;
+        let names_delta = parsed.format.as_ref().map(|name| name.eq_ignore_ascii_case("delta"));
+        #[cfg(feature = "delta")]
+        if names_delta.map_or_else(|| delta::is_table(&path, places), Ok)? {
+            return Target::for_delta_copy(path, &written.partition_by, parsed, places);
+        }
+        #[cfg(not(feature = "delta"))]
+        if names_delta == Some(true) {
+            return Err(Error::unsupported("writing Delta tables without the `delta` feature"));
+        }
+        let CopyOptions {
+            format,
+            file,
+            directory: mut options,
+            returns_stats,
+            is_directory,
+            must_be_new,
+        } = parsed;
+        options::check_keys(options.if_exists, &written.partition_by)?;
+        // Objects are checked only when the file is created, because that takes requests.
+        if !is_object && !is_stdout(&path) {
+            table_format::check_outside_table(&path, &places.objects, &places.roots)?;
+            if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions) {
+                table_format::check_no_table_below(&path, &places.roots)?;
+            }
+        }
+        let is_directory =
+            is_directory || location.ends_with(std::path::is_separator) || path.is_dir();
+        let adds = options.if_exists.adds();
+        if adds && !is_directory && OutputFormat::of_path(&path).is_ok() {
+            return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
+                "APPEND adds a file to a directory: COPY ... TO 'directory/' (FORMAT csv, APPEND)",
+            ));
+        }
+        let may_be_prefix = is_object
+            && options.if_exists == IfExists::Overwrite
+            && OutputFormat::of_path(&path).is_err();
+        let is_directory = is_directory || adds || may_be_prefix && has_objects(location, places)?;
+        if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions)
+            && path.is_dir()
+        {
+            let version = Version::of(&path)
+                .map_err(|error| Error::cannot_write(&path, &error).transient())?;
+            options.made_from = Some(version);
+        }
+        let kind = is_directory.then(|| DirectoryKind::plain(&path, places)).transpose()?;
+        let format = choose_format(format, &path, kind.as_ref())?;
+        options::check_format(format, &file)?;
+        let format = match file.is_json_array {
+            Some(true) => OutputFormat::Json,
+            Some(false) => OutputFormat::Jsonl,
+            None => format,
+        };
+        let mut keys = written.partition_by.clone();
+        if let Some(kind) = kind.as_ref().filter(|_| adds) {
+            if keys.is_empty() {
+                keys = kind.existing_keys(&path).unwrap_or_default();
+            }
+            kind.check_keys(&path, &keys, format)?;
+        }
+        if !is_directory {
+            check_extension(&path, format, &file)?;
+        }
+        let overwrites_file = !is_directory
+            && options.if_exists == IfExists::Overwrite
+            && (is_object || path.is_file() && !is_stdout(&path));
+        let folder = kind.map(|kind| Directory { kind, options, keys });
+        let mut target = Target {
+            file,
+            returns_stats,
+            overwrites_file,
+            ..Target::new(path, format, folder, places)
+        };
+        target.check_free(is_directory || !must_be_new)?;
+        target.inspect()
+    }
+
+    /// The target of an INSERT into a dataset, which must be one directory. Rows are cast to the
+    /// columns of `dataset`, and must keep the types that queries see, which are those of `inferred`.
+    pub(super) fn from_dataset(
+        path: PathBuf,
+        dataset: &Dataset,
+        inferred: Arc<Dataset>,
+        places: &StorageContext,
+    ) -> Result<Self> {
+        let kind = DirectoryKind::plain(&path, places)?;
+        let has_objects = matches!(&kind, DirectoryKind::Store(one) if !one.names().is_empty());
+        if !path.is_dir() && !has_objects {
+            return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
+                "INSERT INTO its directory to add a new file, or rewrite the file with COPY",
+            ));
+        }
+        let layouts = || dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        let format = match layouts().map(|layout| layout.format).max() {
+            Some(InputFormat::Json) => OutputFormat::Jsonl,
+            Some(format) => OutputFormat::parse(format.reader().label())?,
+            None => OutputFormat::Parquet,
+        };
+        if format == OutputFormat::Csv {
+            append_check::check_notation(&path, dataset)?;
+        }
+        let mut file = FileOptions::default();
+        if let (OutputFormat::Csv, Some(csv)) = (format, layouts().find_map(|layout| layout.csv()))
+        {
+            file.delimiter = csv.dialect.delimiter;
+            file.no_header = !csv.dialect.header;
+            let null_words = dataset.options.format.csv.null_words.iter().flatten();
+            file.null_text = null_words.min().cloned().unwrap_or_default();
+        }
+        let is_tsv = format == OutputFormat::Csv && kind.format(&path) == Some(OutputFormat::Tsv);
+        let format = if is_tsv { OutputFormat::Tsv } else { format };
+        let above = format!("{}/", path.display());
+        let keys = dataset.partitions.fields.iter().map(|key| key.name().clone());
+        let keys = keys.filter(|key| !hive_partitions::has_key(&above, key)).collect();
+        let options = PartitionedWriteOptions {
+            if_exists: IfExists::Append,
+            ..PartitionedWriteOptions::default()
+        };
+        let folder = Some(Directory { kind, options, keys });
+        Target {
+            file,
+            stored: Some(inferred),
+            is_insert: true,
+            ..Target::new(path, format, folder, places)
+        }
+        .inspect()
+    }
+
+    /// Finds the plain files and the declarations that the rows must fit.
+    fn inspect(mut self) -> Result<Self> {
+        self.existing = self.find_existing_files();
+        if object_store::is_url(&self.path.to_string_lossy()) || self.is_pipe() {
+            return Ok(self);
+        }
+        check_outside_declared(&self.path, &self.places.roots)?;
+        if let Some(folder) = &mut self.folder {
+            let text = read_declarations(&self.path)
+                .map_err(|it| Error::cannot_write(&self.path, &it).transient())?;
+            folder.options.declarations = Some(DeclarationsChange::keeping(text));
+        }
+        Ok(self)
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Its location in quotes, for messages.
+    pub(super) fn shown(&self) -> String {
+        quote_literal(&object_store::shown(&self.path.to_string_lossy()))
+    }
+
+    pub(super) fn partition_keys(&self) -> &[String] {
+        self.folder.as_ref().map_or(&[], |folder| &folder.keys)
+    }
+
+    pub(super) fn if_exists(&self) -> IfExists {
+        self.folder.as_ref().map_or(IfExists::Overwrite, |folder| folder.options.if_exists)
+    }
+
+    /// The text in which its table stores constraints and defaults.
+    pub(super) fn declarations(&self) -> Option<&str> {
+        #[cfg(feature = "delta")]
+        if let Some(write) = self.as_delta() {
+            return write.table.property(crate::storage::delta::write::DECLARATIONS);
+        }
+        self.folder.as_ref()?.options.declarations.as_ref()?.after.as_deref()
+    }
+
+    /// Gives a new directory these declarations.
+    pub(super) fn set_declarations(&mut self, text: String) -> Result<()> {
+        if self.path.file_name().is_some_and(|name| name.as_encoded_bytes().contains(&b'=')) {
+            return Err(Error::unsupported("a partition with constraints or defaults of its own")
+                .hint("add them to the directory above it with ALTER TABLE"));
+        }
+        let change = self.folder.as_mut().and_then(|folder| folder.options.declarations.as_mut());
+        let unsupported = || {
+            Error::unsupported("creating this location with constraints or defaults")
+                .hint("create a Delta table without them, and add them with ALTER TABLE")
+        };
+        change.ok_or_else(unsupported)?.after = Some(text);
+        Ok(())
+    }
+
+    /// Makes any other commit from now on a conflict.
+    pub(super) fn depend_on_rows(&mut self) -> Result<()> {
+        self.depends_on_rows = true;
+        if let Some(Directory { kind: DirectoryKind::Local, options, .. }) = &mut self.folder
+            && options.made_from.is_none()
+        {
+            let version = Version::of(&self.path)
+                .map_err(|it| Error::cannot_write(&self.path, &it).transient());
+            options.made_from = Some(version?);
+        }
+        Ok(())
+    }
+
+    /// The schema of rows with these logical types, with marks on the JSON that is written as it is.
+    /// A column that a directory declares as JSON would read a quoted number back as a string.
+    pub(super) fn mark_json(
+        &self,
+        runtime: &SessionRuntime,
+        schema: &SchemaRef,
+        types: &[Option<LogicalType>],
+    ) -> SchemaRef {
+        let is_asked = || self.file.embeds_json.unwrap_or_else(|| runtime.settings().embed_json);
+        let embeds = matches!(self.format, OutputFormat::Json | OutputFormat::Jsonl)
+            && (self.is_insert || self.load.is_none() && is_asked());
+        with_embedded_json(schema, if embeds { types } else { &[] })
+    }
+
+    /// Adapts the write to what its query reads. Another commit is a conflict only if that
+    /// includes the target.
+    fn record_inputs(&mut self, read_set: &ReadSet) {
+        let inputs = read_set.datasets();
+        let types = inputs.iter().flat_map(|input| append_check::nanosecond_types(&input.dataset));
+        self.file.nanosecond_types = types.collect();
+        let Some(folder) = &mut self.folder else { return };
+        let reads_target = || self.depends_on_rows || read_set.includes(&self.path, &self.places);
+        folder.options.made_from.take_if(|_| !reads_target());
+        #[cfg(feature = "delta")]
+        if let DirectoryKind::Delta(write) = &mut folder.kind {
+            write.reads_table = reads_target();
+        }
+    }
+
+    /// Sets the threads and the memory for encoding. The memory also bounds the size of Parquet row
+    /// groups, unless the user has set their row count.
+    fn with_resources(mut self, thread_count: usize, len_max_bytes: usize) -> Self {
+        self.file.thread_count = thread_count;
+        if let Some(folder) = &mut self.folder {
+            folder.options.memory_bytes = len_max_bytes;
+        }
+        if self.file.row_group_rows.is_none() {
+            let len = self.file.row_group_len_bytes.get_or_insert(len_max_bytes);
+            *len = len_max_bytes.min(*len);
+        }
+        self
+    }
+
+    pub(crate) fn is_stdout(&self) -> bool {
+        is_stdout(&self.path)
+    }
+
+    /// Whether rows become visible as soon as they are written.
+    pub(crate) fn is_pipe(&self) -> bool {
+        self.is_stdout()
+            || self.path != Path::new("/dev/null")
+                && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
+    }
+}
+
+/// The positions of columns, matched without regard to case.
+pub(super) fn partition_positions(wanted: &[String], names: &[String]) -> Result<Vec<usize>> {
+    let position = |wanted: &String| {
+        names.iter().position(|name| name.eq_ignore_ascii_case(wanted)).ok_or_else(|| {
+            Error::sql(format!("partition column `{wanted}` does not exist"))
+                .with_code(ErrorCode::UndefinedColumn)
+                .hint(format!("available columns: {}", names.join(", ")))
+        })
+    };
+    wanted.iter().map(position).collect()
+}
+
+fn choose_format(
+    name: Option<String>,
+    path: &Path,
+    directory: Option<&DirectoryKind>,
+) -> Result<OutputFormat> {
+    match name {
+        Some(name) if name.eq_ignore_ascii_case("ndjson") => Ok(OutputFormat::Jsonl),
+        Some(name) => OutputFormat::parse(&name)
+            .map_err(|error| error.hint("for a Delta Lake table: FORMAT delta")),
+        None if directory.is_some() => {
+            Ok(directory.and_then(|kind| kind.format(path)).unwrap_or(OutputFormat::Parquet))
+        }
+        None if is_stdout(path) => Ok(OutputFormat::Csv),
+        None => OutputFormat::of_path(path),
+    }
+}
+
+/// A compressed text file must say so in its name, because other readers rely on the extension.
+fn check_extension(path: &Path, format: OutputFormat, file: &FileOptions) -> Result<()> {
+    let extension = format.extension(file);
+    if format.is_binary()
+        || file.compression.is_none()
+        || path.to_string_lossy().ends_with(&format!(".{extension}"))
+    {
+        return Ok(());
+    }
+    Err(Error::sql(format!("the file name must end in .{extension} for this compression"))
+        .hint(format!("write to {}.{extension}", path.with_extension("").display())))
+}

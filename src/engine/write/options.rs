@@ -1,0 +1,261 @@
+//! The options of COPY: parsing, and checks that they fit each other and the format.
+
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::dataset::options::is_time_format;
+use crate::output::commit::IfExists;
+use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOptions};
+use crate::sql::statement::copy::{CopyValue, WrittenOptions};
+
+/// The name, value and description of each option.
+pub(crate) const OPTION_DOCS: [(&str, &str, &str); 22] = [
+    (
+        "FORMAT",
+        "name",
+        "Output format, or `delta`. Default: by file extension; for a directory, that of its files, or Parquet",
+    ),
+    ("PARTITION_BY", "(column, ...)", "Write one `key=value` directory per value"),
+    ("ERROR", "", "Fail if the target exists (the default for a directory)"),
+    ("OVERWRITE", "", "Replace the whole directory"),
+    ("APPEND", "", "Add files to the directory"),
+    ("REPLACE_PARTITIONS", "", "Replace only the partitions that the query produces"),
+    ("BATCH", "'name'", "Name the write, so that repeating it changes nothing"),
+    ("FILE_SIZE_BYTES", "'size'", "Start a new file at about this size"),
+    ("WRITE_PARTITION_COLUMNS", "boolean", "Also store the partition keys in the files"),
+    ("RETURN_STATS", "", "Return the rows and bytes of each file instead of a count"),
+    ("COMPRESSION", "name", "none, gzip or zstd; for Parquet also snappy, lz4 or brotli"),
+    ("ROW_GROUP_SIZE", "rows", "Parquet: rows per row group"),
+    ("BLOOM_FILTER", "(column, ...)", "Parquet: write Bloom filters for these columns"),
+    ("STATISTICS", "boolean", "Parquet: write min/max statistics (default true)"),
+    ("DELIMITER", "'character'", "CSV: the field delimiter"),
+    ("HEADER", "boolean", "CSV, xlsx: write a header row (default true)"),
+    ("NULLSTR", "'string'", "CSV: the string written for NULL"),
+    (
+        "ESCAPE_FORMULAS",
+        "boolean",
+        "CSV: put `'` before strings that start with `=`, `+`, `-` or `@`, for spreadsheets",
+    ),
+    ("EMBED_JSON", "boolean", "JSON: write values of type JSON as they are, not as strings"),
+    ("ARRAY", "boolean", "JSON: write one array, or else one object per line. Default: by format"),
+    ("DATEFORMAT", "'format'", "CSV, JSON: the `strftime` format of DATE columns"),
+    ("TIMESTAMPFORMAT", "'format'", "CSV, JSON: the `strftime` format of timestamp columns"),
+];
+
+/// The parsed options of a COPY.
+pub(super) struct CopyOptions {
+    pub(super) format: Option<String>,
+    pub(super) file: FileOptions,
+    pub(super) directory: PartitionedWriteOptions,
+    pub(super) returns_stats: bool,
+    /// Whether an option implies that the target is a directory.
+    pub(super) is_directory: bool,
+    /// Whether ERROR was given explicitly.
+    pub(super) must_be_new: bool,
+}
+
+impl CopyOptions {
+    pub(super) fn parse(copy: &WrittenOptions) -> Result<Self> {
+        let mut format = None;
+        let mut file = FileOptions::default();
+        let mut options = PartitionedWriteOptions::default();
+        let (mut returns_stats, mut modes) = (false, Vec::new());
+        let mut is_directory = !copy.partition_by.is_empty();
+        for (name, value) in &copy.values {
+            let value = OptionValue { name, value };
+            match name.strip_prefix("format.").unwrap_or(name) {
+                "format" => format = Some(value.text()),
+                "error" => modes.extend(value.flag()?.then_some(IfExists::Error)),
+                "append" => modes.extend(value.flag()?.then_some(IfExists::Append)),
+                "replace_partitions" => {
+                    modes.extend(value.flag()?.then_some(IfExists::ReplacePartitions))
+                }
+                // In DuckDB, this leaves the other partitions unchanged.
+                "overwrite_or_ignore" if !copy.partition_by.is_empty() => {
+                    modes.extend(value.flag()?.then_some(IfExists::ReplacePartitions));
+                }
+                "overwrite" | "overwrite_or_ignore" => {
+                    modes.extend(value.flag()?.then_some(IfExists::Overwrite))
+                }
+                "batch" | "bloom_filter" if *value.value == CopyValue::Omitted => {
+                    return Err(Error::sql(format!("{} requires a name", name.to_uppercase()))
+                        .hint("examples: BATCH '2024-12-31', BLOOM_FILTER (id)"));
+                }
+                "statistics" => file.no_statistics = !value.flag()?,
+                "batch" => (options.batch, is_directory) = (Some(value.text()), true),
+                "file_size_bytes" => {
+                    let len = value.len_bytes()?;
+                    (options.file_len_bytes, is_directory) = (Some(len), true);
+                    // A file ends between two row groups.
+                    file.row_group_len_bytes =
+                        Some(usize::try_from(len / 4).unwrap_or(usize::MAX).max(1 << 20));
+                }
+                "write_partition_columns" => options.keeps_keys = value.flag()?,
+                "return_stats" => returns_stats = value.flag()?,
+                "compression" | "codec" => {
+                    let known = Compression::parse(&value.text());
+                    let hint = format!("valid options: {}", Compression::NAMES.join(", "));
+                    let unknown = || value.wrong("a compression codec").hint(hint);
+                    file.compression = Some(known.ok_or_else(unknown)?);
+                }
+                "row_group_size" | "max_row_group_size" => {
+                    let rows = usize::try_from(value.number()?).unwrap_or(usize::MAX);
+                    file.row_group_rows = Some(rows.max(1));
+                }
+                "bloom_filter" => {
+                    file.bloom_filters =
+                        value.text().split(',').map(|name| name.trim().to_string()).collect();
+                }
+                "delim" | "delimiter" | "sep" => match value.text().as_bytes() {
+                    [byte] if byte.is_ascii() && !b"\"\r\n".contains(byte) => {
+                        file.delimiter = Some(*byte);
+                    }
+                    br"\t" => file.delimiter = Some(b'\t'),
+                    _ => return Err(value.wrong("one ASCII character")),
+                },
+                "header" | "has_header" => file.no_header = !value.flag()?,
+                "escape_formulas" => file.escapes_formulas = value.flag()?,
+                "embed_json" => file.embeds_json = Some(value.flag()?),
+                "array" => file.is_json_array = Some(value.flag()?),
+                "dateformat" | "date_format" => file.date_format = Some(value.time_format()?),
+                "timestampformat" | "timestamp_format" => {
+                    file.timestamp_format = Some(value.time_format()?);
+                }
+                "nullstr" | "null" | "null_value" => file.null_text = value.text(),
+                _ => {
+                    return Err(Error::sql(format!("unknown COPY option `{name}`"))
+                        .with_code(ErrorCode::InvalidParameterValue)
+                        .hint(format!(
+                            "valid options: {}",
+                            OPTION_DOCS.map(|(name, ..)| name).join(", ")
+                        )));
+                }
+            }
+        }
+        if modes.len() > 1 {
+            return Err(Error::sql(
+                "ERROR, OVERWRITE, APPEND and REPLACE_PARTITIONS are mutually exclusive",
+            )
+            .hint("specify only one of them"));
+        }
+        let must_be_new = modes == [IfExists::Error];
+        options.if_exists = modes.pop().unwrap_or_default();
+        if let Some(key) =
+            copy.partition_by.iter().find(|key| key.is_empty() || key.starts_with('.'))
+        {
+            return Err(Error::sql(format!(
+                "readers would not recognize directories named `{key}=` as partitions"
+            ))
+            .hint("rename the column with AS"));
+        }
+        Ok(CopyOptions {
+            format,
+            file,
+            directory: options,
+            returns_stats,
+            is_directory,
+            must_be_new,
+        })
+    }
+}
+
+/// One option of COPY.
+pub(in crate::engine) struct OptionValue<'a> {
+    pub(in crate::engine) name: &'a str,
+    pub(in crate::engine) value: &'a CopyValue,
+}
+
+impl OptionValue<'_> {
+    pub(in crate::engine) fn text(&self) -> String {
+        self.value.text().to_string()
+    }
+
+    pub(in crate::engine) fn wrong(&self, wanted: &str) -> Error {
+        Error::sql(format!("{} must be {wanted}, got {}", self.name, self.text()))
+            .with_code(ErrorCode::InvalidParameterValue)
+    }
+
+    pub(in crate::engine) fn flag(&self) -> Result<bool> {
+        match self.text().to_lowercase().as_str() {
+            "true" | "1" | "on" => Ok(true),
+            "false" | "0" | "off" => Ok(false),
+            _ => Err(self.wrong("true or false")),
+        }
+    }
+
+    fn time_format(&self) -> Result<String> {
+        let format = Some(self.text()).filter(|format| is_time_format(format));
+        format.ok_or_else(|| self.wrong("a format such as '%d/%m/%Y'"))
+    }
+
+    fn number(&self) -> Result<u64> {
+        self.text().parse().map_err(|_| self.wrong("an integer"))
+    }
+
+    fn len_bytes(&self) -> Result<u64> {
+        crate::common::units::parse_bytes(&self.text())
+            .map_err(|_| self.wrong("a size such as 256MB"))
+            .map(|len| len as u64)
+    }
+}
+
+/// Rejects REPLACE_PARTITIONS for a target without partition keys.
+pub(super) fn check_keys(if_exists: IfExists, keys: &[String]) -> Result<()> {
+    if if_exists == IfExists::ReplacePartitions && keys.is_empty() {
+        return Err(Error::sql("REPLACE_PARTITIONS requires PARTITION_BY")
+            .hint("example: COPY ... TO 'directory' (PARTITION_BY (day), REPLACE_PARTITIONS)")
+            .hint("to replace the whole directory, use OVERWRITE"));
+    }
+    Ok(())
+}
+
+/// Rejects options that the format would ignore.
+pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<()> {
+    let is_csv = matches!(format, OutputFormat::Csv | OutputFormat::Tsv);
+    let of_csv = file.delimiter.is_some()
+        || file.no_header && format != OutputFormat::Xlsx
+        || !file.null_text.is_empty()
+        || file.escapes_formulas;
+    let of_parquet =
+        file.row_group_rows.is_some() || !file.bloom_filters.is_empty() || file.no_statistics;
+    let wrong = |what: &str| {
+        Err(Error::sql(format!("{what} does not apply to the {} format", format.name()))
+            .hint("remove the option or choose another FORMAT"))
+    };
+    if of_csv && !is_csv {
+        return wrong("DELIMITER, HEADER, NULLSTR or ESCAPE_FORMULAS");
+    }
+    let is_json = matches!(format, OutputFormat::Json | OutputFormat::Jsonl);
+    if (file.embeds_json == Some(true) || file.is_json_array.is_some()) && !is_json {
+        return wrong(if file.is_json_array.is_some() { "ARRAY" } else { "EMBED_JSON" });
+    }
+    if (file.date_format.is_some() || file.timestamp_format.is_some()) && !is_csv && !is_json {
+        return wrong("DATEFORMAT or TIMESTAMPFORMAT");
+    }
+    if of_parquet && format != OutputFormat::Parquet {
+        return wrong("ROW_GROUP_SIZE, BLOOM_FILTER or STATISTICS");
+    }
+    match file.compression {
+        Some(Compression::Snappy | Compression::Lz4 | Compression::Brotli)
+            if format != OutputFormat::Parquet =>
+        {
+            wrong("this compression codec")
+        }
+        Some(_) if matches!(format, OutputFormat::Arrow | OutputFormat::Xlsx) => {
+            wrong("COMPRESSION")
+        }
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::common::generated_docs::check_section;
+    use crate::common::generated_docs::table;
+
+    #[test]
+    fn the_manual_lists_the_options() {
+        let rows = super::OPTION_DOCS.map(|(name, value, description)| {
+            [format!("`{}`", format!("{name} {value}").trim()), description.to_string()]
+        });
+        check_section("docs/options.md", "copy-options", &table(["Option", "Description"], rows));
+    }
+}

@@ -1,0 +1,90 @@
+//! Plans the query of a COPY for its target.
+
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::execution::session_state::SessionState;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
+use datafusion::physical_plan::ExecutionPlan;
+
+use super::Target;
+use super::append_check::check_appended_numbers;
+use super::time_formats::format_times;
+use super::time_zones::cast_appended_times;
+use crate::common::error::Result;
+use crate::engine::planner::assignment::{self, AssignedQuery, Conversion, Writes};
+use crate::engine::planner::load_source::LoadSource;
+use crate::engine::planner::rebind::Planning;
+use crate::engine::planner::{Bound, Planned, Planner};
+use crate::optimizer::logical::tie_break;
+use crate::output::OutputFormat;
+use crate::sql::binder::identifiers::is_same_name;
+use crate::sql::types::assignment::TargetColumn;
+
+impl Target {
+    /// The rows to write. `defaults` has columns that they get if the query lacks them.
+    pub(in crate::engine) async fn plan_rows(
+        &self,
+        planner: &Planner<'_>,
+        bound: &Bound<'_>,
+        defaults: &[TargetColumn],
+    ) -> Planning<(Arc<dyn ExecutionPlan>, SchemaRef)> {
+        let query = planner.bind_plan(&bound.statement).await?;
+        let mut names = bound.column_names(&query.plan);
+        let mut writes = Writes::default();
+        if self.load.is_some() {
+            let named = |name: &String| {
+                let found =
+                    planner.expected_columns.iter().find(|it| it.name().eq_ignore_ascii_case(name));
+                found.map(|it| assignment::Target::new(it.data_type(), Conversion::Parse))
+            };
+            writes.queries.push(AssignedQuery {
+                plan: query.plan.clone(),
+                targets: names.iter().map(named).collect(),
+            });
+        }
+        let (logical, types) = planner.review(query, &writes)?;
+        if self.load.is_some() {
+            LoadSource::check_plan(&logical)?;
+        }
+        if let (Some(existing), OutputFormat::Csv | OutputFormat::Tsv) =
+            (&self.existing, self.format)
+        {
+            check_appended_numbers(planner, &existing.directory, &logical, &names).await?;
+        }
+        let logical = tie_break::break_ties(logical, planner.ties)?;
+        let logical =
+            add_defaults(logical, &mut names, defaults, &planner.catalog.context().state())?;
+        let logical = cast_appended_times(planner, self, logical, &names).await?;
+        let mut logical = format_times(planner, self, logical, &names)?;
+        if let Some(load) = &self.load {
+            logical = load.put_in_order(logical, &mut names)?;
+        }
+        let physical = planner.runnable(&logical, bound.keeps_order).await?;
+        let planned =
+            Planned::from_plan(Arc::clone(&physical), Some(names.into_iter().map(Some).collect()));
+        Ok((physical, self.mark_json(&planner.executor.runtime, &planned.schema, &types)))
+    }
+}
+
+fn add_defaults(
+    plan: LogicalPlan,
+    names: &mut Vec<String>,
+    columns: &[TargetColumn],
+    state: &SessionState,
+) -> Result<LogicalPlan> {
+    let mut values: Vec<Expr> = Vec::new();
+    for column in columns {
+        if let Some(default) = &column.default
+            && !names.iter().any(|name| is_same_name(name, column.field.name()))
+        {
+            values.push(column.assign(default.clone(), plan.schema(), state)?);
+            names.push(column.field.name().clone());
+        }
+    }
+    if values.is_empty() {
+        return Ok(plan);
+    }
+    let given = plan.schema().columns().into_iter().map(Expr::Column);
+    Ok(LogicalPlanBuilder::from(plan).project(given.chain(values))?.build()?)
+}

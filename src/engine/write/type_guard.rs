@@ -1,0 +1,314 @@
+//! Type guard: refuses an appended value that would turn a stored column into strings.
+//!
+//! Readers merge the schemas of all files, and the only common type of numbers and strings is
+//! VARCHAR. One such value would change how every other row of the directory sorts and compares.
+//!
+//! Invariant: a column that is read as a number, a date, a time or a BOOLEAN before a write is not
+//! read as VARCHAR after it. Widening within those kinds is allowed.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, new_null_array};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use datafusion::arrow::error::ArrowError;
+use datafusion::arrow::util::display::array_value_to_string;
+
+use super::append_check::open_stored;
+use super::refused_value::RefusedValues;
+use super::{Directory, Target};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, Result};
+use crate::common::nested_types::list_item;
+use crate::dataset::schema_merge::widen;
+use crate::dataset::{Dataset, infer_key_type};
+use crate::engine::planner::Planner;
+use crate::engine::runtime::read_set::ReadSet;
+use crate::formats::Found;
+use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
+use crate::formats::text::parse::{DateOrder, Notation};
+use crate::formats::text::type_inference::Evidence;
+use crate::output::OutputFormat;
+use crate::output::partition::names::is_varchar_key;
+
+/// Checks the rows of one write. Only columns whose type in the query is in doubt are looked at.
+#[derive(Debug, Clone)]
+pub(super) struct TypeGuard {
+    columns: Vec<GuardedColumn>,
+    refused: RefusedValues,
+}
+
+#[derive(Debug, Clone)]
+struct GuardedColumn {
+    /// In the rows of the query.
+    position: usize,
+    stored: Field,
+    check: Check,
+}
+
+/// How the values of a column are checked, which depends on how readers get its type.
+#[derive(Debug, Clone)]
+enum Check {
+    /// The file records the type, so strings are converted to the stored one.
+    Convert,
+    /// Readers infer the type, so the values are added to the evidence of the stored files.
+    Infer { evidence: Box<Evidence>, notation: Box<Notation>, are_quoted: bool },
+    /// The values are directory names. It holds those that have passed.
+    Key(HashSet<String>),
+}
+
+/// How a column of the query relates to some stored files.
+enum Fit {
+    /// No value of it can turn a column of the directory into strings.
+    Safe,
+    /// These files have no values in the column.
+    Unknown,
+    Guarded(Field, Check),
+}
+
+/// The guard for rows that are added to a directory of plain files, if they need one. `given`
+/// has their columns.
+pub(super) async fn plan_type_guard(
+    planner: &Planner<'_>,
+    target: &Target,
+    given: &Schema,
+    read_set: &ReadSet,
+) -> Option<TypeGuard> {
+    let (directory, existing) = target.folder.as_ref().zip(target.existing.as_ref())?;
+    let fit = |stored: &Dataset, field: &Field| compare(field, stored, directory, target.format);
+    let stored = match &target.stored {
+        Some(opened) => Arc::clone(opened),
+        None => {
+            // Types only widen, so the first file settles most writes.
+            if let Some(first) = &existing.first
+                && let Some(first) = open_stored(planner, first).await
+                && given.fields().iter().all(|field| matches!(fit(&first, field), Fit::Safe))
+            {
+                return None;
+            }
+            open_stored(planner, &existing.directory).await?
+        }
+    };
+    let mut columns = Vec::new();
+    for (position, field) in given.fields().iter().enumerate() {
+        if let Fit::Guarded(stored, check) = fit(&stored, field) {
+            columns.push(GuardedColumn { position, stored, check });
+        }
+    }
+    if columns.is_empty() {
+        return None;
+    }
+    let _paused = planner.executor.timer.pause();
+    let guarded = columns.iter().map(|column| &column.stored);
+    let refused = RefusedValues::new(target, directory, read_set, guarded);
+    Some(TypeGuard { columns, refused })
+}
+
+fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: OutputFormat) -> Fit {
+    let (given_type, is_named) =
+        (given.data_type(), |name: &String| name.to_lowercase() == given.name().to_lowercase());
+    // Embedded JSON is not written as the string that holds it.
+    if given_type.is_null() || crate::output::is_embedded_json(given) {
+        return Fit::Safe;
+    }
+    let conflicts = |stored: &DataType| {
+        widen(stored, given_type).is_some_and(|common| becomes_string(stored, &common))
+    };
+    if directory.keys.iter().any(is_named) {
+        // A key that was written from strings is a number only for as long as its values allow.
+        let layouts = stored.files.iter().filter_map(|file| file.layout.as_ref().ok());
+        let mut footers = layouts.filter_map(|layout| layout.parquet());
+        if footers.next().is_some_and(|first| is_varchar_key(&first.schema, given.name())) {
+            return Fit::Safe;
+        }
+        return match stored.partitions.fields.iter().find(|key| is_named(key.name())) {
+            Some(key) if conflicts(key.data_type()) => {
+                Fit::Guarded(key.clone(), Check::Key(HashSet::new()))
+            }
+            Some(_) => Fit::Safe,
+            None => Fit::Unknown,
+        };
+    }
+    let Some(column) = stored.columns.iter().find(|column| is_named(&column.name)) else {
+        return Fit::Unknown;
+    };
+    let Some(evidence) = collect_evidence(stored, column) else { return Fit::Unknown };
+    let stored_type = &column.data_type;
+    if stored_type.is_string() {
+        // Other files may settle the reading of `01/02/2024`.
+        return if !column.guessed || evidence.is_text() { Fit::Safe } else { Fit::Unknown };
+    }
+    let is_json = matches!(format, OutputFormat::Json | OutputFormat::Jsonl);
+    let is_inferred = match format {
+        OutputFormat::Csv | OutputFormat::Tsv => !given_type.is_nested(),
+        _ => {
+            is_json
+                && stored_type.is_temporal()
+                && (is_string(given_type) || given_type.is_temporal())
+        }
+    };
+    // A standard value can conflict with the notation of the stored ones.
+    let has_other_notation = is_inferred
+        && (column.is_converted || stored_type.is_temporal() && column.order != DateOrder::Iso);
+    if !conflicts(stored_type) && !has_other_notation {
+        return Fit::Safe;
+    }
+    let notation = Box::new(stored.options.format.csv.notation.clone());
+    let check = match is_inferred {
+        true => Check::Infer { evidence: Box::new(evidence), notation, are_quoted: is_json },
+        false => Check::Convert,
+    };
+    Fit::Guarded(Field::new(&column.name, stored_type.clone(), true), check)
+}
+
+/// What the text files say about a column. `None` if no file has a value in it, because readers
+/// ignore the type of such a column.
+fn collect_evidence(stored: &Dataset, column: &ColumnSpec) -> Option<Evidence> {
+    let (mut all, mut has_values) = (Evidence::default(), column.data_type.is_nested());
+    for layout in stored.files.iter().filter_map(|file| file.layout.as_ref().ok()) {
+        let Some(position) = layout.position_of_column(column) else { continue };
+        let own = &layout.columns[position];
+        match &own.found {
+            Found::Sniffed(evidence) => all.merge(evidence),
+            Found::Typed(DataType::Null) => {}
+            Found::Typed(_) => {
+                has_values |= layout.parquet().is_none_or(|footer| !footer.is_all_null(&own.name));
+            }
+        }
+    }
+    (has_values || !all.is_empty()).then_some(all)
+}
+
+/// Whether `common`, which is a widening of `stored`, has strings where that has another type.
+fn becomes_string(stored: &DataType, common: &DataType) -> bool {
+    let in_field =
+        |stored: &Field, common: &Field| becomes_string(stored.data_type(), common.data_type());
+    match (stored, common) {
+        (DataType::Struct(stored), DataType::Struct(common)) => {
+            stored.iter().zip(common.iter()).any(|(stored, common)| in_field(stored, common))
+        }
+        (DataType::Map(stored, _), DataType::Map(common, _)) => in_field(stored, common),
+        _ => match list_item(stored).zip(list_item(common)) {
+            Some((stored, common)) => in_field(stored, common),
+            None => common.is_string() && !is_string(stored) && !stored.is_null(),
+        },
+    }
+}
+
+/// The type of a stored column once it has values of another type, unless that is VARCHAR.
+pub(in crate::engine) fn widen_without_strings(
+    stored: &DataType,
+    added: &DataType,
+) -> Option<DataType> {
+    widen(stored, added).filter(|common| !becomes_string(stored, common))
+}
+
+pub(super) fn is_string(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Dictionary(_, values) => values.is_string(),
+        other => other.is_string(),
+    }
+}
+
+impl TypeGuard {
+    /// The columns of the rows that [`TypeGuard::check`] returns.
+    pub(super) fn schema(&self, given: &Schema) -> SchemaRef {
+        let mut fields = given.fields().to_vec();
+        for column in self.columns.iter().filter(|column| matches!(column.check, Check::Convert)) {
+            let (name, stored) = (given.field(column.position).name(), column.stored.data_type());
+            fields[column.position] = Arc::new(Field::new(name, stored.clone(), true));
+        }
+        Arc::new(Schema::new_with_metadata(fields, given.metadata().clone()))
+    }
+
+    /// Returns the rows to write. After a refusal, it blocks to find the value in the input files.
+    pub(super) fn check(&mut self, batch: &RecordBatch, gate: &CommitGate) -> Result<RecordBatch> {
+        let mut arrays = batch.columns().to_vec();
+        for column in &mut self.columns {
+            let given = batch.column(column.position);
+            arrays[column.position] = match column.check_values(given).map_err(data_error)? {
+                Ok(checked) => checked,
+                Err(text) => {
+                    return Err(self.refused.explain(
+                        &column.stored,
+                        given.data_type(),
+                        text,
+                        gate,
+                    ));
+                }
+            };
+        }
+        RecordBatch::try_new(self.schema(batch.schema_ref()), arrays).map_err(data_error)
+    }
+}
+
+impl GuardedColumn {
+    /// The values to write, or the first one that is refused.
+    fn check_values(&mut self, given: &ArrayRef) -> Result<Result<ArrayRef, String>, ArrowError> {
+        let stored = self.stored.data_type();
+        if matches!(self.check, Check::Convert) && !is_string(given.data_type()) {
+            let nulls = given.logical_nulls();
+            let is_valid = |row: &usize| nulls.as_ref().is_none_or(|nulls| nulls.is_valid(*row));
+            return Ok(match (0..given.len()).find(is_valid) {
+                Some(row) => Err(array_value_to_string(given, row)?),
+                None => Ok(new_null_array(stored, given.len())),
+            });
+        }
+        let strings = cast(given, &DataType::Utf8View)?;
+        let strings = strings.as_string_view();
+        let refused = match &mut self.check {
+            Check::Convert => return convert(strings.iter(), stored),
+            Check::Infer { evidence, notation, are_quoted } => {
+                let observe = |evidence: &mut Evidence, text: &str| match *are_quoted {
+                    true => evidence.observe_text(text, notation),
+                    false => evidence.observe(text, notation),
+                };
+                let is_typed = |evidence: &Evidence| {
+                    evidence.is_empty()
+                        || widen_without_strings(stored, &evidence.decide().data_type).is_some()
+                };
+                let mut before = Evidence::clone(evidence);
+                strings.iter().flatten().for_each(|text| observe(evidence, text));
+                let suspects = (!is_typed(evidence)).then(|| strings.iter().flatten());
+                suspects.into_iter().flatten().find(|text| {
+                    observe(&mut before, text);
+                    !is_typed(&before)
+                })
+            }
+            Check::Key(passed) => strings.iter().flatten().find(|text| {
+                if passed.contains(*text) {
+                    return false;
+                }
+                passed.insert(text.to_string());
+                infer_key_type(text).and_then(|own| widen_without_strings(stored, &own)).is_none()
+            }),
+        };
+        Ok(refused.map_or_else(|| Ok(Arc::clone(given)), |text| Err(text.to_string())))
+    }
+}
+
+/// Parses strings by the rules of type inference, which change no value: `007` is not a number.
+fn convert<'a>(
+    strings: impl Iterator<Item = Option<&'a str>>,
+    stored: &DataType,
+) -> Result<Result<ArrayRef, String>, ArrowError> {
+    let spec = ColumnSpec::new("", stored.clone());
+    let mut column =
+        ColumnBuilder::new(ColumnSpec { guessed: true, null_words: Some([].into()), ..spec });
+    for text in strings {
+        let Some(text) = text else {
+            column.push_null();
+            continue;
+        };
+        let is_parsed = !text.is_empty() && column.push(text.as_bytes(), true).is_ok();
+        if !is_parsed || column.rounded_count > 0 {
+            return Ok(Err(text.to_string()));
+        }
+    }
+    column.finish().map(Ok)
+}
+
+fn data_error(error: ArrowError) -> Error {
+    Error::data(error.to_string())
+}

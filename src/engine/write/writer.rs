@@ -1,0 +1,313 @@
+//! Writes batches to a target on a blocking thread, and publishes the files in a second step.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray};
+use datafusion::arrow::datatypes::SchemaRef;
+use futures::{Stream, StreamExt, TryStreamExt};
+use tokio::sync::mpsc;
+
+use super::replaced_rows::ReplacedRows;
+use super::type_guard::{TypeGuard, plan_type_guard};
+use super::{Directory, DirectoryKind, Target, append_check, partition_positions};
+use crate::common::commit_gate::{CommitGate, interrupted};
+use crate::common::error::{Error, ErrorKind, Result};
+use crate::common::notes::{NoteKind, NoteTag, Notes};
+use crate::common::platform::paths::path_text;
+use crate::engine::planner::Planner;
+use crate::engine::runtime::allocations::spawn_blocking;
+use crate::engine::runtime::executor::Executor;
+use crate::engine::runtime::shared::{blocking, done};
+use crate::exec::write_spill::WriteSpill;
+use crate::output::partition::writer::StagedFiles;
+use crate::output::{
+    OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
+};
+
+/// Batches that may wait for the disk.
+const BATCHES_WAITING_MAX: usize = 4;
+
+/// A complete write that no reader sees yet. Dropping it leaves the target as it was.
+pub(in crate::engine) struct StagedWrite {
+    files: Unpublished,
+    returns_stats: bool,
+    batch: Option<String>,
+    replaced: Arc<ReplacedRows>,
+    executor: Executor,
+}
+
+enum Unpublished {
+    Nothing,
+    /// Its BATCH is committed already.
+    Duplicate,
+    File(OutputFile, Written),
+    Directory(StagedFiles),
+}
+
+impl Target {
+    /// Writes all rows. It prepares before it asks for the first, whose query must not have started.
+    pub(in crate::engine) async fn stage(
+        mut self,
+        planner: &Planner<'_>,
+        schema: SchemaRef,
+        batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
+    ) -> Result<StagedWrite> {
+        let (executor, runtime) = (&planner.executor, &planner.executor.runtime);
+        let (notes, gate) = (executor.notes.clone(), executor.cancellation.gate.clone());
+        if self.is_stdout() {
+            runtime.check_unrestricted("write to the standard output of the process")?;
+        }
+        let read_set = planner.inherited.read_set.clone().unwrap_or_default();
+        self.record_inputs(&read_set);
+        self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
+        self = self.with_resources(runtime.thread_count(), runtime.row_group_len_max_bytes());
+        let replaced = Arc::new(ReplacedRows::new(&self.places, self.file.thread_count, &gate));
+        if let Some(folder) = &mut self.folder {
+            folder.options.observer = Some(Arc::clone(&replaced) as _);
+            folder.options.spill = Some(Arc::new(WriteSpill(runtime.task_context())));
+        }
+        let mut staged = StagedWrite {
+            files: Unpublished::Nothing,
+            returns_stats: self.returns_stats,
+            batch: self.folder.as_ref().and_then(|folder| folder.options.batch.clone()),
+            replaced: Arc::clone(&replaced),
+            executor: executor.clone(),
+        };
+        let (mut batches, mut first) = (batches.fuse(), None);
+        // A pipe gets its header before the first row, after which there is no retry.
+        if self.is_pipe() {
+            first = batches.try_next().await?;
+            executor.has_emitted_rows.store(true, Ordering::Relaxed);
+        }
+        // Types that were inferred from no rows must not become those of a new target.
+        while first.is_none() && self.load.as_ref().is_some_and(|load| load.stored.is_empty()) {
+            let Some(batch) = batches.try_next().await? else { return Ok(staged) };
+            first = (batch.num_rows() > 0).then_some(batch);
+        }
+        let format = self.format;
+        let batches = futures::stream::iter(first.map(Ok)).chain(batches).inspect_ok(|batch| {
+            if let Some(loss) = format.loss(batch) {
+                executor.notes.add(NoteKind::Lost, loss);
+            }
+        });
+        let begin = move || {
+            if self.overwrites_file {
+                replaced.observe_file(&self.path);
+            }
+            Writer::begin(&self, &schema, gate, &notes)
+        };
+        staged.files = match blocking(begin).await? {
+            Some(writer) => fill(writer, batches).await?,
+            None => Unpublished::Duplicate,
+        };
+        Ok(staged)
+    }
+}
+
+impl StagedWrite {
+    /// Publishes the files, and returns the count of their rows or the statistics of each. It blocks.
+    pub(in crate::engine) fn commit(self) -> Result<RecordBatch> {
+        let Executor { notes, cancellation, runtime, .. } = &self.executor;
+        let written = match self.files {
+            Unpublished::Nothing => Some(Vec::new()),
+            Unpublished::Duplicate => None,
+            Unpublished::File(file, written) => {
+                Some(file.publish_through(&cancellation.gate).map(|()| vec![written])?)
+            }
+            Unpublished::Directory(files) => files.commit()?,
+        };
+        let written = written.unwrap_or_else(|| {
+            let batch = self.batch.unwrap_or_default();
+            let message = format!("batch {batch:?} was already committed to this directory, so nothing was written; use another BATCH name to write it again");
+            notes.add_tagged(NoteKind::Duplicate, NoteTag::Routine, message);
+            Vec::new()
+        });
+        let row_count: u64 = written.iter().map(|file| file.row_count).sum();
+        self.replaced.report(row_count, notes);
+        runtime.engine().flush_caches();
+        if self.returns_stats { statistics(&written) } else { counted(row_count as i64) }
+    }
+}
+
+/// Sends batches to a writer.
+async fn fill(
+    writer: Writer,
+    mut batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
+) -> Result<Unpublished> {
+    let (sender, receiver) = mpsc::channel(BATCHES_WAITING_MAX);
+    let writing = spawn_blocking(move || writer.write_all(receiver));
+    let mut failed = None;
+    while let Some(batch) = batches.next().await {
+        let part = match batch {
+            Ok(batch) => Part::Rows(batch),
+            Err(error) => {
+                failed = Some(error);
+                break;
+            }
+        };
+        if sender.send(part).await.is_err() {
+            // The writer has stopped: it says why.
+            break;
+        }
+    }
+    if failed.is_none() {
+        let _ = sender.send(Part::End).await;
+    }
+    drop(sender);
+    let written = done(Some(writing)).await?;
+    match failed {
+        Some(error) => Err(error),
+        None => written,
+    }
+}
+
+impl Directory {
+    /// Returns `None` if this BATCH is already committed.
+    #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
+    fn begin(
+        &self,
+        target: &Target,
+        schema: SchemaRef,
+        gate: CommitGate,
+        notes: &Notes,
+    ) -> Result<Option<PartitionedWriter>> {
+        let Target { path, format, places, .. } = target;
+        let names: Vec<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
+        let keys = partition_positions(&self.keys, &names)?;
+        let (mut file, roots) = (target.file.clone(), places.roots.clone());
+        let options = PartitionedWriteOptions { roots, gate, ..self.options.clone() };
+        match &self.kind {
+            DirectoryKind::Local => {
+                if options.if_exists.adds() {
+                    let kept = append_check::check_types(path, &schema, &places.roots)?;
+                    file.nanosecond_types.extend(kept);
+                }
+                PartitionedWriter::begin(path, *format, file, options, schema, keys)
+            }
+            DirectoryKind::Store(directory) => {
+                if options.if_exists.adds() {
+                    let kept = append_check::check_object_types(
+                        path,
+                        directory,
+                        &schema,
+                        &places.objects,
+                    )?;
+                    file.nanosecond_types.extend(kept);
+                }
+                directory.begin(*format, file, options, schema, keys).map(Some)
+            }
+            #[cfg(feature = "delta")]
+            DirectoryKind::Delta(write) => {
+                write.clone().begin(file, options, &schema, keys, &places.objects, notes)
+            }
+        }
+    }
+}
+
+/// Writes rows, and completes its files if they came to their end.
+enum Writer {
+    File { file: OutputFile, format: OutputFormat, rows: Box<dyn crate::output::RowWriter> },
+    Directory { files: Box<PartitionedWriter>, guard: Option<TypeGuard>, gate: CommitGate },
+}
+
+impl Writer {
+    /// Returns `None` if this BATCH is already committed.
+    fn begin(
+        target: &Target,
+        schema: &SchemaRef,
+        gate: CommitGate,
+        notes: &Notes,
+    ) -> Result<Option<Self>> {
+        let (format, roots) = (target.format, target.places.roots.clone());
+        if let Some(folder) = &target.folder {
+            let guard = target.guard.clone();
+            let schema = guard.as_ref().map_or_else(|| Arc::clone(schema), |it| it.schema(schema));
+            let files = folder.begin(target, schema, gate.clone(), notes)?;
+            return Ok(files.map(|files| Writer::Directory {
+                files: Box::new(files),
+                guard,
+                gate,
+            }));
+        }
+        let file = OutputFile::create(&target.path, &target.places.objects, &roots)?
+            .replacing(target.may_replace);
+        let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
+        let rows =
+            format.file_writer(Box::new(file.handle()), schema, &target.file).map_err(fail)?;
+        Ok(Some(Writer::File { file, format, rows }))
+    }
+
+    fn write_all(mut self, mut parts: mpsc::Receiver<Part>) -> Result<Unpublished> {
+        let mut row_count = 0;
+        loop {
+            match parts.blocking_recv() {
+                Some(Part::Rows(batch)) => {
+                    row_count += batch.num_rows() as u64;
+                    match &mut self {
+                        Writer::Directory { files, guard: Some(guard), gate } => {
+                            files.write(&guard.check(&batch, gate)?)?;
+                        }
+                        Writer::Directory { files, .. } => files.write(&batch)?,
+                        Writer::File { file, rows, .. } => {
+                            rows.write(&batch)
+                                .map_err(|error| Error::cannot_write(file.target(), &error))?;
+                        }
+                    }
+                }
+                Some(Part::End) => break,
+                None => return Err(interrupted()),
+            }
+        }
+        match self {
+            Writer::Directory { files, .. } => files.stage().map(Unpublished::Directory),
+            Writer::File { file, format, rows } => {
+                rows.finish().map_err(|error| Error::cannot_write(file.target(), &error))?;
+                let len_bytes = file.check(format, row_count)?;
+                let path = path_text(file.target());
+                let partition = String::new();
+                Ok(Unpublished::File(file, Written { path, row_count, len_bytes, partition }))
+            }
+        }
+    }
+}
+
+/// What the writer gets; without an end nothing is published.
+enum Part {
+    Rows(RecordBatch),
+    End,
+}
+
+/// The columns that a COPY returns.
+pub(in crate::engine) fn result_schema(
+    returns_stats: bool,
+) -> Result<datafusion::arrow::datatypes::Schema> {
+    let result = if returns_stats { statistics(&[])? } else { counted(0)? };
+    Ok(result.schema().as_ref().clone())
+}
+
+pub(in crate::engine) fn counted(row_count: i64) -> Result<RecordBatch> {
+    let counts: ArrayRef = Arc::new(Int64Array::from(vec![row_count]));
+    answer(vec![("count", counts)])
+}
+
+fn statistics(written: &[Written]) -> Result<RecordBatch> {
+    let texts = |text: fn(&Written) -> &str| -> ArrayRef {
+        Arc::new(StringArray::from(written.iter().map(text).collect::<Vec<_>>()))
+    };
+    let numbers = |number: fn(&Written) -> u64| -> ArrayRef {
+        Arc::new(Int64Array::from_iter_values(written.iter().map(|file| number(file) as i64)))
+    };
+    answer(vec![
+        ("filename", texts(|file| &file.path)),
+        ("count", numbers(|file| file.row_count)),
+        ("file_size_bytes", numbers(|file| file.len_bytes)),
+        ("partition", texts(|file| &file.partition)),
+    ])
+}
+
+fn answer(columns: Vec<(&str, ArrayRef)>) -> Result<RecordBatch> {
+    RecordBatch::try_from_iter(columns)
+        .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
+}

@@ -1,0 +1,118 @@
+//! What the syntax of a statement says about how much of its files must be inspected.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{
+    Expr, GroupByExpr, JoinConstraint, LimitClause, Query, Select, SetExpr, TableFactor,
+    TableWithJoins, Visitor, VisitorMut,
+};
+
+use super::identifiers::constraint_of;
+use crate::dataset::file_selection::ScanHints;
+use crate::functions::operators::compares;
+use crate::sql::ast::visit::{has, visit_relations, walk, walk_mut};
+use crate::sql::statement::Statement;
+
+/// A higher limit reads so many files that finding the first ones saves little.
+const LIMIT_MAX: usize = 100_000;
+
+/// The hints for `statement`, which is all or part of the `whole` one that the user wrote.
+pub(crate) fn find_scan_hints(statement: &Statement, whole: &Statement) -> ScanHints {
+    let mut finder = Finder(ScanHints::default());
+    let _ = walk(statement, &mut finder);
+    // A table or a file that is made from the first rows gets the columns of all files.
+    let is_query = match whole {
+        Statement::Explain(explain) => explain.statement.as_query().is_some(),
+        other => matches!(other, Statement::Query(_) | Statement::Summarize(_)),
+    };
+    ScanHints { limit: finder.0.limit.filter(|_| is_query), ..finder.0 }
+}
+
+struct Finder(ScanHints);
+
+impl Visitor for Finder {
+    type Break = ();
+
+    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
+        self.0.limit = self.0.limit.max(first_row_count(query));
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_select(&mut self, select: &Select) -> ControlFlow<()> {
+        self.0.has_filter |= select.selection.is_some()
+            || select.having.is_some()
+            || select.from.iter().any(|table| !table.joins.is_empty());
+        ControlFlow::Continue(())
+    }
+}
+
+/// How many rows a query takes from the start of its input, if it has a constant limit.
+fn first_row_count(query: &Query) -> Option<usize> {
+    let reads_all = match query.body.as_ref() {
+        SetExpr::Select(select) => {
+            select.distinct.is_some()
+                || !matches!(&select.group_by, GroupByExpr::Expressions(keys, _) if keys.is_empty())
+        }
+        _ => false,
+    };
+    if reads_all || query.order_by.is_some() {
+        return None;
+    }
+    let (limit, offset) = match query.limit_clause.as_ref()? {
+        LimitClause::LimitOffset { limit, offset, .. } => {
+            (limit.as_ref()?, offset.as_ref().map(|offset| &offset.value))
+        }
+        LimitClause::OffsetCommaLimit { offset, limit } => (limit, Some(offset)),
+    };
+    // `LIMIT 0` asks for the schema, so it needs all files.
+    let limit = constant(limit).filter(|limit| *limit > 0)?;
+    limit.checked_add(offset.map_or(Some(0), constant)?).filter(|count| *count <= LIMIT_MAX)
+}
+
+fn constant(expr: &Expr) -> Option<usize> {
+    let Expr::Value(value) = expr else { return None };
+    value.value.to_string().parse().ok()
+}
+
+/// The keys of such a join depend on the columns of all files.
+pub(crate) fn has_natural_join(statement: &mut Statement) -> bool {
+    struct Finder;
+    fn find(table: &mut TableWithJoins) -> ControlFlow<()> {
+        let mut constraints = table.joins.iter_mut().filter_map(constraint_of);
+        match constraints.any(|constraint| *constraint == JoinConstraint::Natural) {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    }
+    impl VisitorMut for Finder {
+        type Break = ();
+        fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+            select.from.iter_mut().try_for_each(find)
+        }
+        fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+            match table {
+                TableFactor::NestedJoin { table_with_joins, .. } => find(table_with_joins),
+                _ => ControlFlow::Continue(()),
+            }
+        }
+    }
+    walk_mut(statement, &mut Finder).is_break()
+}
+
+/// Whether a statement reads several tables or one several times, or compares the columns of one.
+pub(crate) fn may_compare_columns(statement: &Statement) -> bool {
+    let mut count = 0;
+    let found = visit_relations(statement, |_| {
+        count += 1;
+        if count > 1 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    let is_column = |expr: &Expr| matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
+    found.is_break()
+        || has(statement, |expr| match expr {
+            Expr::BinaryOp { left, op, right } if compares(op) => {
+                is_column(left) && is_column(right)
+            }
+            Expr::IsDistinctFrom(..) | Expr::IsNotDistinctFrom(..) => true,
+            _ => false,
+        })
+}

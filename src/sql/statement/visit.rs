@@ -1,0 +1,247 @@
+//! Traversal of statements by sqlparser's visitors.
+//!
+//! A visitor sees each query and expression, and each name of a table as a relation.
+
+use std::ops::ControlFlow;
+
+use datafusion::sql::sqlparser::ast::{Visit, VisitMut, Visitor, VisitorMut};
+
+use super::alter::{AlterOperation, AlterTable, ColumnChange, Comment, CreateIndex, Rename};
+use super::change::{Assignment, Change, ChangeKind, Clause, FilteredChange, Insert};
+use super::copy::{CopyInto, CopyTo};
+use super::create::{CreateMacro, CreateTable, CreateType, CreateView, MacroForm, MacroParameter};
+use super::maintain::{Command, MaintainedTable, Maintenance};
+use super::merge::{Merge, MergeClause, MergeCondition};
+use super::on_conflict::{OnConflict, Resolution};
+use super::prepare::{Prepared, PreparedAction};
+use super::{DropObjects, Statement};
+
+/// The steps of a traversal, for one kind of reference.
+macro_rules! steps {
+    ($module:ident, $visit:ident, $visitor:ident, $($mutable:ident)?) => {
+        mod $module {
+            use std::ops::ControlFlow;
+
+            use datafusion::sql::sqlparser::ast::{ObjectName, Query, $visit, $visitor};
+
+            pub(super) fn part<V: $visitor>(
+                node: &$($mutable)? impl $visit,
+                visitor: &mut V,
+            ) -> ControlFlow<V::Break> {
+                node.visit(visitor)
+            }
+
+            pub(super) fn relation<V: $visitor>(
+                name: &$($mutable)? ObjectName,
+                visitor: &mut V,
+            ) -> ControlFlow<V::Break> {
+                visitor.pre_visit_relation(name)?;
+                visitor.post_visit_relation(name)
+            }
+
+            /// Brings the CTEs of a query into scope, until `post_visit_query`.
+            pub(super) fn enter<V: $visitor>(
+                query: &$($mutable)? Query,
+                visitor: &mut V,
+            ) -> ControlFlow<V::Break> {
+                visitor.pre_visit_query(query)?;
+                query.with.visit(visitor)
+            }
+        }
+    };
+}
+
+steps!(shared, Visit, Visitor,);
+steps!(mutable, VisitMut, VisitorMut, mut);
+
+/// Implements both traversals from one body for each node.
+macro_rules! traverse {
+    ($visitor:ident; $($type:ty: $node:pat => $body:block)+) => {$(
+        impl Visit for $type {
+            fn visit<V: Visitor>(&self, $visitor: &mut V) -> ControlFlow<V::Break> {
+                use self::shared::*;
+                let $node = self;
+                $body
+                ControlFlow::Continue(())
+            }
+        }
+
+        impl VisitMut for $type {
+            fn visit<V: VisitorMut>(&mut self, $visitor: &mut V) -> ControlFlow<V::Break> {
+                use self::mutable::*;
+                let $node = self;
+                $body
+                ControlFlow::Continue(())
+            }
+        }
+    )+};
+}
+
+traverse! { visitor;
+    Statement: statement => {
+        match statement {
+            Statement::Query(query) | Statement::Describe(query) | Statement::Summarize(query) => {
+                part(query, visitor)?
+            }
+            Statement::Explain(explain) => part(explain, visitor)?,
+            Statement::Change(change) => part(change, visitor)?,
+            Statement::CopyTo(copy) => part(copy, visitor)?,
+            Statement::CopyInto(copy) => part(copy, visitor)?,
+            Statement::CreateTable(table) => part(table, visitor)?,
+            Statement::CreateView(view) => part(view, visitor)?,
+            Statement::CreateMacro(definition) => part(definition, visitor)?,
+            Statement::CreateType(definition) => part(definition, visitor)?,
+            Statement::CreateIndex(index) => part(index, visitor)?,
+            Statement::AlterTable(alter) => part(alter, visitor)?,
+            Statement::Rename(rename) => part(rename, visitor)?,
+            Statement::Comment(comment) => part(comment, visitor)?,
+            Statement::Drop(drop) => part(drop, visitor)?,
+            Statement::SetVariable(_, value) => part(value, visitor)?,
+            Statement::Prepared(PreparedAction::Keep(_, prepared)) => part(prepared, visitor)?,
+            Statement::Prepared(PreparedAction::Run(_, values)) => part(values, visitor)?,
+            Statement::Analyze(query) => part(query, visitor)?,
+            Statement::Maintenance(maintenance) => part(maintenance, visitor)?,
+            Statement::Delegated(delegated) => part(delegated, visitor)?,
+            Statement::CreateExternalTable(_)
+            | Statement::CreateSequence(_)
+            | Statement::CreateSchema { name: _, if_not_exists: _ }
+            | Statement::Set(_, _)
+            | Statement::ResetVariable(_)
+            | Statement::Show(_)
+            | Statement::ShowCreate(_)
+            | Statement::ShowTables
+            | Statement::Prepared(PreparedAction::Forget(_))
+            | Statement::RefreshView(_)
+            | Statement::NoEffect(_) => {}
+        }
+    }
+    super::explain::Explain: super::explain::Explain { statement, view: _, options: _ } => {
+        part(statement, visitor)?;
+    }
+    super::delegated::Delegated: super::delegated::Delegated { kind: _, statement } => {
+        part(statement, visitor)?;
+    }
+    Prepared: Prepared { statement, types: _, text_len: _ } => {
+        part(statement, visitor)?;
+    }
+    Change: Change { with, table, alias: _, kind, returning } => {
+        if let Some(with) = with {
+            enter(with, visitor)?;
+        }
+        relation(table, visitor)?;
+        match kind {
+            ChangeKind::Insert(Insert { columns: _, source, on_conflict, is_copy: _ }) => {
+                part(source, visitor)?;
+                if let Some(OnConflict { key: _, resolution: Resolution::Update(clause), is_short: _ }) = on_conflict {
+                    part(clause, visitor)?;
+                }
+            }
+            ChangeKind::Filtered(FilteredChange { clause, others, selection, is_truncate: _ }) => {
+                part(clause, visitor)?;
+                part(others, visitor)?;
+                part(selection, visitor)?;
+            }
+            ChangeKind::Merge(Merge { source, condition, clauses }) => {
+                part(source, visitor)?;
+                part(condition, visitor)?;
+                part(clauses, visitor)?;
+            }
+        }
+        part(returning, visitor)?;
+        if let Some(with) = with {
+            visitor.post_visit_query(with)?;
+        }
+    }
+    Clause: Clause { rows: _, condition, action: _, assignments } => {
+        part(condition, visitor)?;
+        part(assignments, visitor)?;
+    }
+    Assignment: Assignment { column: _, value } => {
+        part(value, visitor)?;
+    }
+    MergeCondition: condition => {
+        if let MergeCondition::On(condition) = condition {
+            part(condition, visitor)?;
+        }
+    }
+    MergeClause: MergeClause { clause, columns: _ } => {
+        part(clause, visitor)?;
+    }
+    CopyTo: CopyTo { query, target: _, options: _ } => {
+        part(query, visitor)?;
+    }
+    CopyInto: CopyInto { table, query, options: _ } => {
+        relation(table, visitor)?;
+        part(query, visitor)?;
+    }
+    CreateTable: CreateTable { name, columns, constraints, query, .. } => {
+        relation(name, visitor)?;
+        part(columns, visitor)?;
+        part(constraints, visitor)?;
+        part(query, visitor)?;
+    }
+    CreateView: CreateView { query, .. } => {
+        part(query, visitor)?;
+    }
+    CreateMacro: CreateMacro { forms, .. } => {
+        part(forms, visitor)?;
+    }
+    MacroForm: MacroForm { parameters, body, return_type: _, is_strict: _ } => {
+        part(parameters, visitor)?;
+        part(body, visitor)?;
+    }
+    MacroParameter: MacroParameter { name: _, data_type: _, default } => {
+        part(default, visitor)?;
+    }
+    CreateType: CreateType { labels, .. } => {
+        part(labels, visitor)?;
+    }
+    CreateIndex: CreateIndex { table, .. } => {
+        relation(table, visitor)?;
+    }
+    AlterTable: AlterTable { table, if_exists: _, operations } => {
+        relation(table, visitor)?;
+        part(operations, visitor)?;
+    }
+    AlterOperation: operation => {
+        match operation {
+            AlterOperation::AddColumn { column, if_not_exists: _ } => part(column, visitor)?,
+            AlterOperation::AddConstraint(constraint) => part(constraint, visitor)?,
+            AlterOperation::AlterColumn(
+                _,
+                ColumnChange::Default(value) | ColumnChange::Type(_, value),
+            ) => part(value, visitor)?,
+            _ => {}
+        }
+    }
+    Rename: Rename { old, .. } => {
+        relation(old, visitor)?;
+    }
+    Comment: Comment { table, .. } => {
+        relation(table, visitor)?;
+    }
+    DropObjects: DropObjects { kind, names, .. } => {
+        for name in names {
+            if kind.is_relation() {
+                relation(name, visitor)?;
+            }
+        }
+    }
+    Maintenance: Maintenance { table, command } => {
+        if let MaintainedTable::Location(location) = table {
+            part(location, visitor)?;
+        }
+        match command {
+            Command::Vacuum { hours, .. } => part(hours, visitor)?,
+            Command::RestoreVersion(value) | Command::RestoreTimestamp(value) => {
+                part(value, visitor)?
+            }
+            Command::SetProperties(properties) => {
+                for (_, value) in properties {
+                    part(value, visitor)?;
+                }
+            }
+            Command::Optimize | Command::UnsetProperties { .. } | Command::ShowProperties => {}
+        }
+    }
+}
