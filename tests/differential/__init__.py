@@ -9,6 +9,7 @@
 | `expressions`, `aggregates`, `windows`, `queries` | The random grammar |
 | `clock_changes` | Adding a day to an instant so that the result is unambiguous |
 | `shapes` | Templates for rules and edge cases that the grammar rarely reaches; it collects those of `*_shapes` |
+| `shorthands` | Templates for each shorthand of the grammar and its long form |
 | `samples` | A small table of awkward values of every type |
 | `registry`, `signatures` | The functions that swath lists, the operators, and what their parameters take |
 | `calls` | Typed expression trees over `samples` |

@@ -9,12 +9,13 @@ import pathlib
 import random
 import sys
 import tempfile
+import textwrap
 from collections.abc import Sequence
 
 import duckdb
 
-from . import registry, settings
-from .cases import Case, function_of, make_case
+from . import registry, settings, shorthands
+from .cases import Case, function_of, make_case, shorthand_of
 from .coverage import Coverage
 from .runner import Runner
 from .workspace import Workspace
@@ -36,11 +37,15 @@ def check_cases(only: str | None, duck: duckdb.DuckDBPyConnection, runner: Runne
             own = [case for case in cases if setting in case.settings]
         own = [case for case in own for _ in range(setting.repeats)]
         for turn in range(setting.passes):
-            for case, found in zip(own, runner.run(setting, own), strict=True):
-                problem = found if isinstance(found, str) else case.difference(duck, found)
+            answers = runner.run(setting, [form for case in own for form in case.forms()])
+            for case in own:
+                found = next(answers)
+                differences = [found if isinstance(found, str) else case.difference(duck, found)]
+                if case.long_form:
+                    differences.append(case.long_form_difference(duck, found, next(answers)))
                 if isinstance(found, str):
                     errors.add(case.number)
-                if problem:
+                for problem in filter(None, differences):
                     problems[case.number].append(f"under {setting}{', warm' if turn else ''}: {problem}")
     return problems, errors
 
@@ -68,7 +73,8 @@ def check_batch(
                     continue
                 again = f"to repeat: --seed {arguments.seed} --first {case.number} --queries 1 --no-coverage"
                 comments = "".join(f"-- {line}\n" for line in [*problems[case.number], again])
-                print(f"-- query {case.number}\n{case.script()}{comments}", flush=True)
+                script = "-- its long form\n".join(form.script() for form in case.forms())
+                print(f"-- query {case.number}\n{script}{comments}", flush=True)
                 failed.append(case.number)
     return failed
 
@@ -80,6 +86,17 @@ def print_times(times: list[tuple[float, int, str]]) -> None:
     print("slowest:", ", ".join(f"query {number} under {name} {seconds:.1f} s" for seconds, number, name in slowest))
 
 
+def report_shorthands(numbers: Sequence[int]) -> list[str]:
+    """Prints how often each shorthand was compared with its long form, and returns those that never were."""
+    counts = collections.Counter(map(shorthand_of, numbers))
+    listing = ", ".join(f"{name}={counts[name]}" for name in sorted(shorthands.PAIRS))
+    print(textwrap.fill(f"shorthands: {listing}", 120, subsequent_indent="    "))
+    unused = [name for name in shorthands.PAIRS if not counts[name]]
+    if unused:
+        print(f"{len(unused)} of {len(shorthands.PAIRS)} shorthands were never used; run more queries")
+    return unused
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.differential", description=__doc__)
     add = parser.add_argument
@@ -88,7 +105,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--queries", type=int, metavar="COUNT", help=f"how many queries to run (default: {DEFAULT_QUERIES})")
     add("--first", type=int, default=0, metavar="NUMBER", help="the number of the first query")
     add("--setting", choices=settings.BY_NAME, help="run every query under this setting alone")
-    add("--no-coverage", action="store_true", help="do not check which rules, operators and functions ran")
+    add("--no-coverage", action="store_true", help="do not check which rules, operators, functions and shorthands ran")
     add("--overloads", action="store_true", help="print the calls that DuckDB binds and swath does not")
     add("--keep", type=pathlib.Path, metavar="DIR", help="keep the files and the SQL scripts in this new directory")
     add("--jobs", type=int, default=2, metavar="COUNT", help="batches that run at once (default: %(default)s)")
@@ -127,9 +144,10 @@ def main() -> int:
     uncalled = set(functions) - {function_of(functions, number) for number in numbers} if coverage else set()
     if uncalled:
         print(f"{len(uncalled)} of {len(functions)} functions and operators were never called; run more queries")
+    unused = report_shorthands(numbers) if coverage else []
     passed = f"{len(numbers) - len(failed)} of {len(numbers)} queries passed with seed {arguments.seed}"
     print(passed + (f"; failed: {failed}" if failed else ""))
-    return 1 if failed or missing or uncalled else 0
+    return 1 if failed or missing or uncalled or unused else 0
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import duckdb
 import pyarrow
 
-from . import exclusions, queries, settings, shapes, tables
+from . import exclusions, queries, settings, shapes, shorthands, tables
 from .calls import Builder
 from .comparison import difference
 from .model import LARGE, SMALL, TINY, Draw, Relation, Shape, oracle_sql
@@ -26,6 +26,9 @@ CALL_SETTING = settings.BY_NAME["threads-1"]
 # Every third of the others is a shape. Most queries use small tables, which find as much in far less time.
 SHAPE_EVERY = 3
 SIZE_WEIGHTS = {LARGE: 1, SMALL: 7, TINY: 2}
+# Every sixth is a shorthand. Its two forms run under one setting, which costs as much as one query under two.
+SHORTHAND_EVERY = 6
+SHORTHAND_SIZES = (SMALL, TINY, TINY)
 REJECTIONS = (duckdb.BinderException, duckdb.DataError, duckdb.InternalException, duckdb.NotImplementedException)
 ATTEMPTS_MAX = 50
 
@@ -40,26 +43,55 @@ class Case:
     expected: pyarrow.Table
     function: Function | None = None
     probes: tuple[str, ...] = ()
+    long_form: "Case | None" = None
+
+    def forms(self) -> list["Case"]:
+        return [self, self.long_form] if self.long_form else [self]
 
     def difference(self, duck: duckdb.DuckDBPyConnection, found: pyarrow.Table) -> str | None:
         if not self.function:
             return difference(duck, self.query, self.expected, found)
         return values_difference(self.expected, found, exclusions.is_interpolating(self.function.names))
 
+    def long_form_difference(self, duck: duckdb.DuckDBPyConnection, found: pyarrow.Table | str, long: pyarrow.Table | str) -> str | None:
+        """How swath's result of a shorthand differs from its result of the long form."""
+        if isinstance(long, str):
+            return f"the long form failed: {long}"
+        if isinstance(found, str):
+            return None
+        # `difference` casts to the expected types, and Arrow has no casts to some of swath's encodings.
+        decoded = duck.from_arrow(long.rename_columns([f"c{it}" for it in range(long.num_columns)])).to_arrow_table()
+        problem = difference(duck, self.query, decoded, found)
+        return problem and f"compared with the long form: {problem}"
+
     def script(self) -> str:
         return f"SET TimeZone = '{self.time_zone}';\n{self.query.sql};\n"
 
 
 def function_of(functions: Sequence[Function], number: int) -> Function | None:
-    """The function that the query with this number calls, unless it comes from the grammar or a shape."""
+    """The function that the query with this number calls, unless it comes from the grammar or a template."""
     rounds, position = divmod(number, ROUND)
     return functions[(rounds * CALLS_PER_ROUND + position) % len(functions)] if position < CALLS_PER_ROUND else None
+
+
+def turn_of(number: int) -> int:
+    """The position of a query among those that do not call a function."""
+    return number - (number // ROUND + 1) * CALLS_PER_ROUND
+
+
+def shorthand_of(number: int) -> str | None:
+    """The name of the shorthand that the query with this number uses. They take turns, and never that of a shape."""
+    rounds, position = divmod(turn_of(number), SHORTHAND_EVERY)
+    is_shorthand = number % ROUND >= CALLS_PER_ROUND and position == 1
+    return list(shorthands.PAIRS)[rounds % len(shorthands.PAIRS)] if is_shorthand else None
 
 
 def make_case(workspace: Workspace, duck: duckdb.DuckDBPyConnection, functions: Sequence[Function], number: int, attempt: int = 0) -> Case:
     if function := function_of(functions, number):
         return make_call(workspace, duck, functions, function, number, attempt)
-    return make_query(workspace, duck, number, number - (number // ROUND + 1) * CALLS_PER_ROUND)
+    if name := shorthand_of(number):
+        return make_shorthand(workspace, duck, number, shorthands.PAIRS[name])
+    return make_query(workspace, duck, number, turn_of(number))
 
 
 def make_call(
@@ -87,18 +119,43 @@ def make_query(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: in
     for _ in range(ATTEMPTS_MAX):
         draw = Draw(rng, size)
         query = shapes.expand(draw, shape) if shape else queries.statement(draw)
-        workspace.create_tables(query.sql)
-        try:
-            expected = duck.sql(oracle_sql(query.sql)).to_arrow_table()
-        except duckdb.Error as error:
-            # DuckDB raises the base class for a C++ exception that it did not expect.
-            if not isinstance(error, REJECTIONS) and type(error) is not duckdb.Error:
-                raise
-            rejection = error
-            continue
-        if expected.num_rows or draw.chance(0.2):
+        expected = run_oracle(workspace, duck, query)
+        if isinstance(expected, duckdb.Error):
+            rejection = expected
+        elif expected.num_rows or draw.chance(0.2):
             return Case(number, query, time_zone, draw.needs_file_order, choose_settings(draw, shape), expected)
     raise RuntimeError(f"DuckDB has no result for query {number}: {query.sql}") from rejection
+
+
+def make_shorthand(workspace: Workspace, duck: duckdb.DuckDBPyConnection, number: int, pair: shorthands.Pair) -> Case:
+    """The tables and expressions are replaced if DuckDB rejects the query or if it has no rows."""
+    rng = random.Random(f"{workspace.seed} shorthand {number}")
+    time_zone = rng.choice(tables.TIME_ZONES)
+    duck.execute(f"SET SESSION TimeZone = '{time_zone}'")
+    known = list(settings.BY_NAME.values())
+    chosen = rng.choices(known, [it.weight for it in known])
+    rejection = None
+    for _ in range(ATTEMPTS_MAX):
+        short, long = shorthands.expand(Draw(rng, rng.choice(SHORTHAND_SIZES)), pair)
+        expected = run_oracle(workspace, duck, short if pair.is_in_duckdb else long)
+        if isinstance(expected, duckdb.Error):
+            rejection = expected
+        elif expected.num_rows:
+            long_form = Case(number, long, time_zone, False, chosen, expected)
+            return dataclasses.replace(long_form, query=short, long_form=long_form)
+    raise RuntimeError(f"DuckDB has no result for query {number}: {short.sql}") from rejection
+
+
+def run_oracle(workspace: Workspace, duck: duckdb.DuckDBPyConnection, query: Relation) -> pyarrow.Table | duckdb.Error:
+    """DuckDB's result, or the error with which it rejects the query. A syntax error is a bug of the generator."""
+    workspace.create_tables(query.sql)
+    try:
+        return duck.sql(oracle_sql(query.sql)).to_arrow_table()
+    except duckdb.Error as error:
+        # DuckDB raises the base class for a C++ exception that it did not expect.
+        if not isinstance(error, REJECTIONS) and type(error) is not duckdb.Error:
+            raise
+        return error
 
 
 def choose_settings(draw: Draw, shape: Shape | None) -> list[Setting]:
