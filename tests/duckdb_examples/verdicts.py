@@ -38,6 +38,11 @@ DELIBERATE: list[tuple[str, str]] = [
     (r"\bprintf\('%\.d'", "`printf('%.d', 1234567)`"),
     (r"^SELECT hash\(", "Another value, which never changes"),
     (r"\bpg_typeof\(", "It is a synonym of `typeof`"),
+    (r"\bDESCRIBE\b|^SHOW \w+$", "`column_name` and `column_type`"),
+    (r"^SELECT \d+ = '\d+\.\d+'", "A comparison rounds nothing"),
+    (r"^SELECT typeof\( ?json_transform\(", "Quotes a field name that is a keyword"),
+    (r"\b(format|printf)\('[^']*', BLOB\b", "A `BLOB` in `format` or `printf`"),
+    (r"\bprintf\('%''d'", "the flag asks for a thousands separator"),
 ]
 DIFFERENCES_PAGE = pathlib.Path(__file__).parents[2] / "docs" / "duckdb-differences.md"
 
