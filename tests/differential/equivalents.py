@@ -38,6 +38,7 @@ MACROS = [
     "array_subtract(a DOUBLE[], b DOUBLE[]) AS [p[1] - p[2] FOR p IN pairwise(a, b)]",
     "array_scale(l DOUBLE[], factor DOUBLE) AS strict(l, factor, [x * factor FOR x IN l])",
     "array_compact(l) AS [x FOR x IN l IF x IS NOT NULL]",
+    "array_quantile_cont(l, q) AS list_aggregate(l, 'quantile_cont', q)",
     "array_except(a, b) AS strict(a, b, list_filter(a, lambda x, i: list_position(a, x) = i AND list_position(b, x) IS NULL))",
     "array_union(a, b) AS strict(a, b, list_filter(a || b, lambda x, i: list_position(a || b, x) = i))",
     "array_positions(l, e) AS [i FOR i IN range(1, len(l) + 1) IF l[i] IS NOT DISTINCT FROM e]",

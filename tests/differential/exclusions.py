@@ -28,7 +28,7 @@ MACROS = [
 ]
 TO_STRING = "cast to string|concatenate|concat(_ws)?|format|printf|(list_)?string_agg|listagg|array_to_string"
 TO_JSON = "to_json|json_(array|object|group_array|group_object)"
-INTERPOLATING = "(list_)?(avg|median|mad)|quantile_cont|percentile_cont|fill"
+INTERPOLATING = "(list_)?(avg|median|mad|quantile_cont)|percentile_cont|fill"
 STATISTICS = "corr|covar_.*|regr_.*|stddev.*|var.*|sem|skewness|kurtosis.*|fill|wavg|lttb"
 
 # The rows in which a call is not compared: a pattern for the function or operator, and a condition that
@@ -41,7 +41,7 @@ DIFFERENCES = [
     ("min|max|greatest|least|median|quantile_disc|histogram|entropy|set operation", "has_equal_interval($*)"),
     ("case|if", "has_type($2, 'STRUCT') AND typeof($2) <> typeof($3)"),
     ("age", "is_skipped_time($*)"),
-    ("avg|median|mad|quantile_cont|list_(avg|median|mad)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
+    ("(list_)?(avg|median|mad|quantile_cont)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
     ("signbit", "isnan($1)"),
     ("add|subtract", "has_type($1, 'INTERVAL') AND has_equal_interval($0)"),
     # The rounding errors are large.
@@ -119,7 +119,7 @@ DIFFERENCES = [
     ("struct_(contains|position)", "has_type($3, 'STRUCT') AND typeof($*) <> typeof($3)"),
     ("median|mad", "has_type($1, 'DECIMAL') AND abs(number($1)) > 1e12"),
     ("reservoir_quantile", "isnan($1)"),
-    ("(quantile|percentile)_cont", "has_type($1, 'FLOAT') AND isinf(number($1))"),
+    ("(list_)?(quantile|percentile)_cont", "has_type($1, 'FLOAT') AND isinf(number($1))"),
     ("bar", "$2 >= $3 OR NOT isfinite(number($*))"),
     ("map_contains.*|array_has", "$2 IS NULL"),
     # Its Arrow results have no unsigned 128-bit integers.
