@@ -39,7 +39,7 @@ DIFFERENCES = [
     ("lttb", "row_number() OVER (PARTITION BY $1 ORDER BY id) > 1 OR $1 = $2"),
     ("list_mode", "list_mode($1) IS DISTINCT FROM list_mode(list_sort($1))"),
     ("min|max|greatest|least|median|quantile_disc|histogram|entropy|set operation", "has_equal_interval($*)"),
-    ("case|if", "has_type($2, 'STRUCT') AND typeof($2) <> typeof($3)"),
+    ("case|if|nvl2", "has_type($2, 'STRUCT') AND typeof($2) <> typeof($3)"),
     ("age", "is_skipped_time($*)"),
     ("(list_)?(avg|median|mad|quantile_cont)", "has_type($1, 'INTERVAL') AND shows($1, 'year|month|day')"),
     ("signbit", "isnan($1)"),

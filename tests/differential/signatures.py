@@ -49,6 +49,7 @@ PARAMETERS = {
     r"format\.template": strings("{}", "{} and {}", "{1}{0}", "{:>6}|", "{:.2f}", "{:05d}"),
     r"printf\.template": strings("%s", "%d%%", "%5s|%-5s|", "%.2f", "%05d %x"),
     r"list_aggregate\.name": strings("sum", "min", "max", "count", "avg", "first", "last", "median", "string_agg"),
+    r"array_quantile_cont\.fraction": constants(0, 0.25, 0.5, 0.9, 1),
     r"struct_extract\.field": strings("a", "b", "c"),
     r"(time_bucket|date_bin)\.width": constants(*(f"INTERVAL '{it}'" for it in ["15 minutes", "1 day", "1 week", "3 months"])),
     r"time_bucket\.start": constants("DATE '2000-01-05'", "TIMESTAMP '2024-02-01 00:10:00'", "INTERVAL 5 MINUTE", "'Asia/Kolkata'"),
