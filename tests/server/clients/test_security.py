@@ -23,7 +23,6 @@ WRITES = [
     "CREATE TABLE 'new.parquet' AS SELECT 1",
     "CREATE EXTERNAL TABLE other STORED AS CSV LOCATION 'pairs.csv'",
     "SELECT 1 AS x INTO other",
-    "(SELECT 1 AS x INTO other)",
     "CREATE VIEW other AS SELECT 1",
     "CREATE OR REPLACE MATERIALIZED VIEW cheap AS SELECT 1",
     "REFRESH MATERIALIZED VIEW cheap",
@@ -106,6 +105,11 @@ def test_writes_are_refused_by_default(writable, serve, directory, tmp_path):
                 connection.execute(sql)
             with pytest.raises(adbc_driver_manager.Error, match="read-only"):
                 run_on_flight(flight, sql)
+        # This is not a write, but an error on every server.
+        with pytest.raises(errors.SyntaxErrorOrAccessRuleViolation, match="SELECT INTO is not allowed"):
+            connection.execute("(SELECT 1 AS x INTO other)")
+        with pytest.raises(adbc_driver_manager.Error, match="SELECT INTO is not allowed"):
+            run_on_flight(flight, "(SELECT 1 AS x INTO other)")
         connection.execute("EXPLAIN ANALYZE DELETE FROM items")
         assert connection.execute("FROM cheap").fetchall() == [(1,)]
     assert files_of(directory) == before
