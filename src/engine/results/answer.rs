@@ -108,7 +108,7 @@ impl AnswerStream {
     }
 
     /// Whether its only row is the number of rows that the statement wrote or changed. Unlike
-    /// [`Statement::gives_count`], this also covers EXECUTE.
+    /// [`Statement::gives_count`](crate::Statement::gives_count), this also covers EXECUTE.
     pub fn gives_count(&self) -> bool {
         self.origin.gives_count
     }

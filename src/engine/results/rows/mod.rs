@@ -26,7 +26,7 @@ pub struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
-    /// The rows of a batch, such as one from an [`AnswerStream`](super::AnswerStream).
+    /// The rows of a batch, such as one from an [`AnswerStream`](crate::AnswerStream).
     pub fn iter(batch: &'a RecordBatch) -> impl ExactSizeIterator<Item = Row<'a>> {
         (0..batch.num_rows()).map(move |index| Row { batch, index })
     }
