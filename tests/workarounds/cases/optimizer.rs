@@ -16,6 +16,16 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "statistics_through_cast",
+        files: &["src/optimizer/workarounds/disabled_rules/aggregate_statistics.rs"],
+        defect: "The minimum and maximum of a column pass through a cast that changes its order.",
+        setup: &["COPY (SELECT * FROM (VALUES (5), (9), (100)) t(x)) TO '{dir}/t.parquet'"],
+        sql: "SELECT min(s), max(s) FROM (SELECT x::VARCHAR AS s FROM '{dir}/t.parquet')",
+        plain: Gives(Rows("5 100")),
+        right: Rows("100 9"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "aggregate_order_by",
         files: &["src/optimizer/workarounds/aggregate_order_by.rs"],
         defect: "The sort keys of an aggregate that ignores order are passed to it as \
