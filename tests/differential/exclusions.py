@@ -102,7 +102,7 @@ DIFFERENCES = [
     ("format|printf", "has_type($*, 'BOOLEAN')"),
     ("array_(add|subtract)", "len($1) <> len($2)"),
     ("sign", "isnan($1)"),
-    ("to_timestamp", "has_type($1, 'VARCHAR')"),
+    ("to_timestamp", "has_type($1, 'VARCHAR') OR abs(number($1)) > 9e9"),
     ("epoch_(ms|us)", "has_type($1, 'INTERVAL') AND shows($1, '\\d{3} year')"),
     ("array_slice|subscript", "$4 = 0"),
     ("make_timestamptz", "$3 IS NOT NULL AND TRY(make_date($1, $2, $3)) IS NULL"),
