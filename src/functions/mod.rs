@@ -220,6 +220,7 @@ pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
         sum::NARROW_TOTAL => Some(sum::narrow_total()),
         strict::COMPLETE => Some(strict::complete()),
         cast::epoch_check::NAME => Some(cast::epoch_check::function()),
+        cast::opaque::NAME => Some(cast::opaque::function()),
         lossless::NAME => Some(lossless::function()),
         canonical_nan::NAME => Some(canonical_nan::function().as_ref().clone()),
         name => range_check::by_name(name)

@@ -25,7 +25,8 @@ use super::logical::{
 use super::physical::{hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
 use super::workarounds::{
-    aggregate_dynamic_filter, join_key_names, unmet_distribution, window_string_view,
+    aggregate_dynamic_filter, cast_statistics, join_key_names, unmet_distribution,
+    window_string_view,
 };
 use super::{PlanTarget, any_node, cardinality, size_checks, trace};
 use crate::common::notes::Notes;
@@ -184,6 +185,7 @@ impl Passes {
         if self.target != PlanTarget::Cluster {
             logical = size_checks::add_size_checks(logical)?;
         }
+        let logical = trace::logical("cast_statistics", logical, cast_statistics::hide_statistics)?;
         let logical = trace::logical("join_key_names", logical, join_key_names::name_keys)?;
         let mut physical = state.query_planner().create_physical_plan(&logical, &state).await;
         if physical.as_ref().is_err_and(unmet_distribution::is_unmet) {

@@ -45,5 +45,6 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT with_metadata(1, 'unit', 'kg')"),
     unlisted("swath_check_epoch").properties(&[HiddenInExplain]),
     unlisted("swath_kept").properties(&[HiddenInExplain]),
+    unlisted("swath_opaque").properties(&[HiddenInExplain]),
     unlisted("swath_shown").properties(&[HiddenInExplain]),
 ];

@@ -12,5 +12,6 @@ pub(crate) mod lossless;
 mod nested;
 pub(crate) mod nested_to_string;
 mod number_text;
+pub(crate) mod opaque;
 pub(crate) mod table;
 pub(crate) mod timestamp_range;

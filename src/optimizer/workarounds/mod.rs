@@ -7,6 +7,7 @@
 
 pub(crate) mod aggregate_dynamic_filter;
 pub(crate) mod aggregate_order_by;
+pub(crate) mod cast_statistics;
 pub(crate) mod computed_sort_keys;
 pub(crate) mod constant_equivalence;
 pub(crate) mod disabled_rules;

@@ -17,7 +17,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "statistics_through_cast",
-        files: &["src/optimizer/workarounds/disabled_rules/aggregate_statistics.rs"],
+        files: &["src/optimizer/workarounds/cast_statistics.rs"],
         defect: "The minimum and maximum of a column pass through a cast that changes its order.",
         setup: &["COPY (SELECT * FROM (VALUES (5), (9), (100)) t(x)) TO '{dir}/t.parquet'"],
         sql: "SELECT min(s), max(s) FROM (SELECT x::VARCHAR AS s FROM '{dir}/t.parquet')",
