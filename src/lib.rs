@@ -53,6 +53,8 @@ mod functions;
 mod optimizer;
 #[forbid(unsafe_code)]
 mod output;
+#[forbid(unsafe_code)]
+mod plan;
 #[cfg(feature = "shell")]
 #[forbid(unsafe_code)]
 mod shell;
@@ -60,6 +62,7 @@ mod shell;
 mod sql;
 #[forbid(unsafe_code)]
 mod storage;
+mod values;
 
 pub use common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 pub use common::notes::{Note, NoteKind, Notes};
@@ -84,19 +87,19 @@ pub use {arrow, chrono, datafusion, object_store};
 pub mod parts {
     pub use crate::common::zone::{Zone, array_formatter};
     pub use crate::engine::granted;
-    pub use crate::formats::canonical_nan::one_nan;
     pub use crate::formats::csv;
     pub use crate::storage::disk_cache::DiskCache as Store;
     pub use crate::storage::object_store::Objects;
     pub use crate::storage::sandbox::Sandbox as Roots;
+    pub use crate::values::canonical_nan::one_nan;
 
     /// The notations of PostgreSQL that casts and the server share.
     pub mod postgres {
         pub use crate::engine::adapt_type_names;
-        pub use crate::formats::text::postgres::{
+        pub use crate::functions::cast::from_string::cast_input;
+        pub use crate::values::postgres::{
             DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array,
         };
-        pub use crate::functions::cast::from_string::cast_input;
     }
 
     /// The fuzz targets of decoders. Each panics if its input shows a bug.

@@ -2,13 +2,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers from the bottom up. A module may use only those in lower layers.
-const LAYERS: [&[&str]; 15] = [
+const LAYERS: [&[&str]; 17] = [
     &["common"],
+    &["values"],
+    &["functions"],
+    &["plan"],
     &["storage"],
     &["formats"],
     &["output"],
     &["dataset"],
-    &["functions"],
     &["exec"],
     &["optimizer"],
     &["sql"],
@@ -98,6 +100,25 @@ fn no_module_uses_a_higher_one() {
         }
     }
     assert!(checked > 50, "the test looks at the code");
+}
+
+#[test]
+fn modules_skip_the_lower_layers_that_are_not_their_concern() {
+    // A module, what it must not use, and the part of it that may.
+    const SKIPPED: [(&str, &[&str], Option<&str>); 4] = [
+        ("src/sql", &["optimizer", "exec", "output", "storage"], None),
+        ("src/sql", &["dataset", "formats"], Some("src/sql/locations")),
+        ("src/optimizer", &["output", "dataset"], None),
+        ("src/exec", &["output"], None),
+    ];
+    for (directory, skipped, exception) in SKIPPED {
+        for path in sources(Path::new(directory)) {
+            let code = code(&path);
+            let used = skipped.iter().find(|module| code.contains(&format!("crate::{module}::")));
+            let is_allowed = exception.is_some_and(|part| path.starts_with(part));
+            assert!(used.is_none() || is_allowed, "{} uses {used:?}", path.display());
+        }
+    }
 }
 
 /// The modules directly below `engine` that one of its files names, by `crate::engine` or by `super`.
@@ -232,7 +253,7 @@ fn unsafe_code_is_confined_to_known_files() {
         "src/common/string_store.rs",
         "src/common/string_view.rs",
         "src/formats/csv/simd",
-        "src/formats/dictionary_codes.rs",
+        "src/values/dictionary_codes.rs",
         "src/formats/parquet/decode",
         "src/allocator.rs",
     ];

@@ -54,9 +54,9 @@ use crate::formats::file_source::{
 };
 use crate::formats::parquet::{InFlight, ParquetReaderFactory, TableView};
 use crate::formats::source_file::SourceFile;
-use crate::formats::text::parse::{Conversion, DateOrder, Notation};
 use crate::formats::{FileLayout, FormatOptions, Found, InputFormat, Wanted, parquet};
 use crate::storage::object_store::is_same_state;
+use crate::values::parse::{Conversion, DateOrder, Notation};
 
 /// Layouts of files that are kept in mind; looking at them again is what it costs to forget.
 const LAYOUTS_MAX: usize = 10_000;

@@ -19,7 +19,7 @@ use crate::common::traverse::Traverse;
 use crate::exec::progress::RemoteProgress;
 use crate::formats::file_source::RowSource;
 use crate::optimizer;
-use crate::output::Values;
+use crate::values::display::Values;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

@@ -67,3 +67,18 @@ pub(crate) fn map_scalar_types(
         scalar => map(scalar),
     }
 }
+
+/// The position in `fields` of the counterpart of `name`, which is one of `siblings`. Case is
+/// ignored unless either side has several names that differ only by case.
+pub(crate) fn find_counterpart(fields: &Fields, name: &str, siblings: &Fields) -> Option<usize> {
+    if let Some((idx, _)) = fields.find(name) {
+        return Some(idx);
+    }
+    let lower = name.to_lowercase();
+    let only_match = |fields: &Fields| {
+        let mut matches =
+            (0..fields.len()).filter(|idx| fields[*idx].name().to_lowercase() == lower);
+        matches.next().filter(|_| matches.next().is_none())
+    };
+    only_match(fields).filter(|_| only_match(siblings).is_some())
+}

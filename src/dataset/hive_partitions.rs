@@ -17,7 +17,7 @@ use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::output::key_and_value;
-use crate::output::value::Values;
+use crate::values::display::Values;
 
 /// The partition columns of a dataset and each file's values.
 #[derive(Debug, Clone, Default)]

@@ -13,9 +13,9 @@ use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::text::parse::{DateOrder, Notation, parse_date, parse_integer};
 use crate::formats::text::type_inference::Evidence;
 use crate::output::is_code;
+use crate::values::parse::{DateOrder, Notation, parse_date, parse_integer};
 
 /// The distinct values of a key, in its type.
 pub(super) struct TypedKey {

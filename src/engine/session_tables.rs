@@ -14,8 +14,8 @@ use super::compact::{CompactOptions, CompactReport, compact};
 use super::runtime::handle::Handle;
 use super::session::Session;
 use crate::common::error::{Error, Result};
-use crate::formats::canonical_nan::one_nan;
 use crate::functions::registry::FunctionDoc;
+use crate::values::canonical_nan::one_nan;
 
 /// A table of batches from a program. Like the readers of files, it returns only the canonical NaN.
 fn memory_table(

@@ -19,7 +19,7 @@ use datafusion::physical_plan::{
 };
 use futures::{StreamExt, TryStreamExt, stream};
 
-use crate::formats::dictionary_codes::Codes;
+use crate::values::dictionary_codes::Codes;
 
 /// The operator. Its input ends with one column for each label. In its output, the label and the
 /// value take their place.

@@ -8,7 +8,7 @@ use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, SpillMetrics};
 
 use super::spill::{Frugal, RowWriter, SpilledRows};
 use crate::common::error::{Error, Result};
-use crate::output::{SpillRun, SpillStore, SpilledBatches};
+use crate::common::spill_store::{SpillRun, SpillStore, SpilledBatches};
 
 #[derive(Debug)]
 pub(crate) struct WriteSpill(pub(crate) Arc<TaskContext>);

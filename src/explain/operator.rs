@@ -38,12 +38,13 @@ use crate::exec::loop_join::LoopJoinExec;
 use crate::exec::parquet_scan::count_fallback_files;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::range_join::{JoinSpec, RangeJoinExec};
-use crate::exec::recursive_cte::{RecursiveCteExec, WorkTableScanExec};
+use crate::exec::recursive_cte::RecursiveCteExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::Scan;
 use crate::exec::top_n_filter::TopNFilterExec;
 use crate::exec::window::HashWindowExec;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
+use crate::plan::work_table::WorkTableScanExec;
 
 /// How DataFusion shows a filter that another operator has not set yet.
 const NO_FILTER_YET: &str = "DynamicFilter [ empty ]";

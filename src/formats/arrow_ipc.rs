@@ -16,7 +16,6 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::ipc;
 use datafusion::arrow::ipc::reader::{FileDecoder, StreamReader, read_footer_length};
 
-use super::canonical_nan::one_nan;
 use super::compression::Compression;
 use super::convert::convert_column;
 use super::csv::Depth;
@@ -27,6 +26,7 @@ use super::{
 };
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::Counts;
+use crate::values::canonical_nan::one_nan;
 
 type Batches = Box<dyn Iterator<Item = Result<RecordBatch, ArrowError>> + Send>;
 

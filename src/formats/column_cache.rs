@@ -29,7 +29,6 @@ use parking_lot::{Mutex, MutexGuard};
 use super::csv::decode::ColumnSpec;
 use super::csv::dialect::Ragged;
 use super::csv::reject::OnError;
-use super::dictionary_codes::Codes;
 use super::file_source::FilePlan;
 use super::parquet::Chunk;
 use super::source_file::SourceFile;
@@ -37,6 +36,7 @@ use super::{ReadRequest, Rows, Wanted};
 use crate::common::error::Result;
 use crate::common::notes::Notes;
 use crate::common::string_view;
+use crate::values::dictionary_codes::Codes;
 
 /// Shorter files are read about as fast as they are looked up.
 const FILE_LEN_MIN_BYTES: u64 = 256 * 1024;

@@ -18,7 +18,7 @@ use datafusion::arrow::util::display::FormatOptions;
 
 use super::csv::decode::strict_cast;
 
-use crate::common::nested_types::list_item;
+use crate::common::nested_types::{find_counterpart, list_item};
 
 /// Converts a column. A value that does not fit is an error.
 pub(crate) fn convert_column(array: &ArrayRef, to: &DataType) -> Result<ArrayRef, ArrowError> {
@@ -73,9 +73,9 @@ pub(crate) fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
         _ if from == to => true,
         (DataType::Dictionary(_, values), _) => !to.is_nested() && is_plain_cast(values, to),
         (DataType::Struct(from), DataType::Struct(to)) => {
-            let pairs = to
-                .iter()
-                .filter_map(|field| Some((&from[find_field(from, field.name(), to)?], field)));
+            let pairs = to.iter().filter_map(|field| {
+                Some((&from[find_counterpart(from, field.name(), to)?], field))
+            });
             let is_plain = |(from, to): (&FieldRef, &FieldRef)| {
                 from.name() == to.name() && is_plain_cast(from.data_type(), to.data_type())
             };
@@ -96,24 +96,9 @@ pub(crate) fn is_plain_cast(from: &DataType, to: &DataType) -> bool {
     }
 }
 
-/// The position in `fields` of the counterpart of `name`, which is one of `siblings`. Case is
-/// ignored unless either side has several names that differ only by case.
-pub(crate) fn find_field(fields: &Fields, name: &str, siblings: &Fields) -> Option<usize> {
-    if let Some((idx, _)) = fields.find(name) {
-        return Some(idx);
-    }
-    let lower = name.to_lowercase();
-    let only_match = |fields: &Fields| {
-        let mut matches =
-            (0..fields.len()).filter(|idx| fields[*idx].name().to_lowercase() == lower);
-        matches.next().filter(|_| matches.next().is_none())
-    };
-    only_match(fields).filter(|_| only_match(siblings).is_some())
-}
-
 fn convert_struct(array: &StructArray, fields: &Fields) -> Result<ArrayRef, ArrowError> {
     let columns =
-        fields.iter().map(|field| match find_field(array.fields(), field.name(), fields) {
+        fields.iter().map(|field| match find_counterpart(array.fields(), field.name(), fields) {
             Some(idx) => convert_column(array.column(idx), field.data_type()),
             None => Ok(new_null_array(field.data_type(), array.len())),
         });

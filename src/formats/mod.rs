@@ -7,14 +7,12 @@
 
 pub(crate) mod archive;
 pub(crate) mod arrow_ipc;
-pub(crate) mod canonical_nan;
 pub(crate) mod column_cache;
 pub(crate) mod compression;
 pub(crate) mod convert;
 pub mod csv;
 mod declared_schema;
 mod detect;
-pub(crate) mod dictionary_codes;
 pub(crate) mod excel;
 mod file_format;
 pub(crate) mod file_source;

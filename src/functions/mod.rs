@@ -67,7 +67,7 @@ use datafusion::common::DFSchema;
 use datafusion::logical_expr::{Expr, ScalarUDF};
 use datafusion::prelude::SessionContext;
 
-use crate::formats::canonical_nan;
+use crate::values::canonical_nan;
 use aggregate::{
     compensated_sum, distribution, min_max, mode_histogram, percentile, quantile_cont,
     quantile_disc, statistical, string_agg, sum, top_count,

@@ -18,7 +18,7 @@ use datafusion::logical_expr::{
     SkipType, TableScan, Union,
 };
 
-use crate::formats::canonical_nan;
+use crate::values::canonical_nan;
 
 /// The share of rows that an equality with a value keeps, when nothing is known of the column.
 const EQUAL_SHARE: f64 = 0.1;

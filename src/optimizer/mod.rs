@@ -50,7 +50,6 @@ use workarounds::{
 
 pub(crate) mod analyzer;
 pub(crate) mod cardinality;
-pub(crate) mod cte_marker;
 pub(crate) mod logical;
 pub(crate) mod passes;
 pub(crate) mod physical;
@@ -64,7 +63,6 @@ pub(crate) mod workarounds;
 use rule::{ExprRule, OperatorRule};
 use tree::replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
-pub(crate) use tree::{any_expr, any_node, compares, schema_within};
 
 /// The analyzer rules in their order. `ResolveGroupingFunction` and `TypeCoercion` are DataFusion's.
 pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {

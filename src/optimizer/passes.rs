@@ -28,12 +28,13 @@ use super::workarounds::{
     aggregate_dynamic_filter, cast_statistics, join_key_names, unmet_distribution,
     window_string_view,
 };
-use super::{PlanTarget, any_node, cardinality, size_checks, trace};
+use super::{PlanTarget, cardinality, size_checks, trace};
 use crate::common::notes::Notes;
 use crate::exec::aggregate_cache::{self, AggregateCache, OperatorPasses};
 use crate::exec::ordered_coalesce::preserve_order_where_observable;
 use crate::exec::shared_subplan::SharedTable;
 use crate::exec::{external_sort, hash_aggregate, hash_join, loop_join};
+use crate::plan::inspect::any_node;
 
 type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;

@@ -9,7 +9,7 @@ use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use super::workarounds::{in_list_simplify, shifted_sum_names};
-use super::{any_expr, any_node};
+use crate::plan::inspect::{any_expr, any_node};
 
 /// The rule builds a schema and a simplifier even for a node that has nothing but columns.
 pub(super) fn simplify_expressions(

@@ -10,12 +10,12 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
 
-use super::{any_expr, any_node};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::bounds::estimates::amplifies;
 use crate::functions::bounds::size::{Views, scalar_bytes};
 use crate::functions::bounds::size_check::add_size_check;
 use crate::functions::registry::{Property, has_property};
+use crate::plan::inspect::{any_expr, any_node};
 
 const LARGE_BYTES: usize = 1 << 10;
 

@@ -13,6 +13,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 
 use crate::common::traverse::{Traverse, TraverseSubqueries};
+use crate::plan::inspect::{any_expr, schema_within};
 
 pub(super) type Plan = Arc<dyn ExecutionPlan>;
 
@@ -59,12 +60,6 @@ pub(super) fn map_named_expressions(
     })
 }
 
-/// Whether an operator is a comparison.
-pub(crate) fn compares(op: Operator) -> bool {
-    use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
-    matches!(op, Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom)
-}
-
 pub(super) fn is_cast(expr: &Expr) -> bool {
     matches!(expr, Expr::Cast(_) | Expr::TryCast(_))
 }
@@ -99,46 +94,6 @@ pub(super) fn rewrite_exprs(
         }
     })
     .data()
-}
-
-/// Whether any node of a plan or of its subqueries matches.
-pub(crate) fn any_node(
-    plan: &LogicalPlan,
-    mut is_it: impl FnMut(&LogicalPlan) -> Result<bool>,
-) -> Result<bool> {
-    let mut is_found = false;
-    plan.apply_deep(|node| {
-        is_found = is_found || is_it(node)?;
-        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    })?;
-    Ok(is_found)
-}
-
-/// Whether any expression or subexpression of one plan node matches.
-pub(crate) fn any_expr(
-    node: &LogicalPlan,
-    mut is_it: impl FnMut(&Expr) -> Result<bool>,
-) -> Result<bool> {
-    let mut is_found = false;
-    node.apply_expressions(|expr| {
-        is_found = is_found || expr.exists(&mut is_it)?;
-        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    })?;
-    Ok(is_found)
-}
-
-/// The columns that the expressions of a plan node can refer to.
-pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchemaRef> {
-    Ok(match (plan, &plan.inputs()[..]) {
-        (_, [input]) => Arc::clone(input.schema()),
-        // Building a schema hashes every column, and a node without expressions needs none.
-        _ if !any_expr(plan, |_| Ok(true))? => Arc::clone(plan.schema()),
-        (LogicalPlan::TableScan(scan), _) => {
-            let name = scan.table_name.clone();
-            Arc::new(DFSchema::try_from_qualified_schema(name, &scan.source.schema())?)
-        }
-        (_, inputs) => Arc::new(merge_schema(inputs)),
-    })
 }
 
 /// Whether an expression is a binary operation whose right operand has a matching type. Rules ask

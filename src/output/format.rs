@@ -24,9 +24,9 @@ use super::encode::parquet_lookahead;
 use super::encode::parquet_types::has_duration;
 use super::terminal::line::LineWriter;
 use super::terminal::table::{TableOptions, TableStyle, TableWriter};
-use super::value::{has_empty_string, is_finite};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::string_view::compact;
+use crate::values::display::{has_empty_string, is_finite};
 
 /// A format that results can be written in. It parses from the names that `--format` takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

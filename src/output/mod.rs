@@ -11,24 +11,20 @@ pub(crate) mod format;
 pub(crate) mod partition;
 pub(crate) mod patch;
 mod terminal;
-pub(crate) mod value;
 
 pub(crate) use self::commit::atomic_file::OutputFile;
 pub(crate) use self::commit::store_directory::StoreDirectory;
 pub(crate) use self::encode::embedded_json::{EMBEDDED_JSON, is_embedded_json};
 #[cfg(feature = "shell")]
 pub(crate) use self::encode::html::escape;
-pub(crate) use self::encode::json::{JSON_WITHIN, OwnTexts, with_unique_names};
+pub(crate) use self::encode::json::with_unique_names;
 pub(crate) use self::encode::parquet_concat::{ParquetConcat, StoredRowGroup};
 pub(crate) use self::encode::parquet_types::has_nanoseconds;
 pub use self::format::OutputFormat;
 pub(crate) use self::format::{Compression, FileOptions, RowWriter};
 pub(crate) use self::partition::names::{is_code, key_and_value};
-pub(crate) use self::partition::sorter::{SpillRun, SpillStore, SpilledBatches};
 pub(crate) use self::partition::writer::{
     PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written,
 };
 pub(crate) use self::terminal::line::text_lines;
 pub(crate) use self::terminal::table::{Table, TableOptions, UPRIGHT_LINES_MAX, fit};
-#[cfg(feature = "cluster")]
-pub(crate) use self::value::Values;

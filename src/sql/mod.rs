@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! parser -> unsupported (reject clauses that would be ignored) -> macros
-//!        -> binder::tables (locations become tables) -> desugar (shorthand syntax)
+//!        -> locations (locations become tables) -> desugar (shorthand syntax)
 //!        -> binder (names and types) -> optimizer
 //! ```
 
@@ -11,6 +11,7 @@ pub(crate) mod binder;
 pub(crate) mod complexity_limits;
 pub(crate) mod desugar;
 pub(crate) mod error_span;
+pub(crate) mod locations;
 pub(crate) mod macros;
 pub(crate) mod params;
 pub(crate) mod parser;

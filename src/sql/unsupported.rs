@@ -26,7 +26,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::operators;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::schema_within;
+use crate::plan::inspect::schema_within;
 use crate::sql::ast::visit::{result, visit_relations, walk};
 
 /// Checks the queries and expressions of a statement.

@@ -40,10 +40,10 @@ use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet::{InFlight, TableView};
 use crate::formats::source_file::SourceFile;
-use crate::formats::text::parse::{DateOrder, Notation, with_all_parts};
 use crate::formats::{FormatOptions, InputFormat};
 use crate::storage::delta::{DataFile, DeltaLog, FileLocation, TableVersion};
 use crate::storage::object_store;
+use crate::values::parse::{DateOrder, Notation, with_all_parts};
 
 /// Runs work that opens files, which does not count as planning time.
 pub(crate) type UntimedRunner = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;

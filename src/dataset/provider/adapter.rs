@@ -19,9 +19,10 @@ use datafusion::physical_expr_adapter::{
     DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
 };
 
+use crate::common::nested_types::find_counterpart;
 use crate::common::traverse::Traverse;
 use crate::common::units::STRUCT_FIELD;
-use crate::formats::convert::{convert_column, find_field, is_plain_cast};
+use crate::formats::convert::{convert_column, is_plain_cast};
 use crate::formats::parquet::{raw_types, uuid};
 
 /// Adapts expressions to a Parquet file whose columns differ from the table's by case or type.
@@ -41,7 +42,8 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
         for field in &mut table_fields {
             let name = field.name().clone();
             let exact = positions.get(&name).copied();
-            let Some(idx) = exact.or_else(|| find_field(file.fields(), &name, table.fields()))
+            let Some(idx) =
+                exact.or_else(|| find_counterpart(file.fields(), &name, table.fields()))
             else {
                 continue;
             };

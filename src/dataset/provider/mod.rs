@@ -277,22 +277,6 @@ fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileG
     groups.into_iter().filter(|group| !group.is_empty()).map(FileGroup::new).collect()
 }
 
-/// Whether an expression holds a query, or a column of the query around its own.
-pub(crate) fn contains_subquery(filter: &Expr) -> bool {
-    filter
-        .exists(|expr| {
-            Ok(matches!(
-                expr,
-                Expr::ScalarSubquery(_)
-                    | Expr::InSubquery(_)
-                    | Expr::Exists(_)
-                    | Expr::SetComparison(_)
-                    | Expr::OuterReferenceColumn(..)
-            ))
-        })
-        .unwrap_or(true)
-}
-
 impl TableProvider for DatasetTable {
     fn schema(&self) -> SchemaRef {
         Arc::clone(&self.dataset.schema)

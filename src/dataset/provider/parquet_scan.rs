@@ -32,7 +32,8 @@ use crate::formats::file_source::{FilePlan, SkippedRanges};
 use crate::formats::parquet::{
     ParquetReaderFactory, RowGroup, check_supported, source as parquet_source,
 };
-use crate::formats::{InputFormat, Wanted, canonical_nan};
+use crate::formats::{InputFormat, Wanted};
+use crate::values::canonical_nan;
 
 impl DatasetTable {
     /// A scan over Parquet files; None if no row of them can be in the answer.

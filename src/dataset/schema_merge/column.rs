@@ -14,9 +14,9 @@ use crate::formats::Found;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reject::OnError;
-use crate::formats::text::parse::{DateOrder, SpellingRule};
-use crate::formats::text::rounding::{exceeds_double, may_round};
 use crate::formats::text::type_inference::{Decision, Evidence};
+use crate::values::parse::{DateOrder, SpellingRule};
+use crate::values::rounding::{exceeds_double, may_round};
 
 /// What all files together say of one column.
 pub(super) struct Column {

@@ -7,8 +7,8 @@ use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::text::parse::Notation;
 use crate::formats::text::type_inference::{Ambiguity, Decision, Evidence, SpellingRisk};
+use crate::values::parse::Notation;
 
 /// Adds notes about one column.
 pub(super) struct ColumnNotes<'a> {

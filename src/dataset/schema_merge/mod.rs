@@ -27,8 +27,8 @@ use super::options::ReadOptions;
 use crate::common::error::{Error, Result};
 use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::text::parse::DateOrder;
 use crate::formats::{FileLayout, Found};
+use crate::values::parse::DateOrder;
 
 /// Texts that did not fit a guessed type, by lower-case column name.
 pub(crate) type TypeMismatches = BTreeMap<String, Vec<String>>;

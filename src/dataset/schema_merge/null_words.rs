@@ -13,7 +13,7 @@ use crate::common::table_words::is_missing;
 use crate::common::units::quote_literal;
 use crate::dataset::options::ReadOptions;
 use crate::formats::csv::decode::ColumnSpec;
-use crate::formats::text::parse::DUMP_NULL;
+use crate::values::parse::DUMP_NULL;
 
 /// The merged columns of a dataset, each with the way in which it is read.
 pub(super) struct NullWordNotes<'a> {

@@ -9,8 +9,8 @@ use datafusion::arrow::datatypes::{
     TimeUnit,
 };
 
+use crate::common::nested_types::find_counterpart;
 use crate::common::nested_types::list_item;
-use crate::formats::convert::find_field;
 use crate::formats::parquet::viewed;
 
 /// The narrowest type that holds all values of two types unchanged, if there is one.
@@ -123,9 +123,9 @@ fn widen_entries(a: &FieldRef, b: &FieldRef) -> Option<FieldRef> {
 /// The fields of `a`, then those that only `b` has.
 fn widen_structs(a: &Fields, b: &Fields) -> Option<Fields> {
     let of_a = a.iter().map(|field| {
-        widen_field(field, find_field(b, field.name(), a).map_or(field, |idx| &b[idx]))
+        widen_field(field, find_counterpart(b, field.name(), a).map_or(field, |idx| &b[idx]))
     });
-    let only_in_b = b.iter().filter(|field| find_field(a, field.name(), b).is_none());
+    let only_in_b = b.iter().filter(|field| find_counterpart(a, field.name(), b).is_none());
     of_a.chain(only_in_b.map(|field| widen_field(field, field))).collect()
 }
 

@@ -18,8 +18,8 @@ use crate::dataset::Dataset;
 use crate::formats::csv::CsvLayout;
 use crate::formats::csv::dialect::{CsvOptions, Ragged};
 use crate::formats::csv::reject::OnError;
-use crate::formats::text::parse::DateOrder;
 use crate::formats::{FileLayout, Found};
+use crate::values::parse::DateOrder;
 
 /// The table: one row for each file, in path order; what does not apply to a format is NULL.
 ///

@@ -13,7 +13,7 @@ use super::table::StoredTable;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::platform::paths::{canonicalize, portable_path};
 use crate::sql::binder::identifiers::{is_same_name, table_reference, view_key, written_name};
-use crate::sql::binder::locations::anchor_locations;
+use crate::sql::locations::relative::anchor_locations;
 use crate::sql::macros::{self, Macro, Macros};
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::table_names::MAIN_SCHEMA;

@@ -6,7 +6,8 @@ use super::session_catalog::SessionCatalog;
 use crate::common::error::{Detail, Error, ErrorCode, nearest};
 use crate::common::units::format_counted;
 use crate::functions::registry::{self, FunctionDoc};
-use crate::sql::binder::tables::{self, TABLE_FUNCTIONS, takes_locations};
+use crate::sql::locations::sources;
+use crate::sql::locations::sources::{TABLE_FUNCTIONS, takes_locations};
 use crate::sql::macros;
 
 impl SessionCatalog {
@@ -56,7 +57,7 @@ pub(in crate::engine) fn with_name_hints(catalog: &SessionCatalog, error: Error)
     let Some(name) = error.subjects().next().map(str::to_string) else { return error };
     let name = name.as_str();
     let registered = catalog.registered_table_functions();
-    let mut all: Vec<&str> = tables::TABLE_FUNCTIONS.to_vec();
+    let mut all: Vec<&str> = sources::TABLE_FUNCTIONS.to_vec();
     all.extend(registered.iter().map(String::as_str));
     if error.has_detail(&Detail::TableFunction) {
         return match nearest(name, all.iter().copied()) {

@@ -10,8 +10,8 @@ use crate::common::error::{Error, ErrorCode, Place};
 use crate::engine::runtime::allocations::spawn_blocking;
 use crate::engine::runtime::executor::Executor;
 use crate::sql::binder::VirtualColumns;
-use crate::sql::binder::tables::Source;
 use crate::sql::error_span::StatementCasts;
+use crate::sql::locations::sources::Source;
 
 #[derive(Clone, Default)]
 pub(in crate::engine) struct BoundInputs {

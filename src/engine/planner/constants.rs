@@ -13,7 +13,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
 use super::logical::desugar_statement;
 use super::resolve::Resolver;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::optimizer::{any_expr, any_node};
+use crate::plan::inspect::{any_expr, any_node};
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::has;
 use crate::sql::ast::{Expr as SqlExpr, build};

@@ -11,7 +11,7 @@ use crate::common::traverse::TraverseSubqueries;
 use crate::dataset::provider::DatasetTable;
 use crate::dataset::subset::FileSubset;
 use crate::formats::csv::reject::OnError;
-use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::locations::sources::{Purpose, Source};
 
 #[derive(Clone)]
 pub(in crate::engine) struct LoadSource {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use datafusion::arrow::array::RecordBatch;
+use datafusion::catalog::TableProvider;
 use datafusion::common::{ScalarValue, TableReference};
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::LogicalPlan;
@@ -12,6 +13,7 @@ use super::lineage::Usage;
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planner, Request};
 use crate::common::error::{Error, Result};
+use crate::dataset::logical_types::has_declared_logical_types;
 use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::sql::binder::identifiers::{self, is_same_name};
 use crate::sql::binder::inferred_types::InferredColumns;
@@ -144,20 +146,26 @@ impl Planner<'_> {
     }
 }
 
-fn with_logical_types(catalog: &SessionCatalog, table: FoundTable) -> Result<FoundTable> {
-    let logical_types = match catalog.stored_table(&table.name)? {
+type NamedTable = (TableReference, Arc<dyn TableProvider>);
+
+fn with_logical_types(
+    catalog: &SessionCatalog,
+    (name, provider): NamedTable,
+) -> Result<FoundTable> {
+    let logical_types = match catalog.stored_table(&name)? {
         Some(stored) => stored.logical_types(),
-        None => catalog.default_schema().logical_types.get(&table.provider),
+        None => catalog.default_schema().logical_types.get(&provider),
     };
-    Ok(FoundTable { logical_types, ..table })
+    let needs_conversion = has_declared_logical_types(provider.as_ref());
+    Ok(FoundTable { name, provider, logical_types, needs_conversion })
 }
 
 /// The table with exactly this name, or else the only one whose name differs from it in case alone.
-async fn find_table(state: &SessionState, name: &TableReference) -> Result<Option<FoundTable>> {
+async fn find_table(state: &SessionState, name: &TableReference) -> Result<Option<NamedTable>> {
     let Ok(schema) = state.schema_for_ref(name.clone()) else { return Ok(None) };
     let mut name = name.clone();
     if let Some(provider) = schema.table(name.table()).await? {
-        return Ok(Some(FoundTable { name, provider, logical_types: Vec::new() }));
+        return Ok(Some((name, provider)));
     }
     let mut similar = schema.table_names();
     similar.retain(|known| is_same_name(known, name.table()));
@@ -166,11 +174,7 @@ async fn find_table(state: &SessionState, name: &TableReference) -> Result<Optio
     | TableReference::Partial { table, .. }
     | TableReference::Full { table, .. }) = &mut name;
     *table = only.as_str().into();
-    Ok(schema.table(only).await?.map(|provider| FoundTable {
-        name,
-        provider,
-        logical_types: Vec::new(),
-    }))
+    Ok(schema.table(only).await?.map(|provider| (name, provider)))
 }
 
 fn first_column(batches: &[RecordBatch]) -> Result<Vec<ScalarValue>> {

@@ -60,11 +60,11 @@ use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::ast::{ObjectName, build};
 use crate::sql::binder::HiddenColumns;
 use crate::sql::binder::identifiers::written_name;
-use crate::sql::binder::scan_hints::find_scan_hints;
+use crate::sql::locations::copy_from::CopiedColumns;
+use crate::sql::locations::scan_hints::find_scan_hints;
 use crate::sql::params::Params;
 use crate::sql::parser::written_headers;
 use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::copy_from::CopiedColumns;
 
 /// What a statement is planned with.
 #[derive(Clone, Copy)]

@@ -21,9 +21,9 @@ use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::engine::runtime::allocations::spawn_blocking;
 use crate::formats::InputFormat;
 use crate::formats::csv::reject::OnError;
-use crate::sql::binder::scan_hints::has_natural_join;
-use crate::sql::binder::tables::{Purpose, Source};
 use crate::sql::binder::{HiddenColumns, VirtualColumns, identifiers};
+use crate::sql::locations::scan_hints::has_natural_join;
+use crate::sql::locations::sources::{Purpose, Source};
 use crate::sql::params::Params;
 use crate::sql::statement::Statement as SqlStatement;
 

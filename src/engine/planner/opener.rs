@@ -28,7 +28,7 @@ use crate::engine::runtime::shared::Inner;
 use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::OnError;
 use crate::formats::source_file::SourceFile;
-use crate::sql::binder::tables::{Purpose, Source};
+use crate::sql::locations::sources::{Purpose, Source};
 use crate::sql::types::type_names;
 
 #[derive(Default)]

@@ -22,7 +22,8 @@ use crate::exec::aggregate_cache::{self, AggregateCache};
 use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
 use crate::optimizer::logical::{prune_columns, tie_break};
 use crate::optimizer::passes::{CacheUse, Passes, replace_with_shared, with_partitions};
-use crate::optimizer::{PlanTarget, cte_marker, trace};
+use crate::optimizer::{PlanTarget, trace};
+use crate::plan::cte_marker;
 use crate::sql::statement::Statement as SqlStatement;
 
 impl Planner<'_> {

@@ -17,10 +17,11 @@ use crate::engine::catalog::session_catalog::{SessionCatalog, View};
 use crate::engine::runtime::session_runtime::SessionRuntime;
 use crate::functions::bounds::Bounds;
 use crate::sql::ast::{Expr as SqlExpr, Query, build};
-use crate::sql::binder::expand_table_names;
-use crate::sql::binder::locations::anchor_locations;
-use crate::sql::binder::tables::{self, Source};
+use crate::sql::desugar::derived_tables::expand_table_names;
 use crate::sql::error_span::StatementCasts;
+use crate::sql::locations::relative::anchor_locations;
+use crate::sql::locations::sources;
+use crate::sql::locations::sources::Source;
 use crate::sql::macros::{self, Macros};
 use crate::sql::params::{self, Params};
 use crate::sql::statement::Statement as SqlStatement;
@@ -179,9 +180,9 @@ impl Resolver<'_> {
         reads_materialized: bool,
     ) -> Result<Vec<Source>> {
         let engine = self.runtime.engine();
-        tables::bind(
+        sources::bind(
             parsed,
-            tables::Context {
+            sources::Context {
                 table_exists: &|name| {
                     self.catalog.context().table_exist(TableReference::bare(name)).unwrap_or(false)
                         || self.catalog.relation_kind(&name.to_lowercase()).is_some()

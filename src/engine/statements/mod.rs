@@ -33,13 +33,12 @@ use super::planner::{Planned, Planner, Request};
 use crate::common::error::Result;
 use crate::common::notes::NoteKind;
 use crate::sql::ast::Query;
+use crate::sql::locations::external_table;
 use crate::sql::params::Params;
 use crate::sql::statement::change::ChangeKind;
 use crate::sql::statement::delegated::Delegated;
 use crate::sql::statement::prepare::PreparedAction;
-use crate::sql::statement::{
-    Dependents, DropObjects, ObjectKind, Statement as SqlStatement, external_table,
-};
+use crate::sql::statement::{Dependents, DropObjects, ObjectKind, Statement as SqlStatement};
 
 /// Plans a statement. One that writes, or changes the session, also takes effect here.
 pub(super) async fn dispatch(

@@ -7,7 +7,7 @@ use crate::engine::catalog::ddl::{creates, not_storable, reload};
 use crate::engine::catalog::definitions::{Object, base_line};
 use crate::engine::planner::Planner;
 use crate::engine::planner::resolve::Resolver;
-use crate::sql::binder::locations::anchor_locations;
+use crate::sql::locations::relative::anchor_locations;
 use crate::sql::parser::markers::without_markers;
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::create::{CreateView, IfExists};

@@ -22,7 +22,7 @@ use crate::engine::runtime::executor::Executor;
 use crate::optimizer::logical::tie_break;
 use crate::sql::ast::{ObjectName, Query};
 use crate::sql::binder::identifiers::view_key;
-use crate::sql::binder::tables::check_no_nested_statement;
+use crate::sql::locations::sources::check_no_nested_statement;
 use crate::sql::parser::markers::without_markers;
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::create::{CreateView, IfExists};

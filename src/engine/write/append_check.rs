@@ -20,11 +20,11 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet;
 use crate::formats::source_file::SourceFile;
-use crate::formats::text::parse::{DateOrder, Notation};
 use crate::output::{OutputFormat, StoreDirectory, has_nanoseconds};
-use crate::sql::binder::tables::Source;
+use crate::sql::locations::sources::Source;
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
+use crate::values::parse::{DateOrder, Notation};
 
 /// The format of the first file with rows in a folder, by its name.
 pub(crate) fn format(folder: &Path) -> Option<OutputFormat> {

@@ -18,7 +18,7 @@ use crate::engine::planner::Planner;
 use crate::formats::InputFormat;
 use crate::output::commit::{Version, read_load_record};
 use crate::output::partition::names::is_varchar_key;
-use crate::sql::binder::tables::Source;
+use crate::sql::locations::sources::Source;
 use crate::sql::statement::copy::{CopyValue, WrittenOptions};
 use crate::storage::load_record::Load;
 use crate::storage::table_format::TableFormat;

@@ -16,11 +16,11 @@ use crate::dataset::stray_value::StrayValue;
 use crate::engine::planner::column_use::has_options;
 use crate::engine::runtime::read_set::{ReadDataset, ReadSet};
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::text::parse::Notation;
 use crate::formats::text::type_inference::Evidence;
 use crate::output::commit::IfExists;
 use crate::sql::statement::table_names::quote_name;
 use crate::storage::object_store::shown;
+use crate::values::parse::Notation;
 
 /// In a larger input, only the columns that are likely to hold the value are searched.
 const SEARCHED_LEN_MAX_BYTES: u64 = 16 << 20;

@@ -12,11 +12,11 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast};
 use super::Target;
 use super::append_check::open_stored;
 use crate::common::error::Result;
+use crate::common::nested_types::find_counterpart;
 use crate::common::nested_types::list_item;
 use crate::common::time_zone::UTC;
 use crate::dataset::Dataset;
 use crate::engine::planner::Planner;
-use crate::formats::convert::find_field;
 
 /// The rows that a COPY adds to a directory, with the casts. `names` are those of its columns.
 pub(super) async fn cast_appended_times(
@@ -73,10 +73,11 @@ fn align(given: &DataType, stored: &DataType) -> DataType {
         (Date32, Timestamp(_, zone @ Some(_))) => Timestamp(TimeUnit::Microsecond, zone.clone()),
         (Timestamp(unit, Some(_)), Timestamp(_, None) | Date32) => Timestamp(*unit, None),
         (Struct(given), Struct(stored)) => {
-            let aligned = given.iter().map(|field| match find_field(stored, field.name(), given) {
-                Some(idx) => align_field(field, &stored[idx]),
-                None => Arc::clone(field),
-            });
+            let aligned =
+                given.iter().map(|field| match find_counterpart(stored, field.name(), given) {
+                    Some(idx) => align_field(field, &stored[idx]),
+                    None => Arc::clone(field),
+                });
             Struct(aligned.collect())
         }
         (Map(given, is_sorted), Map(stored, _)) => Map(align_field(given, stored), *is_sorted),

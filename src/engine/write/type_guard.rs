@@ -27,10 +27,10 @@ use crate::engine::planner::Planner;
 use crate::engine::runtime::read_set::ReadSet;
 use crate::formats::Found;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
-use crate::formats::text::parse::{DateOrder, Notation};
 use crate::formats::text::type_inference::Evidence;
 use crate::output::OutputFormat;
 use crate::output::partition::names::is_varchar_key;
+use crate::values::parse::{DateOrder, Notation};
 
 /// Checks the rows of one write. Only columns whose type in the query is in doubt are looked at.
 #[derive(Debug, Clone)]

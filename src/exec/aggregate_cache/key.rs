@@ -35,8 +35,9 @@ use super::obstacle::{
 };
 use crate::exec::expr::adaptive_filter::strip_adaptive_filters;
 use crate::exec::expr::conjunction::written;
+use crate::formats::FileLayout;
 use crate::formats::file_source::{FilePlan, RowSource};
-use crate::formats::{FileLayout, canonical_nan};
+use crate::values::canonical_nan;
 
 /// A cached join tests all pairs of rows with equal keys. Beyond this, a range join is faster.
 const FILTERED_JOIN_ROWS_MAX: usize = 1000;

@@ -29,7 +29,7 @@ use super::field_usage::field_access;
 use super::memoize::MemoizedExpr;
 use super::substring_search::SubstringSearchExpr;
 use crate::exec::{column_indices, remap_columns};
-use crate::formats::canonical_nan;
+use crate::values::canonical_nan;
 
 /// Conditions that are not cheap are decided of all rows if more than this share is left.
 const MOST: f64 = 0.7;

@@ -29,8 +29,8 @@ use super::conjunction::ConjunctionExpr;
 use super::with_fast_parts;
 use crate::common::traverse::Traverse;
 use crate::exec::remap_columns;
-use crate::formats::dictionary_codes::Codes;
 use crate::functions::registry::{Property, has_property, is_built_in};
+use crate::values::dictionary_codes::Codes;
 
 /// Fewer rows than this are not worth a table.
 const ROWS_MIN: usize = 64;

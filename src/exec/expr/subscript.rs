@@ -17,7 +17,7 @@ use datafusion::physical_expr::ScalarFunctionExpr;
 
 use super::kernel::{Kernel, try_map_values, unary_kernel};
 use crate::exec::Expr;
-use crate::formats::dictionary_codes::take_utf8_with_codes;
+use crate::values::dictionary_codes::take_utf8_with_codes;
 
 /// The kernel for an expression, if there is one.
 pub(super) fn find_kernel(expr: &Expr, schema: &Schema) -> Option<Kernel> {

@@ -21,8 +21,8 @@ use crate::common::cpu::{prefetch, with_best_instructions};
 use crate::common::hash_index::{
     HASH_FACTOR, HASH_START, HashIndex, STRIDE, UNKNOWN, mix, positions,
 };
-use crate::formats::dictionary_codes::{Codes, cast_to_views};
 use crate::functions::aggregate::string_interner::StringInterner;
+use crate::values::dictionary_codes::{Codes, cast_to_views};
 
 const WORD_BITS: u32 = u64::BITS;
 /// So many groups are made columns of at once to be hashed.

@@ -33,8 +33,8 @@ use super::partitioning::Exchange;
 use super::table_keys::{FinishedKeys, TableKeys};
 use crate::common::hash_index::UNKNOWN;
 use crate::exec::expr::accelerate;
-use crate::formats::dictionary_codes::take_with_codes;
 use crate::functions::aggregate::grouped;
+use crate::values::dictionary_codes::take_with_codes;
 
 /// A table that is smaller is not worth a place on disk.
 const SMALL_BYTES: usize = 1 << 18;

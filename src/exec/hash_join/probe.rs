@@ -25,7 +25,7 @@ use super::secondary::Candidates;
 use crate::common::string_view::release_unused_buffers;
 use crate::exec::expr::conjunction::holds;
 use crate::exec::set_indices;
-use crate::formats::dictionary_codes::{Codes, take_with_codes};
+use crate::values::dictionary_codes::{Codes, take_with_codes};
 
 /// The strings of a build side up to this size serve as a dictionary for the output.
 const DICTIONARY_ROWS_MAX: usize = 1 << 17;

@@ -59,10 +59,10 @@ use super::expr::conjunction::written;
 use super::expr::field_usage::field_access;
 use super::spill::Batches;
 use super::{Expr, substitute_columns};
-use crate::formats::canonical_nan;
 use crate::formats::file_source::FilePlan;
 use crate::formats::parquet::ParquetReaderFactory;
 use crate::formats::parquet::decode::Usage;
+use crate::values::canonical_nan;
 
 /// The source. Its expressions refer to the columns of the table.
 #[derive(Clone)]

@@ -17,8 +17,8 @@ use datafusion::physical_plan::joins::utils::JoinFilter;
 
 use super::condition::{Inequality, Operand, over_input};
 use crate::exec::Expr;
-use crate::formats::canonical_nan;
 use crate::functions::math::checked_arithmetic;
+use crate::values::canonical_nan;
 
 /// More than the relative error of a difference, which may be a FLOAT.
 const DISTANCE_ERROR: f64 = 1e-6;

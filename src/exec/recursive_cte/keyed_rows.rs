@@ -15,39 +15,7 @@ use datafusion::execution::memory_pool::MemoryReservation;
 
 use super::row_ids::RowIds;
 use crate::common::comparison_key::{sort_key, sort_key_type};
-use crate::common::units::HIDDEN;
-
-/// What `USING KEY` says about a column. Any other column keeps its latest value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ColumnRole {
-    Key,
-    Min,
-    Max,
-}
-
-impl ColumnRole {
-    /// DataFusion's plan nodes have no place for the clause, so the column names carry it.
-    pub(crate) fn column_name(self, name: &str) -> String {
-        format!("{HIDDEN}{self:?}:{name}")
-    }
-
-    fn from_column_name(name: &str) -> Option<Self> {
-        if !name.starts_with(HIDDEN) {
-            return None;
-        }
-        [Self::Key, Self::Min, Self::Max]
-            .into_iter()
-            .find(|role| name.starts_with(&role.column_name("")))
-    }
-}
-
-/// Whether the recursion with this schema has `USING KEY`.
-pub(super) fn has_key(schema: &SchemaRef) -> bool {
-    schema
-        .fields()
-        .iter()
-        .any(|field| ColumnRole::from_column_name(field.name()) == Some(ColumnRole::Key))
-}
+use crate::plan::using_key::ColumnRole;
 
 /// Columns that are replaced together.
 struct ColumnGroup {

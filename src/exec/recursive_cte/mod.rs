@@ -11,7 +11,6 @@
 
 mod keyed_rows;
 mod row_ids;
-mod work_table;
 
 use std::fmt;
 use std::sync::Arc;
@@ -38,12 +37,12 @@ use datafusion::physical_plan::{
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 
-pub(crate) use self::keyed_rows::ColumnRole;
-use self::keyed_rows::{KeyedRows, has_key};
+use self::keyed_rows::KeyedRows;
 use self::row_ids::RowIds;
-pub(crate) use self::work_table::{Iterations, WorkTable, WorkTableScanExec};
 use super::{Expr, YieldTimer};
 use crate::common::traverse::Traverse;
+use crate::plan::using_key::has_key;
+use crate::plan::work_table::{Iterations, WorkTableScanExec};
 
 type Plan = Arc<dyn ExecutionPlan>;
 

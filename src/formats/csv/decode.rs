@@ -25,8 +25,9 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::local_to_utc;
 use crate::common::units::quote_literal;
 use crate::common::zone::Zone;
-use crate::formats::text::parse::{self, Conversion, DUMP_NULL, DateOrder, Notation};
-use crate::formats::text::rounding;
+use crate::values::parse;
+use crate::values::parse::{Conversion, DUMP_NULL, DateOrder, Notation};
+use crate::values::rounding;
 
 /// How one column of a dataset is read from text.
 #[derive(Debug, Clone, PartialEq)]

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::reject::OnError;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::formats::text::parse::Notation;
+use crate::values::parse::Notation;
 
 /// The value of `delim` for columns that are aligned with spaces, as in pandas.
 const SPACE_RUNS: &str = r"\s+";

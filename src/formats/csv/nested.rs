@@ -9,7 +9,7 @@ use datafusion::common::Result;
 use super::decode::{ColumnBuilder, ColumnSpec};
 use crate::common::error::Error;
 use crate::common::sql_type::sql_type_name;
-use crate::formats::text::nested::NestedParser;
+use crate::values::nested::NestedParser;
 
 /// Converts the fields of a column whose type is nested.
 pub(super) fn decode(texts: StringViewArray, column: &ColumnSpec) -> Result<ArrayRef> {

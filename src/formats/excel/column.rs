@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use super::SheetLayout;
 use super::cells::{Cell, Kind, Strings};
 use super::sheet::Sheet;
-use crate::formats::text::parse::{FormattedNumber, Notation, parse_interval};
+use crate::values::parse::{FormattedNumber, Notation, parse_interval};
 
 /// What a cell means in a column that is not VARCHAR.
 pub(super) enum Value<'a> {

@@ -15,9 +15,9 @@ use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::source_file::SourceFile;
-use crate::formats::text::parse::Notation;
 use crate::formats::text::type_inference::{Evidence, NumberHints, Quoting};
 use crate::formats::{FileColumn, FileLayout, FormatDetails, FormatOptions, Found, InputFormat};
+use crate::values::parse::Notation;
 
 pub(super) fn inspect(
     file: &Arc<SourceFile>,

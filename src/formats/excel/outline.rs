@@ -21,7 +21,7 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::{self, CsvLayout, Depth};
 use crate::formats::source_file::SourceFile;
-use crate::formats::text::parse::parse_interval;
+use crate::values::parse::parse_interval;
 
 /// Line breaks within a cell become these spaces, which XML does not allow in cells.
 const LINE_FEED: char = '\x0b';

@@ -26,8 +26,8 @@ use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::csv::reader::shorten;
 use crate::formats::csv::reject::{OnError, Reject};
 use crate::formats::source_file::SourceFile;
-use crate::formats::text::parse::{Conversion, DateOrder, format_options};
 use crate::formats::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, rows_of};
+use crate::values::parse::{Conversion, DateOrder, format_options};
 
 /// Opens the sheet that inspection chose.
 pub(super) fn open(

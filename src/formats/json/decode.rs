@@ -25,8 +25,8 @@ use super::unescape::Unescaper;
 use super::{is_null_word, json_notation};
 use crate::common::logical_type::{LogicalType, VALUE};
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec, strict_cast};
-use crate::formats::text::nested::{build_maps, entry_types};
-use crate::formats::text::parse::Conversion;
+use crate::values::nested::{build_maps, entry_types};
+use crate::values::parse::Conversion;
 
 /// Further keys of one path are not remembered, which bounds the memory for map-like objects.
 const KEYS_MAX: usize = 50_000;

@@ -48,12 +48,12 @@ use super::csv::reject::OnError;
 use super::csv::split::Splits;
 use super::source_file::SourceFile;
 use super::text::encoding::Utf8Reader;
-use super::text::parse::Notation;
 use super::{
     Capabilities, Detection, FileFormat, FileLayout, FilePart, FormatOptions, ReadRequest, Rows,
 };
 use crate::common::error::{Error, Result};
 use crate::common::parallel::thread_count;
+use crate::values::parse::Notation;
 
 /// A shorter compressed file is not worth a thread for its decompression.
 const READ_AHEAD_LEN_MIN_BYTES: u64 = 256 * 1024;

@@ -13,8 +13,8 @@ use super::tokenizer::{Kind, Tape, Value};
 use super::unescape::Unescaper;
 use super::{is_null_word, json_notation};
 use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::text::parse::{DateOrder, Notation, parse_double};
 use crate::formats::text::type_inference::Evidence;
+use crate::values::parse::{DateOrder, Notation, parse_double};
 
 /// Deeper values are read as JSON strings.
 const NESTING_MAX: usize = 64;

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::{DataType, Field, Fields};
 use serde::{Deserialize, Serialize};
 
-use crate::formats::text::parse::DateOrder;
 use crate::formats::text::type_inference::Evidence;
+use crate::values::parse::DateOrder;
 
 /// Nested objects with more distinct keys are maps, such as from identifiers to values.
 pub(super) const FIELDS_MAX: usize = 2000;

@@ -18,7 +18,7 @@ use crate::common::hash_index::{
 };
 use crate::common::string_store::{NULL_VIEW, StringStore, prefetch_string};
 use crate::common::string_view::INLINE_LEN_MAX;
-use crate::formats::dictionary_codes::Codes;
+use crate::values::dictionary_codes::Codes;
 
 const INLINE_MAX: u32 = INLINE_LEN_MAX as u32;
 

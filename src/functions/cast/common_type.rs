@@ -11,8 +11,8 @@ use datafusion::logical_expr::binary::binary_numeric_coercion;
 
 use super::nested::is_unnamed;
 use super::table::{CastLevel, TypeClass, decoded};
+use crate::common::nested_types::find_counterpart;
 use crate::common::nested_types::list_item;
-use crate::formats::convert::find_field;
 
 /// Why values need one type. It matters only where a string meets another type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,7 +135,8 @@ fn common_list(left: &DataType, right: &DataType, context: Context) -> Option<Da
 /// The fields of the left struct, followed by those that only the right one has. A row without field
 /// names takes the names of the other struct.
 fn merge_fields(left: &Fields, right: &Fields, context: Context) -> Option<Fields> {
-    let partners: Vec<_> = left.iter().map(|own| find_field(right, own.name(), left)).collect();
+    let partners: Vec<_> =
+        left.iter().map(|own| find_counterpart(right, own.name(), left)).collect();
     match (is_unnamed(left), is_unnamed(right)) {
         (true, false) if partners.iter().all(Option::is_none) => {
             return merge_by_position(right, left, context);

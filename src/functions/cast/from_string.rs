@@ -27,12 +27,12 @@ use super::{number_text, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone::{TABLES_END, has_time_outside};
-use crate::formats::text::nested::NestedParser;
-use crate::formats::text::parse::parse_interval;
-use crate::formats::text::postgres::parse_bytea;
 use crate::functions::datetime::{
     cast_iso_strings, clock_of, date_of, instant_in_zone, start_of_day, time_of, with_late_offsets,
 };
+use crate::values::nested::NestedParser;
+use crate::values::parse::parse_interval;
+use crate::values::postgres::parse_bytea;
 
 /// The name of the function that [`call`] uses for CAST.
 pub(crate) const CAST: &str = "swath_cast";

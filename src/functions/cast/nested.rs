@@ -22,11 +22,11 @@ use super::from_string::Caster;
 use super::table::intermediate_type;
 use super::{nested_to_string, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
+use crate::common::nested_types::find_counterpart;
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone::Zone;
 use crate::common::zone_offsets::ZoneOffsets;
-use crate::formats::convert::find_field;
-use crate::formats::text::nested::{build_maps, entry_types};
+use crate::values::nested::{build_maps, entry_types};
 
 impl Caster {
     /// Casts values of any type.
@@ -201,7 +201,8 @@ fn visible_column(structs: &StructArray, position: usize) -> Result<ArrayRef> {
 
 /// For each field of the target, the position of its source. `None` if the structs are unrelated.
 pub(super) fn match_fields(from: &Fields, to: &Fields) -> Option<Vec<Option<usize>>> {
-    let positions: Vec<_> = to.iter().map(|field| find_field(from, field.name(), to)).collect();
+    let positions: Vec<_> =
+        to.iter().map(|field| find_counterpart(from, field.name(), to)).collect();
     if from.is_empty() || positions.iter().any(Option::is_some) {
         return Some(positions);
     }

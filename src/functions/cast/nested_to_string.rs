@@ -12,8 +12,8 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::Error;
-use crate::output::OwnTexts;
-use crate::output::value::Values;
+use crate::values::display::Values;
+use crate::values::display::json::JsonEncoders;
 
 /// `to_json(x)`: a value as JSON.
 pub(crate) fn to_json() -> ScalarUDF {
@@ -112,7 +112,7 @@ pub(crate) fn json(array: &ArrayRef) -> Result<ArrayRef> {
     let field = Arc::new(Field::new("", array.data_type().clone(), true));
     let options = EncoderOptions::default()
         .with_explicit_nulls(true)
-        .with_encoder_factory(Arc::new(OwnTexts));
+        .with_encoder_factory(Arc::new(JsonEncoders));
     let nulls = array.logical_nulls();
     let mut encoder = make_encoder(&field, array, &options)?;
     let (mut texts, mut text) = (StringViewBuilder::with_capacity(array.len()), Vec::new());

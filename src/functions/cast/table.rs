@@ -7,7 +7,7 @@ use datafusion::arrow::compute::can_cast_types;
 use datafusion::arrow::datatypes::DataType;
 
 use crate::common::nested_types::list_item;
-use crate::formats::text::nested::entry_types;
+use crate::values::nested::entry_types;
 
 /// Where a cast may happen. Each level includes the places of the following ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

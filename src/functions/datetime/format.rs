@@ -11,8 +11,8 @@ use super::fast_parse::SimpleFormat;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::time_zone::local_to_utc;
 use crate::common::zone::{Zone, canonical_name};
-use crate::formats::text::parse::names_offset;
 use crate::functions::errors::quote_value;
+use crate::values::parse::names_offset;
 
 /// chrono reads `%f` as a count of nanoseconds, not as a fraction.
 const FRACTION: Item<'static> = Item::Numeric(Numeric::Nanosecond, Pad::Zero);

@@ -17,7 +17,7 @@ use regex::Regex;
 
 use crate::common::time_zone::local_to_utc;
 use crate::common::zone::{TABLES_END, Zone, is_named};
-use crate::formats::text::parse::with_all_parts;
+use crate::values::parse::with_all_parts;
 
 const DATE_LEN: usize = "2024-01-01".len();
 

@@ -1,5 +1,5 @@
 //! The rows of `json_each` and `json_tree`, as one list of structs for each document.
-//! `sql/binder/derived_tables.rs` unnests that list.
+//! `sql/desugar/derived_tables.rs` unnests that list.
 
 use std::sync::Arc;
 

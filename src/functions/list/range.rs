@@ -20,9 +20,9 @@ use datafusion::logical_expr::{
 };
 
 use crate::common::error::{Error, ErrorCode};
-use crate::formats::text::parse::parse_interval;
 use crate::functions::datetime::zoned_series;
 use crate::functions::operators::{INTERVAL_TIMES, NANOS_PER_DAY};
+use crate::values::parse::parse_interval;
 
 /// `range`, under the name of the one it replaces.
 pub(crate) fn range() -> ScalarUDF {

@@ -10,7 +10,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use crate::output::value::Values;
+use crate::values::display::Values;
 
 /// The name of [`function`]. Its argument is the row as a struct.
 pub(crate) const NAME: &str = "swath_summary";

@@ -12,7 +12,7 @@ use datafusion::optimizer::AnalyzerRule;
 
 use crate::common::traverse::TraverseSubqueries;
 use crate::functions::bounds::calls::{bound_calls, needs_bounds};
-use crate::optimizer::any_expr;
+use crate::plan::inspect::any_expr;
 
 #[derive(Debug)]
 pub(crate) struct BoundedCalls;

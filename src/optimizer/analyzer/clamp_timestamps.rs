@@ -21,7 +21,7 @@ pub(crate) const RULE: ExprRule =
 
 fn is_comparison(expr: &Expr) -> bool {
     match expr {
-        Expr::BinaryExpr(both) => crate::optimizer::compares(both.op),
+        Expr::BinaryExpr(both) => crate::plan::inspect::compares(both.op),
         Expr::Between(_) => true,
         _ => false,
     }

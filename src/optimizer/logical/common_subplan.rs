@@ -16,7 +16,7 @@ use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
 
 use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::{any_expr, any_node};
+use crate::plan::inspect::{any_expr, any_node};
 
 /// More constants than this are kept from what stands above them.
 const CONSTANTS_MAX: usize = 64;

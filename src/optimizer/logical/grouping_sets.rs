@@ -22,8 +22,8 @@ use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Projec
 use super::common_subplan::depends_on_its_place;
 use crate::common::traverse::Traverse;
 use crate::functions::aggregate::partial_state::Decomposed;
-use crate::optimizer::any_node;
 use crate::optimizer::cardinality::estimate;
+use crate::plan::inspect::any_node;
 
 /// Each set is a branch of the plan, so more of them take too long to plan.
 pub(crate) const SETS_MAX: usize = 64;

@@ -24,10 +24,10 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::Traverse;
-use crate::dataset::provider::contains_subquery;
 use crate::functions::comparison::keys::KeyFunction;
 use crate::optimizer::cardinality::{self, Estimate};
-use crate::optimizer::tree::any_expr;
+use crate::plan::inspect::any_expr;
+use crate::plan::inspect::contains_subquery;
 
 /// Up to this many inputs all orders are weighed.
 const ALL_ORDERS_MAX: usize = 8;

@@ -57,8 +57,10 @@ fn is_filtered_scan(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::TableScan(scan) => scan.fetch.is_none(),
         LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::SubqueryAlias(_) => {
-            !crate::optimizer::any_expr(plan, |expr| Ok(matches!(expr, Expr::ScalarSubquery(_))))
-                .unwrap_or(true)
+            !crate::plan::inspect::any_expr(plan, |expr| {
+                Ok(matches!(expr, Expr::ScalarSubquery(_)))
+            })
+            .unwrap_or(true)
                 && plan.inputs().into_iter().all(is_filtered_scan)
         }
         _ => false,

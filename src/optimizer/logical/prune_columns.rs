@@ -12,7 +12,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, TableScanBuilder};
 
 use crate::common::traverse::Traverse;
-use crate::optimizer::{any_expr, any_node};
+use crate::plan::inspect::{any_expr, any_node};
 
 type Names = HashSet<String>;
 

@@ -18,8 +18,8 @@ use datafusion::physical_expr::expressions::{
 };
 use datafusion::physical_plan::ExecutionPlan;
 
-use crate::formats::canonical_nan;
 use crate::optimizer::rule::OperatorRule;
+use crate::values::canonical_nan;
 
 /// The rule.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "nan_pruning", replacement };

@@ -20,8 +20,8 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use crate::common::traverse::Traverse;
 use crate::exec::parquet_scan::SelectiveParquetSource;
 use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::formats::canonical_nan;
 use crate::optimizer::tree::{Plan, replace_operators};
+use crate::values::canonical_nan;
 
 /// Replaces the Parquet scans that our decoder supports.
 ///

@@ -15,9 +15,7 @@ use crate::common::units::HIDDEN;
 use crate::exec::unpivot::UnpivotExec;
 use crate::optimizer::rule::OperatorRule;
 use crate::optimizer::tree::Plan;
-
-/// Marks the helper columns with the lists. Any other unnest must keep the order of its rows.
-pub(crate) const LIST_NAME: &str = "unpivot";
+use crate::plan::UNPIVOT_LIST;
 
 /// The rule. It runs before projections move into scans, and before any rule relies on an order.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "unpivot", replacement };
@@ -35,7 +33,7 @@ fn from_unnest(unnest: &UnnestExec) -> Result<Option<UnpivotExec>> {
     let [others @ .., labels, values] = lists.expr() else { return Ok(None) };
     let unnested = unnest.list_column_indices().iter().map(|list| list.index_in_input_schema);
     if !unnested.eq([others.len(), others.len() + 1])
-        || !values.alias.strip_prefix(HIDDEN).is_some_and(|name| name.starts_with(LIST_NAME))
+        || !values.alias.strip_prefix(HIDDEN).is_some_and(|name| name.starts_with(UNPIVOT_LIST))
     {
         return Ok(None);
     }

@@ -15,7 +15,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 /// # Errors
 /// None of its own.
 pub(crate) fn are_bounds(plan: &LogicalPlan) -> Result<bool> {
-    let has_others = crate::optimizer::any_node(plan, |node| {
+    let has_others = crate::plan::inspect::any_node(plan, |node| {
         Ok(matches!(node, LogicalPlan::RecursiveQuery(_))
             || matches!(node, LogicalPlan::Aggregate(aggregate)
             if aggregate.group_expr.is_empty()

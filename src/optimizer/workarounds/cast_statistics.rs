@@ -12,7 +12,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
 
 use crate::common::traverse::TraverseSubqueries;
 use crate::functions::cast::opaque;
-use crate::optimizer::{any_expr, any_node, schema_within};
+use crate::plan::inspect::{any_expr, any_node, schema_within};
 
 /// Runs on the optimized plan, so that the other rules still see the casts of columns.
 pub(crate) fn hide_statistics(plan: LogicalPlan) -> Result<LogicalPlan> {

@@ -18,8 +18,8 @@ use datafusion::physical_expr::{EquivalenceProperties, PhysicalSortExpr, create_
 
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
-use crate::optimizer::analyzer::decorrelate::builders::{columns_of, projected};
 use crate::optimizer::tree::map_named_expressions;
+use crate::plan::builders::{columns_of, projected};
 
 /// The rule. It runs after expressions have been simplified.
 #[derive(Debug)]

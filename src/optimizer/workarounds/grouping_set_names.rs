@@ -12,8 +12,8 @@ use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercionRewriter;
 
 use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::schema_within;
 use crate::optimizer::tree::map_named_expressions;
+use crate::plan::inspect::schema_within;
 
 /// The rule.
 #[derive(Debug)]

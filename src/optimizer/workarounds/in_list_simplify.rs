@@ -67,7 +67,7 @@ pub(crate) fn rewrite(
 
 /// Whether there is a list, or something that may become one.
 fn has_lists(plan: &LogicalPlan) -> Result<bool> {
-    crate::optimizer::any_expr(plan, |part| {
+    crate::plan::inspect::any_expr(plan, |part| {
         let is_or = matches!(part, Expr::BinaryExpr(binary) if binary.op == Operator::Or);
         Ok(is_or || matches!(part, Expr::InList(_)))
     })

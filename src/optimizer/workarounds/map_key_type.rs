@@ -8,9 +8,9 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable};
 
 use crate::common::comparison_key::needs_equality_key;
-use crate::formats::text::nested::entry_types;
 use crate::functions::struct_map::lookup;
 use crate::optimizer::rule::ExprRule;
+use crate::values::nested::entry_types;
 
 /// The rule.
 pub(crate) const RULE: ExprRule =

@@ -9,7 +9,7 @@ use datafusion::common::tree_node::Transformed;
 use datafusion::logical_expr::{ExpressionPlacement, JoinType, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use crate::optimizer::{any_expr, any_node};
+use crate::plan::inspect::{any_expr, any_node};
 
 /// Applies the rule, which rewrites a whole plan, unless the plan has such a join.
 pub(crate) fn rewrite(

@@ -18,8 +18,8 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Projection, try
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::Traverse;
-use crate::optimizer::analyzer::decorrelate::builders::filter;
 use crate::optimizer::analyzer::decorrelate::membership;
+use crate::plan::builders::filter;
 
 /// Applies the rule after such conditions are rewritten.
 pub(crate) fn rewrite(

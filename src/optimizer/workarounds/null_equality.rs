@@ -28,7 +28,7 @@ pub(crate) fn rewrite(
             false => rule.rewrite(plan, config),
         };
     }
-    if !crate::optimizer::any_node(&plan, |node| Ok(equates_nulls(node)))? {
+    if !crate::plan::inspect::any_node(&plan, |node| Ok(equates_nulls(node)))? {
         return rule.rewrite(plan, config);
     }
     crate::optimizer::trace::record_rule("null_equality");

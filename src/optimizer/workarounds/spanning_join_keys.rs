@@ -11,7 +11,8 @@ use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use super::null_equality::{self, isolate_join};
 use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::{any_node, trace};
+use crate::optimizer::trace;
+use crate::plan::inspect::any_node;
 
 /// Applies the rule, with its other guard, to a whole plan.
 pub(crate) fn rewrite(

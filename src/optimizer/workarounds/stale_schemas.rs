@@ -10,7 +10,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::TraverseSubqueries;
-use crate::optimizer::{any_expr, any_node};
+use crate::plan::inspect::{any_expr, any_node};
 
 /// The rule. It runs right after `push_down_leaf_projections`.
 #[derive(Debug)]

@@ -13,8 +13,8 @@ use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use super::filter_below_global_aggregate;
-use crate::optimizer::analyzer::decorrelate::builders::filter;
 use crate::optimizer::analyzer::volatile_calls::contains_call;
+use crate::plan::builders::filter;
 
 /// Applies the rule, with its other guard, where it cannot reach a volatile predicate.
 pub(crate) fn rewrite(

@@ -11,12 +11,12 @@ use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 
 use super::csv_marks::{Mark, Marker, Marks, is_scalar, is_typed};
 use super::csv_short_result::ShortResult;
-use super::digits::append_prefix;
 use super::parallel_encoder::ParallelEncoder;
-use super::scalar_text::{Scalars, TimestampStyle};
 use crate::common::string_view::INLINE_LEN_MAX;
 use crate::output::format::{FileOptions, RowWriter};
-use crate::output::value::{Values, names};
+use crate::values::display::digits::append_prefix;
+use crate::values::display::scalar_text::{Scalars, TimestampStyle};
+use crate::values::display::{Values, names};
 
 /// The characters in the text of numbers, dates, timestamps and booleans, besides alphanumerics.
 const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";

@@ -10,10 +10,10 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Field};
 use serde::de::IgnoredAny;
 
-use super::json::JSON_WITHIN;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_values::map_values_at;
 use crate::common::units::quote_literal;
+use crate::values::display::json::JSON_WITHIN;
 
 /// The key in the metadata of a column whose JSON is embedded. Its value is a JSON array of the paths
 /// that lead to that JSON.

@@ -7,7 +7,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 
 use crate::common::terminal::escape_control;
 use crate::output::format::RowWriter;
-use crate::output::value::{Values, names};
+use crate::values::display::{Values, names};
 
 pub(in crate::output) struct HtmlWriter<W> {
     out: W,

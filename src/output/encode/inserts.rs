@@ -7,7 +7,7 @@ use datafusion::arrow::datatypes::{DataType, SchemaRef};
 
 use crate::common::units::quote_literal;
 use crate::output::format::RowWriter;
-use crate::output::value::{Values, is_number, names};
+use crate::values::display::{Values, is_number, names};
 
 /// Where the rows go; whoever reads them may put another name.
 const TABLE: &str = "\"table\"";

@@ -18,79 +18,18 @@ use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use super::embedded_json::{embed_json, embedded_paths};
 use super::parallel_encoder::ParallelEncoder;
-use super::scalar_text::{Scalars, TimestampStyle};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::unique_names;
 use crate::common::zone::{array_formatter, has_irregular_offsets};
 use crate::output::format::RowWriter;
-use crate::output::value::{span_at, span_text};
+use crate::values::display::scalar_text::{Scalars, TimestampStyle};
+use crate::values::display::{span_at, span_text};
 
 pub(in crate::output) struct JsonWriter<W> {
     out: W,
     encoder: ParallelEncoder,
     is_array: bool,
     has_rows: bool,
-}
-
-/// The only field of a struct that stands for its text: JSON within JSON.
-pub(crate) const JSON_WITHIN: &str = "__swath_json";
-
-/// What Arrow's writer would write in another way: intervals are texts as everywhere, and JSON within JSON is none.
-#[derive(Debug)]
-pub(crate) struct OwnTexts;
-
-impl EncoderFactory for OwnTexts {
-    fn make_default_encoder<'a>(
-        &self,
-        _: &'a FieldRef,
-        array: &'a dyn Array,
-        _: &'a EncoderOptions,
-    ) -> Result<Option<NullableEncoder<'a>>, ArrowError> {
-        struct Spans<'a>(&'a dyn Array);
-        impl Encoder for Spans<'_> {
-            fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
-                let text = span_at(self.0, row).map(span_text).unwrap_or_default();
-                out.extend_from_slice(format!("\"{text}\"").as_bytes());
-            }
-        }
-        struct Texts(StringViewArray);
-        impl Encoder for Texts {
-            fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
-                out.extend_from_slice(self.0.value(row).as_bytes());
-            }
-        }
-        /// The formatter is for the years and zones that `Scalars` does not write.
-        struct Dates<'a>(Option<Scalars>, ArrayFormatter<'a>);
-        impl Encoder for Dates<'_> {
-            fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
-                out.push(b'"');
-                if !self.0.as_ref().is_some_and(|scalars| scalars.write(row, out)) {
-                    out.extend_from_slice(self.1.value(row).to_string().as_bytes());
-                }
-                out.push(b'"');
-            }
-        }
-        match array.data_type() {
-            DataType::Date32 | DataType::Timestamp(..) => {
-                let formatter = array_formatter(array, &FormatOptions::new())?;
-                let scalars = Scalars::new(array, TimestampStyle::Iso);
-                Ok((scalars.is_some() || has_irregular_offsets(array)).then(|| {
-                    let dates = Box::new(Dates(scalars, formatter));
-                    NullableEncoder::new(dates, array.nulls().cloned())
-                }))
-            }
-            DataType::Interval(IntervalUnit::MonthDayNano) | DataType::Duration(_) => {
-                Ok(Some(NullableEncoder::new(Box::new(Spans(array)), array.nulls().cloned())))
-            }
-            DataType::Struct(fields) if fields.len() == 1 && fields[0].name() == JSON_WITHIN => {
-                let texts = cast(array.as_struct().column(0), &DataType::Utf8View)?;
-                let texts = texts.as_string_view().clone();
-                let nulls = texts.nulls().cloned();
-                Ok(Some(NullableEncoder::new(Box::new(Texts(texts)), nulls)))
-            }
-            _ => Ok(None),
-        }
-    }
 }
 
 impl<W: Write> JsonWriter<W> {
@@ -196,7 +135,7 @@ fn write_rows(
     let field = Arc::new(Field::new("", rows.data_type().clone(), false));
     let options = EncoderOptions::default()
         .with_explicit_nulls(true)
-        .with_encoder_factory(Arc::new(OwnTexts));
+        .with_encoder_factory(Arc::new(JsonEncoders));
     let mut encoder = make_encoder(&field, &rows, &options).map_err(io::Error::other)?;
     for row in 0..rows.len() {
         out.extend(is_array.then_some(b','));

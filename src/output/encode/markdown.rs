@@ -7,7 +7,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 
 use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::output::format::RowWriter;
-use crate::output::value::{Values, is_number, names};
+use crate::values::display::{Values, is_number, names};
 
 pub(in crate::output) struct MarkdownWriter<W> {
     out: W,

@@ -3,7 +3,6 @@
 pub(super) mod csv;
 mod csv_marks;
 mod csv_short_result;
-mod digits;
 pub(super) mod embedded_json;
 pub(super) mod html;
 pub(super) mod inserts;
@@ -18,6 +17,5 @@ mod parquet_intervals;
 pub(super) mod parquet_lookahead;
 mod parquet_queue;
 pub(super) mod parquet_types;
-mod scalar_text;
 #[cfg(feature = "excel")]
 pub(super) mod xlsx;

@@ -14,7 +14,7 @@ use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
 use crate::common::error::{Error, ErrorKind};
 use crate::common::units::show_count;
 use crate::output::format::RowWriter;
-use crate::output::value::{Values, names};
+use crate::values::display::{Values, names};
 
 const SHEET_ROWS_MAX: usize = 1_048_576;
 const SHEET_COLUMNS_MAX: usize = 16_384;

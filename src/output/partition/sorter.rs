@@ -16,26 +16,9 @@ use super::buffer::{GATHER_ROWS_MAX, own_len_bytes};
 use super::writer::data_error;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::Result;
+use crate::common::spill_store::{SpillStore, SpilledBatches};
 
 const MERGED_RUNS_MAX: usize = 64;
-
-/// Where a write keeps rows until it can open their files.
-pub(crate) trait SpillStore: std::fmt::Debug + Send + Sync {
-    /// Whether even rows that fit in memory are spilled.
-    fn is_forced(&self) -> bool;
-
-    fn create_run(&self) -> Box<dyn SpillRun>;
-}
-
-/// A sequence of batches on disk, which is deleted when it is dropped.
-pub(crate) trait SpillRun {
-    fn write(&mut self, batch: &RecordBatch) -> Result<()>;
-
-    /// Closes the file, and returns a reader of the batches as they were written.
-    fn finish(self: Box<Self>) -> SpilledBatches;
-}
-
-pub(crate) type SpilledBatches = Box<dyn Iterator<Item = Result<RecordBatch>> + Send>;
 
 pub(super) struct PartitionSorter {
     store: Arc<dyn SpillStore>,

@@ -17,10 +17,11 @@ use parking_lot::Mutex;
 
 use super::buffer::{Partition, PartitionBuffer, own_len_bytes};
 use super::names::{self, ExistingPartitions};
-use super::sorter::{PartitionSorter, SpillStore};
+use super::sorter::PartitionSorter;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, Result};
 use crate::common::parallel::in_parallel;
+use crate::common::spill_store::SpillStore;
 use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::Destination;
 use crate::output::commit::{Commit, DeclarationsChange, IfExists, Version};

@@ -15,8 +15,8 @@ use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor, Type, TypePtr};
 
 use super::PatchOptions;
 use super::shred::Shredder;
+use crate::common::nested_types::find_counterpart;
 use crate::common::row_edits::RowEdits;
-use crate::formats::convert::find_field;
 use crate::formats::parquet::original::{Original, map_leaf_types, value_field};
 use crate::formats::parquet::viewed;
 use crate::output::encode::parquet_types::storable_type;
@@ -83,7 +83,7 @@ impl Plan {
                 Some(id) if options.matches_field_ids => {
                     columns.iter().position(|column| column.id() == id.parse().ok())
                 }
-                _ => find_field(&in_file, field.name(), &in_table),
+                _ => find_counterpart(&in_file, field.name(), &in_table),
             };
             let Some(root) = root else {
                 let added = field.as_ref().clone().with_nullable(true);

@@ -9,7 +9,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 
 use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::output::format::RowWriter;
-use crate::output::value::{Values, names};
+use crate::values::display::{Values, names};
 
 pub(in crate::output) struct LineWriter<W> {
     out: W,

@@ -18,7 +18,7 @@ use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 use crate::common::terminal::escape_control;
 use crate::common::units::{format_counted, show_count};
 use crate::output::format::RowWriter;
-use crate::output::value::{Values, is_number};
+use crate::values::display::{Values, is_number};
 
 /// No column of texts is made narrower than this to fit, ...
 const COLUMN_WIDTH_MIN: usize = 10;

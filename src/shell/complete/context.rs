@@ -6,7 +6,7 @@ use crate::dataset::options::OPTIONS;
 use crate::engine::write;
 use crate::output::{Compression, OutputFormat};
 use crate::shell::lexer::{Kind, Lexeme, tokenize};
-use crate::sql::binder::tables::TABLE_FUNCTIONS;
+use crate::sql::locations::sources::TABLE_FUNCTIONS;
 
 /// Something that a statement reads.
 #[derive(Debug, PartialEq, Eq)]

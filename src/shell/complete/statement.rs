@@ -16,7 +16,7 @@ use super::words::{PARTS, TYPES, VALUES, keyword_continuations, valid_keywords};
 use crate::common::units::quote_literal;
 use crate::functions::registry::{Property, has_property};
 use crate::shell::lexer::{Kind, Lexeme, tokenize};
-use crate::sql::binder::tables::TABLE_FUNCTIONS;
+use crate::sql::locations::sources::TABLE_FUNCTIONS;
 use crate::sql::parser::{Following, following};
 
 /// The keywords that a table name follows.

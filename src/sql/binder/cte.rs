@@ -19,9 +19,9 @@ use super::set_operation::{cast_and_rename, check_same_width, field_names, proje
 use super::using_key::{self, KeyItem};
 use super::{Binder, Result, error_at};
 use crate::common::error::Error;
-use crate::exec::recursive_cte::{Iterations, WorkTable};
-use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
-use crate::optimizer::cte_marker;
+use crate::plan::cte_marker;
+use crate::plan::outer_refs::outer_columns;
+use crate::plan::work_table::{Iterations, WorkTable};
 use crate::sql::ast::inspect::is_by_name;
 use crate::sql::ast::visit::visit_relations;
 use crate::sql::types::assignment::assignment_cast;

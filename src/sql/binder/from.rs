@@ -19,7 +19,6 @@ use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility, unique_qualifie
 use super::spelling::respell;
 use super::{Binder, FoundTable, Result, error_at, recurse};
 use crate::common::error::{Detail, Error, ErrorCode};
-use crate::dataset::logical_types::has_declared_logical_types;
 use crate::functions::bounds::calls::bound_calls;
 use crate::functions::cast::from_string::cast_constant;
 use crate::functions::registry::{Property, has_property};
@@ -199,8 +198,7 @@ impl<'a> Binder<'a> {
     fn bind_scan(&self, table: &FoundTable) -> Result<Relation> {
         let source = provider_as_source(Arc::clone(&table.provider));
         let mut plan = LogicalPlanBuilder::scan(table.name.clone(), source, None)?.build()?;
-        // Files hold any strings, whereas those of a table were converted when they were assigned.
-        if has_declared_logical_types(table.provider.as_ref()) {
+        if table.needs_conversion {
             plan = convert_columns(plan, &table.logical_types, self.state)?;
         }
         let mut rows = Relation::new(respell(plan, &self.spellings)?);

@@ -21,7 +21,7 @@ use super::{Binder, Interrupt, Result};
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::row_edits::ROW_ID;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::workarounds::functional_dependencies;
+use crate::plan::dependencies;
 use crate::sql::ast::inspect::{args_of_call, as_identifier, unparenthesized};
 
 /// The most keys in a CUBE, whose grouping sets double with each.
@@ -281,7 +281,7 @@ fn with_input_order(mut aggregate: Expr, order: &[SortExpr]) -> Expr {
 
 /// Whether a column has one value for each group, as the result of an inner GROUP BY with these keys has.
 fn is_determined_by(column: &Column, keys: &[Expr], input: &LogicalPlan) -> Result<bool> {
-    let input = functional_dependencies::recompute(input.clone())?.data;
+    let input = dependencies::recompute(input.clone())?.data;
     let schema = input.schema();
     let keys: Vec<String> =
         keys.iter().filter_map(Expr::try_as_col).map(Column::flat_name).collect();

@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::optimizer::any_node;
+use crate::plan::inspect::any_node;
 use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions, visit_relations, walk_mut};
 use crate::sql::statement::Statement;

@@ -15,7 +15,7 @@ use super::scope::{Input, Outer, Scope, ScopeColumn, Visibility};
 use super::{Binder, Interrupt, Result, error_at};
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::cast::common_type::Context;
-use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
+use crate::plan::outer_refs::outer_columns;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
 use crate::sql::parser::markers::POSITIONAL;

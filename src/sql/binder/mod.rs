@@ -7,14 +7,12 @@
 mod asof;
 mod columns;
 mod cte;
-mod derived_tables;
 mod expr;
 mod from;
 mod grouping;
 pub(crate) mod identifiers;
 mod join;
 mod lateral;
-pub(crate) mod locations;
 mod order_by;
 mod pipe;
 mod pivot;
@@ -24,18 +22,15 @@ pub(crate) mod references;
 mod relation;
 mod row_count;
 mod sample;
-pub(crate) mod scan_hints;
 mod scope;
 mod select;
 mod select_list;
 mod set_operation;
 mod spelling;
 mod statement;
-pub(crate) mod tables;
 mod unnest;
 mod using_key;
 mod values;
-pub(crate) mod view_location;
 mod wide_unpivot;
 mod windows;
 
@@ -50,7 +45,6 @@ use datafusion::sql::sqlparser::ast::Ident;
 use datafusion::sql::sqlparser::tokenizer::Span;
 
 pub(crate) use self::columns::{has_columns, has_packed_operands};
-pub(crate) use self::derived_tables::expand_table_names;
 pub(crate) use self::expr::inferred_types;
 use self::expr::inferred_types::{InferredColumns, Requests, TypeRequest};
 use self::expr::{AliasUses, OuterAggregate};
@@ -61,7 +55,7 @@ pub(crate) use self::statement::explain_plan;
 use super::statement::Statement;
 use super::types::assignment::TargetColumn;
 use crate::common::error::{Error, Place};
-use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
+use crate::plan::outer_refs::outer_columns;
 use crate::sql::ast::visit::has;
 use crate::sql::types::logical::LogicalTypes;
 
@@ -84,6 +78,9 @@ pub(crate) struct FoundTable {
     pub(crate) name: TableReference,
     pub(crate) provider: Arc<dyn TableProvider>,
     pub(crate) logical_types: LogicalTypes,
+    /// Whether its strings must still be converted to those types. Files hold any strings, whereas
+    /// those of a table were converted when they were assigned.
+    pub(crate) needs_conversion: bool,
 }
 
 /// What a statement is bound against.

@@ -21,7 +21,7 @@ use super::select::Clauses;
 use super::select_list::{Item, Naming, find_item, result_names};
 use super::{Binder, Result, error_at};
 use crate::common::error::Error;
-use crate::optimizer::analyzer::decorrelate::outer_refs::outer_columns;
+use crate::plan::outer_refs::outer_columns;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::as_identifier;
 

@@ -15,8 +15,8 @@ use datafusion::logical_expr::{
 use super::Result;
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
-use crate::optimizer::analyzer::decorrelate::outer_refs::{outer_columns, subquery_of};
-use crate::optimizer::cte_marker;
+use crate::plan::cte_marker;
+use crate::plan::outer_refs::{outer_columns, subquery_of};
 
 /// The input of a SELECT without FROM.
 pub(super) fn one_row() -> LogicalPlan {

@@ -18,12 +18,12 @@ use super::scope::{Outer, unique_qualifier};
 use super::unnest::is_unnest_call;
 use super::{Binder, Result, has_columns, recurse};
 use crate::common::error::Error;
-use crate::formats::text::nested::find_field;
 use crate::functions::cast::common_type::Context;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{expr_of, is_by_name};
 use crate::sql::ast::visit::has;
 use crate::sql::types::logical::LogicalType;
+use crate::values::nested::find_field;
 
 impl Binder<'_> {
     pub(super) fn bind_set_operation(

@@ -7,7 +7,7 @@ use super::relation::Relation;
 use super::set_operation::field_names;
 use super::{Result, error_at};
 use crate::common::error::{Error, ErrorCode};
-use crate::exec::recursive_cte::ColumnRole;
+use crate::plan::using_key::ColumnRole;
 use crate::sql::parser::markers::using_key::{KEY, MAX, MIN, OTHER};
 
 /// An item of the clause.

@@ -13,7 +13,7 @@ use super::set_operation::field_names;
 use super::unnest::unnest_lists;
 use super::{Binder, Result};
 use crate::functions::cast::common_type::{Context, common_type};
-use crate::optimizer::physical::unpivot::LIST_NAME;
+use crate::plan::UNPIVOT_LIST;
 use crate::sql::ast::build;
 
 /// Up to this many columns remain a union, which returns the rows of one column after another.
@@ -49,7 +49,7 @@ impl Binder<'_> {
             labels.push(lit(label.cast_to(rows.fields()[label_at].data_type())?));
         }
 
-        let mut helpers = HelperNames::new(&rows.plan, LIST_NAME);
+        let mut helpers = HelperNames::new(&rows.plan, UNPIVOT_LIST);
         let (label, value) = (helpers.take(), helpers.take());
         let is_kept = (!keeps_nulls).then(|| helper_column(&value).is_not_null());
         let exprs: Vec<Expr> = (0..label_at)

@@ -15,6 +15,7 @@
 //! ```
 
 mod collation;
+pub(crate) mod derived_tables;
 mod expr;
 mod item_names;
 pub(super) mod json_operators;

@@ -60,8 +60,8 @@ impl Param {
     ///
     /// `007` and `+49` are strings, because as numbers they would lose characters.
     pub fn parse(text: &str) -> Self {
-        use crate::formats::text::parse::number_shape;
-        use crate::formats::text::parse::parse_integer;
+        use crate::values::parse::number_shape;
+        use crate::values::parse::parse_integer;
         if let Some(number) = parse_integer(text.as_bytes(), true) {
             return Param::Integer(number);
         }

@@ -7,9 +7,8 @@ use datafusion::sql::sqlparser::ast::{ObjectName, Query};
 use super::create::{CreateTable, IfExists};
 use super::table_names::as_location;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::formats::InputFormat;
-use crate::formats::compression::Compression;
 use crate::sql::ast::build;
+use crate::sql::locations::has_file_extension;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct CopyTo {
@@ -94,10 +93,7 @@ impl CreateTable {
 }
 
 fn looks_like_location(name: &str) -> bool {
-    let lower = name.to_lowercase();
-    let extension = Compression::strip_extension(&lower).rsplit_once('.');
-    name.contains(is_separator)
-        || extension.is_some_and(|(_, extension)| InputFormat::is_known_extension(extension))
+    name.contains(is_separator) || has_file_extension(name)
 }
 
 fn empty_location_error(location: &str) -> Error {

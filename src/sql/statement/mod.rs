@@ -8,12 +8,10 @@ pub(crate) mod alteration;
 pub(crate) mod assigned_fields;
 pub(crate) mod change;
 pub(crate) mod copy;
-pub(crate) mod copy_from;
 pub(crate) mod create;
 pub(crate) mod declarations;
 pub(crate) mod delegated;
 pub(crate) mod explain;
-pub(crate) mod external_table;
 pub(crate) mod maintain;
 pub(crate) mod merge;
 pub(crate) mod no_effect;
@@ -35,10 +33,10 @@ use self::copy::{CopyInto, CopyTo};
 use self::create::{CreateMacro, CreateSequence, CreateTable, CreateType, CreateView};
 use self::delegated::{Delegated, DelegatedKind};
 use self::explain::Explain;
-use self::external_table::ExternalTable;
 use self::maintain::Maintenance;
 use self::prepare::{Prepared, PreparedAction};
 use self::setting::StandardSetting;
+use super::locations::external_table::ExternalTable;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Statement {

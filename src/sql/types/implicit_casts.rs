@@ -192,7 +192,7 @@ pub(crate) fn to_condition(value: Expr, schema: &DFSchema) -> Expr {
     match &value {
         // Finding the type of a long chain again for each link would take quadratic time.
         Expr::BinaryExpr(BinaryExpr { op, .. })
-            if op.is_logic_operator() || crate::optimizer::compares(*op) =>
+            if op.is_logic_operator() || crate::plan::inspect::compares(*op) =>
         {
             value
         }

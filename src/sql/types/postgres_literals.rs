@@ -10,8 +10,8 @@ use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast;
 
 use super::implicit_casts::string_literal;
-use crate::formats::text::postgres::{DIMENSIONS_MAX, array_dimensions, split_array};
 use crate::functions::cast::from_string;
+use crate::values::postgres::{DIMENSIONS_MAX, array_dimensions, split_array};
 
 /// Marks the configuration of a session in which strings become BLOB values as `bytea` does.
 #[derive(Debug)]

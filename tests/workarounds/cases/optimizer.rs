@@ -205,7 +205,10 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "cast_of_unique_key",
-        files: &["src/optimizer/workarounds/functional_dependencies.rs"],
+        files: &[
+            "src/optimizer/workarounds/functional_dependencies.rs",
+            "src/plan/dependencies.rs",
+        ],
         defect: "A cast of a unique column counts as unique, so other group keys are dropped.",
         sql: "SELECT count(*) FROM (SELECT x, sum(x) AS y FROM (VALUES (1.1), (1.2)) t(x) GROUP BY \
               x) g GROUP BY g.x::INT, y",
@@ -582,7 +585,10 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "functional_dependency_over_join",
-        files: &["src/optimizer/workarounds/functional_dependencies.rs"],
+        files: &[
+            "src/optimizer/workarounds/functional_dependencies.rs",
+            "src/plan/dependencies.rs",
+        ],
         defect: "The key of one side of a join counts as a key of an aggregate over the join, so \
                  DISTINCT and group keys above it are dropped.",
         setup: &[
@@ -597,7 +603,10 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "functional_dependency_over_unnest",
-        files: &["src/optimizer/workarounds/functional_dependencies.rs"],
+        files: &[
+            "src/optimizer/workarounds/functional_dependencies.rs",
+            "src/plan/dependencies.rs",
+        ],
         defect: "UNNEST keeps the keys of its input, so DISTINCT, group keys and sort keys above \
                  it are dropped.",
         sql: "SELECT DISTINCT k FROM (SELECT k, unnest([1, 2]) FROM (SELECT k FROM (VALUES (1)) \

@@ -39,10 +39,10 @@ use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::excel::ExcelOptions;
 use crate::formats::parquet::viewed;
-use crate::formats::text::parse::DateOrder;
 use crate::sql::binder::inferred_types::TypeRequest;
-use crate::sql::binder::scan_hints::may_compare_columns;
+use crate::sql::locations::scan_hints::may_compare_columns;
 use crate::sql::statement::Statement as SqlStatement;
+use crate::values::parse::DateOrder;
 
 /// The open tables of one attempt, and those of their columns whose use matters.
 #[derive(Debug)]

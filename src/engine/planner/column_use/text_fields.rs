@@ -20,8 +20,8 @@ use crate::dataset::options::Counterpart;
 use crate::engine::planner::assignment::{AssignedQuery, Conversion, Target};
 use crate::engine::planner::lineage::{Basis, Meeting, Origin, Partner, Usage, Use};
 use crate::formats::InputFormat;
-use crate::formats::text::parse::DateOrder;
-use crate::formats::text::rounding::{exceeds_double, may_round};
+use crate::values::parse::DateOrder;
+use crate::values::rounding::{exceeds_double, may_round};
 
 /// The positions of the columns of a dataset that are parsed from text.
 pub(super) fn find_fields(dataset: &Dataset) -> std::ops::Range<usize> {

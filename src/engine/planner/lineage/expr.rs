@@ -442,7 +442,7 @@ fn comparison_of(op: Operator) -> Option<Meeting> {
     match op {
         Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq => Some(Meeting::Range),
         Operator::NotEq | Operator::IsDistinctFrom => Some(Meeting::Difference),
-        op => crate::optimizer::compares(op).then_some(Meeting::Equality),
+        op => crate::plan::inspect::compares(op).then_some(Meeting::Equality),
     }
 }
 

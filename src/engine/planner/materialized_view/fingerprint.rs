@@ -25,10 +25,10 @@ use crate::dataset::delta::DeltaTable;
 use crate::dataset::provider::DatasetTable;
 use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::exec::aggregate_cache::{Digest, digest, environment_key, hash_memory_scan};
-use crate::exec::recursive_cte::WorkTable;
 use crate::functions::registry::{Property, has_property, is_cacheable};
+use crate::plan::work_table::WorkTable;
 use crate::sql::ast::inspect::called_functions;
-use crate::sql::binder::tables::Source;
+use crate::sql::locations::sources::Source;
 use crate::sql::statement::Statement as SqlStatement;
 
 /// The names that stand for locations. Their numbers differ between statements.

@@ -19,8 +19,8 @@ use crate::engine::planner::rebind::Planning;
 use crate::engine::runtime::batches::relabel;
 use crate::exec::aggregate_cache::{SMALL_INPUT_LEN_MAX_BYTES, is_row_by_row};
 use crate::exec::shared_subplan::numbered_schema;
-use crate::optimizer::cte_marker::reads_work_table;
 use crate::optimizer::logical::common_subplan::replace_with_table;
+use crate::plan::cte_marker::reads_work_table;
 
 /// Replaces the small inputs of joins in an optimized plan by their rows.
 pub(super) async fn read_small_inputs(

@@ -14,7 +14,7 @@ use datafusion::common::ScalarValue;
 use super::FromSql;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
-use crate::output::value::Values;
+use crate::values::display::Values;
 
 /// One value of a row, or one element of a nested value.
 #[derive(Clone, Copy)]

@@ -18,7 +18,7 @@ use crate::engine::planner::Planner;
 use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::OnError;
 use crate::output::{FileOptions, OutputFile, OutputFormat};
-use crate::sql::binder::tables::Source;
+use crate::sql::locations::sources::Source;
 use crate::storage::load_record::FileKey;
 use crate::storage::object_store::shown;
 

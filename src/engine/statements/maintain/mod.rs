@@ -21,7 +21,7 @@ use crate::engine::runtime::shared::done;
 use crate::output::commit::Replacement;
 use crate::sql::ast::inspect::text_in;
 use crate::sql::ast::{Expr as SqlExpr, ObjectName, build};
-use crate::sql::binder::view_location::find_location;
+use crate::sql::locations::view_location::find_location;
 use crate::sql::statement::maintain::{Command, MaintainedTable, Maintenance};
 use crate::storage::catalog::Kind;
 use crate::storage::object_store::{self, Objects};

@@ -24,7 +24,7 @@ use crate::engine::write::writer::StagedWrite;
 use crate::engine::write::{Target, partition_positions};
 use crate::output::commit::IfExists;
 use crate::sql::binder::identifiers::is_same_name;
-use crate::sql::binder::tables::Source;
+use crate::sql::locations::sources::Source;
 
 /// Converts the rows of the query to the columns of the table.
 type Convert = Box<dyn Fn(&RecordBatch) -> Result<RecordBatch>>;

@@ -20,7 +20,7 @@ use crate::engine::table::{AppendTarget, Staged, Table};
 use crate::engine::write::Target;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::output::commit::declarations_directory;
-use crate::sql::binder::tables::Source;
+use crate::sql::locations::sources::Source;
 use crate::sql::statement::alter::AlterOperation;
 use crate::sql::statement::change::Verb;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};

@@ -35,7 +35,7 @@ use crate::output::commit::{
 };
 use crate::output::partition::names;
 use crate::output::{PartitionedWriter, Written, has_nanoseconds};
-use crate::sql::binder::tables::Source;
+use crate::sql::locations::sources::Source;
 use crate::storage::catalog::check_no_catalog_below;
 use crate::storage::object_store;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};

@@ -11,7 +11,6 @@
 //! in real files, handles that record. (Bitmasks and prefix XOR as in Langdale and Lemire, "Parsing
 //! Gigabytes of JSON per Second", VLDB Journal 28, 2019.)
 
-pub(crate) mod digits;
 pub(crate) mod fields;
 pub(crate) mod numbers;
 pub(crate) mod strings;

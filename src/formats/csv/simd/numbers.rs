@@ -9,14 +9,11 @@
 //! accepts the same inputs as [`super::digits`], which is its test oracle, and leaves all others to
 //! the slower general parsers.
 
-use super::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
 use super::fields::{Lanes, STRIDE, Span};
 use crate::common::cpu::with_best_instructions;
+use crate::values::parse::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
 
 const WORD_LEN: u64 = size_of::<u64>() as u64;
-/// Fifteen digits: so many survive in a DOUBLE, whatever they are.
-pub(crate) const EXACT_MAX: u64 = 999_999_999_999_999;
-
 /// A number as it was written, if `flaws` is 0.
 #[derive(Clone, Copy)]
 struct Number {
@@ -203,7 +200,7 @@ fn eight(digits: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::formats::csv::simd::digits::Digits;
+    use crate::values::parse::digits::Digits;
 
     #[test]
     fn in_vectors_or_alone_a_number_is_the_same() {

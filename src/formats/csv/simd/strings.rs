@@ -9,12 +9,12 @@
 use datafusion::arrow::array::{MAX_INLINE_VIEW_LEN, NullBufferBuilder, StringViewArray};
 use datafusion::arrow::buffer::Buffer;
 
-use super::digits::HIGHEST_BITS;
 use super::fields::{Lanes, STRIDE, Span, each_lane};
 use crate::common::cpu::with_best_instructions;
 use crate::common::hash_index::HASH_FACTOR;
 use crate::formats::csv::tokenizer::Tokenizer;
-use crate::formats::text::parse::DUMP_NULL;
+use crate::values::parse::DUMP_NULL;
+use crate::values::parse::digits::HIGHEST_BITS;
 
 const VIEW_LEN: usize = size_of::<u128>();
 const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;

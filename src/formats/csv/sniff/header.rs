@@ -12,8 +12,8 @@ use crate::common::units;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reader::shorten;
 use crate::formats::csv::shape::{Excerpt, is_mostly_typed};
-use crate::formats::text::parse::{DateOrder, parse_date};
 use crate::formats::text::type_inference::Evidence;
+use crate::values::parse::{DateOrder, parse_date};
 
 /// Survey questions serve as names; longer text is prose.
 const NAME_LEN_MAX_BYTES: usize = 1000;

@@ -9,8 +9,8 @@ use datafusion::arrow::datatypes::DataType;
 use super::sample::{Record, is_text, values_of};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
-use crate::formats::text::parse::{parts_by, starts_with_plain_word};
 use crate::formats::text::type_inference::{Evidence, NumberHints};
+use crate::values::parse::{parts_by, starts_with_plain_word};
 
 /// Tells each column how the others write their numbers, so that `1.000` beside a column with `2,50`
 /// is a thousand.

@@ -9,8 +9,8 @@ use std::borrow::Cow;
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
 use crate::formats::csv::shape::row_filter::RowFilter;
 use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line};
-use crate::formats::text::parse::Notation;
 use crate::formats::text::type_inference::{Evidence, Quoting, ValueKind};
+use crate::values::parse::Notation;
 
 /// Evidence from a piece in the middle or at the end of a file.
 ///

@@ -25,7 +25,7 @@ use super::transcode::{BIT_PACKED, PLAIN, PLAIN_DICTIONARY, RLE, RLE_DICTIONARY,
 use super::{Decoding, Failure, FlatColumn, Storage, TRUNCATED};
 use crate::common::cpu::with_best_instructions;
 use crate::common::error::Result;
-use crate::formats::dictionary_codes::Codes;
+use crate::values::dictionary_codes::Codes;
 
 /// If fewer than one in this many codes is selected, they are unpacked one by one.
 const SPARSE_RATIO: usize = 12;

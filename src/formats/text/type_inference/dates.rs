@@ -3,7 +3,8 @@
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
 
-use crate::formats::text::parse::{self, DateOrder, Moment, NamedDate, Notation};
+use crate::values::parse;
+use crate::values::parse::{DateOrder, Moment, NamedDate, Notation};
 
 /// What the dates and timestamps of a column look like.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

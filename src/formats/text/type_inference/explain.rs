@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::DataType;
 
 use super::{Ambiguity, Decision, Evidence, SpellingRisk, VALUES_PER_EXCEPTION};
 use crate::common::units::{format_counted, quote_literal};
-use crate::formats::text::parse::Features;
+use crate::values::parse::Features;
 
 impl Evidence {
     /// Why the column is VARCHAR although all but a few of its values look like numbers.

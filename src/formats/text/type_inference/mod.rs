@@ -30,12 +30,11 @@ pub(crate) use self::numbers::{Ambiguity, NumberHints};
 use self::numbers::{NumberEvidence, NumberReading, Tally};
 use self::spellings::SpellingEvidence;
 pub(crate) use self::spellings::{Quoting, SpellingRisk};
-use super::parse::{self, Conversion, DateOrder, Features, Notation, SpellingRule};
 use crate::common::units::NULL_WORDS;
 use crate::formats::csv::decode::ColumnSpec;
+use crate::values::parse;
+use crate::values::parse::{Conversion, DateOrder, Features, Notation, SpellingRule};
 
-/// More digits than this do not survive in a DOUBLE.
-pub(crate) const DOUBLE_DIGITS_MAX: u32 = 17;
 /// At most this many distinct words are kept to explain why a column is VARCHAR.
 const WORDS_MAX: usize = 3;
 /// At most this many distinct NULL words are kept to list them in a hint.

@@ -7,9 +7,10 @@
 use datafusion::arrow::datatypes::DataType;
 use serde::{Deserialize, Serialize};
 
-use super::DOUBLE_DIGITS_MAX;
-use crate::formats::csv::simd::digits::Digits;
-use crate::formats::text::parse::{self, Features, FormattedNumber, Notation, NumberFormat};
+use crate::values::parse;
+use crate::values::parse::DOUBLE_DIGITS_MAX;
+use crate::values::parse::digits::Digits;
+use crate::values::parse::{Features, FormattedNumber, Notation, NumberFormat};
 
 const DECIMAL_DIGITS_MAX: u32 = 38;
 const EXACT_IN_DOUBLE: u64 = 1 << 53;

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::formats::text::parse::{Spelling, SpellingRule, parse_integer};
+use crate::values::parse::{Spelling, SpellingRule, parse_integer};
 
 /// At most this much of a column is compared.
 const COMPARED_LEN_MAX_BYTES: usize = 1 << 20;

@@ -13,9 +13,9 @@ use datafusion::common::Result;
 
 use super::rank_set::RankSet;
 use super::{Frame, NO_VALUE, map_frames};
-use crate::formats::canonical_nan::one_nan;
 use crate::functions::aggregate::frame_quantile;
 use crate::functions::aggregate::order_statistics::{double_between, interpolate};
+use crate::values::canonical_nan::one_nan;
 
 /// The sorted values without NULLs, and the position of each row among them.
 fn rank(values: &dyn Array) -> Result<(ArrayRef, Vec<u32>)> {

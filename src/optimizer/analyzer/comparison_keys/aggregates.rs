@@ -23,11 +23,11 @@ use super::{add_column, is_compared_directly, nan, needs_key_unless_float, use_k
 use crate::common::comparison_key::has_intervals;
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
-use crate::formats::canonical_nan::has_nan;
 use crate::functions::comparison::keyed::Comparison;
 use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::registry::{Property, has_property, written_name};
-use crate::optimizer::analyzer::decorrelate::builders::{column, columns_of, projected};
+use crate::plan::builders::{column, columns_of, projected};
+use crate::values::canonical_nan::has_nan;
 
 pub(super) fn rewrite_aggregate(mut aggregate: Aggregate) -> Result<Transformed<LogicalPlan>> {
     let mut outputs = columns_of(&aggregate.schema);

@@ -13,14 +13,14 @@ use super::{needs_key, needs_key_unless_float, use_key, use_keys, use_sort_keys}
 use crate::common::comparison_key::{has_intervals, needs_equality_key};
 use crate::common::nested_types::element_of;
 use crate::common::units::HIDDEN;
-use crate::formats::canonical_nan::has_nan;
 use crate::functions::comparison::keyed::{self, Comparison};
 use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::analyzer::decorrelate::builders::{columns_of, projected};
 use crate::optimizer::analyzer::decorrelate::of_a_table;
-use crate::optimizer::analyzer::decorrelate::outer_refs::subquery_from;
-use crate::optimizer::compares;
+use crate::plan::builders::{columns_of, projected};
+use crate::plan::inspect::compares;
+use crate::plan::outer_refs::subquery_from;
+use crate::values::canonical_nan::has_nan;
 
 /// Rewrites one expression, but not its operands.
 pub(super) fn rewrite(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {

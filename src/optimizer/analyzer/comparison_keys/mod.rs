@@ -34,14 +34,15 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, SortExpr, Window};
 use datafusion::optimizer::AnalyzerRule;
 
-use super::decorrelate::builders::{column, columns_of, projected};
 use crate::common::comparison_key::needs_equality_key;
 use crate::common::traverse::TraverseSubqueries;
 use crate::common::units::HIDDEN;
-use crate::formats::canonical_nan::has_nan;
 use crate::functions::comparison::keyed::Comparison;
 use crate::functions::comparison::keys::KeyFunction;
-use crate::optimizer::{schema_within, with_expressions};
+use crate::optimizer::with_expressions;
+use crate::plan::builders::{column, columns_of, projected};
+use crate::plan::inspect::schema_within;
+use crate::values::canonical_nan::has_nan;
 pub(crate) use operators::joins_floats;
 
 /// The rule.

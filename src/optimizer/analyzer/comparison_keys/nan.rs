@@ -1,7 +1,7 @@
 //! NaN canonicalization: a column of plain floats has only the NaN of the comparison key, so that it
 //! can be compared, joined and grouped without one.
 //!
-//! The readers produce that NaN ([`crate::formats::canonical_nan`]). This module wraps whatever can
+//! The readers produce that NaN ([`crate::values::canonical_nan`]). This module wraps whatever can
 //! create another one or take it out of a nested value. The wrapper is omitted inside arithmetic and
 //! sums, where it makes no difference.
 
@@ -15,10 +15,11 @@ use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, LogicalPlan, Ope
 
 use super::is_equality_key;
 use crate::common::nested_types::element_of;
-use crate::formats::canonical_nan::{self, has_nan};
 use crate::functions::comparison::keyed::{self, Comparison};
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::tree::has_right_operand;
+use crate::values::canonical_nan;
+use crate::values::canonical_nan::has_nan;
 
 /// Rewrites one expression, whose operands have been rewritten.
 pub(crate) fn canonicalize(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {

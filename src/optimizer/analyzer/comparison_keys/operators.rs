@@ -10,8 +10,8 @@ use datafusion::logical_expr::{
 
 use super::{add_column, aggregates, is_compared_directly, nan, use_key, use_sort_keys};
 use crate::functions::comparison::keyed::Comparison;
-use crate::optimizer::analyzer::decorrelate::builders::columns_of;
-use crate::optimizer::any_node;
+use crate::plan::builders::columns_of;
+use crate::plan::inspect::any_node;
 
 /// Rewrites one node, whose expressions have been rewritten.
 pub(super) fn rewrite(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {

@@ -8,10 +8,10 @@ use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::utils::enumerate_grouping_sets;
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Union, lit};
 
-use super::builders::{all_rows, column, columns_of, projected};
 use super::unsupported_in_subquery;
 use crate::optimizer::logical::grouping_sets::{SETS_MAX, grouping_id};
-use crate::optimizer::{any_expr, any_node};
+use crate::plan::builders::{all_rows, column, columns_of, projected};
+use crate::plan::inspect::{any_expr, any_node};
 
 /// A plan with the same rows and columns as an aggregate with grouping sets.
 pub(super) fn as_union(aggregate: &Aggregate) -> Result<LogicalPlan> {

@@ -8,11 +8,11 @@ use datafusion::common::{Column, Result, ScalarValue};
 use datafusion::logical_expr::utils::{conjunction, split_conjunction_owned};
 use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, lit};
 
-use super::builders::{column, columns_of, filter, projected, seen_from_within};
-use super::outer_refs::{outer_columns, subquery_from, subquery_of};
 use super::{Decorrelator, is_constant};
 use crate::common::traverse::Traverse;
 use crate::optimizer::analyzer::volatile_calls::{contains_call, join_subquery_error};
+use crate::plan::builders::{column, columns_of, filter, projected, seen_from_within};
+use crate::plan::outer_refs::{outer_columns, subquery_from, subquery_of};
 
 impl Decorrelator {
     /// Takes subqueries out of the condition of a join: into a filter above it, or of the side that may have no partner.

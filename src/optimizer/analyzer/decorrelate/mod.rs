@@ -16,7 +16,6 @@
 //! This rule also gives IN and EXISTS their SQL semantics. DataFusion supports them only in
 //! predicates, and treats NULL as false.
 
-pub(in crate::optimizer) mod builders;
 mod grouping_sets;
 mod join_conditions;
 pub(crate) mod outer_refs;
@@ -45,14 +44,15 @@ use crate::common::error::Error;
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::common::units::HIDDEN;
 use crate::functions::single_row_check;
-use crate::optimizer::cte_marker::reads_work_table;
-use crate::optimizer::{any_expr, any_node, schema_within, with_expressions};
-use builders::{column, columns_of, filter, joined, outer, projected, same};
-use join_conditions::asks;
-use outer_refs::{
-    has_plain_filters, is_plain_value, lateral_of, outer_columns, subquery_from, subquery_of,
-    with_subquery,
+use crate::optimizer::with_expressions;
+use crate::plan::builders::{column, columns_of, filter, joined, outer, projected, same};
+use crate::plan::cte_marker::reads_work_table;
+use crate::plan::inspect::{any_expr, any_node, schema_within};
+use crate::plan::outer_refs::{
+    lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
 };
+use join_conditions::asks;
+use outer_refs::{has_plain_filters, is_plain_value};
 pub(crate) use scalar_subquery::membership;
 use scalar_subquery::{always_has_a_row, counted, decided, one_row};
 

@@ -1,68 +1,17 @@
-//! Outer references of correlated subqueries: finding them, and deciding whether DataFusion (55)
-//! decorrelates a subquery correctly by itself.
-
-use std::sync::Arc;
+//! Decides from the outer references of a subquery whether DataFusion (55) decorrelates it correctly
+//! by itself.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::common::{Column, DFSchema, Result, TableReference};
-use datafusion::logical_expr::expr::{Exists, InSubquery};
-use datafusion::logical_expr::logical_plan::Subquery;
+use datafusion::common::{Column, DFSchema, Result};
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, JoinType, LogicalPlan, Operator};
 
 use crate::common::traverse::Traverse;
 use crate::optimizer::analyzer::comparison_keys::is_compared_directly;
 use crate::optimizer::analyzer::volatile_calls::contains_call;
-use crate::optimizer::{any_expr, schema_within};
-
-/// A LATERAL query in a FROM, and its name.
-pub(crate) fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&TableReference>)> {
-    match table {
-        LogicalPlan::Subquery(lateral) => Some((&lateral.subquery, None)),
-        LogicalPlan::SubqueryAlias(named) => match named.input.as_ref() {
-            LogicalPlan::Subquery(lateral) => Some((&lateral.subquery, Some(&named.alias))),
-            _ => None,
-        },
-        _ => None,
-    }
-}
-
-/// The columns from outside that a plan names.
-pub(crate) fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
-    let mut found: Vec<Column> = Vec::new();
-    let mut add = |given: Column| {
-        if !found.contains(&given) {
-            found.push(given);
-        }
-    };
-    for input in plan.inputs() {
-        outer_columns(input)?.into_iter().for_each(&mut add);
-    }
-    if let LogicalPlan::Join(join) = plan
-        && lateral_of(&join.right).is_some()
-    {
-        // What stands before a LATERAL query is within the plan.
-        let left = outer_columns(&join.left)?;
-        found.retain(|given| left.contains(given) || !join.left.schema().has_column(given));
-    }
-    let within = schema_within(plan)?;
-    plan.apply_expressions(|expr| {
-        expr.apply(|part| {
-            if let Expr::OuterReferenceColumn(_, given) = part {
-                found.extend((!found.contains(given)).then(|| given.clone()));
-            } else if let Some(subquery) = subquery_of(part) {
-                for given in outer_columns(&subquery.subquery)? {
-                    if !within.has_column(&given) && !found.contains(&given) {
-                        found.push(given);
-                    }
-                }
-            }
-            Ok(TreeNodeRecursion::Continue)
-        })
-    })?;
-    Ok(found)
-}
+use crate::plan::inspect::{any_expr, schema_within};
+use crate::plan::outer_refs::{lateral_of, outer_columns, subquery_of};
 
 /// Whether only filters above inner joins name columns from outside, in conditions of a kind.
 pub(super) fn has_plain_filters(
@@ -188,29 +137,4 @@ fn is_widening(from: &DataType, to: &DataType) -> bool {
         || from.is_integer()
             && to.is_signed_integer()
             && from.primitive_width() < to.primitive_width()
-}
-
-pub(crate) fn subquery_of(expr: &Expr) -> Option<&Subquery> {
-    match expr {
-        Expr::Exists(exists) => Some(&exists.subquery),
-        Expr::InSubquery(within) => Some(&within.subquery),
-        Expr::ScalarSubquery(subquery) => Some(subquery),
-        _ => None,
-    }
-}
-
-pub(crate) fn with_subquery(expr: Expr, plan: LogicalPlan) -> Expr {
-    let subquery = subquery_from(plan);
-    match expr {
-        Expr::Exists(Exists { negated, .. }) => Expr::Exists(Exists { subquery, negated }),
-        Expr::InSubquery(InSubquery { expr, negated, .. }) => {
-            Expr::InSubquery(InSubquery { expr, subquery, negated })
-        }
-        _ => Expr::ScalarSubquery(subquery),
-    }
-}
-
-pub(crate) fn subquery_from(plan: LogicalPlan) -> Subquery {
-    let outer_ref_columns = plan.all_out_ref_exprs();
-    Subquery { subquery: Arc::new(plan), outer_ref_columns, spans: Default::default() }
 }

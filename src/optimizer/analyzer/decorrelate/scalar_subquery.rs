@@ -12,13 +12,13 @@ use datafusion::logical_expr::{
     Aggregate, Expr, FetchType, Limit, LogicalPlan, Operator, SkipType, lit, when,
 };
 
-use super::builders::{all_rows, column, columns_of, filter, projected, seen_from_within};
-use super::outer_refs::{outer_columns, subquery_from};
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
 use crate::functions::single_row_check;
 use crate::optimizer::analyzer::volatile_calls::is_per_outer_row;
-use crate::optimizer::{any_expr, any_node};
+use crate::plan::builders::{all_rows, column, columns_of, filter, projected, seen_from_within};
+use crate::plan::inspect::{any_expr, any_node};
+use crate::plan::outer_refs::{outer_columns, subquery_from};
 
 /// Whether a plan has a row whatever its tables hold.
 pub(super) fn always_has_a_row(plan: &LogicalPlan) -> bool {

@@ -26,14 +26,15 @@ use datafusion::optimizer::AnalyzerRule;
 
 pub(crate) use self::outer_rows::is_per_outer_row;
 pub(crate) use self::parameters::join_subquery_error;
-use super::decorrelate::builders::{column, columns_of, filter, projected};
-use super::decorrelate::outer_refs::lateral_of;
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::common::units::HIDDEN;
 use crate::functions::annotation::{self, CALL_SITE};
 use crate::functions::list::higher_order::GIVEN;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::tree::{any_expr, any_node, rewrite_exprs, with_expressions};
+use crate::optimizer::tree::{rewrite_exprs, with_expressions};
+use crate::plan::builders::{column, columns_of, filter, projected};
+use crate::plan::inspect::{any_expr, any_node};
+use crate::plan::outer_refs::lateral_of;
 
 /// Starts the name of a hoisted call, after [`HIDDEN`].
 const CALL: &str = "volatile";

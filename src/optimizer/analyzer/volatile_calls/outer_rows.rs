@@ -21,11 +21,12 @@ use super::{filter_above, join_subquery_error};
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::common::units::HIDDEN;
 use crate::functions::annotation::{self, CALL_SITE};
-use crate::optimizer::analyzer::decorrelate::builders::{column, columns_of, outer, projected};
-use crate::optimizer::analyzer::decorrelate::outer_refs::{
+use crate::optimizer::tree::{map_named_expressions, with_expressions};
+use crate::plan::builders::{column, columns_of, outer, projected};
+use crate::plan::inspect::any_expr;
+use crate::plan::outer_refs::{
     lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
 };
-use crate::optimizer::tree::{any_expr, map_named_expressions, with_expressions};
 
 /// Whether an expression is a call that is evaluated for each outer row.
 pub(crate) fn is_per_outer_row(expr: &Expr) -> bool {

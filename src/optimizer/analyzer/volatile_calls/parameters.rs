@@ -15,8 +15,8 @@ use crate::common::error::Error;
 use crate::common::traverse::Traverse;
 use crate::functions::annotation::{self, CALL_SITE};
 use crate::functions::list::higher_order;
-use crate::optimizer::analyzer::decorrelate::outer_refs::subquery_of;
 use crate::optimizer::tree::map_named_expressions;
+use crate::plan::outer_refs::subquery_of;
 
 /// Rewrites the calls that hoisting has left in one node.
 pub(super) fn bind_calls(

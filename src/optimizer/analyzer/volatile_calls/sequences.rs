@@ -10,7 +10,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 
 use crate::common::traverse::Traverse;
 use crate::functions::annotation::{self, CALL_SITE};
-use crate::optimizer::tree::{any_expr, any_node};
+use crate::plan::inspect::{any_expr, any_node};
 
 /// The site and the call, if an expression is an annotated call of `nextval`. No other call with
 /// arguments has a site.

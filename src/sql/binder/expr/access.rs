@@ -9,7 +9,6 @@ use datafusion::sql::sqlparser::ast;
 
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode};
-use crate::formats::text::nested::find_field;
 use crate::functions::cast::common_type::Context;
 use crate::sql::ast::inspect::{as_identifier, text_in};
 use crate::sql::binder::scope::Scope;
@@ -17,6 +16,7 @@ use crate::sql::binder::{Binder, Result};
 use crate::sql::parser::grammar::omitted_bound;
 use crate::sql::types::implicit_casts::{decode, string_literal};
 use crate::sql::types::logical::LogicalType;
+use crate::values::nested::find_field;
 
 impl Binder<'_> {
     pub(super) fn bind_constructor(

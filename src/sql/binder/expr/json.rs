@@ -24,12 +24,12 @@ use crate::functions::json::leaves::QUOTE_LEAVES;
 use crate::functions::json::structure::{blank_trailing_commas, scalar_type_names};
 use crate::functions::json::transform::{FROM_JSON, FROM_JSON_STRICT};
 use crate::functions::registry::{Property, has_property};
-use crate::output::JSON_WITHIN;
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::types::logical::{LogicalType, with_logical_type};
 use crate::sql::types::{implicit_casts, type_names};
+use crate::values::display::json::JSON_WITHIN;
 
 impl Binder<'_> {
     /// `None` for any other function.

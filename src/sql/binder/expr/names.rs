@@ -8,7 +8,6 @@ use datafusion::sql::sqlparser::ast::Ident;
 
 use super::numbered_columns::{find_for_column0, numbering_error};
 use crate::common::error::{Detail, Error, ErrorCode};
-use crate::formats::text::nested::find_field;
 use crate::sql::binder::identifiers::{is_same_name, normalize};
 use crate::sql::binder::plans::{
     contains, find_parts, is_aggregate, is_unnest, is_volatile, is_window, replace_parts,
@@ -22,6 +21,7 @@ use crate::sql::statement::table_names::{
     DEFAULT_SCHEMA, MAIN_SCHEMA, is_database_name, undefined_schema,
 };
 use crate::sql::types::logical::{LogicalType, with_logical_type};
+use crate::values::nested::find_field;
 
 /// The most aliases that one expression may stand for. Each may double the one before it.
 const ALIAS_COUNT_MAX: usize = 200;

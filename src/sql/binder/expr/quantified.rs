@@ -11,7 +11,7 @@ use datafusion::sql::sqlparser::ast;
 use super::searched_case;
 use crate::common::error::Error;
 use crate::common::units::HIDDEN;
-use crate::optimizer::cte_marker;
+use crate::plan::cte_marker;
 use crate::sql::binder::plans::{
     as_subquery, column_at, find_parts, is_aggregate, plan_columns, project, replace_parts,
     to_outer_references,

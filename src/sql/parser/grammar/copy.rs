@@ -11,10 +11,11 @@ use super::query::parse_query;
 use super::{Checked, position, refuse};
 use crate::common::error::Error;
 use crate::sql::ast::build;
-use crate::sql::binder::tables::takes_locations;
+use crate::sql::locations::copy_from;
+use crate::sql::locations::sources::takes_locations;
 use crate::sql::parser::cursor::{Cursor, Parse};
+use crate::sql::statement::Statement;
 use crate::sql::statement::copy::{CopyInto, CopyTo, CopyValue, WrittenOptions};
-use crate::sql::statement::{Statement, copy_from};
 
 pub(super) fn parse_copy(parser: &mut Parser<'_>) -> Checked<Statement> {
     parser.advance_token();

@@ -8,11 +8,11 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::Checked;
 use super::create_table::parse_columns;
 use crate::common::error::{Error, Result};
+use crate::sql::locations::external_table::ExternalTable;
 use crate::sql::parser::cursor::Cursor;
 use crate::sql::parser::dialect::SwathDialect;
 use crate::sql::statement::Statement;
 use crate::sql::statement::create::IfExists;
-use crate::sql::statement::external_table::ExternalTable;
 
 /// Parses a CREATE EXTERNAL TABLE with a list of columns, or consumes nothing. The columns need swath's
 /// grammar for their types. DataFusion parses the tokens around them.

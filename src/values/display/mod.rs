@@ -1,5 +1,9 @@
 //! Value formatting: converts Arrow values to strings, identically in every text format.
 
+pub(crate) mod digits;
+pub(crate) mod json;
+pub(crate) mod scalar_text;
+
 use std::io;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};

@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, TableFactor, VisitorMut,
 };
 
-use super::tables::takes_locations;
+use super::sources::takes_locations;
 use crate::common::platform::paths::{path_text, strip_home, with_slashes};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;

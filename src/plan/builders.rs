@@ -1,4 +1,4 @@
-//! Shorthand constructors for the plan nodes and expressions that decorrelation builds.
+//! Shorthand constructors for the plan nodes and expressions that rewrites build.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ use datafusion::logical_expr::{
 use crate::common::traverse::Traverse;
 
 /// `count(*)`
-pub(super) fn all_rows() -> Expr {
+pub(crate) fn all_rows() -> Expr {
     count(lit(1_i64))
 }
 
-pub(super) fn same(one: Expr, other: Expr) -> Expr {
+pub(crate) fn same(one: Expr, other: Expr) -> Expr {
     binary_expr(one, Operator::IsNotDistinctFrom, other)
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn outer(column: &Column, schema: &DFSchema) -> Result<Expr> {
 }
 
 /// An expression over rows as a subquery of theirs says it.
-pub(super) fn seen_from_within(expr: Expr, rows: &DFSchema) -> Result<Expr> {
+pub(crate) fn seen_from_within(expr: Expr, rows: &DFSchema) -> Result<Expr> {
     expr.transform_up(|part| match &part {
         Expr::Column(given) if rows.has_column(given) => outer(given, rows).map(Transformed::yes),
         _ => Ok(Transformed::no(part)),
@@ -56,7 +56,7 @@ pub(crate) fn filter(rows: LogicalPlan, conditions: Vec<Expr>) -> Result<Logical
     }
 }
 
-pub(super) fn joined(
+pub(crate) fn joined(
     left: LogicalPlan,
     right: LogicalPlan,
     join_type: JoinType,

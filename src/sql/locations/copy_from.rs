@@ -13,8 +13,6 @@ use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName,
 };
 
-use super::change::{Change, ChangeKind, Insert, InsertColumns};
-use super::copy::CopyValue;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, ReadOptions};
 use crate::formats::compression::Compression;
@@ -24,6 +22,8 @@ use crate::formats::{FORMATS, InputFormat};
 use crate::sql::ast::build;
 use crate::sql::binder::identifiers::normalize;
 use crate::sql::parser::location_parameters::key_of;
+use crate::sql::statement::change::{Change, ChangeKind, Insert, InsertColumns};
+use crate::sql::statement::copy::CopyValue;
 use crate::sql::types::logical::LogicalType;
 
 /// The INSERT that a COPY FROM stands for. The names of the options are in lower case.

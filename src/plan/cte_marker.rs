@@ -12,9 +12,9 @@ use datafusion::common::{Result, TableReference};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan, SubqueryAlias};
 
-use super::{any_expr, any_node};
+use super::inspect::{any_expr, any_node};
+use super::work_table::WorkTable;
 use crate::common::traverse::TraverseSubqueries;
-use crate::exec::recursive_cte::WorkTable;
 use crate::functions::registry::{Property, has_property};
 
 const PREFIX: &str = "__swath_cte_";

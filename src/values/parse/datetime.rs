@@ -9,8 +9,8 @@ use chrono::{DateTime, NaiveDate};
 use datafusion::arrow::datatypes::TimeUnit;
 use serde::{Deserialize, Serialize};
 
+use super::digits;
 use super::month_names::NamedDate;
-use crate::formats::csv::simd::digits;
 
 /// The order of day, month and year in a date.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Hash, Serialize, Deserialize)]

@@ -4,11 +4,11 @@ use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, ObjectName, Query, SetExpr, TableFactor,
 };
 
-use super::identifiers::{name_parts, view_key};
 use crate::common::error::{Error, Result};
 use crate::dataset::options::ReadOptions;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{positional, text_in};
+use crate::sql::binder::identifiers::{name_parts, view_key};
 
 /// Bounds a chain of views, which may be a cycle.
 const DEPTH_MAX: usize = 32;

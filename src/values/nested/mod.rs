@@ -16,11 +16,11 @@ use datafusion::arrow::compute::{CastOptions, cast_with_options, take};
 use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::common::{Result, internal_err};
 
+use super::nested::split::Element;
 use super::postgres::{array_dimensions, split_array};
 use crate::common::comparison_key::key_rows;
 use crate::common::error::Error;
 use crate::common::sql_type::sql_type_name;
-use split::Element;
 
 /// Converts strings to values of any type.
 pub(crate) struct NestedParser<'a> {

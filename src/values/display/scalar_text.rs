@@ -19,7 +19,7 @@ const EPOCH_DAYS_FROM_CE: i64 = 719_163;
 
 /// How timestamps are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum TimestampStyle {
+pub(crate) enum TimestampStyle {
     /// `2024-01-31 10:00:00.5+00:00`
     Sql,
     /// `2024-01-31T10:00:00.500Z`
@@ -27,7 +27,7 @@ pub(super) enum TimestampStyle {
 }
 
 /// The values of a column whose type has a fast formatter.
-pub(super) enum Scalars {
+pub(crate) enum Scalars {
     Boolean(BooleanBuffer),
     Integer(ScalarBuffer<i64>),
     Double(ScalarBuffer<f64>),
@@ -37,7 +37,7 @@ pub(super) enum Scalars {
 }
 
 impl Scalars {
-    pub(super) fn new(array: &dyn Array, style: TimestampStyle) -> Option<Self> {
+    pub(crate) fn new(array: &dyn Array, style: TimestampStyle) -> Option<Self> {
         let integers = || {
             Some(cast(array, &DataType::Int64).ok()?.as_primitive::<Int64Type>().values().clone())
         };
@@ -71,7 +71,7 @@ impl Scalars {
     /// Appends a value that is not NULL. Returns false, without writing, if its year does not have
     /// four digits.
     #[inline]
-    pub(super) fn write(&self, row: usize, out: &mut Vec<u8>) -> bool {
+    pub(crate) fn write(&self, row: usize, out: &mut Vec<u8>) -> bool {
         match self {
             Scalars::Boolean(values) => {
                 out.extend_from_slice(if values.value(row) { b"true" } else { b"false" });

@@ -7,10 +7,10 @@ use datafusion::sql::sqlparser::ast::{
     TableWithJoins, Visitor, VisitorMut,
 };
 
-use super::identifiers::constraint_of;
 use crate::dataset::file_selection::ScanHints;
 use crate::functions::operators::compares;
 use crate::sql::ast::visit::{has, visit_relations, walk, walk_mut};
+use crate::sql::binder::identifiers::constraint_of;
 use crate::sql::statement::Statement;
 
 /// A higher limit reads so many files that finding the first ones saves little.

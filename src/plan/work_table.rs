@@ -19,10 +19,11 @@ use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType, Sched
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 
-use super::Plan;
-use super::keyed_rows::has_key;
+use super::using_key::has_key;
 use crate::common::error::Error;
 use crate::common::forward_scan::forward_scan;
+
+type Plan = Arc<dyn ExecutionPlan>;
 
 /// The iterations whose rows a scan returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,7 +87,7 @@ impl WorkTable {
 #[derive(Debug, Clone)]
 pub(crate) struct WorkTableScanExec {
     cte_name: Arc<str>,
-    pub(super) iterations: Iterations,
+    pub(crate) iterations: Iterations,
     projection: Option<Vec<usize>>,
     rows: Option<Arc<[RecordBatch]>>,
     properties: Arc<PlanProperties>,
@@ -97,7 +98,7 @@ impl WorkTableScanExec {
         &self.cte_name
     }
 
-    pub(super) fn with_rows(&self, rows: Arc<[RecordBatch]>) -> Plan {
+    pub(crate) fn with_rows(&self, rows: Arc<[RecordBatch]>) -> Plan {
         Arc::new(WorkTableScanExec { rows: Some(rows), ..self.clone() })
     }
 }

@@ -5,9 +5,10 @@
 //! (`*_within`) may decline a value, but must never return a different result than the general
 //! ones.
 
-use crate::formats::csv::simd::digits::{self, Digits};
-use crate::formats::csv::simd::numbers::EXACT_MAX;
-use crate::formats::text::type_inference::DOUBLE_DIGITS_MAX;
+use super::DOUBLE_DIGITS_MAX;
+use super::EXACT_MAX;
+use super::digits;
+use super::digits::Digits;
 
 /// What a number looks like, in digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

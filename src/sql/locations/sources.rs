@@ -17,7 +17,6 @@ use datafusion::sql::sqlparser::ast::{
     VisitorMut,
 };
 
-use super::derived_tables;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionValue, ParseType, ReadOptions};
 use crate::dataset::table_functions::listed::ListedFunction;
@@ -26,6 +25,8 @@ use crate::functions::annotation;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::{flow, result, walk_mut};
+use crate::sql::binder::identifiers::view_key;
+use crate::sql::desugar::derived_tables;
 use crate::sql::parser::markers::{ANSWER_OF, is_marker};
 use crate::sql::statement::Statement;
 use crate::sql::statement::table_names::{
@@ -223,7 +224,7 @@ impl Binder<'_> {
             return Ok(false);
         };
         let Some(ObjectNamePart::Identifier(ident)) = name.0.last() else { return Ok(false) };
-        let lower = super::identifiers::view_key(name);
+        let lower = view_key(name);
         if ident.quote_style == Some('\'') || name.0.len() == 1 && self.ctes.contains(ident) {
             return Ok(false);
         }
@@ -392,7 +393,7 @@ impl Binder<'_> {
         let extension = parts.last().map_or("", |part| part.value.as_str()).to_lowercase();
         let is_file = InputFormat::is_known_extension(&extension)
             || matches!(extension.as_str(), "gz" | "zst");
-        if is_file && !(self.context.table_exists)(&super::identifiers::view_key(name)) {
+        if is_file && !(self.context.table_exists)(&view_key(name)) {
             return Err(Error::sql(format!("table `{text}` does not exist"))
                 .with_code(ErrorCode::UndefinedTable)
                 .hint(format!("to read a file, quote its path: FROM '{text}'")));

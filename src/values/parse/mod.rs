@@ -4,11 +4,12 @@
 //! guessed. Only DOUBLE rounds, to the nearest value, as IEEE 754 requires.
 //!
 //! These parsers define which values each type accepts, so the cautions in
-//! [`super::type_inference`] apply to any change here.
+//! `formats/text/type_inference` apply to any change here.
 
 mod currency;
 mod date_formats;
 mod datetime;
+pub(crate) mod digits;
 mod formatted_number;
 mod interval;
 mod month_names;
@@ -39,6 +40,12 @@ pub(crate) use self::number::{
 };
 pub(crate) use self::spelling::{Spelling, SpellingRule};
 use crate::common::logical_type::LogicalType;
+
+/// More digits than this do not survive in a DOUBLE.
+pub(crate) const DOUBLE_DIGITS_MAX: u32 = 17;
+
+/// Fifteen digits: so many survive in a DOUBLE, whatever they are.
+pub(crate) const EXACT_MAX: u64 = 999_999_999_999_999;
 
 /// What type inference found out about how one column is written, beyond the user's [`Notation`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -16,14 +16,13 @@ use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::common::error::{Error, Result};
-use crate::formats::InputFormat;
-use crate::formats::compression::Compression;
 use crate::functions::json::arguments::wrong_arguments;
 use crate::functions::json::entries::{COLUMNS, ENTRY, JSON_EACH, JSON_TREE};
 use crate::functions::table::summary;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{positional, unparenthesized};
 use crate::sql::ast::visit::walk_mut;
+use crate::sql::locations::has_file_extension;
 use crate::sql::macros::without_annotation;
 use crate::sql::parser::dialect::SwathDialect;
 
@@ -33,7 +32,7 @@ const ROW: &str = "__swath_row";
 ///
 /// # Errors
 /// When the arguments are wrong.
-pub(super) fn expand(table: &mut TableFactor) -> Result<bool> {
+pub(crate) fn expand(table: &mut TableFactor) -> Result<bool> {
     let (name, args, alias, with_ordinality, sample) = match &*table {
         TableFactor::Table { name, args: Some(args), alias, with_ordinality, sample, .. } => {
             (name, &args.args, alias, *with_ordinality, sample.clone())
@@ -149,8 +148,7 @@ fn table_named(name: &Expr) -> Option<TableFactor> {
 }
 
 fn parse_table_name(text: &str) -> Option<ObjectName> {
-    let extension = Compression::strip_extension(text).rsplit_once('.');
-    if extension.is_some_and(|(_, it)| InputFormat::is_known_extension(&it.to_lowercase())) {
+    if has_file_extension(text) {
         return None;
     }
     let dialect = SwathDialect::default();

@@ -11,11 +11,11 @@ use datafusion::sql::sqlparser::ast::{
     Ident, ObjectName, SelectItem, Value,
 };
 
-use super::create::{CreateView, IfExists};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::options::{OptionDoc, OptionValue};
 use crate::formats::FORMATS;
 use crate::sql::ast::build;
+use crate::sql::statement::create::{CreateView, IfExists};
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ExternalTable {

@@ -18,7 +18,7 @@ fn eight_digits(value: u64) -> u64 {
 
 /// Appends the first `len` of some bytes.
 #[inline]
-pub(super) fn append_prefix<const N: usize>(bytes: [u8; N], len: usize, out: &mut Vec<u8>) {
+pub(crate) fn append_prefix<const N: usize>(bytes: [u8; N], len: usize, out: &mut Vec<u8>) {
     let end = out.len().wrapping_add(len);
     out.extend_from_slice(&bytes);
     out.truncate(end);
@@ -26,7 +26,7 @@ pub(super) fn append_prefix<const N: usize>(bytes: [u8; N], len: usize, out: &mu
 
 /// Appends an integer without leading zeros.
 #[inline]
-pub(super) fn write_unsigned(value: u64, out: &mut Vec<u8>) {
+pub(crate) fn write_unsigned(value: u64, out: &mut Vec<u8>) {
     if value >= EIGHT_DIGITS {
         return write_long(value, out);
     }
@@ -44,7 +44,7 @@ fn write_long(value: u64, out: &mut Vec<u8>) {
 /// Appends a value in units of 10^-`scale`. Returns false, without writing, unless it has a
 /// fraction and at most eight digits.
 #[inline]
-pub(super) fn write_short_decimal(value: u128, scale: usize, out: &mut Vec<u8>) -> bool {
+pub(crate) fn write_short_decimal(value: u128, scale: usize, out: &mut Vec<u8>) -> bool {
     if value >= u128::from(EIGHT_DIGITS) || !(1..8).contains(&scale) {
         return false;
     }
@@ -58,7 +58,7 @@ pub(super) fn write_short_decimal(value: u128, scale: usize, out: &mut Vec<u8>) 
 
 /// The eight digits of a fraction in units of 10^-8, and how many remain without trailing zeros.
 #[inline]
-pub(super) fn fraction_digits(value: u64) -> ([u8; 8], usize) {
+pub(crate) fn fraction_digits(value: u64) -> ([u8; 8], usize) {
     let digits = eight_digits(value);
     ((digits | ZEROS).to_le_bytes(), 8 - digits.leading_zeros() as usize / 8)
 }

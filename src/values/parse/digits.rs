@@ -15,10 +15,10 @@ pub(crate) const LEN_MAX: usize = 16;
 const HALF: usize = LEN_MAX / 2;
 
 /// 0x30 in each byte: taken off the character of a digit by XOR, it leaves the digit.
-pub(super) const ZEROS: u64 = u64::from_ne_bytes([b'0'; HALF]);
+pub(crate) const ZEROS: u64 = u64::from_ne_bytes([b'0'; HALF]);
 /// Brings each byte above 9 to its highest bit.
-pub(super) const ABOVE_NINE: u64 = u64::from_ne_bytes([0x7f - 9; HALF]);
-pub(super) const HIGHEST_BITS: u64 = u64::from_ne_bytes([0x80; HALF]);
+pub(crate) const ABOVE_NINE: u64 = u64::from_ne_bytes([0x7f - 9; HALF]);
+pub(crate) const HIGHEST_BITS: u64 = u64::from_ne_bytes([0x80; HALF]);
 
 /// A number as it was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

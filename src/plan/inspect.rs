@@ -1,0 +1,72 @@
+//! Searches in logical plans and expressions.
+
+use std::sync::Arc;
+
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::{DFSchema, DFSchemaRef, Result};
+use datafusion::logical_expr::utils::merge_schema;
+use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
+
+use crate::common::traverse::{Traverse, TraverseSubqueries};
+
+/// Whether an operator is a comparison.
+pub(crate) fn compares(op: Operator) -> bool {
+    use Operator::{Eq, Gt, GtEq, IsDistinctFrom, IsNotDistinctFrom, Lt, LtEq, NotEq};
+    matches!(op, Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom)
+}
+
+/// Whether any node of a plan or of its subqueries matches.
+pub(crate) fn any_node(
+    plan: &LogicalPlan,
+    mut is_it: impl FnMut(&LogicalPlan) -> Result<bool>,
+) -> Result<bool> {
+    let mut is_found = false;
+    plan.apply_deep(|node| {
+        is_found = is_found || is_it(node)?;
+        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(is_found)
+}
+
+/// Whether any expression or subexpression of one plan node matches.
+pub(crate) fn any_expr(
+    node: &LogicalPlan,
+    mut is_it: impl FnMut(&Expr) -> Result<bool>,
+) -> Result<bool> {
+    let mut is_found = false;
+    node.apply_expressions(|expr| {
+        is_found = is_found || expr.exists(&mut is_it)?;
+        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    })?;
+    Ok(is_found)
+}
+
+/// The columns that the expressions of a plan node can refer to.
+pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchemaRef> {
+    Ok(match (plan, &plan.inputs()[..]) {
+        (_, [input]) => Arc::clone(input.schema()),
+        // Building a schema hashes every column, and a node without expressions needs none.
+        _ if !any_expr(plan, |_| Ok(true))? => Arc::clone(plan.schema()),
+        (LogicalPlan::TableScan(scan), _) => {
+            let name = scan.table_name.clone();
+            Arc::new(DFSchema::try_from_qualified_schema(name, &scan.source.schema())?)
+        }
+        (_, inputs) => Arc::new(merge_schema(inputs)),
+    })
+}
+
+/// Whether an expression holds a query, or a column of the query around its own.
+pub(crate) fn contains_subquery(filter: &Expr) -> bool {
+    filter
+        .exists(|expr| {
+            Ok(matches!(
+                expr,
+                Expr::ScalarSubquery(_)
+                    | Expr::InSubquery(_)
+                    | Expr::Exists(_)
+                    | Expr::SetComparison(_)
+                    | Expr::OuterReferenceColumn(..)
+            ))
+        })
+        .unwrap_or(true)
+}

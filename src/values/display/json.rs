@@ -1,0 +1,73 @@
+//! The values that Arrow's JSON writer would write in another way than the other formats.
+
+use datafusion::arrow::array::{Array, AsArray, StringViewArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::{DataType, FieldRef, IntervalUnit};
+use datafusion::arrow::error::ArrowError;
+use datafusion::arrow::json::writer::{Encoder, EncoderFactory, EncoderOptions, NullableEncoder};
+use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
+
+use super::scalar_text::{Scalars, TimestampStyle};
+use super::{span_at, span_text};
+use crate::common::zone::{array_formatter, has_irregular_offsets};
+
+/// The only field of a struct that stands for its text: JSON within JSON.
+pub(crate) const JSON_WITHIN: &str = "__swath_json";
+
+/// Writes intervals and dates as the other formats do, and embeds JSON without quotes.
+#[derive(Debug)]
+pub(crate) struct JsonEncoders;
+
+impl EncoderFactory for JsonEncoders {
+    fn make_default_encoder<'a>(
+        &self,
+        _: &'a FieldRef,
+        array: &'a dyn Array,
+        _: &'a EncoderOptions,
+    ) -> Result<Option<NullableEncoder<'a>>, ArrowError> {
+        struct Spans<'a>(&'a dyn Array);
+        impl Encoder for Spans<'_> {
+            fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
+                let text = span_at(self.0, row).map(span_text).unwrap_or_default();
+                out.extend_from_slice(format!("\"{text}\"").as_bytes());
+            }
+        }
+        struct Texts(StringViewArray);
+        impl Encoder for Texts {
+            fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
+                out.extend_from_slice(self.0.value(row).as_bytes());
+            }
+        }
+        /// The formatter is for the years and zones that `Scalars` does not write.
+        struct Dates<'a>(Option<Scalars>, ArrayFormatter<'a>);
+        impl Encoder for Dates<'_> {
+            fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
+                out.push(b'"');
+                if !self.0.as_ref().is_some_and(|scalars| scalars.write(row, out)) {
+                    out.extend_from_slice(self.1.value(row).to_string().as_bytes());
+                }
+                out.push(b'"');
+            }
+        }
+        match array.data_type() {
+            DataType::Date32 | DataType::Timestamp(..) => {
+                let formatter = array_formatter(array, &FormatOptions::new())?;
+                let scalars = Scalars::new(array, TimestampStyle::Iso);
+                Ok((scalars.is_some() || has_irregular_offsets(array)).then(|| {
+                    let dates = Box::new(Dates(scalars, formatter));
+                    NullableEncoder::new(dates, array.nulls().cloned())
+                }))
+            }
+            DataType::Interval(IntervalUnit::MonthDayNano) | DataType::Duration(_) => {
+                Ok(Some(NullableEncoder::new(Box::new(Spans(array)), array.nulls().cloned())))
+            }
+            DataType::Struct(fields) if fields.len() == 1 && fields[0].name() == JSON_WITHIN => {
+                let texts = cast(array.as_struct().column(0), &DataType::Utf8View)?;
+                let texts = texts.as_string_view().clone();
+                let nulls = texts.nulls().cloned();
+                Ok(Some(NullableEncoder::new(Box::new(Texts(texts)), nulls)))
+            }
+            _ => Ok(None),
+        }
+    }
+}
