@@ -108,6 +108,26 @@ fn a_stage_does_not_rely_on_the_join_keys_of_an_earlier_one() {
 }
 
 #[test]
+fn a_union_with_more_partitions_adds_no_exchange_to_a_stage() {
+    let fixture = Fixture::new();
+    let wide = "(SELECT sum(k) FROM (FROM 'DIR/a' UNION ALL FROM 'DIR/a' UNION ALL FROM 'DIR/a'))";
+    for narrow in [
+        "SELECT count(*) FROM 'DIR/a' x FULL JOIN 'DIR/a' y ON x.k = y.g",
+        "SELECT count(*) FROM 'DIR/a' x LEFT JOIN 'DIR/a' y ON x.k = y.g",
+        "SELECT max(n) FROM (SELECT count(*) AS n FROM 'DIR/a' GROUP BY g)",
+        "SELECT sum(n) FROM (SELECT rank() OVER (PARTITION BY g ORDER BY k) AS n FROM 'DIR/a')",
+    ] {
+        for sql in
+            [format!("{narrow} UNION ALL {wide} ORDER BY 1"), format!("SELECT ({narrow}), {wide}")]
+        {
+            let stages = fixture.explain("STAGES", &sql);
+            assert!(!stages.contains("Exchange: hash"), "{stages}");
+            fixture.check(&sql);
+        }
+    }
+}
+
+#[test]
 fn executors_spill_when_the_session_is_frugal() {
     let fixture = Fixture::new();
     assert_eq!(fixture.spilled_bytes(JOIN), 0);

@@ -40,7 +40,8 @@ use ballista_core::config::BALLISTA_JOB_NAME;
 use ballista_core::serde::protobuf::KeyValuePair;
 use datafusion::config::ConfigOptions;
 use datafusion::optimizer::OptimizerRule;
-use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
 
 use crate::exec::spill::Frugal;
@@ -84,9 +85,19 @@ pub fn configure(options: &mut ConfigOptions) {
 fn job_options(options: &ConfigOptions, plan: &Arc<dyn ExecutionPlan>) -> ConfigOptions {
     let mut options = options.clone();
     configure(&mut options);
-    // Exchanges that Ballista puts in deal to as many tasks as those of the plan.
-    options.execution.target_partitions = widest(plan);
+    // Ballista plans each stage again, and repartitions an input that has fewer partitions than this
+    // inside the stage. A task would then write partitions that belong to others.
+    options.execution.target_partitions = narrowest_exchange(plan).unwrap_or_else(|| widest(plan));
     options
+}
+
+/// The fewest partitions that an exchange of a plan hashes rows into.
+fn narrowest_exchange(plan: &Arc<dyn ExecutionPlan>) -> Option<usize> {
+    let own = match plan.downcast_ref::<RepartitionExec>().map(RepartitionExec::partitioning) {
+        Some(Partitioning::Hash(_, count)) => Some(*count),
+        _ => None,
+    };
+    plan.children().into_iter().filter_map(narrowest_exchange).chain(own).min()
 }
 
 /// The most partitions that an operator of a plan has.
