@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, OffsetSizeTrait};
 use datafusion::arrow::buffer::OffsetBuffer;
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::datatypes::{DataType, FieldRef, Fields};
 
 /// The item of a list of any layout.
 pub(crate) fn list_item(data_type: &DataType) -> Option<&FieldRef> {

@@ -41,7 +41,6 @@ use super::pruning::FilePruner;
 use super::{Dataset, DatasetFile};
 use crate::common::forward_scan::forward_scan;
 use crate::common::notes::Counts;
-use crate::common::traverse::Traverse;
 use crate::formats::Wanted;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::file_source::{FilePlan, RowSource};

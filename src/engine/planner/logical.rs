@@ -1,6 +1,7 @@
 //! Logical planning: runs the binder, and supplies the tables and values that it needs.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::catalog::TableProvider;

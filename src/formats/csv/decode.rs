@@ -403,13 +403,11 @@ impl ColumnBuilder {
             Values::Double(builder) => parse::double_within(bytes, start, end, decimal, true)
                 .map(|number| builder.append_value(number))
                 .is_some(),
-            Values::Integer(builder) => {
-                super::simd::digits::Digits::read(bytes, start, end, decimal)
-                    .filter(|digits| !digits.has_mark && !digits.zero_first)
-                    .map(|digits| digits.number as i64 * if digits.negative { -1 } else { 1 })
-                    .map(|number| builder.append_value(number))
-                    .is_some()
-            }
+            Values::Integer(builder) => parse::digits::Digits::read(bytes, start, end, decimal)
+                .filter(|digits| !digits.has_mark && !digits.zero_first)
+                .map(|digits| digits.number as i64 * if digits.negative { -1 } else { 1 })
+                .map(|number| builder.append_value(number))
+                .is_some(),
             _ => false,
         }
     }

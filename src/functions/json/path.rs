@@ -101,7 +101,7 @@ fn parse_steps(mut rest: &str) -> Option<Vec<Step<'_>>> {
     let mut steps = Vec::new();
     while !rest.is_empty() {
         let (step, after) = if let Some(quoted) = rest.strip_prefix(".\"") {
-            parse_quoted_key(quoted)?
+            split_quoted_key(quoted).map(|(key, after)| (Step::Key(Cow::Owned(key)), after))?
         } else if let Some(named) = rest.strip_prefix('.') {
             match named.split_at(named.find(['.', '[']).unwrap_or(named.len())) {
                 ("" | "**", _) => return None,
@@ -125,11 +125,11 @@ fn parse_steps(mut rest: &str) -> Option<Vec<Step<'_>>> {
 }
 
 /// Parses a key up to its closing quote, and returns what follows.
-fn parse_quoted_key(text: &str) -> Option<(Step<'_>, &str)> {
+pub(crate) fn split_quoted_key(text: &str) -> Option<(String, &str)> {
     let (mut key, mut characters) = (String::new(), text.chars());
     loop {
         match characters.next()? {
-            '"' => return Some((Step::Key(Cow::Owned(key)), characters.as_str())),
+            '"' => return Some((key, characters.as_str())),
             '\\' if characters.as_str().starts_with(['"', '\\']) => key.extend(characters.next()),
             character => key.push(character),
         }

@@ -223,12 +223,14 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_reverse([1, 2, 3])")
         .aliases(&["list_reverse"])
         .properties(&[PicksValue]),
-    function("array_reverse_sort(list)", "Sorts a list in descending order, with NULLs last.",
+    function("array_reverse_sort(list [, nulls])", "Sorts a list in descending order, with NULLs last unless `nulls` is 'NULLS FIRST'.",
         "SELECT array_reverse_sort([1, NULL, 3])")
         .aliases(&["list_reverse_sort"])
         .macros(&[
             "list_reverse_sort(x) AS array_sort(x, 'DESC', 'NULLS LAST')",
             "array_reverse_sort(x) AS array_sort(x, 'DESC', 'NULLS LAST')",
+            "list_reverse_sort(x, placement) AS array_sort(x, 'DESC', placement)",
+            "array_reverse_sort(x, placement) AS array_sort(x, 'DESC', placement)",
         ]),
     function("array_scale(list, factor)", "Multiplies each element by a number.",
         "SELECT array_scale([1, 2], 10)")

@@ -179,7 +179,7 @@ impl FormatSpec {
         if let [sign @ ('+' | '-' | ' '), tail @ ..] = rest {
             (shape.sign, rest) = (Some(*sign), tail);
         }
-        rest = shape.sized(rest)?;
+        rest = shape.sized(rest, true)?;
         match rest {
             [] => {}
             [kind] => shape.kind = Some(*kind),
@@ -188,14 +188,21 @@ impl FormatSpec {
         Some(shape)
     }
 
-    /// Reads `[0][width][,][.precision]`; returns what is behind it.
-    fn sized<'a>(&mut self, mut rest: &'a [char]) -> Option<&'a [char]> {
+    /// Reads `[0][width][separator][.precision]`, and returns what follows. In braces, `t` makes the
+    /// next character the separator.
+    fn sized<'a>(&mut self, mut rest: &'a [char], is_in_braces: bool) -> Option<&'a [char]> {
         if let ['0', tail @ ..] = rest {
             (self.zeros, rest) = (true, tail);
         }
         (self.width, rest) = number_in(rest)?;
-        if let [separator @ (',' | '_'), tail @ ..] = rest {
-            (self.separator, rest) = (Some(*separator), tail);
+        match rest {
+            [separator @ (',' | '_'), tail @ ..] => {
+                (self.separator, rest) = (Some(*separator), tail)
+            }
+            [separator @ '\'', tail @ ..] | ['t', separator, tail @ ..] if is_in_braces => {
+                (self.separator, rest) = (Some(*separator), tail);
+            }
+            _ => {}
         }
         if let ['.', tail @ ..] = rest {
             let (precision, tail) = number_in(tail)?;
@@ -365,7 +372,8 @@ fn grouped(digits: &str, separator: char) -> String {
         }
         text.push(digit);
     }
-    text + rest
+    // Where points separate thousands, a comma separates the fraction.
+    text + &if separator == '.' { rest.replace('.', ",") } else { rest.to_string() }
 }
 
 /// Fills `{}`, `{0}` and `{:>5}`; `{{` and `}}` are braces. A value can be used any number of
@@ -444,7 +452,7 @@ fn percent(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<Stri
             shape.align = None;
         }
         let zeros = shape.zeros;
-        rest = shape.sized(rest).ok_or("the width is too large")?;
+        rest = shape.sized(rest, false).ok_or("the width is too large")?;
         shape.zeros |= zeros;
         // Lengths of C's types.
         while let ['l' | 'h', tail @ ..] = rest {

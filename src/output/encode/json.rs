@@ -3,27 +3,18 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, RecordBatch, StringViewArray, StructArray,
-};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StructArray};
 use datafusion::arrow::compute::{cast, max, min};
-use datafusion::arrow::datatypes::{
-    DataType, Date32Type, Field, FieldRef, IntervalUnit, Schema, SchemaRef,
-};
+use datafusion::arrow::datatypes::{DataType, Date32Type, Field, Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
-use datafusion::arrow::json::writer::{
-    Encoder, EncoderFactory, EncoderOptions, NullableEncoder, make_encoder,
-};
-use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
+use datafusion::arrow::json::writer::{Encoder, EncoderOptions, make_encoder};
 
 use super::embedded_json::{embed_json, embedded_paths};
 use super::parallel_encoder::ParallelEncoder;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::unique_names;
-use crate::common::zone::{array_formatter, has_irregular_offsets};
 use crate::output::format::RowWriter;
-use crate::values::display::scalar_text::{Scalars, TimestampStyle};
-use crate::values::display::{span_at, span_text};
+use crate::values::display::json::JsonEncoders;
 
 pub(in crate::output) struct JsonWriter<W> {
     out: W,

@@ -16,7 +16,7 @@ use super::buffer::{GATHER_ROWS_MAX, own_len_bytes};
 use super::writer::data_error;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::Result;
-use crate::common::spill_store::{SpillStore, SpilledBatches};
+use crate::common::spill_store::{SpillRun, SpillStore, SpilledBatches};
 
 const MERGED_RUNS_MAX: usize = 64;
 

@@ -24,7 +24,9 @@ use crate::common::error::{Error, Result};
 use crate::functions::cast::nested_to_string::JSON_OF;
 use crate::functions::json::computed_path::{COMPUTED_JSON, COMPUTED_TEXT, is_path};
 use crate::functions::json::lookup::{JSON_AT, JSON_MATCHES, TEXT_AT, TYPE_AT};
-use crate::functions::json::path::{counts_from_end, has_wildcard, starts_at_root};
+use crate::functions::json::path::{
+    counts_from_end, has_wildcard, split_quoted_key, starts_at_root,
+};
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{args_of_call, text_in, unparenthesized};
@@ -267,7 +269,7 @@ fn steps_of(path: &str) -> Result<Vec<Expr>> {
     let (mut steps, mut rest) = (Vec::new(), path.strip_prefix('$').unwrap_or_default());
     while !rest.is_empty() {
         if let Some(quoted) = rest.strip_prefix(".\"") {
-            let (key, behind) = quoted.split_once('"').ok_or_else(wrong)?;
+            let (key, behind) = split_quoted_key(quoted).ok_or_else(wrong)?;
             steps.push(build::text(key));
             rest = behind;
         } else if let Some(named) = rest.strip_prefix('.') {

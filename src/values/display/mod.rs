@@ -119,7 +119,7 @@ impl<'a> Values<'a> {
 }
 
 /// The interval or duration in a row: months, days and nanoseconds.
-pub(super) fn span_at(array: &dyn Array, row: usize) -> Option<(i32, i64, i64)> {
+pub(crate) fn span_at(array: &dyn Array, row: usize) -> Option<(i32, i64, i64)> {
     const NANOS_PER_DAY: i64 = 86_400_000_000_000;
     match array.data_type() {
         DataType::Interval(IntervalUnit::MonthDayNano) => {
@@ -183,7 +183,7 @@ fn bytes_text(bytes: &[u8]) -> String {
 }
 
 /// `1 year 2 months 3 days 04:05:06.5`, as PostgreSQL and DuckDB write it.
-pub(super) fn span_text((months, days, nanos): (i32, i64, i64)) -> String {
+pub(crate) fn span_text((months, days, nanos): (i32, i64, i64)) -> String {
     let mut parts = Vec::new();
     let units =
         [(i64::from(months / 12), "year"), (i64::from(months % 12), "month"), (days, "day")];
@@ -209,7 +209,7 @@ fn without_zeros(text: String) -> String {
 }
 
 /// Whether all numbers of a batch are some, and neither NaN nor infinite.
-pub(super) fn is_finite(batch: &RecordBatch) -> bool {
+pub(crate) fn is_finite(batch: &RecordBatch) -> bool {
     batch.columns().iter().all(|column| match column.data_type() {
         DataType::Float64 => {
             column.as_primitive::<Float64Type>().iter().flatten().all(f64::is_finite)
@@ -222,7 +222,7 @@ pub(super) fn is_finite(batch: &RecordBatch) -> bool {
 }
 
 /// Whether a column of strings contains an empty one.
-pub(super) fn has_empty_string(column: &ArrayRef) -> bool {
+pub(crate) fn has_empty_string(column: &ArrayRef) -> bool {
     match column.data_type() {
         DataType::Utf8 => column.as_string::<i32>().iter().flatten().any(str::is_empty),
         DataType::LargeUtf8 => column.as_string::<i64>().iter().flatten().any(str::is_empty),
@@ -232,12 +232,12 @@ pub(super) fn has_empty_string(column: &ArrayRef) -> bool {
 }
 
 /// Whether a column's values stand to the right.
-pub(super) fn is_number(data_type: &DataType) -> bool {
+pub(crate) fn is_number(data_type: &DataType) -> bool {
     data_type.is_numeric()
 }
 
 /// The names of the columns.
-pub(super) fn names(schema: &SchemaRef) -> Vec<&str> {
+pub(crate) fn names(schema: &SchemaRef) -> Vec<&str> {
     schema.fields().iter().map(|field| field.name().as_str()).collect()
 }
 

@@ -11,6 +11,7 @@
 
 use super::fields::{Lanes, STRIDE, Span};
 use crate::common::cpu::with_best_instructions;
+use crate::values::parse::EXACT_MAX;
 use crate::values::parse::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
 
 const WORD_LEN: u64 = size_of::<u64>() as u64;

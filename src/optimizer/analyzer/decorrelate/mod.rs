@@ -572,8 +572,9 @@ impl Decorrelator {
         let on = on.collect::<Result<Vec<_>>>()?;
         let own = join.filter.as_ref().map(put).transpose()?;
         let same = domain.columns().into_iter().zip(others.clone());
-        let filter =
-            conjunction(own.into_iter().chain(same.map(|(one, other)| builders::same(one, other))));
+        let filter = conjunction(
+            own.into_iter().chain(same.map(|(one, other)| crate::plan::builders::same(one, other))),
+        );
         let right = sides.pop().map(Arc::new).unwrap_or_default();
         let left = sides.pop().map(Arc::new).unwrap_or_default();
         let rows = LogicalPlan::Join(Join::try_new(

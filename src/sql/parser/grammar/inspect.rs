@@ -1,12 +1,12 @@
 //! Statements that inspect tables or settings and are other names for a query, a DESCRIBE or a SET:
-//! `DESCRIBE HISTORY`, `SHOW COLUMNS`, `SHOW PARTITIONS`, `PRAGMA table_info`, and DuckDB's settings.
+//! CALL, `DESCRIBE HISTORY`, `SHOW COLUMNS`, `SHOW PARTITIONS`, PRAGMA, and DuckDB's settings.
 
 use datafusion::sql::sqlparser::ast::{self, Expr, Ident, ObjectName, Query, Set, SetExpr};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::from::{parse_table_name, table_argument};
+use super::from::{parse_table, parse_table_name, table_argument};
 use super::query::{parse_query_or_tables, parse_rest, starts_query, starts_table_name};
 use super::select::parse_select_all;
 use crate::sql::ast::build;
@@ -60,6 +60,15 @@ fn parse_call_query(parser: &mut Parser<'_>, function: &str) -> Parse<Statement>
     Ok(Statement::Query(parse_rest(parser, *query.body)?))
 }
 
+/// `CALL function(arguments)` returns the rows of a table function.
+pub(super) fn parse_call(parser: &mut Parser<'_>) -> Parse<Statement> {
+    parser.advance_token();
+    if *parser.ahead(1) != Token::LParen {
+        return parser.fail("a table function");
+    }
+    Ok(Statement::Query(Box::new(build::select_all(parse_table(parser)?))))
+}
+
 /// `DESCRIBE {query | table | HISTORY table}`
 pub(super) fn parse_describe(parser: &mut Parser<'_>) -> Parse<Statement> {
     parser.advance_token();
@@ -86,6 +95,10 @@ pub(super) fn parse_alias_statement(parser: &mut Parser<'_>) -> Parse<Option<Sta
     {
         let first = SetExpr::Select(parse_select_all(parser)?);
         return Ok(Some(Statement::Describe(parse_rest(parser, first)?)));
+    }
+    if parser.is_ahead(0, PRAGMA) && is_word(parser.ahead(1), "show_tables") {
+        (0..2).for_each(|_| parser.advance_token());
+        return Ok(Some(Statement::ShowTables));
     }
     let is_partitions = parser.is_ahead(0, SHOW)
         && is_word(parser.ahead(1), "partitions")

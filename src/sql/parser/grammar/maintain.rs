@@ -7,7 +7,20 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use crate::sql::binder::identifiers::written_name;
 use crate::sql::parser::cursor::{Cursor, Parse};
+use crate::sql::statement::Statement;
 use crate::sql::statement::maintain::{Command, MaintainedTable, Maintenance};
+
+/// Parses a `VACUUM [ANALYZE]` without a table, or consumes nothing.
+pub(super) fn parse_database_vacuum(parser: &mut Parser<'_>) -> Option<Statement> {
+    let len = 1 + usize::from(parser.is_ahead(1, Keyword::ANALYZE));
+    let is_last = matches!(parser.ahead(len), Token::SemiColon | Token::EOF);
+    (parser.is_ahead(0, Keyword::VACUUM) && is_last).then(|| {
+        (0..len).for_each(|_| parser.advance_token());
+        let note =
+            "VACUUM without a table has no effect: name the Delta table whose old files to delete";
+        Statement::NoEffect(note.into())
+    })
+}
 
 /// Parses one of these statements, or consumes nothing.
 pub(super) fn parse_maintenance(parser: &mut Parser<'_>) -> Parse<Option<Maintenance>> {

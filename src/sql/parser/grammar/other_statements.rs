@@ -4,13 +4,15 @@
 use datafusion::sql::parser::{DFParser, ResetStatement, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::{self, Expr, MacroDefinition, ObjectType};
 use datafusion::sql::sqlparser::keywords::Keyword;
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{Checked, external_table, position, refuse};
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{arguments, is_called};
 use crate::sql::binder::identifiers::{name_parts, written_name};
-use crate::sql::parser::cursor::Cursor;
+use crate::sql::parser::cursor::{Cursor, Parse};
 use crate::sql::statement::alter::{Comment, CreateIndex};
 use crate::sql::statement::change::{Action, Change, ChangeKind, Clause, FilteredChange, Rows};
 use crate::sql::statement::create::{CreateMacro, IfExists, MacroForm, MacroParameter};
@@ -28,6 +30,9 @@ pub(super) fn parse_other(outer: &mut DFParser<'_>) -> Checked<Statement> {
     } else if parser.parse_keywords(&[Keyword::ANALYZE, Keyword::VERBOSE]) {
         DfStatement::Statement(Box::new(ast::Statement::Analyze(parser.parse_analyze()?)))
     } else {
+        if let Some(set) = parse_pragma_assignment(parser)? {
+            return convert(ast::Statement::Set(set)).or_else(|error| refuse(error, start));
+        }
         if parser.is_ahead(0, Keyword::FORCE) && parser.is_ahead(1, Keyword::INSTALL) {
             parser.advance_token();
         }
@@ -45,6 +50,19 @@ pub(super) fn parse_other(outer: &mut DFParser<'_>) -> Checked<Statement> {
         DfStatement::CopyTo(_) | DfStatement::Explain(_) => Err(unsupported_form("this statement")),
     };
     converted.or_else(|error| refuse(error, start))
+}
+
+/// `PRAGMA name = value` is a SET.
+fn parse_pragma_assignment(parser: &mut Parser<'_>) -> Parse<Option<ast::Set>> {
+    if *parser.ahead(2) != Token::Eq {
+        return Ok(None);
+    }
+    parser.after(&[Keyword::PRAGMA], |parser| {
+        let variable = parser.parse_object_name(false)?;
+        parser.advance_token();
+        let values = vec![parser.parse_expr()?];
+        Ok(ast::Set::SingleAssignment { scope: None, hivevar: false, variable, values })
+    })
 }
 
 fn convert(statement: ast::Statement) -> Result<Statement> {
@@ -207,7 +225,7 @@ fn refusal(statement: &ast::Statement) -> Option<Error> {
             "there is only one database; to read a file from any location: FROM 'path'",
         ),
         Pragma { .. } => {
-            ("PRAGMA", "use SET name = value to change a setting, and SHOW ALL to list them")
+            ("this PRAGMA", "use SET name = value to change a setting, and SHOW ALL to list them")
         }
         _ => return None,
     };

@@ -25,6 +25,9 @@ pub(in crate::sql::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Check
         Token::Word(word) => word.keyword,
         _ => Keyword::NoKeyword,
     };
+    if let Some(statement) = maintain::parse_database_vacuum(parser) {
+        return Ok(statement);
+    }
     if let Some(maintenance) = maintain::parse_maintenance(parser)? {
         return Ok(Statement::Maintenance(Box::new(maintenance)));
     }
@@ -33,6 +36,9 @@ pub(in crate::sql::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Check
     }
     let statement = match keyword {
         Keyword::ALTER => alter::parse_alter(parser)?,
+        Keyword::CALL if !is_word(parser.ahead(1), CHECKPOINT) => {
+            Some(inspect::parse_call(parser)?)
+        }
         Keyword::COPY => Some(copy::parse_copy(parser)?),
         Keyword::CREATE => create::parse_create(parser)?,
         Keyword::DESC | Keyword::DESCRIBE => Some(inspect::parse_describe(parser)?),
