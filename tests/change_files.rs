@@ -213,3 +213,35 @@ fn merge_by_position_ignores_equal_names() {
         }
     }
 }
+
+#[test]
+fn a_condition_can_name_the_file() {
+    for format in FORMATS {
+        let lake = Lake::new("n, n % 2 AS k", &format!("FORMAT {format}, PARTITION_BY (k)"));
+        lake.check("UPDATE '$/t' SET n = n + 10 WHERE filename LIKE '%k=1%'", "2");
+        lake.check("DELETE FROM '$/t' t WHERE t.filename LIKE '%k=0%' AND n > 0", "1");
+        lake.check("SELECT n FROM '$/t' ORDER BY n", "0 11 13");
+        lake.check("DELETE FROM '$/t' USING (SELECT 'a' AS filename) WHERE filename = 'a'", "3");
+    }
+    let lake = Lake::new("n, 'a' AS filename", "FORMAT parquet");
+    lake.check("DELETE FROM '$/t' WHERE filename = 'a'", "4");
+}
+
+#[test]
+fn a_column_without_a_type_takes_strings() {
+    let lake = Lake::new("n, NULL AS note, n % 2 AS k", "PARTITION_BY (k)");
+    lake.check("UPDATE '$/t' SET k = 2 WHERE n = 0", "1");
+    lake.check("UPDATE '$/t' SET note = 'x' WHERE n = 1", "1");
+    lake.check("SELECT note FROM '$/t' ORDER BY n", "NULL x NULL NULL");
+}
+
+#[test]
+fn a_directory_of_several_tables_is_not_truncated() {
+    let lake = Lake::new("n", "FORMAT parquet");
+    lake.check("COPY (SELECT 1 AS other) TO '$/u/'", "1");
+    lake.check("DELETE FROM '$' WHERE n > 9", "0");
+    for sql in ["TRUNCATE '$'", "DELETE FROM '$'"] {
+        lake.check_refused(sql, "unrelated tables");
+    }
+    lake.check("TRUNCATE '$/t'", "4");
+}

@@ -79,6 +79,12 @@ fn properties_are_honored_or_refused() {
         ALTER TABLE 'T' UNSET TBLPROPERTIES IF EXISTS ('delta.appendOnly', 'other')
         SHOW TBLPROPERTIES 'T' -> team Sales",
     );
+    check(
+        "ALTER TABLE 'T' SET TBLPROPERTIES ('delta.deletedFileRetentionDuration' = '1 month') !! invalid value
+        ALTER TABLE 'T' SET TBLPROPERTIES ('delta.deletedFileRetentionDuration' = '1 week 23 days')
+        SHOW TBLPROPERTIES 'T' -> delta.deletedFileRetentionDuration interval 30 days
+        VACUUM 'T' RETAIN 200 HOURS !! less than the 720 hours",
+    );
 }
 
 #[test]

@@ -53,6 +53,7 @@ mod file_splits;
 mod first_steps;
 #[cfg(unix)]
 mod hidden_files;
+mod job_log;
 mod join_spill;
 mod json;
 /// Which modules may use which, and where unsafe code may be.
@@ -81,6 +82,7 @@ mod overflow;
 mod parameters;
 /// Results do not depend on which statistics a Parquet file has.
 mod parquet_statistics;
+mod parquet_templates;
 /// Parquet types that are read with a note.
 mod parquet_types;
 /// The units of timestamps and times in the Parquet files that we write.

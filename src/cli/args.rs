@@ -8,6 +8,7 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, Parser, Val
 
 use super::duckdb_flags;
 use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
 use crate::console::chart::ImageFormat;
 use crate::console::parse_format;
 use crate::dataset::options::{OPTIONS, OptionDoc};
@@ -64,6 +65,10 @@ pub(super) struct Args {
     /// Fail a statement that has a warning note, before it commits anything
     #[arg(long)]
     pub(super) fatal_notes: bool,
+
+    /// Kinds of notes that --fatal-notes lets through, such as renamed,missing_column
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = parse_note_kind, requires = "fatal_notes")]
+    pub(super) allow_notes: Vec<NoteKind>,
 
     /// When to use colors
     #[arg(long, value_name = "WHEN", default_value = "auto")]
@@ -341,4 +346,10 @@ impl Args {
             (None, None) => Ok(None),
         }
     }
+}
+
+fn parse_note_kind(name: &str) -> Result<NoteKind, String> {
+    let names = NoteKind::WARNINGS.map(NoteKind::name).join(", ");
+    let kind = NoteKind::WARNINGS.into_iter().find(|kind| kind.name() == name.trim());
+    kind.ok_or_else(|| format!("expected one of {names}"))
 }

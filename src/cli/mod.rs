@@ -204,6 +204,7 @@ fn run_cache_command(what: &str) -> Result<()> {
 fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     let mut builder = Engine::builder().credentials_from_env().whole_process();
     builder.has_fatal_notes = args.fatal_notes;
+    builder.allowed_notes.clone_from(&args.allow_notes);
     builder.embeds_json = args.embed_json;
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.
@@ -301,6 +302,7 @@ fn report(args: &Args) -> Report {
         script: None,
         summary: terminal && !args.quiet,
         quiet: args.quiet,
+        logs_outcomes: !args.files.is_empty() && !args.quiet,
         timer: args.timer,
         progress: match args.progress {
             ProgressArg::Auto if terminal && is_dumb() => ProgressForm::Announcement,

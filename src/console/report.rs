@@ -38,6 +38,8 @@ pub(crate) struct Report {
     pub summary: bool,
     /// Whether to say only what changes the answer.
     pub quiet: bool,
+    /// Whether to say what each statement did to tables or files.
+    pub logs_outcomes: bool,
     /// Whether to show each statement's time.
     pub timer: bool,
     /// How progress is shown.
@@ -99,6 +101,9 @@ impl Report {
             let mut object = notes.to_json();
             object["rows"] = row_count.into();
             object["seconds"] = elapsed.as_secs_f64().into();
+            if let Some(outcome) = notes.outcome() {
+                object["outcome"] = outcome.into();
+            }
             say!("{object}");
             return;
         }
@@ -110,6 +115,9 @@ impl Report {
             {
                 self.warn(&note.message);
             }
+        }
+        if let Some(outcome) = notes.outcome().filter(|_| self.logs_outcomes && !self.hides_notes) {
+            say!("{}", escape_control(&outcome, &[]));
         }
         if self.summary
             && let Some(summary) = summary(notes, elapsed)

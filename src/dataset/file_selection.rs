@@ -162,7 +162,7 @@ impl FileSelection {
     pub(super) fn list(&self, request: &OpenRequest<'_>) -> Result<Listing> {
         if let Some(subset) = &request.options.subset {
             let mut listing = Listing::default();
-            listing.files.clone_from(&subset.files);
+            listing.files = subset.to_vec();
             return Ok(listing);
         }
         let locations = request.locations;

@@ -16,8 +16,10 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
+use crate::output::is_code;
 use crate::output::key_and_value;
 use crate::values::display::Values;
+use crate::values::parse::{LeadingZeros, has_leading_zero};
 
 /// The partition columns of a dataset and each file's values.
 #[derive(Debug, Clone, Default)]
@@ -114,10 +116,22 @@ fn type_key(
     let (csv, mut note) = (&options.format.csv, None);
     let key = match options.types.get(&name.to_lowercase()) {
         Some(data_type) if data_type.is_string() => None,
-        Some(data_type) => Some(
-            partition_types::declared(values, data_type, &csv.notation)
-                .map_err(|value| invalid_value(name, value, data_type, paths))?,
-        ),
+        Some(data_type) => {
+            let invalid = |value| invalid_value(name, value, data_type, paths);
+            let rule = options.earlier_loads.as_ref().filter(|_| data_type.is_numeric());
+            let code = values.iter().find(|it| is_code(it) && has_leading_zero(it.as_bytes()));
+            match (rule.map(|earlier| earlier.leading_zeros(name)), code) {
+                (Some(LeadingZeros::Reject), Some(code)) => return Err(invalid(code)),
+                (Some(LeadingZeros::Report), Some(code)) => {
+                    let message = format!(
+                        "directory {name}={code} is read as a number, without its leading zeros"
+                    );
+                    note = Some(FileNote::new(NoteKind::Rounded, message).about([name]));
+                }
+                _ => {}
+            }
+            Some(partition_types::declared(values, data_type, &csv.notation).map_err(invalid)?)
+        }
         None if csv.all_varchar || options.string_partitions => None,
         None => {
             let key = partition_types::infer(values);

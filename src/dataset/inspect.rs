@@ -128,7 +128,8 @@ impl Dataset {
         if columns.is_empty() {
             return Err(no_columns_error(&readable).at(Place::file(names[0])));
         }
-        let fingerprints = match is_quick_sample {
+        // A load has compared its files already.
+        let fingerprints = match is_quick_sample || options.earlier_loads.is_some() {
             true => Vec::new(),
             false => report_duplicates(files, &seen, &known, &partitions.values, notes),
         };

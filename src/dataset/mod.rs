@@ -10,7 +10,9 @@ mod declared;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;
 mod duplicates;
+pub(crate) mod earlier_loads;
 pub(crate) mod file_selection;
+pub(crate) mod fingerprint;
 pub(crate) mod hive_partitions;
 mod inspect;
 mod layout_cache;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use chrono::format::{Item, StrftimeItems};
 use datafusion::arrow::datatypes::DataType;
 
+use super::earlier_loads::EarlierLoads;
 use super::subset::FileSubset;
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::common::logical_type::{LogicalType, LogicalTypes};
@@ -127,6 +128,8 @@ pub(crate) struct ReadOptions {
     pub counterparts: BTreeMap<String, Counterpart>,
     /// The files to read instead of all that the location has.
     pub subset: Option<Arc<FileSubset>>,
+    /// Set if these are the new files of a COPY INTO.
+    pub earlier_loads: Option<Arc<EarlierLoads>>,
     /// Adds the column `filename`.
     pub filename: bool,
     /// Adds the column `file_row_number`.

@@ -17,7 +17,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 
 use super::Dataset;
-use super::provider::{DatasetTable, table_schema};
+use super::provider::{DatasetTable, FILENAME, table_schema};
 use crate::common::error::Error;
 use crate::common::forward_scan::forward_scan;
 use crate::common::row_edits::{POSITION_BITS, ROW_ID};
@@ -43,7 +43,21 @@ pub(crate) fn add_row_ids(table: Arc<dyn TableProvider>) -> crate::Result<Arc<dy
     if let Some(name) = reserved.find(|name| schema.column_with_name(name).is_some()) {
         return Err(Error::unsupported(format!("changing a table with a column named `{name}`")));
     }
-    Ok(Arc::new(RowIdTable { table, schema: append_column(&schema, ROW_ID, DataType::UInt64) }))
+    let schema = append_column(&schema, ROW_ID, DataType::UInt64);
+    Ok(Arc::new(RowIdTable { table, schema, has_filename: false }))
+}
+
+/// Adds the virtual column `filename` to a table of files with row IDs. Other tables stay as they are.
+pub(crate) fn add_filename(rows: &Arc<dyn TableProvider>) -> Arc<dyn TableProvider> {
+    match rows.downcast_ref::<RowIdTable>() {
+        Some(RowIdTable { table, schema, .. })
+            if !schema.fields().iter().any(|it| it.name().eq_ignore_ascii_case(FILENAME)) =>
+        {
+            let schema = append_column(schema, FILENAME, DataType::Utf8View);
+            Arc::new(RowIdTable { table: Arc::clone(table), schema, has_filename: true })
+        }
+        _ => Arc::clone(rows),
+    }
 }
 
 fn append_column(schema: &SchemaRef, name: &str, data_type: DataType) -> SchemaRef {
@@ -53,7 +67,11 @@ fn append_column(schema: &SchemaRef, name: &str, data_type: DataType) -> SchemaR
 }
 
 /// Adds the two parts of a row ID to the columns. `indices` has the index of each file.
-fn add_id_parts(mut dataset: Dataset, indices: impl IntoIterator<Item = usize>) -> Dataset {
+fn add_id_parts(
+    mut dataset: Dataset,
+    indices: impl IntoIterator<Item = usize>,
+    has_filename: bool,
+) -> Dataset {
     for (file, idx) in dataset.files.iter_mut().zip(indices) {
         file.partition_values.push(ScalarValue::from((idx as u64) << POSITION_BITS));
     }
@@ -61,7 +79,11 @@ fn add_id_parts(mut dataset: Dataset, indices: impl IntoIterator<Item = usize>) 
     // Otherwise each file would be reported as a partition that was read.
     dataset.partitions.count = 0;
     dataset.options.file_row_number = true;
-    let schema = append_column(&dataset.schema, FIRST_ROW_ID, DataType::UInt64);
+    let mut schema = append_column(&dataset.schema, FIRST_ROW_ID, DataType::UInt64);
+    if has_filename {
+        dataset.options.filename = true;
+        schema = append_column(&schema, FILENAME, DataType::Utf8View);
+    }
     Dataset { schema: append_column(&schema, POSITION, DataType::Int64), ..dataset }
 }
 
@@ -69,20 +91,30 @@ fn add_id_parts(mut dataset: Dataset, indices: impl IntoIterator<Item = usize>) 
 pub(super) struct RowIdTable {
     pub(super) table: Arc<dyn TableProvider>,
     schema: SchemaRef,
+    has_filename: bool,
 }
 
 impl RowIdTable {
+    /// Whether a column is one that `table` lacks.
+    fn is_added(&self, name: &str) -> bool {
+        name == ROW_ID || self.has_filename && name == FILENAME
+    }
+
     /// At least the files that may have matching rows, with the parts of their row IDs.
     #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
     async fn open(&self, state: &dyn Session, filters: &[Expr]) -> Result<Dataset> {
         #[cfg(feature = "delta")]
         if let Some(table) = self.table.downcast_ref::<super::delta::DeltaTable>() {
             let indices = table.prune(state, filters)?;
-            return Ok(add_id_parts(table.open_untimed(indices.clone(), None).await?, indices));
+            return Ok(add_id_parts(
+                table.open_untimed(indices.clone(), None).await?,
+                indices,
+                self.has_filename,
+            ));
         }
         let table = self.table.downcast_ref::<DatasetTable>();
         let table = table.ok_or_else(|| Error::internal("row IDs need a table of files"))?;
-        Ok(add_id_parts(Dataset::clone(table.dataset()), 0..))
+        Ok(add_id_parts(Dataset::clone(table.dataset()), 0.., self.has_filename))
     }
 }
 
@@ -101,7 +133,7 @@ impl TableProvider for RowIdTable {
     ) -> Result<Vec<TableProviderFilterPushDown>> {
         let mut all = self.table.supports_filters_pushdown(filters)?;
         for (support, filter) in all.iter_mut().zip(filters) {
-            if filter.column_refs().iter().any(|column| column.name == ROW_ID) {
+            if filter.column_refs().iter().any(|column| self.is_added(&column.name)) {
                 *support = TableProviderFilterPushDown::Unsupported;
             }
         }
@@ -109,7 +141,11 @@ impl TableProvider for RowIdTable {
     }
 
     fn statistics(&self) -> Option<Statistics> {
-        Some(self.table.statistics()?.add_column_statistics(ColumnStatistics::new_unknown()))
+        let mut statistics = self.table.statistics()?;
+        statistics
+            .column_statistics
+            .resize(self.schema.fields().len(), ColumnStatistics::new_unknown());
+        Some(statistics)
     }
 
     forward_scan!(RowIdTable);
@@ -126,7 +162,7 @@ impl RowIdTable {
         let all: Vec<usize> = (0..self.schema.fields().len()).collect();
         let name_of = |idx: &usize| self.schema.field(*idx).name().as_str();
         let names: Vec<&str> = projection.unwrap_or(&all).iter().map(name_of).collect();
-        if !names.contains(&ROW_ID) {
+        if !names.iter().any(|name| self.is_added(name)) {
             return self.table.scan(state, projection, filters, limit).await;
         }
         let dataset = self.open(state, filters).await?;

@@ -44,7 +44,7 @@ impl Snapshot {
             let message = format!(
                 "the log of the {format} table {root} is ignored: results include deleted and outdated rows"
             );
-            request.notes.add(NoteKind::Layout, message);
+            request.notes.add_tagged(NoteKind::Layout, NoteTag::Routine, message);
             listing.remove_table_logs();
         }
         if let Some(format) = request.options.format.format {

@@ -71,7 +71,7 @@ impl std::str::FromStr for OutputFormat {
 }
 
 /// How a file is written; what is `None` is the format's own choice.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct FileOptions {
     /// What packs the pages of Parquet, or the whole of a text file.
     pub compression: Option<Compression>,
@@ -85,6 +85,8 @@ pub(crate) struct FileOptions {
     pub no_statistics: bool,
     /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
     pub nanosecond_types: Vec<DataType>,
+    /// The Parquet file whose schema and metadata this one takes.
+    pub template: Option<std::sync::Arc<super::ParquetTemplate>>,
     /// The byte between two fields of CSV.
     pub delimiter: Option<u8>,
     /// Whether CSV has no header.
@@ -354,13 +356,7 @@ impl OutputFormat {
                 // No reader could tell two columns of one name apart.
                 let schema = with_unique_names(schema);
                 let properties = properties(options, &schema)?;
-                parquet_lookahead::writer(
-                    out,
-                    schema,
-                    properties,
-                    &options.nanosecond_types,
-                    options.thread_count,
-                )
+                parquet_lookahead::writer(out, schema, properties, options)
             }
             _ => {
                 let header = !options.no_header;
@@ -443,8 +439,7 @@ impl OutputFormat {
                     out,
                     with_unique_names(schema),
                     options,
-                    &[],
-                    table.thread_count,
+                    &FileOptions { thread_count: table.thread_count, ..FileOptions::default() },
                 )?
             }
         })

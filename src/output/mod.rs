@@ -19,6 +19,7 @@ pub(crate) use self::encode::embedded_json::{EMBEDDED_JSON, is_embedded_json};
 pub(crate) use self::encode::html::escape;
 pub(crate) use self::encode::json::with_unique_names;
 pub(crate) use self::encode::parquet_concat::{ParquetConcat, StoredRowGroup};
+pub(crate) use self::encode::parquet_template::ParquetTemplate;
 pub(crate) use self::encode::parquet_types::has_nanoseconds;
 pub use self::format::OutputFormat;
 pub(crate) use self::format::{Compression, FileOptions, RowWriter};

@@ -19,8 +19,9 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::sql::ast::visit::visit_expressions;
 
-/// The error with its place in the text, if that can be told.
-pub(crate) fn locate(error: Error, text: &str) -> Error {
+/// The error with its place in the text, if that can be told. `index` is the number of the failed
+/// statement among those of the text.
+pub(crate) fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
     let is_ours = matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data | ErrorKind::Usage);
     // Where a value comes from is known by then.
     let is_found = error.kind() == ErrorKind::Data && error.place().is_some();
@@ -46,8 +47,13 @@ pub(crate) fn locate(error: Error, text: &str) -> Error {
             return error;
         }
     }
+    let has_words = |tokens: &&[TokenWithSpan]| {
+        tokens.iter().any(|found| !matches!(found.token, Token::Whitespace(_)))
+    };
+    let mut statements = tokens.split(|found| found.token == Token::SemiColon).filter(has_words);
+    let own = index.and_then(|index| statements.nth(index)).unwrap_or(&tokens);
     for name in &names {
-        let mut same = tokens.iter().filter(|found| is_named(&found.token, name));
+        let mut same = own.iter().filter(|found| is_named(&found.token, name));
         if let (Some(found), None) = (same.next(), same.next()) {
             return error.at(place_of(found));
         }
@@ -212,7 +218,7 @@ mod tests {
         if let Some((line, column)) = at {
             error = error.at(Place::Sql { line, column });
         }
-        locate(error, text).place().map(ToString::to_string)
+        locate(error, text, None).place().map(ToString::to_string)
     }
 
     #[test]
@@ -234,7 +240,7 @@ mod tests {
 
     #[test]
     fn keywords_locate_an_unsupported_feature() {
-        let error = locate(Error::unsupported("PREWHERE"), "SELECT a FROM t prewhere a");
+        let error = locate(Error::unsupported("PREWHERE"), "SELECT a FROM t prewhere a", None);
         assert_eq!(error.place(), Some(&Place::Sql { line: 1, column: 17 }));
     }
 }

@@ -1,82 +1,231 @@
-//! The load record: which versions of which files COPY INTO has loaded into a target.
+//! The load record: which files COPY INTO has loaded into a target, and how their values were
+//! written.
 //!
-//! It is a set of parts. Each part is the URL-safe Base64 form of some [`FileKey`]s, so that it can
-//! be stored as a name: that of an empty file in a journal, or of a transaction in a Delta log.
+//! It is a set of parts. Each part is a prefix and the URL-safe Base64 form of some entries, so that
+//! it can be stored as a name: that of an empty file in a journal, or of a transaction in a Delta log.
 //!
-//! The hashes and their encoding are a stored format.
+//! The hashes and their encoding are a stored format, which `docs/internals/load-record.md` describes.
 
 use std::collections::HashSet;
+use std::fmt::Display;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use bytes::{Buf, BufMut};
 use twox_hash::XxHash64;
 
 use crate::common::error::{Error, ErrorCode, Result};
 
-/// The hashes of the address of a file and of one version of it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct FileKey {
-    pub(crate) address: [u64; 2],
-    version: u64,
+const FILES_PREFIX: &str = "2~";
+const COLUMNS_PREFIX: &str = "2c~";
+
+/// The hash from which all fields of an entry are derived. Shorter fields keep its low bits.
+pub(crate) fn hash(bytes: impl AsRef<[u8]>) -> u64 {
+    XxHash64::oneshot(0, bytes.as_ref())
 }
 
-impl FileKey {
-    pub(crate) fn new(address: &[u8], version: &str) -> Self {
-        FileKey {
-            address: [0, 1].map(|seed| XxHash64::oneshot(seed, address)),
-            version: XxHash64::oneshot(0, version.as_bytes()),
+/// The [`FileEntry::stamp`] of a file. `version` is its modification time, ETag or checksum.
+pub(crate) fn hash_stamp(len: u64, version: impl Display) -> u64 {
+    hash(format!("{len} {version}"))
+}
+
+pub(crate) fn is_version_1(part: &str) -> bool {
+    !part.contains('~')
+}
+
+/// One version of a loaded file, or of a sheet of it. All fields are hashes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct FileEntry {
+    /// Its absolute path or its URL.
+    pub(crate) address: u64,
+    /// Its path relative to the target, which stays the same when both are moved.
+    pub(crate) relative: u64,
+    /// Its size and time, which prove it unchanged without reading it.
+    pub(crate) stamp: u64,
+    /// Its decompressed bytes, its partition keys and the name of its sheet.
+    pub(crate) content: u64,
+    /// The key by which a file that swath writes in its place refers to it.
+    pub(crate) origin: u64,
+    /// Its path below the directory of the source.
+    pub(crate) place: u32,
+    /// That directory, relative to the target.
+    pub(crate) source: u32,
+    /// The options `sheet` and `range` as they were written.
+    pub(crate) sheet_options: u32,
+    /// The parent of the directory of the source.
+    pub(crate) source_parent: u16,
+    /// Its own directory, relative to the target.
+    pub(crate) directory: u16,
+    /// The name of the sheet that was read.
+    pub(crate) sheet: u16,
+    pub(crate) range: u16,
+}
+
+impl FileEntry {
+    /// Whether the sources are two directories side by side, such as those of two days. Equal names
+    /// in those do not suggest the same file.
+    pub(crate) fn has_sibling_source(&self, other: &FileEntry) -> bool {
+        self.source != other.source && self.source_parent == other.source_parent
+    }
+}
+
+/// A file in version 1 of the record, which has no fingerprint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct AddressEntry {
+    pub(crate) address: u64,
+    second_address_hash: u64,
+    pub(crate) stamp: u64,
+}
+
+/// How a load found the values of a column of its source to be written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ColumnEntry {
+    /// The hash of its lower-case name.
+    pub(crate) name: u32,
+    pub(crate) flags: u32,
+    pub(crate) currency: u32,
+}
+
+/// A kind of entry, with a fixed length.
+trait Entry: Sized {
+    const LEN_BYTES: usize;
+
+    fn write(&self, bytes: &mut Vec<u8>);
+
+    fn read(bytes: &[u8]) -> Self;
+}
+
+impl Entry for FileEntry {
+    const LEN_BYTES: usize = 60;
+
+    fn write(&self, bytes: &mut Vec<u8>) {
+        for word in [self.address, self.relative, self.stamp, self.content, self.origin] {
+            bytes.put_u64_le(word);
+        }
+        for word in [self.place, self.source, self.sheet_options] {
+            bytes.put_u32_le(word);
+        }
+        for word in [self.source_parent, self.directory, self.sheet, self.range] {
+            bytes.put_u16_le(word);
         }
     }
 
-    pub(crate) fn encode(keys: &[FileKey]) -> String {
-        let words = keys.iter().flat_map(|key| [key.address[0], key.address[1], key.version]);
-        URL_SAFE_NO_PAD.encode(words.flat_map(u64::to_le_bytes).collect::<Vec<_>>())
-    }
-
-    fn decode(part: &str) -> Option<Vec<FileKey>> {
-        let bytes = URL_SAFE_NO_PAD.decode(part).ok()?;
-        let (words, []) = bytes.as_chunks::<8>() else { return None };
-        let (keys, []) = words.as_chunks::<3>() else { return None };
-        let keys = keys.iter().map(|key| key.map(u64::from_le_bytes));
-        Some(keys.map(|[low, high, version]| FileKey { address: [low, high], version }).collect())
+    fn read(mut bytes: &[u8]) -> Self {
+        FileEntry {
+            address: bytes.get_u64_le(),
+            relative: bytes.get_u64_le(),
+            stamp: bytes.get_u64_le(),
+            content: bytes.get_u64_le(),
+            origin: bytes.get_u64_le(),
+            place: bytes.get_u32_le(),
+            source: bytes.get_u32_le(),
+            sheet_options: bytes.get_u32_le(),
+            source_parent: bytes.get_u16_le(),
+            directory: bytes.get_u16_le(),
+            sheet: bytes.get_u16_le(),
+            range: bytes.get_u16_le(),
+        }
     }
 }
 
-/// The keys of some parts, sorted.
-#[derive(Debug)]
-pub(crate) struct LoadRecord(Vec<FileKey>);
+impl Entry for AddressEntry {
+    const LEN_BYTES: usize = 24;
+
+    fn write(&self, bytes: &mut Vec<u8>) {
+        for word in [self.address, self.second_address_hash, self.stamp] {
+            bytes.put_u64_le(word);
+        }
+    }
+
+    fn read(mut bytes: &[u8]) -> Self {
+        let [address, second_address_hash, stamp] = [(); 3].map(|()| bytes.get_u64_le());
+        AddressEntry { address, second_address_hash, stamp }
+    }
+}
+
+impl Entry for ColumnEntry {
+    const LEN_BYTES: usize = 12;
+
+    fn write(&self, bytes: &mut Vec<u8>) {
+        for word in [self.name, self.flags, self.currency] {
+            bytes.put_u32_le(word);
+        }
+    }
+
+    fn read(mut bytes: &[u8]) -> Self {
+        let [name, flags, currency] = [(); 3].map(|()| bytes.get_u32_le());
+        ColumnEntry { name, flags, currency }
+    }
+}
+
+fn encode<E: Entry>(prefix: &str, entries: &[E], len_max_bytes: usize) -> Vec<String> {
+    let part = |entries: &[E]| {
+        let mut bytes = Vec::new();
+        entries.iter().for_each(|entry| entry.write(&mut bytes));
+        format!("{prefix}{}", URL_SAFE_NO_PAD.encode(bytes))
+    };
+    entries.chunks(len_max_bytes / E::LEN_BYTES).map(part).collect()
+}
+
+fn decode<E: Entry>(text: &str, entries: &mut Vec<E>) -> Option<()> {
+    let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
+    entries.extend(bytes.chunks_exact(E::LEN_BYTES).map(E::read));
+    bytes.len().is_multiple_of(E::LEN_BYTES).then_some(())
+}
+
+/// The entries of some parts.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct LoadRecord {
+    pub(crate) files: Vec<FileEntry>,
+    pub(crate) addresses: Vec<AddressEntry>,
+    pub(crate) columns: Vec<ColumnEntry>,
+}
 
 impl LoadRecord {
     /// # Errors
     /// When a part is malformed. Ignoring it would load its files again.
     pub(crate) fn decode<'a>(parts: impl IntoIterator<Item = &'a String>) -> Result<Self> {
-        let mut keys = Vec::new();
+        let mut record = LoadRecord::default();
         for part in parts {
-            keys.extend(FileKey::decode(part).ok_or_else(|| {
+            let decoded = match (part.strip_prefix(FILES_PREFIX), part.strip_prefix(COLUMNS_PREFIX))
+            {
+                (Some(text), _) => decode(text, &mut record.files),
+                (_, Some(text)) => decode(text, &mut record.columns),
+                _ => decode(part, &mut record.addresses),
+            };
+            decoded.ok_or_else(|| {
                 Error::data(format!("the record of loaded files has an invalid entry: {part:.64}"))
                     .with_code(ErrorCode::BadFileFormat)
-            })?);
+            })?;
         }
-        keys.sort_unstable();
-        Ok(LoadRecord(keys))
+        Ok(record)
     }
 
-    pub(crate) fn has_version(&self, key: &FileKey) -> bool {
-        self.0.binary_search(key).is_ok()
+    /// Parts with at most so many bytes before Base64. A record without entries has one empty part,
+    /// which distinguishes it from no record.
+    pub(crate) fn encode(&self, len_max_bytes: usize) -> Vec<String> {
+        let mut parts = encode(FILES_PREFIX, &self.files, len_max_bytes);
+        parts.extend(encode("", &self.addresses, len_max_bytes));
+        parts.extend(encode(COLUMNS_PREFIX, &self.columns, len_max_bytes));
+        if parts.is_empty() {
+            parts.push(FILES_PREFIX.to_string());
+        }
+        parts
     }
 
-    /// Whether any version of the file was loaded.
-    pub(crate) fn has_address(&self, key: &FileKey) -> bool {
-        self.0.binary_search_by_key(&key.address, |known| known.address).is_ok()
+    /// The hashes by which a file of this record can be the same as one of another.
+    fn identities(&self) -> impl Iterator<Item = u64> {
+        let files = self.files.iter().flat_map(|file| [file.address, file.relative, file.content]);
+        files.chain(self.addresses.iter().map(|file| file.address))
     }
 }
 
-/// What one commit adds to the record.
+/// What one commit does to the record.
 #[derive(Debug)]
 pub(crate) struct Load {
-    /// The parts of the record when the files were chosen.
-    pub(crate) base: HashSet<String>,
-    pub(crate) files: Vec<FileKey>,
+    /// The parts of the record when the files were chosen. `None` if `added` replaces the record.
+    pub(crate) base: Option<HashSet<String>>,
+    pub(crate) added: LoadRecord,
 }
 
 impl Load {
@@ -88,19 +237,24 @@ impl Load {
     pub(crate) fn new_parts(
         &self,
         latest: &HashSet<String>,
-        keys_per_part: usize,
+        len_max_bytes: usize,
     ) -> Result<Vec<String>> {
-        let added = LoadRecord::decode(latest.difference(&self.base))?;
-        let was_overtaken = self.base.is_empty() && !latest.is_empty();
-        if was_overtaken || self.files.iter().any(|key| added.has_address(key)) {
-            return Err(Error::data(
-                "another writer loaded files into the target at the same time",
-            )
-            .with_code(ErrorCode::SerializationFailure)
-            .hint("nothing was written; run the statement again")
-            .transient());
+        if let Some(base) = &self.base {
+            let meanwhile: HashSet<u64> =
+                LoadRecord::decode(latest.difference(base))?.identities().collect();
+            let was_overtaken = base.is_empty() && !latest.is_empty();
+            if was_overtaken || self.added.identities().any(|hash| meanwhile.contains(&hash)) {
+                return Err(concurrent_load());
+            }
         }
-        let parts = self.files.chunks(keys_per_part).map(FileKey::encode);
+        let parts = self.added.encode(len_max_bytes).into_iter();
         Ok(parts.filter(|part| !latest.contains(part)).collect())
     }
+}
+
+pub(crate) fn concurrent_load() -> Error {
+    Error::data("another writer loaded files into the table at the same time")
+        .with_code(ErrorCode::SerializationFailure)
+        .hint("nothing was written; run the statement again")
+        .transient()
 }

@@ -141,6 +141,8 @@ pub(crate) enum Detail {
     UnmetDistribution,
     /// A valid timestamp does not fit in nanoseconds. TRY must not turn it into NULL.
     FarTimestamp,
+    /// A field of this column does not fit its type, but would fit this SQL type, like all others.
+    WiderType(String, String),
 }
 
 /// Around an error in a word.
@@ -331,6 +333,14 @@ impl Error {
     pub(crate) fn invalid_value(&self) -> Option<&str> {
         self.0.details.iter().find_map(|detail| match detail {
             Detail::InvalidValue(text) => Some(text.as_str()),
+            _ => None,
+        })
+    }
+
+    /// See [`Detail::WiderType`].
+    pub(crate) fn wider_type(&self) -> Option<(&str, &str)> {
+        self.0.details.iter().find_map(|detail| match detail {
+            Detail::WiderType(column, sql_type) => Some((column.as_str(), sql_type.as_str())),
             _ => None,
         })
     }

@@ -1,33 +1,65 @@
 //! Fatal notes: a warning fails its statement, but only as long as that has not taken effect.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use super::{NoteKind, NoteTag, Notes, ScopedNote};
 use crate::common::error::{Error, Result};
+
+impl NoteKind {
+    /// The kinds that can be warnings. The others only report what a statement did, or had no need
+    /// to do.
+    pub(crate) const WARNINGS: [NoteKind; 15] = [
+        NoteKind::Cast,
+        NoteKind::DateOrder,
+        NoteKind::Dialect,
+        NoteKind::Duplicate,
+        NoteKind::Encoding,
+        NoteKind::Layout,
+        NoteKind::Lost,
+        NoteKind::MissingColumn,
+        NoteKind::NullWord,
+        NoteKind::Padded,
+        NoteKind::Rejected,
+        NoteKind::Renamed,
+        NoteKind::Rounded,
+        NoteKind::Skipped,
+        NoteKind::Widened,
+    ];
+}
 
 impl Notes {
     pub(crate) fn set_fatal(&self, is_fatal: bool) {
         self.shared.is_fatal.store(is_fatal, Ordering::Relaxed);
     }
 
-    /// Fails with the first warning, if warnings are fatal.
+    /// Keeps a kind of note from being fatal, because the user has asked for what it reports.
+    pub(crate) fn allow(&self, kind: NoteKind) {
+        self.shared.allowed.lock().insert(kind);
+    }
+
+    /// Fails with all warnings, if warnings are fatal.
     pub(crate) fn check_fatal(&self) -> Result<()> {
-        if self.shared.is_fatal.load(Ordering::Relaxed)
-            && let Some(warning) = self.scoped().into_iter().find(is_warning)
-        {
-            return Err(Error::data(warning.note.message)
-                .hint("this note is an error because of --fatal-notes"));
+        if !self.shared.is_fatal.load(Ordering::Relaxed) {
+            return Ok(());
         }
-        Ok(())
+        let mut warnings = self.scoped();
+        warnings.retain(|it| is_warning(it) && !self.shared.allowed.lock().contains(&it.note.kind));
+        let Some((first, others)) = warnings.split_first() else { return Ok(()) };
+        let kinds: BTreeSet<&str> = warnings.iter().map(|it| it.note.kind.name()).collect();
+        let error = others.iter().fold(Error::data(&first.note.message), |error, other| {
+            error.hint(format!("another note: {}", other.note.message))
+        });
+        let subject =
+            if others.is_empty() { "this note is an error" } else { "these notes are errors" };
+        Err(error.hint(format!("{subject} because of --fatal-notes")).hint(format!(
+            "to accept such notes, add --allow-notes {}",
+            Vec::from_iter(kinds).join(",")
+        )))
     }
 }
 
-/// The other notes only report what a statement did, or had no need to do.
 fn is_warning(ScopedNote { note, tags, .. }: &ScopedNote) -> bool {
-    note.kind.changes_the_answer()
-        && !matches!(
-            note.kind,
-            NoteKind::NoEffect | NoteKind::NotWritten | NoteKind::Replaced | NoteKind::Trace
-        )
+    NoteKind::WARNINGS.contains(&note.kind)
         && !tags.iter().any(|tag| matches!(tag, NoteTag::Routine | NoteTag::OtherSheets))
 }

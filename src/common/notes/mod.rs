@@ -8,7 +8,7 @@
 mod fatal;
 mod relevance;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -204,6 +204,9 @@ pub struct Notes {
 #[derive(Debug, Default)]
 struct Shared {
     is_fatal: AtomicBool,
+    /// The kinds that are not fatal.
+    allowed: Mutex<BTreeSet<NoteKind>>,
+    outcome: Mutex<Option<String>>,
     counts: Counts,
     notes: Mutex<NoteList>,
     tallies: Mutex<BTreeMap<(NoteKind, String), Tally>>,
@@ -425,6 +428,15 @@ impl Notes {
     #[cfg(feature = "cluster")]
     pub(crate) fn is_same(&self, other: &Notes) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
+    }
+
+    /// Says in words what the statement did to tables or files.
+    pub(crate) fn set_outcome(&self, outcome: String) {
+        *self.shared.outcome.lock() = Some(outcome);
+    }
+
+    pub(crate) fn outcome(&self) -> Option<String> {
+        self.shared.outcome.lock().clone()
     }
 
     /// The running counts.

@@ -134,3 +134,17 @@ pub(crate) fn open_device(path: &Path) -> io::Result<File> {
     let handle = std::os::windows::io::AsHandle::as_handle(&stdout);
     handle.try_clone_to_owned().map(File::from)
 }
+
+/// The permissions that both grant. Only Unix has some to compare.
+pub(crate) fn common_permissions(
+    one: std::fs::Permissions,
+    other: std::fs::Permissions,
+) -> std::fs::Permissions {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt;
+        std::fs::Permissions::from_mode(one.mode() & other.mode())
+    }
+    #[cfg(not(unix))]
+    if one.readonly() { other } else { one }
+}

@@ -1,12 +1,12 @@
-//! The listing of a load: the files of a source, each with its key in the load record.
-//!
-//! Invariant: a key depends neither on the working directory nor on how the location is spelled.
+//! The listing of a load: the files of a source, each with its address and its entry for the load
+//! record.
 
 use std::collections::{HashMap, HashSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::file_entry::EntryBuilder;
 use super::pattern::has_glob;
 use super::{SkipReason, StorageContext, list, resolve};
 use crate::common::error::{Error, ErrorCode, Result};
@@ -15,21 +15,31 @@ use crate::common::platform::paths::{FOLDS_NAMES, canonicalize};
 use crate::dataset::options::ReadOptions;
 use crate::dataset::snapshot::Snapshot;
 use crate::formats::source_file::SourceFile;
-use crate::storage::load_record::FileKey;
+use crate::storage::load_record::FileEntry;
+use crate::storage::object_store::is_url;
 
-/// Lists the files in path order. There may be none. `outputs` are the directories that the load
-/// writes to.
+pub(crate) struct LoadableFile {
+    pub(crate) file: Arc<SourceFile>,
+    /// The one spelling of its path or URL.
+    pub(crate) address: PathBuf,
+    /// It has no fingerprint until the file is read.
+    pub(crate) entry: FileEntry,
+}
+
+/// Lists the files in path order. There may be none. The load writes to the directories `target`
+/// and `rejects`.
 ///
 /// # Errors
 /// When a location does not exist, is a stream or a table with a log, or includes an output.
 pub(crate) fn list_loadable(
     locations: &[String],
     options: &ReadOptions,
-    outputs: &[&Path],
+    (target, rejects): (Option<&Path>, &Path),
     places: &StorageContext,
     notes: &Notes,
-) -> Result<Vec<(Arc<SourceFile>, FileKey)>> {
-    let mut files = Vec::new();
+) -> Result<Vec<LoadableFile>> {
+    let base = target.and_then(find_parent);
+    let (mut files, mut directories) = (Vec::new(), HashMap::new());
     // One by one, because an empty location must not hide the files of the others.
     for location in locations.chunks(1) {
         let mut listing = match list(location, places) {
@@ -50,30 +60,54 @@ pub(crate) fn list_loadable(
         listing.skipped.retain(|entry| entry.reason != SkipReason::NotData);
         Snapshot::report_skipped(&listing.skipped, notes);
         listing.notes.into_iter().for_each(|(kind, message)| notes.add(kind, message));
-        files.extend(listing.files);
+        let mut entries = None;
+        for file in listing.files {
+            let address = find_address(&file, &mut directories)?;
+            let entries = entries.get_or_insert_with(|| {
+                let root = find_root(&location[0], &address, places);
+                EntryBuilder::new(base.as_deref(), root, &options.format.excel)
+            });
+            files.push(LoadableFile { entry: entries.build(&file, &address), file, address });
+        }
     }
-    files.sort_by(|one, other| one.name.cmp(&other.name));
-    let outputs = outputs.iter().filter_map(|path| canonical_address(path));
-    let outputs: Vec<PathBuf> = outputs.map(|path| path.join("")).collect();
-    let (mut directories, mut seen) = (HashMap::new(), HashSet::with_capacity(files.len()));
-    let mut keyed = Vec::with_capacity(files.len());
-    for file in files {
-        let address = find_address(&file, &mut directories)?;
-        let address = address.as_os_str().as_encoded_bytes();
-        if outputs.iter().any(|output| address.starts_with(output.as_os_str().as_encoded_bytes())) {
+    files.sort_by(|one, other| one.file.name.cmp(&other.file.name));
+    for output in target.into_iter().chain([rejects]).filter_map(canonical_address) {
+        let prefix = output.join("").into_os_string().into_encoded_bytes();
+        let is_inside =
+            |it: &&LoadableFile| it.address.as_os_str().as_encoded_bytes().starts_with(&prefix);
+        if let Some(LoadableFile { file, .. }) = files.iter().find(is_inside) {
             let message =
                 format!("cannot load {}: the statement writes to its directory", file.name);
             return Err(Error::sql(message).hint("choose a target outside the source"));
         }
-        let key = FileKey::new(address, &describe_version(&file));
-        if seen.insert(key.address) {
-            keyed.push((file, key));
-        } else {
-            let message = format!("skipped {}: the source has this file twice", file.name);
-            notes.add(NoteKind::Duplicate, message);
-        }
     }
-    Ok(keyed)
+    let mut seen = HashSet::with_capacity(files.len());
+    for LoadableFile { file, .. } in files.extract_if(.., |it| !seen.insert(it.entry.address)) {
+        let message = format!("skipped {}: the source has this file twice", file.name);
+        notes.add(NoteKind::Duplicate, message);
+    }
+    Ok(files)
+}
+
+/// The address of the directory that contains a target, neither of which need exist.
+fn find_parent(target: &Path) -> Option<PathBuf> {
+    let target = match is_url(&target.to_string_lossy()) {
+        true => target.to_path_buf(),
+        false => std::path::absolute(target).ok()?,
+    };
+    let resolve = |existing: &Path| {
+        Some(canonical_address(existing)?.join(target.strip_prefix(existing).ok()?))
+    };
+    Some(target.ancestors().find_map(resolve)?.parent()?.to_path_buf())
+}
+
+/// The deepest directory that a location names and that contains its first file.
+fn find_root(location: &str, first: &Path, places: &StorageContext) -> PathBuf {
+    let path = PathBuf::from(resolve(location, places).unwrap_or_else(|_| location.to_string()));
+    let directory = first.parent().unwrap_or(first);
+    let named = path.ancestors().map(|it| if it == Path::new("") { Path::new(".") } else { it });
+    let root = named.filter_map(canonical_address).find(|root| directory.starts_with(root));
+    root.unwrap_or_else(|| directory.to_path_buf())
 }
 
 /// Whether a location without files is a directory, a pattern or a URL, and not a misspelled path.
@@ -137,14 +171,4 @@ fn resolve_directory(path: &Path, known: &mut HashMap<PathBuf, PathBuf>) -> io::
     };
     known.insert(path.to_path_buf(), resolved.clone());
     Ok(resolved)
-}
-
-/// It has no inode, so that a file that is restored with its times is unchanged.
-fn describe_version(file: &SourceFile) -> String {
-    let len = file.identity.len;
-    match (file.archive_entry(), file.as_object().and_then(|object| object.listed_tag())) {
-        (Some(entry), _) => format!("{len} {}", entry.crc32),
-        (_, Some(tag)) => format!("{len} {tag}"),
-        _ => format!("{len} {}", file.identity.modified_ns),
-    }
 }

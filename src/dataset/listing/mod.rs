@@ -12,6 +12,7 @@
 mod archive;
 mod braces;
 mod directory;
+mod file_entry;
 mod loadable;
 mod pattern;
 mod remote;
@@ -33,7 +34,7 @@ use globset::{GlobBuilder, GlobMatcher};
 
 use self::archive::PendingArchive;
 use self::braces::expand_braces;
-pub(crate) use self::loadable::{canonical_address, list_loadable};
+pub(crate) use self::loadable::{LoadableFile, canonical_address, list_loadable};
 use self::pattern::Named;
 pub(super) use self::remote::{Deferral, RemoteAccess};
 pub(crate) use self::skip::{SkipReason, is_hidden};

@@ -19,6 +19,7 @@ mod statistics;
 use std::collections::HashSet;
 use std::sync::{Arc, OnceLock};
 
+use datafusion::arrow::array::{RecordBatch, StringViewArray};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Statistics;
@@ -105,6 +106,28 @@ impl DatasetTable {
         let total = dataset.files.len();
         let file_counts = (total - row_count, total - parquet_count);
         DatasetTable { dataset, known: OnceLock::new(), file_counts }
+    }
+
+    /// A table of only some files of a dataset, with the same columns.
+    pub(crate) fn with_files(dataset: &Dataset, names: &HashSet<String>) -> Self {
+        let mut dataset = dataset.clone();
+        dataset.files.retain(|file| names.contains(&file.source.name));
+        dataset.partitions.values =
+            dataset.files.iter().map(|it| it.partition_values.clone()).collect();
+        DatasetTable::new(Arc::new(dataset))
+    }
+
+    /// A row for each file: the columns that follow from its path, and its name as `name_column`.
+    pub(crate) fn path_columns(&self, name_column: &str) -> Result<RecordBatch> {
+        let (files, mut fields) = (&self.dataset.files, self.file_constants());
+        let rows: Vec<_> = files.iter().map(|file| self.constants_of(file)).collect();
+        let column =
+            |idx: usize| ScalarValue::iter_to_array(rows.iter().map(|row| row[idx].clone()));
+        let mut columns = (0..fields.len()).map(column).collect::<Result<Vec<_>>>()?;
+        let names = files.iter().map(|file| &file.source.name);
+        columns.push(Arc::new(StringViewArray::from_iter_values(names)));
+        fields.push(Arc::new(Field::new(name_column, DataType::Utf8View, false)));
+        Ok(RecordBatch::try_new(Arc::new(Schema::new(fields)), columns)?)
     }
 
     /// Sets the total that EXPLAIN shows, for a dataset of the files that were not pruned.
@@ -318,7 +341,6 @@ impl DatasetTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let files = self.prune_partitions(state, filters)?;
-        self.dataset.options.subset.iter().for_each(|subset| subset.mark_scanned(&files));
         let files = self.required_files(state, files, filters, limit)?;
         self.dataset.notes.use_files(files.iter().map(|file| file.source.name.as_str()));
         let counts = self.dataset.notes.counts();

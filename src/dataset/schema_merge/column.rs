@@ -99,7 +99,11 @@ impl Column {
                     self.evidence.compare_spellings();
                     self.notes(notes).report_merged_spellings(data_type);
                 }
-                self.spec_for_type(data_type, csv, notes)
+                let mut spec = self.spec_for_type(data_type, csv, notes);
+                if let Some(earlier) = &options.earlier_loads {
+                    earlier.adapt(&self.evidence, &mut spec)?;
+                }
+                spec
             }
             None => {
                 let mismatches = misfits.get(&lower).map_or(&[][..], Vec::as_slice);
@@ -120,6 +124,9 @@ impl Column {
             self.adapt_to(counterpart, &mut spec);
         }
         spec.conversion.logical_type = options.logical_types.get(&lower).cloned().map(Box::new);
+        if options.earlier_loads.is_some() {
+            spec.seen_notation = self.evidence.seen_notation(&spec);
+        }
         self.notes(notes).report_thousands_periods(&spec);
         self.notes(notes).report_text_formulas(&spec);
         if csv.all_varchar && spec.data_type == DataType::Utf8View {

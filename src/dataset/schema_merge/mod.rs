@@ -24,7 +24,7 @@ use self::names::{MatchedColumn, match_columns};
 use self::null_words::NullWordNotes;
 pub(crate) use self::widen::widen;
 use super::options::ReadOptions;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, Notes};
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::{FileLayout, Found};
@@ -70,11 +70,13 @@ pub(crate) fn merge_schemas(
         |name: &str| partitions.iter().any(|field| field.name().eq_ignore_ascii_case(name));
     let in_files: Vec<&Column> =
         columns.iter().filter(|column| !is_partition(&column.name)).collect();
-    report_missing(&in_files, files.len(), notes);
-    let mut specs: Vec<ColumnSpec> = columns
-        .iter_mut()
-        .map(|column| column.decide(options, misfits, notes).map_err(explain))
-        .collect::<Result<_>>()?;
+    report_missing(&in_files, files, options.earlier_loads.is_some(), notes);
+    let decide = |(column, matched): (&mut Column, &MatchedColumn)| {
+        let spec = column.decide(options, misfits, notes);
+        spec.map_err(|error| explain(locate_in_files(error, matched, files, options)))
+    };
+    let mut specs: Vec<ColumnSpec> =
+        columns.iter_mut().zip(&matched).map(decide).collect::<Result<_>>()?;
     let null_words =
         NullWordNotes { columns: columns.iter().zip(&specs).collect(), options, notes };
     null_words.report_stray_words();
@@ -124,6 +126,27 @@ fn merge_column(
     Ok(column)
 }
 
+/// Points an error about a column at the first file that causes it alone, or else has the column.
+fn locate_in_files(
+    error: Error,
+    matched: &MatchedColumn,
+    files: &[(&str, &FileLayout)],
+    options: &ReadOptions,
+) -> Error {
+    if error.place().is_some() {
+        return error;
+    }
+    let cause = matched.sources.iter().find(|source| {
+        let mut alone = Column::new(matched.name.clone());
+        alone.add(files[source.file].0, &source.column(files).found).is_ok()
+            && alone.decide(options, &TypeMismatches::new(), &Notes::default()).is_err()
+    });
+    match cause.or(matched.sources.first()) {
+        Some(source) => error.at(Place::file(files[source.file].0)),
+        None => error,
+    }
+}
+
 /// Whether a struct or list contains dates or timestamps, to which a date format applies.
 fn has_nested_dates(spec: &ColumnSpec) -> bool {
     fn contains_dates(data_type: &DataType) -> bool {
@@ -139,8 +162,13 @@ fn has_nested_dates(spec: &ColumnSpec) -> bool {
 }
 
 /// Columns that some files lack, in one note for each set of files.
-fn report_missing(columns: &[&Column], file_count: usize, notes: &Notes) {
-    let mut groups: BTreeMap<usize, Vec<&str>> = BTreeMap::new();
+fn report_missing(
+    columns: &[&Column],
+    files: &[(&str, &FileLayout)],
+    names_file: bool,
+    notes: &Notes,
+) {
+    let (mut groups, file_count) = (BTreeMap::<usize, Vec<&str>>::new(), files.len());
     for column in columns {
         if column.file_count < file_count {
             groups.entry(file_count - column.file_count).or_default().push(&column.name);
@@ -148,8 +176,11 @@ fn report_missing(columns: &[&Column], file_count: usize, notes: &Notes) {
     }
     for (missing, names) in groups {
         let shown = shown_names(names.iter().copied());
-        let message =
-            format!("{shown} missing in {missing} of {file_count} files; filled with NULL");
+        let first = files.iter().find(|(_, it)| names_file && it.position_of(names[0]).is_none());
+        let example = first.map_or_else(String::new, |(file, _)| format!(", such as {file}"));
+        let message = format!(
+            "{shown} missing in {missing} of {file_count} files{example}; filled with NULL"
+        );
         notes.add_file_note(&FileNote::new(NoteKind::MissingColumn, message).about(names));
     }
 }

@@ -366,6 +366,8 @@ impl Merger<'_> {
             };
             fs::set_permissions(file.target(), first.metadata.permissions())
                 .map_err(|error| Error::cannot_write(file.target(), &error))?;
+            let origins = files[..count].iter().map(|it| (it.path.as_path(), &it.metadata));
+            self.commit.lock().set_origins(&file, origins);
             merged.push((output.metadata()?.len(), files[..count].to_vec()));
             files = &files[count..];
         }

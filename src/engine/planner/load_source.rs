@@ -1,23 +1,76 @@
-//! The source of COPY INTO: binds one location of a query to its new files.
+//! The source of COPY INTO: binds one location of a query to its new files, and finds those of them
+//! that the query selects.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::datasource::source_as_provider;
-use datafusion::logical_expr::LogicalPlan;
+use datafusion::arrow::array::AsArray;
+use datafusion::common::tree_node::Transformed;
+use datafusion::datasource::provider_as_source;
+use datafusion::logical_expr::{Expr, LogicalPlan, TableScan, Volatility};
+use parking_lot::Mutex;
 
+use super::Planner;
+use super::load_selection::{loaded_dataset, plan_selection};
+use super::rebind::{Planning, Unplanned};
 use crate::common::error::{Error, Result};
-use crate::common::traverse::TraverseSubqueries;
+use crate::common::traverse::Traverse;
+use crate::dataset::earlier_loads::EarlierLoads;
 use crate::dataset::provider::DatasetTable;
 use crate::dataset::subset::FileSubset;
+use crate::dataset::{Dataset, DatasetFile};
+use crate::engine::runtime::remote::Remote;
 use crate::formats::csv::reject::OnError;
+use crate::plan::inspect::{any_expr, any_node};
 use crate::sql::locations::sources::{Purpose, Source};
 
 #[derive(Clone)]
 pub(in crate::engine) struct LoadSource {
     pub(in crate::engine) locations: Vec<String>,
     pub(in crate::engine) files: Arc<FileSubset>,
+    pub(in crate::engine) earlier: Arc<EarlierLoads>,
     pub(in crate::engine) on_error: Option<OnError>,
+    /// The name of the target, if ALTER TABLE can change its columns.
+    pub(in crate::engine) alterable_target: Option<String>,
+    /// That of the last plan.
+    pub(in crate::engine) selection: Arc<Mutex<Selection>>,
+}
+
+/// What a planned query reads of the source.
+#[derive(Clone, Default)]
+pub(in crate::engine) struct Selection {
+    /// The new files as the query has opened them. `None` if it does not read them.
+    pub(in crate::engine) dataset: Option<Arc<Dataset>>,
+    /// `None` if it has no condition on paths.
+    names: Option<HashSet<String>>,
+    /// The queries that found `names`, if they depend on the current time.
+    timed_queries: Vec<LogicalPlan>,
+}
+
+impl Selection {
+    pub(in crate::engine) fn contains(&self, name: &str) -> bool {
+        self.dataset.is_some() && self.names.as_ref().is_none_or(|names| names.contains(name))
+    }
+
+    pub(in crate::engine) fn files(&self) -> impl Iterator<Item = &DatasetFile> {
+        let files = self.dataset.iter().flat_map(|dataset| &dataset.files);
+        files.filter(|file| self.contains(&file.source.name))
+    }
+
+    /// Fails if the query, which was planned after the files were selected, may select others.
+    pub(in crate::engine) async fn check_current(&self, planner: &Planner<'_>) -> Result<()> {
+        if self.timed_queries.is_empty() {
+            return Ok(());
+        }
+        match run_selection(planner, &self.timed_queries).await {
+            Ok(names) if Some(&names) == self.names.as_ref() => Ok(()),
+            Err(Unplanned::Failed(error)) => Err(error),
+            _ => {
+                Err(Error::data("the condition on the files to load changed with the time")
+                    .transient())
+            }
+        }
+    }
 }
 
 impl LoadSource {
@@ -25,31 +78,79 @@ impl LoadSource {
         if source.purpose != Purpose::Read || source.locations != self.locations {
             return;
         }
-        // The scans of a discarded plan do not count.
-        self.files.take_scanned();
         source.options.subset = Some(Arc::clone(&self.files));
+        source.options.earlier_loads = Some(Arc::clone(&self.earlier));
         let csv = &mut source.options.format.csv;
         csv.on_error = self.on_error.unwrap_or(csv.on_error);
     }
 
-    /// Refuses a limit on the rows of the source.
-    pub(in crate::engine) fn check_plan(plan: &LogicalPlan) -> Result<()> {
-        let is_source = |node: &LogicalPlan| {
-            let LogicalPlan::TableScan(scan) = node else { return false };
-            let Ok(table) = source_as_provider(&scan.source) else { return false };
-            let table = table.downcast_ref::<DatasetTable>();
-            table.is_some_and(|table| table.dataset().options.subset.is_some())
-        };
-        if !contains(plan, |it| matches!(it, LogicalPlan::Limit(_)) && contains(it, is_source)) {
-            return Ok(());
+    /// Finds the selection of a plan.
+    pub(in crate::engine) async fn select_files(
+        &self,
+        planner: &Planner<'_>,
+        plan: &LogicalPlan,
+    ) -> Planning<()> {
+        let reads_source =
+            |plan: &LogicalPlan| any_node(plan, |it| Ok(loaded_dataset(it).is_some()));
+        if any_node(plan, |it| Ok(matches!(it, LogicalPlan::Limit(_)) && reads_source(it)?))? {
+            let hint =
+                "the other rows would never be loaded; to load some files, filter on `filename`";
+            return Err(Error::unsupported("LIMIT or OFFSET on the source of COPY INTO")
+                .hint(hint)
+                .into());
         }
-        Err(Error::unsupported("LIMIT or OFFSET on the source of COPY INTO")
-            .hint("the other rows would never be loaded; to load some files, filter on `filename`"))
+        let mut selection = Selection::default();
+        any_node(plan, |node| {
+            selection.dataset = loaded_dataset(node);
+            Ok(selection.dataset.is_some())
+        })?;
+        if let Some(queries) = plan_selection(plan)? {
+            selection.names = Some(run_selection(planner, &queries).await?);
+            if queries.iter().any(depends_on_time) {
+                selection.timed_queries = queries;
+            }
+        }
+        *self.selection.lock() = selection;
+        Ok(())
+    }
+
+    /// Makes a plan read only the selected files, so that no other can contribute rows or errors.
+    /// Subqueries still see all new files.
+    pub(in crate::engine) fn restrict_scans(&self, plan: LogicalPlan) -> Result<LogicalPlan> {
+        let Some(names) = &self.selection.lock().names else { return Ok(plan) };
+        let restricted = plan.transform_up(|node| match (loaded_dataset(&node), node) {
+            (Some(dataset), LogicalPlan::TableScan(scan)) => {
+                let source =
+                    provider_as_source(Arc::new(DatasetTable::with_files(&dataset, names)));
+                Ok(Transformed::yes(LogicalPlan::TableScan(TableScan { source, ..scan })))
+            }
+            (_, node) => Ok(Transformed::no(node)),
+        });
+        Ok(restricted?.data)
     }
 }
 
-fn contains(plan: &LogicalPlan, is_wanted: impl Fn(&LogicalPlan) -> bool) -> bool {
-    use TreeNodeRecursion::{Continue, Stop};
-    let found = plan.apply_deep(|node| Ok(if is_wanted(node) { Stop } else { Continue }));
-    matches!(found, Ok(Stop))
+async fn run_selection(
+    planner: &Planner<'_>,
+    queries: &[LogicalPlan],
+) -> Planning<HashSet<String>> {
+    let mut local = planner.clone();
+    local.executor.remote = Remote::default();
+    let mut names = HashSet::new();
+    for query in queries {
+        let plan = local.physical(local.catalog.context().state(), query).await?;
+        for batch in local.executor.collect(plan).await?.concat() {
+            names.extend(batch.column(0).as_string_view().iter().flatten().map(String::from));
+        }
+    }
+    Ok(names)
+}
+
+fn depends_on_time(plan: &LogicalPlan) -> bool {
+    let is_stable = |expr: &Expr| {
+        Ok(
+            matches!(expr, Expr::ScalarFunction(call) if call.func.signature().volatility == Volatility::Stable),
+        )
+    };
+    any_node(plan, |node| any_expr(node, is_stable)).unwrap_or(true)
 }

@@ -156,7 +156,7 @@ impl<'a> Planner<'a> {
         let Some(files) = table.as_dataset().map(|table| &table.dataset().files) else { return };
         if files.iter().any(|file| file.source.is_stream()) {
             let files = files.iter().map(|file| Arc::clone(&file.source)).collect();
-            self.pipes.lock().insert(source.locations.clone(), FileSubset::new(files));
+            self.pipes.lock().insert(source.locations.clone(), files);
         }
     }
 

@@ -123,7 +123,8 @@ impl DatasetOpener {
         let csv = &source.options.format.csv;
         let may_skip = csv.on_error != OnError::Error || csv.ragged == Ragged::Reject;
         if source.purpose == Purpose::Read && may_skip {
-            let options = ReadOptions { subset: None, ..source.options.clone() };
+            let options =
+                ReadOptions { subset: None, earlier_loads: None, ..source.options.clone() };
             self.reject_options.lock().insert(source.locations.clone(), options);
         }
     }
@@ -144,6 +145,13 @@ impl DatasetOpener {
             }
             _ => Notes::default(),
         };
+        let csv = &source.options.format.csv;
+        if csv.on_error != OnError::Error || csv.ragged == Ragged::Reject {
+            notes.allow(NoteKind::Rejected);
+        }
+        if csv.ragged == Ragged::Pad || csv.lenient {
+            notes.allow(NoteKind::Padded);
+        }
         // Such a function is about all files, so none are pruned by the columns it mentions.
         let none = HashSet::new();
         let mentioned = if source.purpose == Purpose::Read { mentioned } else { &none };

@@ -76,10 +76,10 @@ impl Statement {
         complexity_limits::check_len(sql, runtime.settings().planning_limit)?;
         with_stack(|| {
             let statements = parser::parse(sql)?;
-            statements
-                .iter()
-                .try_for_each(unsupported::check)
-                .map_err(|it| error_span::locate(it, sql))?;
+            for (idx, statement) in statements.iter().enumerate() {
+                unsupported::check(statement)
+                    .map_err(|it| error_span::locate(it, sql, Some(idx)))?;
+            }
             let text: Arc<str> = sql.into();
             let parsed_in = started.elapsed().div_f64(statements.len().max(1) as f64);
             let defines = statements.iter().any(SqlStatement::is_definition);

@@ -114,7 +114,7 @@ impl Runner {
         params: Params,
         cancel: Handle,
     ) -> Result<AnswerStream> {
-        let text = Arc::clone(&statement.text);
+        let (text, index) = (Arc::clone(&statement.text), statement.index);
         let origin = self.describe_origin(&statement.parsed);
         let timer = PlanningTimer::after_parsing(
             statement.parsed_in,
@@ -148,7 +148,7 @@ impl Runner {
         };
         let started = done(self.session.runtime.engine().workers.wait(work)).await?;
         started.and_then(|started| Ok(started?.with_origin(origin))).map_err(|error| {
-            error_span::locate(with_name_hints(&self.session.catalog, error), &text)
+            error_span::locate(with_name_hints(&self.session.catalog, error), &text, index)
         })
     }
 

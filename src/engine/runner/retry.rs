@@ -7,11 +7,15 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use datafusion::arrow::datatypes::Field;
+
 use super::Runner;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use crate::common::notes::{FileNote, NoteTag, Notes};
+use crate::common::units::quote_literal;
 use crate::dataset::file_selection::FileSelection;
 use crate::engine::planner::column_use::TypeOverrides;
+use crate::engine::planner::load_source::LoadSource;
 use crate::engine::planner::open::{reads_pipe, reads_stdin};
 use crate::engine::planner::statement::Statement;
 use crate::engine::results::answer::AnswerStream;
@@ -20,9 +24,10 @@ use crate::engine::runtime::cancel::Cancellation;
 use crate::engine::runtime::executor::Executor;
 use crate::engine::runtime::planning_timeout::PlanningTimer;
 use crate::optimizer::logical::tie_break::Ties;
+use crate::sql::binder::identifiers::is_same_name;
 use crate::sql::params::Params;
 use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::as_location;
+use crate::sql::statement::table_names::{as_location, quote_name};
 
 /// How often a statement is retried because an inferred type was too narrow.
 const WIDENINGS_MAX: usize = 200;
@@ -66,7 +71,9 @@ impl Runner {
                 ..Executor::new(&self.session.runtime)
             };
             let mut planner = self.planner(executor);
-            if self.session.runtime.engine().options.has_fatal_notes {
+            let options = &self.session.runtime.engine().options;
+            if options.has_fatal_notes {
+                options.allowed_notes.iter().for_each(|kind| planner.executor.notes.allow(*kind));
                 planner.executor.cancellation.gate.refuse_warnings(&planner.executor.notes);
             }
             planner.ties = if repeatable { Ties::All } else { Ties::OfFirstGroups };
@@ -124,12 +131,17 @@ impl Runner {
                         planner.inputs.locate_error(error, &planner.executor).await,
                         mismatch,
                     );
-                    let error = match planner.load.is_some() {
-                        true => with_target_hints(error, "ON_ERROR 'reject'"),
-                        false if overrides.has_declared_types() => {
-                            with_target_hints(error, "on_error => 'reject' to the read function")
+                    let error = match &planner.load {
+                        Some(load) => {
+                            let widening =
+                                suggest_widening(&error, load, &planner.expected_columns);
+                            with_target_hints(error, widening, "ON_ERROR 'reject'")
                         }
-                        false => error,
+                        None if overrides.has_declared_types() => {
+                            let option = "on_error => 'reject' to the read function";
+                            with_target_hints(error, None, option)
+                        }
+                        None => error,
                     };
                     let error = with_sheet_hint(error, &planner.executor.notes);
                     return Err(with_string_column_hints(error, &planner.executor.notes));
@@ -153,19 +165,35 @@ impl Runner {
     }
 }
 
+/// How to give a column of the target of a load the type that a value needs.
+fn suggest_widening(error: &Error, load: &LoadSource, columns: &[Field]) -> Option<String> {
+    let (name, sql_type) = error.wider_type()?;
+    let column = columns.iter().find(|column| is_same_name(column.name(), name))?;
+    Some(match &load.alterable_target {
+        Some(table) => {
+            let name = quote_name(column.name());
+            format!("to widen the column: ALTER TABLE {table} ALTER COLUMN {name} TYPE {sql_type}")
+        }
+        None => {
+            let name = quote_literal(name);
+            format!("to widen the column: FROM read_csv(..., types => {{{name}: '{sql_type}'}})")
+        }
+    })
+}
+
 /// A reader's hint to change the type of a column does not help if the target has fixed it.
-fn with_target_hints(error: Error, option: &str) -> Error {
+fn with_target_hints(error: Error, widening: Option<String>, option: &str) -> Error {
     if !error.has_detail(&Detail::RejectableRow) {
         return error;
     }
-    let error =
-        error.without_hints().hint(format!("to load the other rows, add the option {option}"));
-    match error.has_detail(&Detail::DateField) {
-        true => error.hint(
-            "if all values have another notation, state it: FROM read_csv(..., dateformat => ...)",
-        ),
-        false => error,
-    }
+    let has_other_notation = widening.is_none() && error.has_detail(&Detail::DateField);
+    let notation =
+        "if all values have another notation, state it: FROM read_csv(..., dateformat => ...)";
+    let rejection = format!("to load the other rows, add the option {option}");
+    let hints = widening.into_iter().chain([rejection]);
+    hints
+        .chain(has_other_notation.then(|| notation.into()))
+        .fold(error.without_hints(), Error::hint)
 }
 
 /// Adds to an error about a missing column that it may be in a sheet that was not read.

@@ -39,6 +39,8 @@ pub struct EngineBuilder {
     pub(in crate::engine) reuse: bool,
     pub(in crate::engine) max_scan_bytes: Option<u64>,
     pub(crate) has_fatal_notes: bool,
+    /// The kinds of notes that are not fatal even then.
+    pub(crate) allowed_notes: Vec<crate::common::notes::NoteKind>,
     /// The default of `swath.embed_json`.
     pub(crate) embeds_json: bool,
     pub(in crate::engine) plain_plans: bool,

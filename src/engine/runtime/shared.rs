@@ -30,11 +30,15 @@ pub(in crate::engine) struct Inner {
 }
 
 impl Inner {
-    /// Writes the metadata and aggregate caches to disk.
     pub(in crate::engine) fn flush_caches(&self) {
+        self.disk_caches().for_each(DiskCache::flush);
+    }
+
+    /// The metadata and aggregate caches.
+    pub(in crate::engine) fn disk_caches(&self) -> impl Iterator<Item = &DiskCache> {
         let cache = self.options.cache.as_ref().map(MetadataCache::store);
         let aggregate_cache = self.options.aggregate_cache.as_ref().map(AggregateCache::store);
-        cache.into_iter().chain(aggregate_cache).for_each(DiskCache::flush);
+        cache.into_iter().chain(aggregate_cache)
     }
 
     /// Runs a future on the engine's threads; await it from anywhere.

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::empty::EmptyExec;
 
+use super::copied_record::CopiedRecord;
 use crate::common::error::Result;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::results::answer::AnswerKind;
@@ -14,7 +16,10 @@ use crate::engine::runtime::shared::blocking;
 use crate::engine::table::definition::Definition;
 use crate::engine::table::files::copy_constraints::{open_existing, stage_checked};
 use crate::engine::write::Target;
+use crate::engine::write::options::OptionValue;
+use crate::engine::write::writer::StagedWrite;
 use crate::sql::ast::Query;
+use crate::sql::ast::inspect::passes_columns_on;
 use crate::sql::statement::copy::CopyTo;
 
 pub(super) async fn run_copy(
@@ -22,12 +27,19 @@ pub(super) async fn run_copy(
     copy: &CopyTo,
     request: Request<'_>,
 ) -> Result<Planned> {
+    let mut options = copy.options.clone();
+    let written = options.values.extract_if(.., |(name, _)| name == "keep_load_record").last();
+    let keeps_record =
+        written.map(|(name, value)| OptionValue { name: &name, value: &value }.flag());
     #[cfg_attr(not(feature = "delta"), expect(unused_mut))]
-    let mut target =
-        Target::from_copy(&copy.target, &copy.options, planner.executor.runtime.places())?;
+    let mut target = Target::from_copy(&copy.target, &options, planner.executor.runtime.places())?;
     #[cfg(feature = "delta")]
     target.configure_delta(planner.catalog.time_zone(), false);
-    PlannedWrite::new(planner, &copy.query, target, request).await?.run(planner).await
+    let keeps_record = keeps_record.transpose()?;
+    PlannedWrite::copy(planner, &copy.query, target, keeps_record, request)
+        .await?
+        .run(planner)
+        .await
 }
 
 /// The rows of a query, on their way to files.
@@ -57,7 +69,27 @@ impl PlannedWrite {
         Ok(PlannedWrite { target, schema, plan, existing })
     }
 
-    pub(super) async fn run(self, planner: &Planner<'_>) -> Result<Planned> {
+    /// The same for a query that may copy a table with a load record.
+    pub(super) async fn copy(
+        planner: &mut Planner<'_>,
+        query: &Query,
+        target: Target,
+        keeps_record: Option<bool>,
+        request: Request<'_>,
+    ) -> Result<Self> {
+        let record = CopiedRecord::find(planner, query, &target, keeps_record)?;
+        let mut write = PlannedWrite::new(planner, query, target, request).await?;
+        if passes_columns_on(query) {
+            write.target.take_schema_of(planner.inherited.read_set.as_ref());
+        }
+        // A copy of only the columns is a new table, into which all files are to be loaded.
+        if let Some(record) = record.filter(|it| it.is_kept() || !write.plan.is::<EmptyExec>()) {
+            write.target.set_load(record.into_load(planner)?);
+        }
+        Ok(write)
+    }
+
+    pub(super) async fn stage(self, planner: &Planner<'_>) -> Result<StagedWrite> {
         let PlannedWrite { target, schema, plan, existing } = self;
         planner.executor.timer.check()?;
         let (rows, files) = (
@@ -68,9 +100,13 @@ impl PlannedWrite {
             true => hold_until_confirmed(rows, files),
             false => fail_unless_confirmed(rows, files),
         };
+        stage_checked(planner, target, existing.as_ref(), schema, rows).await
+    }
+
+    pub(super) async fn run(self, planner: &Planner<'_>) -> Result<Planned> {
         // Rows on stdout are the result, so no count follows them.
-        let kind = if target.is_stdout() { AnswerKind::Done } else { AnswerKind::Rows };
-        let staged = stage_checked(planner, target, existing.as_ref(), schema, rows).await?;
+        let kind = if self.target.is_stdout() { AnswerKind::Done } else { AnswerKind::Rows };
+        let staged = self.stage(planner).await?;
         let result = blocking(move || staged.commit()).await?;
         Ok(Planned { kind, is_written: true, ..Planned::from_batch(result) })
     }

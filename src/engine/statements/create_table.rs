@@ -7,6 +7,8 @@ use datafusion::logical_expr::{DdlStatement, LogicalPlan};
 
 use super::copy::PlannedWrite;
 use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
+use crate::common::units::quote_literal;
 use crate::engine::catalog::ddl::{creates, stored_name};
 use crate::engine::catalog::memory_tables::TableDetails;
 use crate::engine::catalog::names::relation_key;
@@ -19,11 +21,13 @@ use crate::engine::table::memory::create_in_memory;
 use crate::engine::table::stored::create_stored;
 use crate::engine::write::Target;
 use crate::optimizer::logical::tie_break;
+use crate::sql::ast::build;
 use crate::sql::binder::identifiers::{table_reference, view_key};
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::copy::CopyTo;
 use crate::sql::statement::create::{CreateTable, IfExists, is_generated};
 use crate::sql::statement::declarations::Declarations;
+use crate::sql::statement::table_names::as_location;
 use crate::storage::catalog::Kind;
 
 pub(super) async fn create_table(
@@ -34,6 +38,14 @@ pub(super) async fn create_table(
     let (catalog, declared) = (planner.catalog, declarations_of(planner, table, request)?);
     if let Some(copy) = table.as_copy()? {
         return create_files(planner, table, &copy, declared, request).await;
+    }
+    if let Some(name) = as_location(&table.name).filter(|_| !table.is_select_into) {
+        let directory = quote_literal(&format!("{name}/"));
+        let message = format!(
+            "this creates a table named {}, not files; for a directory, write {directory}",
+            build::name(name)
+        );
+        planner.executor.notes.add(NoteKind::Layout, message);
     }
     let name = table_reference(&table.name)?;
     let (kind, existing) = match catalog.has_catalog() && !table.is_temporary {
@@ -165,7 +177,7 @@ async fn create_files(
     target.check_free(replaces)?;
     #[cfg(feature = "delta")]
     target.configure_delta(planner.catalog.time_zone(), replaces);
-    let mut write = PlannedWrite::new(planner, &copy.query, target, request).await?;
+    let mut write = PlannedWrite::copy(planner, &copy.query, target, None, request).await?;
     if let Some(text) = declared.to_text(&write.schema)? {
         let definition =
             Definition::new(write.target.shown(), TableKind::Files, &write.schema, &[], declared);

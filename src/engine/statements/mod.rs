@@ -3,6 +3,7 @@
 mod alter;
 mod change;
 mod changed_table;
+mod copied_record;
 mod copy;
 mod create_table;
 pub(super) mod describe;
@@ -13,6 +14,7 @@ mod insert;
 mod load;
 mod macros;
 pub(in crate::engine) mod maintain;
+mod outcome;
 mod query;
 mod schemas;
 mod sequences;
@@ -67,10 +69,14 @@ pub(super) async fn dispatch(
         planner.catalog.resolve_table_case(&mut statement.parsed);
     }
     let request = Request { statement: &statement, params };
-    match &statement.refresh {
-        Some(refresh) => Box::pin(plan_refresh(planner, refresh, request)).await,
-        None => Box::pin(run_handler(planner, request)).await,
+    if let Some(refresh) = &statement.refresh {
+        return Box::pin(plan_refresh(planner, refresh, request)).await;
     }
+    let planned = Box::pin(run_handler(planner, request)).await?;
+    if let Some(outcome) = outcome::describe_outcome(&statement.parsed, &planned) {
+        planner.executor.notes.set_outcome(outcome);
+    }
+    Ok(planned)
 }
 
 async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<Planned> {
@@ -160,7 +166,7 @@ async fn drop_objects(
         }
         (ObjectKind::Schema, [name]) if !catalog.is_foreign_schema(name) => {
             let cascades = drop.dependents == Dependents::Cascade;
-            schemas::drop_schema(catalog, &planner.executor, name, drop.if_exists, cascades)
+            schemas::drop_schema(catalog, &planner.executor, name, drop.if_exists, cascades).await
         }
         (ObjectKind::Macro | ObjectKind::Type, _) if macros::drops_macros(catalog, drop) => {
             macros::drop_macros(catalog, &planner.executor, drop)

@@ -1,7 +1,9 @@
 //! CREATE SCHEMA and DROP SCHEMA.
 
+use super::sequences::check_unused;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
+use crate::engine::catalog::names::relation_key;
 use crate::engine::catalog::names::{DATABASE, DEFAULT_SCHEMA, undefined_schema};
 use crate::engine::catalog::sequences::Sequence;
 use crate::engine::catalog::session_catalog::SessionCatalog;
@@ -60,7 +62,7 @@ pub(super) fn create_schema(
     Ok(Planned::done())
 }
 
-pub(super) fn drop_schema(
+pub(super) async fn drop_schema(
     catalog: &SessionCatalog,
     executor: &Executor,
     name: &ObjectName,
@@ -82,9 +84,13 @@ pub(super) fn drop_schema(
     };
     let members: Vec<String> = catalog.schema_members(&schema).iter().map(|it| it.key()).collect();
     let is_member = |sequence: &Sequence| sequence.name.schema() == Some(schema.as_str());
-    let has_sequences = catalog.sequences().iter().any(|(it, _)| is_member(it));
-    if !cascades && (has_sequences || !members.is_empty()) {
+    let mut sequences = catalog.sequences();
+    sequences.retain(|(it, _)| is_member(it));
+    if !cascades && (!sequences.is_empty() || !members.is_empty()) {
         return Err(not_empty());
+    }
+    for (sequence, _) in sequences {
+        check_unused(catalog, &relation_key(&sequence.name), Some(&schema)).await?;
     }
     let views: Vec<&String> = members.iter().filter(|key| catalog.is_view(key)).collect();
     match catalog.snapshot() {

@@ -26,7 +26,7 @@ pub(super) async fn create_sequence(
         if !creates(true)? {
             return Ok(Planned::done());
         }
-        check_unused(catalog, &key).await?;
+        check_unused(catalog, &key, None).await?;
     }
     let Some(snapshot) = catalog.snapshot().filter(|_| !create.is_temporary) else {
         planner.executor.commit()?;
@@ -55,7 +55,7 @@ pub(super) async fn drop_sequences(
     for name in names {
         match catalog.resolve_sequence(name).map(|it| relation_key(&it)) {
             Ok(key) if catalog.has_sequence(&key) => {
-                check_unused(catalog, &key).await?;
+                check_unused(catalog, &key, None).await?;
                 keys.push(key);
             }
             _ if if_exists => {}
@@ -74,10 +74,17 @@ pub(super) async fn drop_sequences(
     Ok(Planned::done())
 }
 
-async fn check_unused(catalog: &SessionCatalog, key: &str) -> Result<()> {
+/// The tables of `dropped_schema` do not count.
+pub(super) async fn check_unused(
+    catalog: &SessionCatalog,
+    key: &str,
+    dropped_schema: Option<&str>,
+) -> Result<()> {
     let is_use = |expr: &SqlExpr| matches!(catalog.sequence_call(expr), Ok(Some((_, name))) if relation_key(&name) == key);
     for (table, declared) in all_declarations(catalog).await {
-        if declared.columns.iter().any(|column| has(&column.default, is_use)) {
+        if dropped_schema != Some(&table.schema)
+            && declared.columns.iter().any(|column| has(&column.default, is_use))
+        {
             let table = table.key();
             return Err(Error::sql(format!(
                 "cannot drop sequence `{key}`: a default of table {table} uses it"

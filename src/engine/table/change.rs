@@ -7,7 +7,7 @@ use datafusion::catalog::TableProvider;
 
 use super::Staged;
 use super::definition::Definition;
-use crate::common::error::Result;
+use crate::common::error::{Error, Result};
 use crate::common::row_edits::RowEdits;
 
 /// One version of a table that a statement changes.
@@ -28,9 +28,19 @@ pub(in crate::engine) trait ChangeWriter: Send {
     /// Adds rows with the schema of the table. Calls may alternate with those of `edit`.
     fn insert(&mut self, rows: RecordBatch) -> Result<()>;
 
+    /// Adds updated rows that an edit deletes from another partition.
+    fn insert_moved(&mut self, rows: RecordBatch) -> Result<()> {
+        self.insert(rows)
+    }
+
     /// Deletes all rows without reading them, and returns their number. No edit follows.
     fn truncate(&mut self) -> Result<u64>;
 
     /// Completes the files of the changes.
     fn stage(self: Box<Self>) -> Result<Staged>;
+}
+
+pub(in crate::engine) fn lossy_move_error(reason: &str) -> Error {
+    Error::data(format!("cannot move rows to another partition: {reason}"))
+        .hint("to accept that, INSERT the changed rows and DELETE the old ones")
 }

@@ -20,7 +20,7 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet;
 use crate::formats::source_file::SourceFile;
-use crate::output::{OutputFormat, StoreDirectory, has_nanoseconds};
+use crate::output::{FileOptions, OutputFormat, ParquetTemplate, StoreDirectory, has_nanoseconds};
 use crate::sql::locations::sources::Source;
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
@@ -103,46 +103,46 @@ pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataTy
     types.filter(move |data_type| has_nanoseconds(&without_times(data_type)))
 }
 
-/// Refuses columns that have no common type with those of the first Parquet file in a directory.
-/// Returns the types that must stay in nanoseconds to match that file.
-pub(crate) fn check_types(folder: &Path, given: &Schema, roots: &Sandbox) -> Result<Vec<DataType>> {
-    let first = first_file(folder, &|file| format_of(file) == Some(OutputFormat::Parquet));
-    let first = first.and_then(|path| {
-        let (name, found) = (path_text(&path), path.metadata().ok()?);
-        Some(SourceFile::within(roots.clone(), name, path, &found))
-    });
-    check_file_types(folder, first, given)
+/// The first Parquet file in a directory.
+pub(super) fn first_parquet_file(folder: &Path, roots: &Sandbox) -> Option<SourceFile> {
+    let path = first_file(folder, &|file| format_of(file) == Some(OutputFormat::Parquet))?;
+    let (name, found) = (path_text(&path), path.metadata().ok()?);
+    Some(SourceFile::within(roots.clone(), name, path, &found))
 }
 
 /// The same for a directory in a store.
-pub(super) fn check_object_types(
+pub(super) fn first_parquet_object(
     url: &Path,
     directory: &StoreDirectory,
-    given: &Schema,
     objects: &Objects,
-) -> Result<Vec<DataType>> {
+) -> Result<Option<SourceFile>> {
     let first = match first_object(directory) {
         Some((name, OutputFormat::Parquet)) => objects.find(&path_text(&url.join(name)))?,
         _ => None,
     };
-    check_file_types(url, first.map(SourceFile::object), given)
+    Ok(first.map(SourceFile::object))
 }
 
-fn check_file_types(
+/// Makes new files look like an existing Parquet `file` of a directory. Refuses columns that have no
+/// common type with those of that file.
+pub(super) fn match_existing_file(
     folder: &Path,
     file: Option<SourceFile>,
     given: &Schema,
-) -> Result<Vec<DataType>> {
-    let mut kept = Vec::new();
+    options: &mut FileOptions,
+) -> Result<()> {
     let footer = file.and_then(|file| {
         parquet::inspect(&Arc::new(file), Compression::None).ok()?.parquet().cloned()
     });
+    if let Some(footer) = &footer {
+        options.template = Some(Arc::new(ParquetTemplate::for_sibling(footer)));
+    }
     for there in footer.iter().flat_map(|footer| footer.schema.fields()) {
         let same =
             given.fields().iter().find(|field| field.name().eq_ignore_ascii_case(there.name()));
         let Some(new) = same.map(|field| field.data_type()) else { continue };
         let old = there.data_type();
-        kept.extend(has_nanoseconds(old).then(|| new.clone()));
+        options.nanosecond_types.extend(has_nanoseconds(old).then(|| new.clone()));
         // Of the others, readers make more alike than they are written.
         let is_sure = old.is_nested() != new.is_nested() || old.is_decimal() && new.is_decimal();
         // Most other readers have no decimals of more than 38 digits.
@@ -157,7 +157,7 @@ fn check_file_types(
             .hint(format!("cast it to {old}, or rename it")));
         }
     }
-    Ok(kept)
+    Ok(())
 }
 
 /// Refuses CSV files that are read in another way than new ones are written.

@@ -5,22 +5,27 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field, Schema};
-use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 
 use super::append_check::first_data_file;
 use super::{Directory, DirectoryKind, Target};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::{NoteKind, Notes};
+use crate::common::notes::Notes;
 use crate::common::platform::paths::path_text;
 use crate::dataset::hive_partitions;
 use crate::dataset::listing::{self, StorageContext};
 use crate::engine::planner::Planner;
+use crate::engine::planner::load_source::Selection;
 use crate::formats::InputFormat;
+use crate::output::OutputFormat;
 use crate::output::commit::{Version, read_load_record};
 use crate::output::partition::names::is_varchar_key;
+use crate::sql::binder::identifiers::is_same_name;
 use crate::sql::locations::sources::Source;
 use crate::sql::statement::copy::{CopyValue, WrittenOptions};
 use crate::storage::load_record::Load;
+use crate::storage::object_store::is_url;
 use crate::storage::table_format::TableFormat;
 
 /// The columns that the rows of a load may have.
@@ -32,6 +37,53 @@ pub(in crate::engine) struct LoadedColumns {
 }
 
 impl LoadedColumns {
+    fn has(&self, name: &str) -> bool {
+        self.stored.iter().any(|field| is_same_name(field.name(), name))
+    }
+
+    /// Compares the columns of the query with those of the target, and adds the missing ones as NULL.
+    pub(super) fn complete(
+        &self,
+        (query, names): (LogicalPlan, &mut Vec<String>),
+        keys: &[String],
+        selection: &Selection,
+        notes: &Notes,
+    ) -> Result<LogicalPlan> {
+        if !self.stored.is_empty() {
+            selection.check_headers(names, &self.stored)?;
+        }
+        let is_closed = !self.stored.is_empty() && !self.allows_new;
+        if let Some(name) = names.iter().find(|name| is_closed && !self.has(name)) {
+            let error = Error::sql(format!("the target has no column `{name}`"))
+                .with_code(ErrorCode::DatatypeMismatch)
+                .hint("to add new columns to it, add the option ALLOW_NEW_COLUMNS")
+                .hint("to load only some columns: COPY INTO ... FROM (SELECT a, b FROM ...)");
+            return Err(selection.locate_column(name, error));
+        }
+        let is_missing = |name: &String| !names.iter().any(|it| is_same_name(it, name));
+        if let Some(key) = keys.iter().find(|key| is_missing(key)) {
+            return Err(Error::sql(format!(
+                "{}, which is a partition key",
+                selection.describe_missing(key)
+            ))
+            .with_code(ErrorCode::UndefinedColumn)
+            .hint(format!("available columns: {}", names.join(", "))));
+        }
+        let missing: Vec<&Field> = self.stored.iter().filter(|it| is_missing(it.name())).collect();
+        if missing.is_empty() {
+            return Ok(query);
+        }
+        let mut values: Vec<Expr> =
+            query.schema().columns().into_iter().map(Expr::Column).collect();
+        for field in missing {
+            selection.report_missing(field.name(), notes);
+            let null = lit(ScalarValue::try_from(field.data_type())?);
+            values.push(null.alias(format!("__swath_missing_{}", names.len())));
+            names.push(field.name().clone());
+        }
+        Ok(LogicalPlanBuilder::from(query).project(values)?.build()?)
+    }
+
     /// Orders the columns of a query as in the target. A directory takes its order from whichever
     /// file sorts first.
     pub(in crate::engine) fn put_in_order(
@@ -121,6 +173,7 @@ impl Target {
     pub(in crate::engine) fn set_load(&mut self, load: Load) {
         let Some(folder) = &mut self.folder else { return };
         folder.options.load = Some(Arc::new(load));
+        folder.options.skips_empty_file = self.is_insert;
         #[cfg(feature = "delta")]
         if let DirectoryKind::Delta(write) = &mut folder.kind {
             write.table.pending_load = folder.options.load.take();
@@ -160,35 +213,60 @@ impl Target {
         Ok(fields.collect())
     }
 
-    /// Compares the columns of the query with those of an existing target.
-    pub(in crate::engine) fn match_loaded_columns(
-        &mut self,
-        given: &Schema,
-        notes: &Notes,
-    ) -> Result<()> {
-        let Some(load) = self.load.as_ref().filter(|it| !it.stored.is_empty()) else {
-            return Ok(());
-        };
-        let stored = &load.stored;
-        let is_same = |one: &Field, other: &Field| one.name().eq_ignore_ascii_case(other.name());
-        let mut new = given.fields().to_vec();
-        new.retain(|field| !stored.iter().any(|it| is_same(it, field)));
-        if let Some(field) = new.first().filter(|_| !load.allows_new) {
-            return Err(Error::sql(format!("the target has no column `{}`", field.name()))
-                .with_code(ErrorCode::DatatypeMismatch)
-                .hint("to add new columns to it, add the option ALLOW_NEW_COLUMNS")
-                .hint("to load only some columns: COPY INTO ... FROM (SELECT a, b FROM ...)"));
-        }
+    /// Whether ALTER TABLE can change the type of a column.
+    pub(in crate::engine) fn is_alterable(&self) -> bool {
+        self.format == OutputFormat::Parquet
+    }
+
+    pub(in crate::engine) fn is_delta(&self) -> bool {
         #[cfg(feature = "delta")]
-        if let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.folder {
-            let new = crate::output::delta::storable_schema(&Schema::new(new))?;
-            // The writer reports missing columns.
+        if self.as_delta().is_some() {
+            return true;
+        }
+        false
+    }
+
+    /// Whether the write creates or replaces a table that can have a load record.
+    pub(in crate::engine) fn can_replace_record(&self) -> bool {
+        let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
+        self.is_alterable()
+            && self.folder.as_ref().is_some_and(has_record)
+            && !self.if_exists().adds()
+    }
+
+    /// Adds the columns of the query that an existing Delta table lacks. A directory gets them with
+    /// its new files.
+    #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
+    pub(in crate::engine) fn add_new_columns(&mut self, given: &Schema) -> Result<()> {
+        #[cfg(feature = "delta")]
+        if let Some(load) = self.load.as_ref().filter(|it| !it.stored.is_empty())
+            && let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.folder
+        {
+            let new = given.fields().iter().filter(|field| !load.has(field.name())).cloned();
+            let new = crate::output::delta::storable_schema(&Schema::new(Vec::from_iter(new)))?;
             return write.table.add_columns_on_write(&new);
         }
-        for field in stored.iter().filter(|it| !given.fields().iter().any(|one| is_same(it, one))) {
-            let message = format!("the new files have no column `{}`", field.name());
-            notes.add(NoteKind::MissingColumn, message);
-        }
         Ok(())
+    }
+}
+
+/// The parts of the record of a table that is only read. Other locations have none.
+pub(in crate::engine) fn read_record_at(
+    path: &Path,
+    places: &StorageContext,
+) -> Result<HashSet<String>> {
+    let location = path.to_string_lossy();
+    let is_local = !is_url(&location);
+    if is_local && !(places.roots.holds(path) && path.is_dir()) {
+        return Ok(HashSet::new());
+    }
+    #[cfg(feature = "delta")]
+    if super::delta::is_table(path, places).unwrap_or(false) {
+        use crate::storage::delta::write::DeltaTable;
+        return DeltaTable::open(&location, &places.objects, &places.roots)?.load_record();
+    }
+    match is_local {
+        true => read_load_record(path).map_err(|error| Error::io("read", &location, &error)),
+        false => Ok(HashSet::new()),
     }
 }

@@ -41,7 +41,9 @@ use crate::output::commit::{
 };
 #[cfg(feature = "delta")]
 use crate::output::delta::DeltaWrite;
-use crate::output::{FileOptions, OutputFormat, PartitionedWriteOptions, StoreDirectory};
+use crate::output::{
+    FileOptions, OutputFormat, ParquetTemplate, PartitionedWriteOptions, StoreDirectory,
+};
 use crate::sql::statement::copy::WrittenOptions;
 use crate::sql::statement::table_names::quote_name;
 use crate::sql::types::logical::LogicalType;
@@ -446,6 +448,18 @@ impl Target {
         #[cfg(feature = "delta")]
         if let DirectoryKind::Delta(write) = &mut folder.kind {
             write.reads_table = reads_target();
+        }
+    }
+
+    /// Gives new Parquet files the schema and metadata of the one dataset whose columns are copied.
+    pub(super) fn take_schema_of(&mut self, reads: Option<&ReadSet>) {
+        if let [input] = &reads.map(ReadSet::datasets).unwrap_or_default()[..]
+            && !self.is_delta()
+        {
+            let layouts = input.dataset.files.iter().filter_map(|file| file.layout.as_ref().ok());
+            let footers: Option<Vec<_>> = layouts.map(|layout| layout.parquet()).collect();
+            let template = footers.and_then(|all| ParquetTemplate::for_copy(all.into_iter()));
+            self.file.template = template.map(Arc::new);
         }
     }
 

@@ -7,7 +7,7 @@ use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOpti
 use crate::sql::statement::copy::{CopyValue, WrittenOptions};
 
 /// The name, value and description of each option.
-pub(crate) const OPTION_DOCS: [(&str, &str, &str); 22] = [
+pub(crate) const OPTION_DOCS: [(&str, &str, &str); 23] = [
     (
         "FORMAT",
         "name",
@@ -19,6 +19,11 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 22] = [
     ("APPEND", "", "Add files to the directory"),
     ("REPLACE_PARTITIONS", "", "Replace only the partitions that the query produces"),
     ("BATCH", "'name'", "Name the write, so that repeating it changes nothing"),
+    (
+        "KEEP_LOAD_RECORD",
+        "boolean",
+        "Give the target the load record of the table that the query reads. Default: only for `FROM table`",
+    ),
     ("FILE_SIZE_BYTES", "'size'", "Start a new file at about this size"),
     ("WRITE_PARTITION_COLUMNS", "boolean", "Also store the partition keys in the files"),
     ("RETURN_STATS", "", "Return the rows and bytes of each file instead of a count"),

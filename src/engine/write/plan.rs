@@ -13,7 +13,6 @@ use super::time_formats::format_times;
 use super::time_zones::cast_appended_times;
 use crate::common::error::Result;
 use crate::engine::planner::assignment::{self, AssignedQuery, Conversion, Writes};
-use crate::engine::planner::load_source::LoadSource;
 use crate::engine::planner::rebind::Planning;
 use crate::engine::planner::{Bound, Planned, Planner};
 use crate::optimizer::logical::tie_break;
@@ -32,7 +31,8 @@ impl Target {
         let query = planner.bind_plan(&bound.statement).await?;
         let mut names = bound.column_names(&query.plan);
         let mut writes = Writes::default();
-        if self.load.is_some() {
+        let load = self.load.as_ref().zip(planner.load.as_ref());
+        if load.is_some() {
             let named = |name: &String| {
                 let found =
                     planner.expected_columns.iter().find(|it| it.name().eq_ignore_ascii_case(name));
@@ -43,9 +43,10 @@ impl Target {
                 targets: names.iter().map(named).collect(),
             });
         }
-        let (logical, types) = planner.review(query, &writes)?;
-        if self.load.is_some() {
-            LoadSource::check_plan(&logical)?;
+        let (mut logical, types) = planner.review(query, &writes)?;
+        if let Some((_, source)) = load {
+            source.select_files(planner, &logical).await?;
+            logical = source.restrict_scans(logical)?;
         }
         if let (Some(existing), OutputFormat::Csv | OutputFormat::Tsv) =
             (&self.existing, self.format)
@@ -53,8 +54,17 @@ impl Target {
             check_appended_numbers(planner, &existing.directory, &logical, &names).await?;
         }
         let logical = tie_break::break_ties(logical, planner.ties)?;
-        let logical =
+        let mut logical =
             add_defaults(logical, &mut names, defaults, &planner.catalog.context().state())?;
+        if let Some((columns, source)) = load {
+            let (selection, notes) = (source.selection.lock().clone(), &planner.executor.notes);
+            logical = columns.complete(
+                (logical, &mut names),
+                self.partition_keys(),
+                &selection,
+                notes,
+            )?;
+        }
         let logical = cast_appended_times(planner, self, logical, &names).await?;
         let mut logical = format_times(planner, self, logical, &names)?;
         if let Some(load) = &self.load {

@@ -107,6 +107,14 @@ impl Target {
 }
 
 impl StagedWrite {
+    pub(in crate::engine) fn row_count(&self) -> u64 {
+        match &self.files {
+            Unpublished::Nothing | Unpublished::Duplicate => 0,
+            Unpublished::File(_, written) => written.row_count,
+            Unpublished::Directory(files) => files.row_count(),
+        }
+    }
+
     /// Publishes the files, and returns the count of their rows or the statistics of each. It blocks.
     pub(in crate::engine) fn commit(self) -> Result<RecordBatch> {
         let Executor { notes, cancellation, runtime, .. } = &self.executor;
@@ -177,24 +185,23 @@ impl Directory {
         let names: Vec<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
         let keys = partition_positions(&self.keys, &names)?;
         let (mut file, roots) = (target.file.clone(), places.roots.clone());
-        let options = PartitionedWriteOptions { roots, gate, ..self.options.clone() };
+        let mut options = PartitionedWriteOptions { roots, gate, ..self.options.clone() };
         match &self.kind {
             DirectoryKind::Local => {
                 if options.if_exists.adds() {
-                    let kept = append_check::check_types(path, &schema, &places.roots)?;
-                    file.nanosecond_types.extend(kept);
+                    let first = append_check::first_parquet_file(path, &places.roots);
+                    append_check::match_existing_file(path, first, &schema, &mut file)?;
+                    let first =
+                        append_check::first_data_file(path).and_then(|it| it.metadata().ok());
+                    options.permissions = first.map(|metadata| metadata.permissions());
                 }
                 PartitionedWriter::begin(path, *format, file, options, schema, keys)
             }
             DirectoryKind::Store(directory) => {
                 if options.if_exists.adds() {
-                    let kept = append_check::check_object_types(
-                        path,
-                        directory,
-                        &schema,
-                        &places.objects,
-                    )?;
-                    file.nanosecond_types.extend(kept);
+                    let first =
+                        append_check::first_parquet_object(path, directory, &places.objects)?;
+                    append_check::match_existing_file(path, first, &schema, &mut file)?;
                 }
                 directory.begin(*format, file, options, schema, keys).map(Some)
             }

@@ -25,8 +25,9 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::local_to_utc;
 use crate::common::units::quote_literal;
 use crate::common::zone::Zone;
+use crate::formats::text::type_inference::{SeenNotation, wider_type};
 use crate::values::parse;
-use crate::values::parse::{Conversion, DUMP_NULL, DateOrder, Notation};
+use crate::values::parse::{Conversion, DUMP_NULL, DateOrder, LeadingZeros, Notation};
 use crate::values::rounding;
 
 /// How one column of a dataset is read from text.
@@ -60,6 +61,8 @@ pub struct ColumnSpec {
     /// The type of the column that the statement assigns the values to, if that may round them. The
     /// reader reports such values, and rounds them itself if this is also `data_type`.
     pub assigned_type: Option<DataType>,
+    /// What the load record keeps of its notation. It is set only for the source of COPY INTO.
+    pub seen_notation: SeenNotation,
 }
 
 impl ColumnSpec {
@@ -79,12 +82,20 @@ impl ColumnSpec {
             has_no_values: false,
             has_quoted_numbers: false,
             assigned_type: None,
+            seen_notation: SeenNotation::default(),
         }
     }
 
-    /// The subject of the note about the values that [`ColumnSpec::assigned_type`] rounds.
+    /// The subject of the note about the values that their assignment rounds, or strips of zeros.
     pub(crate) fn describe_rounding(&self) -> String {
         let type_name = sql_type_name(self.assigned_type.as_ref().unwrap_or(&self.data_type));
+        if self.conversion.leading_zeros == LeadingZeros::Report {
+            let option = format!("types => {{{}: '{type_name}'}}", quote_literal(&self.name));
+            return format!(
+                "dropped leading zeros in `{}`; if they are padding: {option}",
+                self.name
+            );
+        }
         format!("rounded values in `{}` to assign them to a column of type {type_name}", self.name)
     }
 
@@ -106,10 +117,13 @@ impl ColumnSpec {
     }
 
     /// Marks the error for a value that does not fit the type.
-    pub(crate) fn mark_mismatch(&self, error: Error) -> Error {
-        let error = error
+    pub(crate) fn mark_mismatch(&self, error: Error, text: &str) -> Error {
+        let mut error = error
             .with_code(ErrorCode::InvalidTextRepresentation)
             .with_detail(Detail::RejectableRow);
+        if let Some(wider) = wider_type(self, text).filter(|_| !self.guessed) {
+            error = error.with_detail(Detail::WiderType(self.name.clone(), sql_type_name(&wider)));
+        }
         match self.data_type {
             DataType::Date32 | DataType::Timestamp(..) => error.with_detail(Detail::DateField),
             _ => error,
@@ -345,8 +359,9 @@ impl ColumnBuilder {
         if self.has_rules {
             return 0;
         }
-        let (bytes, guessed, decimal) =
-            (fields.text, self.spec.guessed, self.spec.notation.decimal);
+        let guessed =
+            self.spec.guessed || self.spec.conversion.leading_zeros != LeadingZeros::Accept;
+        let (bytes, decimal) = (fields.text, self.spec.notation.decimal);
         let rest = spans[lane..].iter().map(|span| span.range());
         match &mut self.values {
             Values::Text(builder) => {
@@ -443,11 +458,16 @@ impl ColumnBuilder {
         if self.labels.as_ref().is_some_and(|labels| !labels.contains(text)) {
             return Err(Misread::NotOfType);
         }
+        let zeros = self.spec.conversion.leading_zeros;
+        let loses_zeros =
+            zeros != LeadingZeros::Accept && parse::has_leading_zero(trim_blanks(text));
         let is_pushed = match self.spec.assigned_type {
+            _ if loses_zeros && zeros == LeadingZeros::Reject => false,
             Some(_) => self.push_assigned(text),
             None => self.push_value(text),
         };
         if is_pushed {
+            self.assignment_rounded_count += u64::from(loses_zeros);
             return Ok(());
         }
         let Some(text) = std::str::from_utf8(text).ok().filter(|_| !is_text) else {

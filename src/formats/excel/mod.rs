@@ -96,6 +96,15 @@ pub struct SheetLayout {
     pub(crate) on_error: OnError,
 }
 
+impl SheetLayout {
+    pub(crate) fn sheet_name(&self) -> Option<&str> {
+        match &self.options.sheet {
+            Some(SheetChoice::Name(name)) => Some(name),
+            _ => None,
+        }
+    }
+}
+
 /// The spreadsheet format.
 pub(super) struct ExcelFormat;
 

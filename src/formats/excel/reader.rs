@@ -27,6 +27,7 @@ use crate::formats::csv::reader::shorten;
 use crate::formats::csv::reject::{OnError, Reject};
 use crate::formats::source_file::SourceFile;
 use crate::formats::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, rows_of};
+use crate::values::parse::LeadingZeros;
 use crate::values::parse::{Conversion, DateOrder, format_options};
 
 /// Opens the sheet that inspection chose.
@@ -259,7 +260,10 @@ impl Decoder {
             let order = Some((file.clone(), 0, 0));
             notes.tally_in_order(NoteKind::Rounded, &spec.describe_rounding(), count, order, first);
         }
-        if let Some(cell) = self.padded.filter(|_| spec.guessed) {
+        if let Some(cell) = self
+            .padded
+            .filter(|_| spec.guessed || spec.conversion.leading_zeros != LeadingZeros::Accept)
+        {
             let message = format!(
                 "{file}: `{name}` is read as {type_name}, without the leading zeros that the sheet \
                  shows, as in {}; to keep them: types => {{{}: 'VARCHAR'}}",
@@ -326,7 +330,7 @@ impl InvalidCell<'_> {
             describe_position(&self.cell, self.sheet)
         ))
         .at(Place::File { path: self.sheet.file_name.clone(), line, column: None });
-        let error = spec.mark_mismatch(error);
+        let error = spec.mark_mismatch(error, text);
         let error = as_date.into_iter().chain([as_string]).fold(error, Error::hint);
         if !spec.guessed {
             return error;

@@ -128,7 +128,8 @@ impl Decoder {
                 let mut spec = ColumnSpec { null_words: Some([].into()), ..spec.clone() };
                 if data_type.is_numeric() {
                     spec.notation = json_notation(&spec.notation);
-                    spec.conversion = Conversion::default();
+                    let leading_zeros = spec.conversion.leading_zeros;
+                    spec.conversion = Conversion { leading_zeros, ..Conversion::default() };
                 }
                 let builder = Box::new(ColumnBuilder::new(spec));
                 match logical_type {

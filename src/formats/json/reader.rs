@@ -284,7 +284,8 @@ impl ErrorPolicy {
         let (path, found, file) = (&mismatch.path, excerpt(value.json()), records.file_name());
         let error = Error::data(format!("cannot read `{path}` as {expected}: found {found}"))
             .at(records.place_in_record(value.offset()));
-        let error = spec.mark_mismatch(error);
+        let text = String::from_utf8_lossy(value.text().bytes);
+        let error = spec.mark_mismatch(error, &text);
         if spec.guessed && self.is_sample {
             let file = quote_literal(file);
             return error.hint(format!(
@@ -292,7 +293,6 @@ impl ErrorPolicy {
             ));
         }
         let part = ColumnSpec { data_type: mismatch.expected.clone(), ..spec.clone() };
-        let text = String::from_utf8_lossy(value.text().bytes);
         part.mismatch_hints("read_json", file, &text).fold(error, Error::hint)
     }
 

@@ -13,18 +13,17 @@ use parking_lot::Mutex;
 
 use super::destination::{Destination, join};
 use super::journal::Journal;
+use super::origins::{FROM, PATCH, origin_key_of};
 use super::replace::{Replacement, STEM_LEN_MAX_BYTES};
 use super::turn::{Turn, dataset_root};
 use super::{Commit, JOURNAL, Version};
 use crate::common::error::{Error, Result};
+use crate::common::platform::files::common_permissions;
 use crate::common::platform::paths::{canonicalize, path_text};
 use crate::output::partition::names::record_varchar_keys;
 use crate::output::{
     FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
 };
-
-/// Follows the stem of a replaced file. It sorts next to `.parquet`, so files keep their order.
-const MARKER: &str = ".patch-";
 
 /// Starts the replacement of a file, on any thread.
 pub(crate) type CreateFile = Box<dyn FnOnce() -> Result<OutputFile> + Send>;
@@ -37,8 +36,6 @@ pub(crate) struct NewFiles {
     pub(crate) keys: Vec<usize>,
     /// For each key, whether its directories have a leading zero, as in `month=01`.
     pub(crate) is_padded: Vec<bool>,
-    /// Those of the files that they replace, if they do.
-    pub(crate) permissions: Option<fs::Permissions>,
     pub(crate) file: FileOptions,
     pub(crate) options: PartitionedWriteOptions,
 }
@@ -60,13 +57,17 @@ impl DirectoryChange {
         new: NewFiles,
     ) -> Result<Self> {
         let mut commit = Replacement::begin(target, &new.options.roots, &new.options.gate)?.commit;
+        // A new file may have the rows of any old one.
+        commit.permissions = read.iter().map(|(_, it)| it.permissions()).reduce(common_permissions);
         read.push(turn.file.clone());
+        commit.moves_rows = true;
         (commit.read, commit.declarations) = (read, new.options.declarations.clone());
         Ok(DirectoryChange { commit: Arc::new(Mutex::new(commit)), new })
     }
 
-    /// Removes a file. The result starts its replacement, if it gets one.
-    pub(crate) fn replace(&self, file: usize) -> Result<CreateFile> {
+    /// Removes a file. The result starts its replacement, if it gets one. If the statement
+    /// `only_deletes`, the other rows keep their values.
+    pub(crate) fn replace(&self, file: usize, only_deletes: bool) -> Result<CreateFile> {
         let mut commit = self.commit.lock();
         let (path, metadata) = commit.read[file].clone();
         let absolute = commit.target.join(&path);
@@ -78,9 +79,12 @@ impl DirectoryChange {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let split = name.rsplit_once('.').filter(|(_, end)| end.starts_with(['p', 'P']));
         let (stem, extension) = split.unwrap_or((name.as_str(), "parquet"));
-        let stem = stem.split_once(MARKER).map_or(stem, |(original, _)| original);
+        let stem = stem.split_once(PATCH).map_or(stem, |(original, _)| original);
         let stem = &stem[..stem.floor_char_boundary(STEM_LEN_MAX_BYTES)];
-        let name = format!("{stem}{MARKER}{}-{file:05}.{extension}", commit.id);
+        let origin =
+            only_deletes.then(|| format!("{FROM}{:016x}", origin_key_of(&absolute, &metadata)));
+        let (id, origin) = (&commit.id, origin.unwrap_or_default());
+        let name = format!("{stem}{PATCH}{id}-{file:05}{origin}.{extension}");
         let folder = path_text(path.parent().unwrap_or(Path::new("")));
         let (shared, permissions) = (Arc::clone(&self.commit), metadata.permissions());
         commit.replaced.push((path, metadata));
@@ -134,11 +138,7 @@ impl Destination for DirectoryChange {
                 folder.insert(folder.len() - 1, '0');
             }
         }
-        let file = commit.create(&folder, extension)?;
-        if let Some(permissions) = self.new.permissions.clone() {
-            fs::set_permissions(file.target(), permissions).map_err(|it| commit.to_error(&it))?;
-        }
-        Ok(file)
+        commit.create(&folder, extension)
     }
 
     fn commit(self: Box<Self>, _files: &mut [Written]) -> Result<bool> {

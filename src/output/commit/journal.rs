@@ -12,6 +12,7 @@
 //!        turn         locked by a statement that changes rows, from before it lists the files
 //!        done-BATCH   marks a committed batch, so that a writer can safely run again
 //!        loaded/PART  names files that COPY INTO has loaded
+//!        origins/     names the files whose rows compacted files have
 //!        declared/    spells the constraints and defaults of the directory
 //! ```
 //!

@@ -9,8 +9,8 @@ use std::{fs, io};
 
 use super::{Commit, JOURNAL, State};
 
-/// So many fit into a file name.
-const KEYS_PER_PART: usize = 7;
+/// So many fit into a file name after Base64.
+const PART_LEN_MAX_BYTES: usize = 180;
 const LOADED: &str = "loaded";
 
 /// The committed parts of the record. It takes no lock.
@@ -59,10 +59,11 @@ pub(super) fn part_path(part: String) -> PathBuf {
 }
 
 impl Commit {
-    /// The files that record this load. The caller holds the lock, or creates the directory.
-    pub(super) fn load_markers(&self) -> io::Result<Vec<PathBuf>> {
+    /// The files that add this load to a record with the parts `latest`. The caller holds the lock,
+    /// or creates the directory.
+    pub(super) fn load_markers(&self, latest: &HashSet<String>) -> io::Result<Vec<PathBuf>> {
         let Some(load) = &self.load else { return Ok(Vec::new()) };
-        let parts = load.new_parts(&list_parts(&self.target)?, KEYS_PER_PART);
+        let parts = load.new_parts(latest, PART_LEN_MAX_BYTES);
         Ok(parts.map_err(io::Error::other)?.into_iter().map(part_path).collect())
     }
 

@@ -21,12 +21,13 @@ mod folded_names;
 pub(super) mod fs_ops;
 mod journal;
 mod loaded;
+mod origins;
 mod replace;
 mod stage;
 pub(super) mod store_directory;
 mod turn;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -44,6 +45,7 @@ use self::fs_ops::Disk;
 use self::journal::{Change, Journal, check_journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
 pub(crate) use self::loaded::read_load_record;
+pub(crate) use self::origins::{Origin, OriginFinder, origin_key};
 pub(crate) use self::replace::Replacement;
 use self::stage::Stage;
 pub(crate) use self::turn::Turn;
@@ -98,6 +100,12 @@ pub(crate) struct Commit {
     replaced: Vec<(PathBuf, fs::Metadata)>,
     /// The files on which a [`DirectoryChange`] depends, as they were when they were listed.
     read: Vec<(PathBuf, fs::Metadata)>,
+    /// The markers that name the origins of compacted files.
+    origin_markers: Vec<PathBuf>,
+    /// Whether new files may have rows of files that the commit removes.
+    moves_rows: bool,
+    /// Those of the files with new rows, if not the default ones.
+    permissions: Option<fs::Permissions>,
 }
 
 impl Commit {
@@ -173,6 +181,9 @@ impl Commit {
             files: Vec::new(),
             replaced: Vec::new(),
             read: Vec::new(),
+            origin_markers: Vec::new(),
+            permissions: options.permissions.clone(),
+            moves_rows: options.made_from.is_some() && if_exists != IfExists::Append,
         }))
     }
 
@@ -186,9 +197,14 @@ impl Commit {
         let name = if self.is_beside() {
             format!("part-{number:05}.{extension}")
         } else {
-            format!("part-{}-{number:05}.{extension}", self.id)
+            let marker = if self.moves_rows { origins::MOVED_ROWS } else { "" };
+            format!("part-{}-{number:05}{marker}.{extension}", self.id)
         };
-        self.stage_file(self.resolve_partition(folder), name)
+        let file = self.stage_file(self.resolve_partition(folder), name)?;
+        if let Some(permissions) = self.permissions.clone() {
+            fs::set_permissions(file.target(), permissions).map_err(|it| self.to_error(&it))?;
+        }
+        Ok(file)
     }
 
     fn stage_file(&mut self, folder: String, name: String) -> Result<OutputFile> {
@@ -321,7 +337,9 @@ impl Commit {
     /// The staged folder becomes the target.
     fn publish_by_rename(&mut self) -> io::Result<bool> {
         self.check_not_folded(&self.stage.path)?;
-        let mut markers = [self.load_markers()?, self.declaration_markers()].concat();
+        let mut markers =
+            [self.load_markers(&HashSet::new())?, self.declaration_markers()].concat();
+        markers.extend(self.moves_rows.then(origins::overwrite_marker));
         markers.extend(self.batch.iter().map(|batch| Path::new(JOURNAL).join(done_name(batch))));
         self.write_markers(&self.stage.path, &markers)?;
         self.sync_folders(&self.stage.path)?;
@@ -392,7 +410,8 @@ impl Commit {
         self.check_not_folded(&self.stage.path)?;
         self.check_not_folded(&self.target)?;
         let [declared, mut remove] = self.changed_declaration_markers()?;
-        let markers = [self.load_markers()?, declared].concat();
+        let loaded = self.load_markers(&loaded::list_parts(&self.target)?)?;
+        let markers = [loaded, declared, self.origin_markers.clone()].concat();
         let add = self.files.iter().map(|(folder, name)| Path::new(folder).join(name));
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
         remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
@@ -414,9 +433,12 @@ impl Commit {
         if self.if_exists == IfExists::Overwrite {
             files_below(&self.target, Path::new(""), &mut remove)?;
             if self.made_from.is_none() {
-                remove.extend(journal.markers()?);
+                let kept: HashSet<PathBuf> =
+                    self.load_markers(&HashSet::new())?.into_iter().collect();
+                remove.extend(journal.markers()?.into_iter().filter(|it| !kept.contains(it)));
             }
         }
+        remove.extend(origins::obsolete_markers(&self.target, &remove)?);
         journal.check_within(add.iter().chain(&remove))?;
         self.announce_removal(&remove);
         self.check_rewritten_closed(&remove)?;
@@ -610,7 +632,7 @@ fn check_safe_to_overwrite(folder: &Path, roots: &Sandbox) -> Result<()> {
         false if roots.excludes_hidden() => {
             has_concealed_entry(folder, roots).then(|| "hidden files".to_string())
         }
-        false => foreign_folder(folder),
+        false => find_foreign_directory(folder),
     };
     lost.map_or(Ok(()), |lost| {
         Err(Error::usage(format!("overwriting {} would delete {lost}", folder.display()))
@@ -632,13 +654,13 @@ fn has_concealed_entry(folder: &Path, roots: &Sandbox) -> bool {
 }
 
 /// The name of a hidden folder at any depth that is neither ours nor a mere copy.
-fn foreign_folder(folder: &Path) -> Option<String> {
+pub(crate) fn find_foreign_directory(folder: &Path) -> Option<String> {
     let within = fs::read_dir(folder).ok()?.flatten();
     let mut folders = within.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     folders.find_map(|entry| match entry.file_name().to_string_lossy() {
         name if name.contains(JOURNAL) || name == ".ipynb_checkpoints" => None,
         name if name.starts_with('.') => Some(name.into_owned()),
-        _ => foreign_folder(&entry.path()),
+        _ => find_foreign_directory(&entry.path()),
     })
 }
 

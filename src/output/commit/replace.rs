@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use super::fs_ops::Disk;
 use super::journal::check_journal;
+use super::origins::{COMPACTED, compaction_markers, origin_key_of};
 use super::{Commit, IfExists, JOURNAL, STAGE_PREFIX, State};
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -21,10 +22,8 @@ use crate::common::platform::open_files::OpenFiles;
 use crate::output::{OutputFile, PartitionedWriteOptions};
 use crate::storage::sandbox::Sandbox;
 
-/// Follows the stem of the first replaced file in the name of a new one.
-const MARKER: &str = ".compacted-";
-/// Leaves room for the marker, the ID and the extension in a file name of 255 bytes.
-pub(super) const STEM_LEN_MAX_BYTES: usize = 180;
+/// Leaves room for the marker, the ID, an origin and the extension in a file name of 255 bytes.
+pub(super) const STEM_LEN_MAX_BYTES: usize = 160;
 
 /// A commit that replaces files. If it is dropped before it is published, nothing changes.
 #[derive(Debug)]
@@ -79,11 +78,24 @@ impl Replacement {
         stem: &str,
         extension: &str,
     ) -> Result<OutputFile> {
-        let stem = stem.split_once(MARKER).map_or(stem, |(original, _)| original);
+        let stem = stem.split_once(COMPACTED).map_or(stem, |(original, _)| original);
         let stem = &stem[..stem.floor_char_boundary(STEM_LEN_MAX_BYTES)];
-        let name = format!("{stem}{MARKER}{}-{}.{extension}", self.commit.id, self.created_count);
+        let name =
+            format!("{stem}{COMPACTED}{}-{}.{extension}", self.commit.id, self.created_count);
         self.created_count += 1;
         self.commit.stage_file(folder.to_string(), name)
+    }
+
+    /// Records that a staged file has the rows of these files.
+    pub(crate) fn set_origins<'a>(
+        &mut self,
+        file: &OutputFile,
+        origins: impl Iterator<Item = (&'a Path, &'a Metadata)>,
+    ) {
+        let keys: Vec<u64> =
+            origins.map(|(path, metadata)| origin_key_of(path, metadata)).collect();
+        let name = file.target().file_name().unwrap_or_default().to_string_lossy();
+        self.commit.origin_markers.extend(compaction_markers(&name, &keys));
     }
 
     /// Deletes a staged file, which is then not part of the commit.

@@ -13,9 +13,12 @@ mod parallel_encoder;
 pub(super) mod parquet;
 pub(super) mod parquet_concat;
 mod parquet_dictionary;
+mod parquet_int96;
 mod parquet_intervals;
 pub(super) mod parquet_lookahead;
+pub(super) mod parquet_nodes;
 mod parquet_queue;
+pub(super) mod parquet_template;
 pub(super) mod parquet_types;
 #[cfg(feature = "excel")]
 pub(super) mod xlsx;

@@ -35,8 +35,10 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::SchemaDescriptor;
 
 use super::parquet_dictionary::would_overflow;
+use super::parquet_int96;
 use super::parquet_intervals::{self, encode_intervals};
 use super::parquet_queue::Queue;
+use super::parquet_template::{ParquetTemplate, declare_chunk};
 use super::parquet_types::{has_nanoseconds, storable_column, storable_type};
 use crate::output::format::RowWriter;
 
@@ -48,7 +50,11 @@ const SERIAL_QUEUE_LEN_MAX_BYTES: usize = 1 << 20;
 /// Writes rows as one Parquet file.
 pub(super) struct ParquetWriter<W: Write + Send> {
     file: SerializedFileWriter<W>,
+    /// The columns as the encoders get them, and their leaves.
     schema: SchemaRef,
+    leaves: SchemaDescriptor,
+    /// For each column, whether the file declares it as INT96.
+    is_int96: Vec<bool>,
     encoders: ArrowRowGroupWriterFactory,
     /// Encoders without dictionaries, once a column needs them.
     plain_encoders: Option<ArrowRowGroupWriterFactory>,
@@ -88,7 +94,7 @@ impl<W: Write + Send> ParquetWriter<W> {
     pub(super) fn new(
         out: W,
         schema: &SchemaRef,
-        properties: WriterProperties,
+        (properties, template): (WriterProperties, Option<&ParquetTemplate>),
         thread_count: usize,
     ) -> io::Result<Self> {
         // The crate would write the signs of these, which other readers take for large values.
@@ -100,18 +106,40 @@ impl<W: Write + Send> ParquetWriter<W> {
             (properties.max_row_group_row_count(), properties.max_row_group_bytes());
         let storable = |field: &FieldRef| {
             let data_type = storable_type(field.data_type(), TimeUnit::Nanosecond);
-            field.as_ref().clone().with_data_type(data_type)
+            let is_nullable = field.is_nullable() || template.is_some();
+            field.as_ref().clone().with_data_type(data_type).with_nullable(is_nullable)
         };
         let fields: Vec<Field> = schema.fields().iter().map(storable).collect();
-        let schema = Schema::new_with_metadata(fields, schema.metadata().clone());
-        let (schema, leaves) = parquet_intervals::schemas(&schema)?;
-        let (file, encoders) = begin_file(out, &schema, leaves, properties)?;
+        let is_int96 = fields.iter().map(|field| template.is_some_and(|it| it.is_int96(field)));
+        let is_int96: Vec<bool> = is_int96.collect();
+        let encoded = fields.iter().zip(&is_int96).map(|(field, is_int96)| match is_int96 {
+            true => field.clone().with_data_type(parquet_int96::BYTES),
+            false => field.clone(),
+        });
+        let with_metadata =
+            |fields: Vec<Field>| Schema::new_with_metadata(fields, schema.metadata().clone());
+        let (schema, leaves) = parquet_intervals::schemas(&with_metadata(encoded.collect()))?;
+        let (file, encoders) = match template {
+            None => begin_file(out, &schema, leaves.clone(), properties)?,
+            Some(template) => {
+                let (declared, _) = parquet_intervals::schemas(&with_metadata(fields))?;
+                let footer = template.declare(&declared, &leaves)?;
+                let (_, encoders) =
+                    begin_file(io::sink(), &schema, leaves.clone(), properties.clone())?;
+                let properties =
+                    properties.into_builder().set_key_value_metadata(Some(footer.metadata));
+                let root = footer.leaves.root_schema_ptr();
+                (SerializedFileWriter::new(out, root, Arc::new(properties.build()))?, encoders)
+            }
+        };
         let pages = Arc::new(Pages::default());
         let encoders = encoders.with_page_store_factory(Arc::clone(&pages) as _);
         let (group, group_count) = (None, 0);
         Ok(ParquetWriter {
             file,
             schema,
+            leaves,
+            is_int96,
             encoders,
             plain_encoders: None,
             pages,
@@ -128,7 +156,7 @@ impl<W: Write + Send> ParquetWriter<W> {
         let columns = self.encoders.create_column_writers(self.group_count)?;
         let mut group =
             Group { columns, pages: self.pages.take(), queue: Queue::default(), row_count: 0 };
-        let (properties, leaves) = (self.file.properties(), self.file.schema_descr());
+        let (properties, leaves) = (self.file.properties(), &self.leaves);
         let is_plain = |leaf: usize| {
             let column = batch.column(leaves.get_column_root_idx(leaf));
             would_overflow(column, properties.dictionary_page_size_limit())
@@ -174,7 +202,11 @@ impl<W: Write + Send> ParquetWriter<W> {
             None => room,
         };
         let rows = batch.slice(0, room.min(batch.num_rows()));
-        for (field, array) in self.schema.fields().iter().zip(rows.columns()) {
+        for (idx, (field, array)) in self.schema.fields().iter().zip(rows.columns()).enumerate() {
+            if let (true, DataType::Timestamp(unit, _)) = (self.is_int96[idx], array.data_type()) {
+                group.queue.push(field, parquet_int96::encode_timestamps(array, *unit)?)?;
+                continue;
+            }
             let finest = match has_nanoseconds(field.data_type()) {
                 true => TimeUnit::Nanosecond,
                 false => TimeUnit::Microsecond,
@@ -202,9 +234,10 @@ impl<W: Write + Send> ParquetWriter<W> {
     fn end_group(&mut self) -> Result<()> {
         let Some(mut group) = self.group.take() else { return Ok(()) };
         group.queue.encode(&mut group.columns, self.thread_count)?;
+        let declared = self.file.schema_descr().columns().to_vec();
         let mut written = self.file.next_row_group()?;
-        for (column, blobs) in group.columns.into_iter().zip(group.pages) {
-            let close = column.close()?.close().clone();
+        for ((column, blobs), leaf) in group.columns.into_iter().zip(group.pages).zip(declared) {
+            let close = declare_chunk(column.close()?.close().clone(), leaf)?;
             let blobs = std::mem::take(&mut *blobs.lock());
             let (pages, close) = with_checksums(blobs, close)?;
             written.append_column(&pages, close)?;
@@ -482,7 +515,7 @@ mod tests {
             .build();
         let batches = [rows(0, 1000), rows(1000, 1), rows(1001, 1499)];
         let mut bytes = Vec::new();
-        let writer = ParquetWriter::new(&mut bytes, &batches[0].schema(), properties, 2);
+        let writer = ParquetWriter::new(&mut bytes, &batches[0].schema(), (properties, None), 2);
         let mut writer = Box::new(writer.expect("opens"));
         batches.iter().for_each(|batch| writer.write(batch).expect("written"));
         writer.finish().expect("written");
@@ -527,7 +560,8 @@ mod tests {
     fn queued_rows_give_the_same_file() {
         let [queued, direct] = [true, false].map(|is_queued| {
             let (mut bytes, schema) = (Vec::new(), rows(0, 3000).schema());
-            let writer = ParquetWriter::new(&mut bytes, &schema, WriterProperties::default(), 2);
+            let writer =
+                ParquetWriter::new(&mut bytes, &schema, (WriterProperties::default(), None), 2);
             let mut writer = Box::new(writer.expect("opens"));
             for start in [0, 3000, 6000] {
                 writer.write(&rows(start, 3000).slice(1, 2900)).expect("written");

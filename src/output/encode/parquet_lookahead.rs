@@ -9,36 +9,43 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, RecordBatch};
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef, TimeUnit};
 use parquet::file::properties::WriterProperties;
 
 use super::parquet::ParquetWriter;
+use super::parquet_template::ParquetTemplate;
 use super::parquet_types::{has_nanosecond_digits, has_nanoseconds, storable_type};
 use crate::common::error::{Error, ErrorCode};
-use crate::output::format::RowWriter;
+use crate::output::format::{FileOptions, RowWriter};
 use crate::output::partition::buffer::own_len_bytes;
 
 /// The most that is held back, unless row groups are smaller.
 const HELD_LEN_MAX_BYTES: usize = 64 << 20;
 
-/// A Parquet writer. Columns of the types in `kept` stay in nanoseconds whatever their values.
+/// A Parquet writer. Columns of the `nanosecond_types` stay in nanoseconds whatever their values.
 pub(in crate::output) fn writer<'a, W: Write + Send + 'a>(
     out: W,
     schema: SchemaRef,
     properties: WriterProperties,
-    kept: &[DataType],
-    thread_count: usize,
+    options: &FileOptions,
 ) -> io::Result<Box<dyn RowWriter + 'a>> {
+    let FileOptions { nanosecond_types: kept, thread_count, template, .. } = options.clone();
     let is_narrowed = |idx: &usize| {
         let data_type = schema.field(*idx).data_type();
         has_nanoseconds(data_type) && !kept.contains(data_type)
     };
     let narrowed: Vec<usize> = (0..schema.fields().len()).filter(is_narrowed).collect();
     if narrowed.is_empty() {
-        return Ok(Box::new(ParquetWriter::new(out, &schema, properties, thread_count)?));
+        return Ok(Box::new(ParquetWriter::new(
+            out,
+            &schema,
+            (properties, template.as_deref()),
+            thread_count,
+        )?));
     }
     let room_bytes = properties.max_row_group_bytes().unwrap_or(usize::MAX).min(HELD_LEN_MAX_BYTES);
-    let held = Some(Held { out, properties, batches: Vec::new(), room_bytes, thread_count });
+    let held =
+        Some(Held { out, properties, template, batches: Vec::new(), room_bytes, thread_count });
     Ok(Box::new(Lookahead { schema, narrowed, held, file: None }))
 }
 
@@ -54,6 +61,7 @@ struct Lookahead<W: Write + Send> {
 struct Held<W> {
     out: W,
     properties: WriterProperties,
+    template: Option<Arc<ParquetTemplate>>,
     batches: Vec<RecordBatch>,
     room_bytes: usize,
     thread_count: usize,
@@ -73,7 +81,7 @@ impl<W: Write + Send> Lookahead<W> {
         let file = self.file.insert(ParquetWriter::new(
             held.out,
             &schema,
-            held.properties,
+            (held.properties, held.template.as_deref()),
             held.thread_count,
         )?);
         held.batches.into_iter().try_for_each(|batch| file.write(&batch))

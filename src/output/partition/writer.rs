@@ -56,6 +56,10 @@ pub(crate) struct PartitionedWriteOptions {
     pub batch: Option<String>,
     /// The source files that a local directory records as loaded.
     pub load: Option<Arc<Load>>,
+    /// Those of new files in a local directory, if not the default ones.
+    pub permissions: Option<std::fs::Permissions>,
+    /// Whether a write without rows adds no file, because others record the columns.
+    pub skips_empty_file: bool,
     /// The constraints and defaults of a local directory, if the write depends on them.
     pub declarations: Option<DeclarationsChange>,
     /// The folder as it was read, if rows that replace some of it are made from it.
@@ -313,7 +317,7 @@ impl PartitionedWriter {
     /// # Errors
     /// When the disk fails.
     pub(crate) fn stage(mut self) -> Result<StagedFiles> {
-        if self.keys.is_empty() && self.open.is_empty() {
+        if self.keys.is_empty() && self.open.is_empty() && !self.files.options.skips_empty_file {
             // Without rows, one file still records the columns.
             self.write(&RecordBatch::new_empty(Arc::clone(&self.schema)))?;
         }
@@ -337,6 +341,10 @@ pub(crate) struct StagedFiles {
 }
 
 impl StagedFiles {
+    pub(crate) fn row_count(&self) -> u64 {
+        self.written.iter().map(|file| file.row_count).sum()
+    }
+
     /// See [`PartitionedWriter::finish`].
     pub(crate) fn commit(mut self) -> Result<Option<Vec<Written>>> {
         Ok(self.destination.commit(&mut self.written)?.then_some(self.written))

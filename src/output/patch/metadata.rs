@@ -16,11 +16,11 @@ use serde_json::{Value, json};
 use super::plan::{Column, Origin, Plan};
 use crate::formats::parquet::original::{Original, map_leaf_types};
 use crate::formats::parquet::raw_types::has_raw_values;
+use crate::output::encode::parquet_template::{
+    SCHEMA_KEYS, untyped_pandas_column, widen_dictionaries,
+};
 use crate::output::encode::parquet_types::has_duration;
 
-/// The schemas of other tools, which prefer them to the Parquet schema but can do without.
-const SCHEMA_KEYS: [&str; 3] =
-    ["org.apache.spark.sql.parquet.row.metadata", "parquet.avro.schema", "avro.schema"];
 const KEPT_ENCODINGS: [Encoding; 4] = [
     Encoding::DELTA_BYTE_ARRAY,
     Encoding::DELTA_LENGTH_BYTE_ARRAY,
@@ -123,16 +123,9 @@ fn key_values(original: &Original, plan: &Plan) -> Result<Option<Vec<KeyValue>>>
 fn hint(column: &Column, old: Option<&FieldRef>) -> FieldRef {
     match old.filter(|_| is_stored(column)) {
         Some(old) if column.assignment.is_none() => Arc::clone(old),
-        Some(old) => {
-            let field = Arc::new(old.as_ref().clone().with_nullable(column.field.is_nullable()));
-            // New categories could exceed a narrow index type.
-            map_leaf_types(&field, |leaf| match leaf {
-                DataType::Dictionary(keys, values) if keys.primitive_width() < Some(4) => {
-                    DataType::Dictionary(Box::new(DataType::Int32), values.clone())
-                }
-                other => other.clone(),
-            })
-        }
+        Some(old) => widen_dictionaries(&Arc::new(
+            old.as_ref().clone().with_nullable(column.field.is_nullable()),
+        )),
         // Older readers reject a hint with views.
         None => map_leaf_types(&column.field, |leaf| match leaf {
             DataType::Utf8View => DataType::Utf8,
@@ -158,11 +151,7 @@ fn update_pandas(text: &str, plan: &Plan) -> Option<String> {
             let name = column.field.name().as_str();
             let found = entries.iter().position(|entry| entry["field_name"] == name);
             let label = found.map_or(json!(name), |idx| entries.remove(idx)["name"].take());
-            // With `object`, pandas takes the type from the file.
-            entries.push(json!({
-                "name": label, "field_name": name,
-                "pandas_type": "object", "numpy_type": "object", "metadata": null,
-            }));
+            entries.push(untyped_pandas_column(&label, &json!(name)));
         }
     }
     (new != old).then(|| new.to_string())

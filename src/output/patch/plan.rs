@@ -19,6 +19,7 @@ use crate::common::nested_types::find_counterpart;
 use crate::common::row_edits::RowEdits;
 use crate::formats::parquet::original::{Original, map_leaf_types, value_field};
 use crate::formats::parquet::viewed;
+use crate::output::encode::parquet_nodes::{node_id, optional_node, with_ids_of};
 use crate::output::encode::parquet_types::storable_type;
 
 pub(super) struct Plan {
@@ -97,6 +98,15 @@ impl Plan {
             let column = Column { assignment: Some(idx), ..columns[root].clone() };
             columns[root] = column.fit(root, field, is_complete.then_some(edits))?;
         }
+        for field in
+            in_table.iter().filter(|it| it.metadata().contains_key(PARQUET_FIELD_ID_META_KEY))
+        {
+            if let Some(root) = find_counterpart(&in_file, field.name(), &in_table)
+                && columns[root].id().is_none()
+            {
+                columns[root].adopt_ids(field)?;
+            }
+        }
         let changes = |column: &Column| may_delete || column.assignment.is_some();
         columns.retain(|column| {
             changes(column) || !matches!(column.origin, Origin::RangeIndex { .. })
@@ -154,8 +164,7 @@ impl Column {
     }
 
     fn id(&self) -> Option<i32> {
-        let info = self.node.get_basic_info();
-        info.has_id().then(|| info.id())
+        node_id(&self.node)
     }
 
     pub(super) fn is_uuid(&self) -> bool {
@@ -197,7 +206,7 @@ impl Column {
         {
             let field = Arc::new(self.field.as_ref().clone().with_nullable(true));
             let origin = Origin::Stored { first_leaf, may_copy: false };
-            self = Column::new(self.optional_node()?, &field, origin, self.assignment)?;
+            self = Column::new(optional_node(&self.node)?, &field, origin, self.assignment)?;
             if fits(&self) {
                 return Ok(self);
             }
@@ -214,29 +223,18 @@ impl Column {
         Column::from_field(field.with_metadata(metadata), origin, self.assignment)
     }
 
-    fn optional_node(&self) -> Result<TypePtr> {
-        let info = self.node.get_basic_info();
-        let node = match self.node.as_ref() {
-            Type::PrimitiveType { physical_type, type_length, scale, precision, .. } => {
-                Type::primitive_type_builder(info.name(), *physical_type)
-                    .with_repetition(Repetition::OPTIONAL)
-                    .with_converted_type(info.converted_type())
-                    .with_logical_type(info.logical_type_ref().cloned())
-                    .with_length(*type_length)
-                    .with_precision(*precision)
-                    .with_scale(*scale)
-                    .with_id(self.id())
-                    .build()
-            }
-            Type::GroupType { fields, .. } => Type::group_type_builder(info.name())
-                .with_repetition(Repetition::OPTIONAL)
-                .with_converted_type(info.converted_type())
-                .with_logical_type(info.logical_type_ref().cloned())
-                .with_fields(fields.clone())
-                .with_id(self.id())
-                .build(),
-        };
-        node.map(Arc::new)
+    /// Gives a column that was written before the table had column mapping the IDs of its fields.
+    fn adopt_ids(&mut self, in_table: &FieldRef) -> Result<()> {
+        let Origin::Stored { first_leaf, .. } = self.origin else { return Ok(()) };
+        let mapped = Column::from_field(in_table.as_ref().clone(), Origin::Missing, None)?;
+        let origin = Origin::Stored { first_leaf, may_copy: false };
+        *self = Column::new(
+            with_ids_of(&self.node, &mapped.node)?,
+            &self.field,
+            origin,
+            self.assignment,
+        )?;
+        Ok(())
     }
 
     /// Arrow writers put all categories into the dictionary of every row group, so a removed value

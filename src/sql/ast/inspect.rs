@@ -3,8 +3,8 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, ExprWithAlias, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
-    SelectItem, SetQuantifier, TableFactor, Visit, Visitor,
+    Expr, ExprWithAlias, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query,
+    SelectItem, SetExpr, SetQuantifier, TableFactor, TableWithJoins, Visit, Visitor,
 };
 
 use super::build;
@@ -141,4 +141,28 @@ pub(crate) fn set_arguments(call: &mut Expr, values: impl IntoIterator<Item = Ex
 
 pub(crate) fn is_literal(expr: &Expr) -> bool {
     matches!(expr, Expr::Value(_))
+}
+
+/// Whether a query is a SELECT with `*`.
+pub(crate) fn has_wildcard(query: &Query) -> bool {
+    let SetExpr::Select(select) = query.body.as_ref() else { return false };
+    let is_wildcard = |item: &SelectItem| matches!(item, SelectItem::Wildcard(_));
+    select.projection.is_empty() || select.projection.iter().any(is_wildcard)
+}
+
+/// Whether each column of a query is the column of that name in a table that it names.
+pub(crate) fn passes_columns_on(query: &Query) -> bool {
+    let SetExpr::Select(select) = query.body.as_ref() else { return false };
+    let is_passed_on = |item: &SelectItem| match item {
+        SelectItem::Wildcard(options) => {
+            options.opt_replace.is_none() && options.opt_rename.is_none()
+        }
+        item => matches!(item, SelectItem::UnnamedExpr(Expr::Identifier(_))),
+    };
+    let is_table = |from: &TableWithJoins| {
+        from.joins.is_empty() && matches!(from.relation, TableFactor::Table { .. })
+    };
+    query.with.is_none()
+        && matches!(&select.from[..], [only] if is_table(only))
+        && select.projection.iter().all(is_passed_on)
 }

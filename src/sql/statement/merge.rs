@@ -181,8 +181,27 @@ fn lower_clause(
             (target.assignable_columns().collect(), of_source())
         }
     };
-    clause.assignments = assign(columns.into_iter().map(build::object_name).collect(), values)?;
+    clause.assignments = assign(columns.iter().copied().map(build::object_name).collect(), values)?;
+    if matches!(written.columns, MergeColumns::All) {
+        check_positions(&columns, &source.columns)?;
+    }
     Ok(clause)
+}
+
+/// Refuses to assign a column of the source to another than the one of its name.
+fn check_positions(targets: &[&String], sources: &[String]) -> Result<()> {
+    let is_misplaced = |(target, source): &(&&String, &String)| {
+        !target.eq_ignore_ascii_case(source)
+            && targets.iter().any(|it| it.eq_ignore_ascii_case(source))
+    };
+    let Some((target, source)) = targets.iter().zip(sources).find(is_misplaced) else {
+        return Ok(());
+    };
+    Err(Error::sql(format!(
+        "`*` would assign `{source}` to `{target}`: the names of the columns differ, so they are matched by position"
+    ))
+    .hint("list the columns, or give them the names of the target in a subquery")
+    .hint("to match them by position anyway: UPDATE BY POSITION, INSERT BY POSITION"))
 }
 
 pub(crate) fn assign(

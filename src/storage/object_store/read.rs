@@ -123,6 +123,13 @@ impl Object {
         Some(digest(tag).0 as u32)
     }
 
+    /// Its ETag, if that has the form of the MD5 checksum of its content or of its parts.
+    pub(crate) fn checksum(&self) -> Option<&str> {
+        let tag = bare(self.strong_tag().filter(|_| !is_web(&self.url))?);
+        let digits = tag.split('-').next()?;
+        (digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(tag)
+    }
+
     fn strong_tag(&self) -> Option<&str> {
         self.tag().filter(|tag| is_strong(tag))
     }

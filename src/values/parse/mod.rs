@@ -35,8 +35,8 @@ pub(crate) use self::month_names::NamedDate;
 pub(crate) use self::null_words::{DUMP_NULL, is_null_word};
 use self::number::ungroup;
 pub(crate) use self::number::{
-    DecimalShape, decimal_within, double_within, loses_digits, number_shape, parse_decimal,
-    parse_double, parse_integer,
+    DecimalShape, decimal_within, double_within, has_leading_zero, loses_digits, number_shape,
+    parse_decimal, parse_double, parse_integer,
 };
 pub(crate) use self::spelling::{Spelling, SpellingRule};
 use crate::common::logical_type::LogicalType;
@@ -60,6 +60,18 @@ pub struct Conversion {
     pub(crate) spelling: Option<SpellingRule>,
     /// The logical type that the user has declared.
     pub(crate) logical_type: Option<Box<LogicalType>>,
+    pub(crate) leading_zeros: LeadingZeros,
+}
+
+/// What a value such as `01234` is in a column whose numeric type is not inferred from its file.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum LeadingZeros {
+    #[default]
+    Accept,
+    /// A number, with a note.
+    Report,
+    /// A code that does not fit the type.
+    Reject,
 }
 
 /// How numbers, dates and timestamps are written in a file; what is `None` is found or not used.

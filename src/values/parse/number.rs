@@ -262,7 +262,7 @@ fn round_trips(number: f64, text: &[u8]) -> bool {
 
 /// Whether a number has a zero before its first digit, as identifiers have.
 #[inline]
-fn has_leading_zero(text: &[u8]) -> bool {
+pub(crate) fn has_leading_zero(text: &[u8]) -> bool {
     match text {
         [b'0', next, ..] | [b'-', b'0', next, ..] => next.is_ascii_digit(),
         _ => false,

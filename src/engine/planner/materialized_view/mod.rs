@@ -171,6 +171,20 @@ pub(in crate::engine) fn discard_view_store(
     view_store(catalog, runtime, name).remove();
 }
 
+/// Deletes what is stored for all views.
+pub(in crate::engine) fn discard_view_stores(
+    catalog: &SessionCatalog,
+    runtime: &SessionRuntime,
+) -> Result<()> {
+    let temporary = runtime.engine().spill_directory.path();
+    catalog
+        .catalog_cache_directory()
+        .as_deref()
+        .into_iter()
+        .chain([temporary])
+        .try_for_each(ViewStore::remove_all)
+}
+
 fn materialized_query(resolver: Resolver<'_>, name: &str) -> Result<Query> {
     match resolver.view_definition(name) {
         Some(view) if view.is_materialized => Ok(view.query),

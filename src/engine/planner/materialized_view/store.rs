@@ -29,6 +29,7 @@ use crate::storage::disk_cache;
 
 /// A longer result is written to a file.
 const INLINE_LEN_MAX_BYTES: usize = 4 << 20;
+const DIRECTORY_PREFIX: &str = "view-";
 const FILE_PREFIX: &str = "result-";
 /// The newest result and the one before it, which another statement may be about to open.
 const FILES_KEPT: usize = 2;
@@ -63,7 +64,7 @@ pub(super) struct ViewStore {
 
 impl ViewStore {
     pub(super) fn new(parent: &Path, fallback: &Path, name: &str) -> Self {
-        let own = format!("view-{:032x}", disk_cache::hash(name));
+        let own = format!("{DIRECTORY_PREFIX}{:032x}", disk_cache::hash(name));
         let directory = parent.join(&own);
         let cache = AggregateCache::new(&directory).for_view();
         ViewStore { directory, fallback: fallback.join(own), cache }
@@ -80,6 +81,20 @@ impl ViewStore {
     pub(super) fn remove(&self) {
         // What remains is only a cache.
         let _ = fs::remove_dir_all(&self.directory);
+    }
+
+    /// Deletes the stores of all views below `parent`.
+    pub(super) fn remove_all(parent: &Path) -> Result<()> {
+        for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
+            let path = entry.path();
+            if entry.file_name().to_string_lossy().starts_with(DIRECTORY_PREFIX)
+                && let Err(error) = fs::remove_dir_all(&path)
+                && path.exists()
+            {
+                return Err(Error::cannot_write(&path, &error));
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn load(&self, key: &str) -> Option<StoredResult> {

@@ -23,7 +23,7 @@ use crate::engine::planner::{Planned, Planner};
 use crate::engine::runtime::batches::Batches;
 use crate::engine::runtime::shared::blocking;
 use crate::engine::statements::changed_table::{ReturnedRows, inserted_count, row_count};
-use crate::engine::table::change::ChangeWriter;
+use crate::engine::table::change::{ChangeWriter, lossy_move_error};
 use crate::engine::table::unique::OldRows;
 use crate::engine::table::validator::{Validator, check_not_null, conform};
 use crate::exec::spool::Spool;
@@ -211,11 +211,8 @@ impl Applier {
         self.returned.iter_mut().try_for_each(|it| it.push(batch, action))?;
         match &self.rounding {
             _ if moved.num_rows() == 0 => Ok(()),
-            None => self.writer.insert(moved),
-            Some(note) => {
-                Err(Error::data(format!("cannot move rows to another partition: {}", note.message))
-                    .hint("to accept that, INSERT the changed rows and DELETE the old ones"))
-            }
+            None => self.writer.insert_moved(moved),
+            Some(note) => Err(lossy_move_error(&note.message)),
         }
     }
 

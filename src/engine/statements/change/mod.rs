@@ -21,6 +21,7 @@ use datafusion::catalog::TableProvider;
 use self::collect::Changes;
 use super::changed_table::{register, target_side};
 use crate::common::error::Result;
+use crate::dataset::row_ids::add_filename;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::runtime::read_set::ReadSet;
 use crate::engine::runtime::remote::Remote;
@@ -61,7 +62,12 @@ pub(super) async fn run_change(
         }
         ChangeKind::Filtered(filtered) => {
             let mut changes = Changes::new(planner, &change, vec![filtered.clause.clone()])?;
-            let target = change.register_target(planner);
+            // Beside other tables, the name may be that of one of their columns.
+            let rows = match filtered.others.is_empty() {
+                true => add_filename(&change.rows),
+                false => Arc::clone(&change.rows),
+            };
+            let target = register(planner, rows, &change.side, &change.table.logical_types());
             let query = |values| statement.select_affected(target, value_items(values));
             changes.collect(planner, &change, filtered.clause.rows, query, None).await?;
             changes

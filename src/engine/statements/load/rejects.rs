@@ -1,51 +1,87 @@
 //! Saves the rows that a load rejects, because it never reads their files again.
 //!
-//! They are written before the commit, so that none is lost, and named after the key of their
-//! source file, so that a repeated load replaces them.
+//! They are written just before the commit, so that none is lost. Their files are named after the
+//! version of the source file, so that a later load can remove those of one that did not commit.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+use std::fs;
 use std::path::Path;
 
 use datafusion::error::DataFusionError;
 
-use super::KeyedFile;
 use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
+use crate::common::notes::{NoteKind, NoteTag};
 use crate::common::platform::paths::portable_path;
 use crate::common::units::quote_literal;
+use crate::dataset::Dataset;
+use crate::dataset::listing::LoadableFile;
 use crate::dataset::table_functions::check::{pass, rejects_table};
 use crate::engine::planner::Planner;
 use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::OnError;
 use crate::output::{FileOptions, OutputFile, OutputFormat};
 use crate::sql::locations::sources::Source;
-use crate::storage::load_record::FileKey;
+use crate::storage::load_record::FileEntry;
 use crate::storage::object_store::shown;
 
-pub(super) async fn save_rejects(
+/// The start of the name of a file of rejects. Its first part is the same for all versions.
+fn stem_for(entry: &FileEntry) -> (String, String) {
+    (format!("part-{:016x}{:04x}", entry.relative, entry.sheet), format!("{:016x}", entry.content))
+}
+
+/// Removes the rejects of versions of these files that are not among the `recorded` ones.
+pub(super) fn remove_stale_rejects(
     planner: &Planner<'_>,
-    mut source: Source,
-    files: &[KeyedFile],
+    files: &[&LoadableFile],
+    recorded: &[FileEntry],
     directory: &Path,
 ) -> Result<()> {
-    let csv = &source.options.format.csv;
+    let roots = &planner.executor.runtime.places().roots;
+    let Some(Ok(listing)) = roots.holds(directory).then(|| fs::read_dir(directory)) else {
+        return Ok(());
+    };
+    let loaded: HashSet<String> = files.iter().map(|it| stem_for(&it.entry).0).collect();
+    let committed: HashSet<(String, String)> = recorded.iter().map(stem_for).collect();
+    for entry in listing.flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let stem = name.split('.').next().and_then(|stem| stem.rsplit_once('-'));
+        if let Some((file, version)) = stem
+            && loaded.contains(file)
+            && !committed.contains(&(file.to_string(), version.to_string()))
+        {
+            let removed = roots.pin(&entry.path()).and_then(fs::remove_file);
+            // A concurrent load may have removed it.
+            if let Some(error) = removed.err().filter(|_| entry.path().exists()) {
+                return Err(Error::cannot_write(&entry.path(), &error));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// `dataset` is the source as the statement has read it.
+pub(super) async fn save_rejects(
+    planner: &Planner<'_>,
+    (locations, dataset): (&[String], &Dataset),
+    files: &[&LoadableFile],
+    directory: &Path,
+) -> Result<()> {
+    let csv = &dataset.options.format.csv;
     if csv.on_error != OnError::Reject && csv.ragged != Ragged::Reject {
         return Ok(());
     }
-    // The types that the statement has chosen decide which rows are rejected.
-    let at = planner.inputs.sources.iter().position(|it| it.options.subset.is_some());
-    if let Some((overrides, at)) = planner.overrides.as_ref().zip(at) {
-        overrides.apply(at, &mut source.options);
-    }
-    let (dataset, executor) = (planner.quiet().open_dataset(&source).await?, &planner.executor);
+    let mut source = Source { locations: locations.to_vec(), ..Source::at("") };
+    source.options = dataset.options.clone();
+    let (mut dataset, executor) =
+        (Dataset::clone(&*planner.quiet().open_dataset(&source).await?), &planner.executor);
     let (_paused, places) = (executor.timer.pause(), executor.runtime.places());
-    let keys: HashMap<_, _> = files.iter().map(|(file, key)| (&file.name, *key)).collect();
-    let mut rejects = pass(&dataset, executor.runtime.thread_count());
-    rejects.retain(|reject| keys.contains_key(&reject.file));
+    let entries: HashMap<_, _> = files.iter().map(|it| (&it.file.name, it.entry)).collect();
+    dataset.files.retain(|file| entries.contains_key(&file.source.name));
+    let rejects = pass(&dataset, executor.runtime.thread_count());
     for rows in rejects.chunk_by(|one, other| one.file == other.file) {
         executor.cancellation.gate.check()?;
-        let name = FileKey::encode(&[keys[&rows[0].file]]);
-        let path = portable_path(directory.join(format!("part-{name}.parquet")));
+        let (file, version) = stem_for(&entries[&rows[0].file]);
+        let path = portable_path(directory.join(format!("{file}-{version}.parquet")));
         let fail = |error: std::io::Error| Error::cannot_write(&path, &error);
         let rows = rejects_table(rows).map_err(DataFusionError::from)?;
         let file = OutputFile::create_with_parents(&path, &places.objects, &places.roots)?;
@@ -58,7 +94,8 @@ pub(super) async fn save_rejects(
     }
     if !rejects.is_empty() {
         let location = quote_literal(&shown(&directory.to_string_lossy()));
-        executor.notes.add(NoteKind::Skipped, format!("to list rejected rows: FROM {location}"));
+        let message = format!("to list rejected rows: FROM {location}");
+        executor.notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, message);
     }
     Ok(())
 }

@@ -14,6 +14,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::dataset::listing;
 use crate::engine::compact::optimize;
+use crate::engine::planner::materialized_view::discard_view_stores;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::runtime::allocations::spawn_blocking;
 use crate::engine::runtime::executor::Executor;
@@ -34,6 +35,28 @@ pub(super) async fn plan_maintenance(
 ) -> Result<Planned> {
     // Notes on the files that a killed job left behind must not fail its next run.
     planner.executor.notes.set_fatal(false);
+    let planned = run_command(planner, table, command, request).await?;
+    if matches!(command, Command::Vacuum { is_forced: true, is_dry_run: false, .. }) {
+        clear_caches(planner)?;
+    }
+    Ok(planned)
+}
+
+/// Deletes all that may hold values of deleted rows. A cache does not know which entries those are.
+fn clear_caches(planner: &Planner<'_>) -> Result<()> {
+    discard_view_stores(planner.catalog, &planner.executor.runtime)?;
+    for cache in planner.executor.runtime.engine().disk_caches() {
+        cache.clear().map_err(|error| Error::cannot_write(cache.folder(), &error))?;
+    }
+    Ok(())
+}
+
+async fn run_command(
+    planner: &Planner<'_>,
+    table: &MaintainedTable,
+    command: &Command,
+    request: Request<'_>,
+) -> Result<Planned> {
     let location = match table {
         MaintainedTable::Name(name) => match location_of(planner, name) {
             Some(location) => location,

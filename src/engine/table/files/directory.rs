@@ -82,8 +82,8 @@ impl Table for Directory {
         FileAppender::open(planner, definition, target).await
     }
 
-    async fn change(&self, planner: &Planner<'_>, _: Verb) -> Result<ChangeTarget> {
-        let (directory, definition) = ChangedDirectory::open(planner, &self.0).await?;
+    async fn change(&self, planner: &Planner<'_>, verb: Verb) -> Result<ChangeTarget> {
+        let (directory, definition) = ChangedDirectory::open(planner, &self.0, Some(verb)).await?;
         let rows = with_row_ids(&directory.dataset)?;
         let writer = Box::new(FileWriter::new(directory, &planner.executor));
         Ok(ChangeTarget { definition: definition.bind_defaults(planner).await?, rows, writer })

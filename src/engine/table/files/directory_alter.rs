@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::directory_checks::{find_lossy_column, find_metadata_keys};
+use super::directory_checks::{find_lossy_column, is_geometry};
 use super::directory_writer::ChangedDirectory;
 use super::writer::{FileTable, FileWriter};
 use super::{Location, check_not_generated, refusal, rewrite};
@@ -20,7 +20,7 @@ pub(super) async fn alter(
     location: &Location,
     operations: &[AlterOperation],
 ) -> Result<Staged> {
-    let (mut directory, old) = ChangedDirectory::open(planner, location).await?;
+    let (mut directory, old) = ChangedDirectory::open(planner, location, None).await?;
     let (dataset, shown) = (Arc::clone(&directory.dataset), &location.shown);
     let (keys, above) = (&dataset.partitions.fields, format!("{}/", location.path.display()));
     if keys.iter().any(|key| hive_partitions::has_key(&above, key.name())) {
@@ -58,13 +58,17 @@ pub(super) async fn alter(
         {
             return Err(refusal(shown, &reason));
         }
-        for key in find_metadata_keys(&dataset) {
-            planner.executor.notes.add(
-                NoteKind::Lost,
-                format!("the new files of {shown} lack the Parquet metadata `{key}`"),
-            );
+        for operation in operations {
+            if let AlterOperation::RenameColumn { old, .. } = operation
+                && is_geometry(&dataset, &old.value)
+            {
+                let message = format!(
+                    "the new files of {shown} lack the GeoParquet metadata of `{}`",
+                    old.value
+                );
+                planner.executor.notes.add(NoteKind::Lost, message);
+            }
         }
-        directory.keep_permissions()?;
         return rewrite(planner, &new, Box::new(FileWriter::new(directory, &planner.executor)))
             .await;
     }

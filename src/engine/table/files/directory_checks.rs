@@ -3,14 +3,18 @@
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::array::{Array, AsArray, RecordBatch};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Float64Type};
+use datafusion::common::ScalarValue;
+use parquet::arrow::arrow_reader::statistics::StatisticsConverter;
 use parquet::basic::ConvertedType;
 
+use crate::common::error::{Error, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::Dataset;
 use crate::formats::Found;
 use crate::formats::parquet::{ParquetLayout, raw_types, uuid};
-use crate::output::commit::has_declarations;
+use crate::output::commit::{find_foreign_directory, has_declarations};
 use crate::sql::binder::identifiers::is_same_name;
 
 /// The logs in which other tools record the names of data files.
@@ -48,7 +52,8 @@ pub(super) fn find_obstacle(dataset: &Dataset, directory: &Path) -> Option<Strin
     for layout in dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()) {
         for column in &declared {
             let found = layout.position_of_column(column).map(|idx| &layout.columns[idx].found);
-            if matches!(found, Some(Found::Typed(stored)) if *stored != column.data_type) {
+            if matches!(found, Some(Found::Typed(stored)) if *stored != column.data_type && !stored.is_null())
+            {
                 return Some(format!("column `{}` is stored with another type", column.name));
             }
         }
@@ -98,12 +103,97 @@ pub(super) fn find_lossy_column(
     None
 }
 
-/// The keys of the metadata in the footers, apart from those that only describe the columns.
-pub(super) fn find_metadata_keys(dataset: &Dataset) -> BTreeSet<&str> {
-    const SCHEMA_KEYS: [&str; 4] = ["ARROW:", "org.apache.spark.", "pandas", "swath."];
+/// Whether the GeoParquet metadata of some file describes a column.
+pub(super) fn is_geometry(dataset: &Dataset, column: &str) -> bool {
     let pairs = footers(dataset).flat_map(|it| it.metadata.file_metadata().key_value_metadata());
-    let keys = pairs.flatten().map(|pair| pair.key.as_str());
-    keys.filter(|key| !SCHEMA_KEYS.iter().any(|prefix| key.starts_with(prefix))).collect()
+    let described = pairs.flatten().filter(|pair| pair.key == "geo").filter_map(|pair| {
+        let mut geo: serde_json::Value = serde_json::from_str(pair.value.as_ref()?).ok()?;
+        Some(std::mem::take(geo.get_mut("columns")?.as_object_mut()?))
+    });
+    described.flatten().any(|(name, _)| is_same_name(&name, column))
+}
+
+/// Why rows that were read from the files may not be the stored ones: a DOUBLE column that some files
+/// store as exact numbers.
+pub(super) fn find_lossy_move(dataset: &Dataset, rows: &RecordBatch) -> Option<String> {
+    const EXACT_INTEGER_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+    let schema = rows.schema();
+    for (field, values) in schema.fields().iter().zip(rows.columns()) {
+        let Some(values) = values.as_primitive_opt::<Float64Type>() else { continue };
+        let has_large = values.iter().flatten().any(|value| value.abs() >= EXACT_INTEGER_MAX);
+        let may_be_rounded = |stored: &&FieldRef| {
+            let own = stored.data_type();
+            (own.is_integer() && has_large
+                || own.is_decimal() && values.null_count() < values.len())
+                && is_same_name(stored.name(), field.name())
+        };
+        if let Some(stored) = stored_fields(dataset).find(may_be_rounded) {
+            let (name, own) = (field.name(), sql_type_name(stored.data_type()));
+            return Some(format!(
+                "column `{name}` is {own} in some files, and is rounded to DOUBLE"
+            ));
+        }
+    }
+    None
+}
+
+/// Why the column of a file that a partition key hides would be lost.
+pub(super) fn find_stored_key_conflict(dataset: &Dataset) -> Option<String> {
+    for file in &dataset.files {
+        let Some(footer) = file.layout.as_ref().ok().and_then(|it| it.parquet()) else { continue };
+        for (key, value) in dataset.partitions.fields.iter().zip(&file.partition_values) {
+            let stored =
+                footer.schema.fields().iter().find(|it| is_same_name(it.name(), key.name()));
+            if stored.is_some_and(|stored| has_other_values(footer, stored, value).unwrap_or(true))
+            {
+                let (file, key) = (&file.source.name, key.name());
+                return Some(format!(
+                    "{file} has a column `{key}` that differs from the partition key"
+                ));
+            }
+        }
+    }
+    None
+}
+
+/// Whether the statistics of a column show a value other than this one. `None` if it is of another
+/// kind.
+fn has_other_values(footer: &ParquetLayout, column: &Field, value: &ScalarValue) -> Option<bool> {
+    let leaves = footer.metadata.file_metadata().schema_descr();
+    let converter = StatisticsConverter::try_new(column.name(), &footer.schema, leaves).ok()?;
+    let groups = footer.metadata.row_groups();
+    for bounds in [converter.row_group_mins(groups).ok()?, converter.row_group_maxes(groups).ok()?]
+    {
+        for row in (0..bounds.len()).filter(|row| bounds.is_valid(*row)) {
+            let bound = ScalarValue::try_from_array(&bounds, row).ok()?;
+            let is_string = bound.try_as_str().is_some();
+            // `01` is the key 1, and a timestamp is not the key of its day.
+            let is_same = match is_string && value.data_type().is_integer() {
+                true => bound.cast_to(&value.data_type()).ok()? == *value,
+                false => bound == value.cast_to(&bound.data_type()).ok()?,
+            };
+            if !is_same {
+                return Some(true);
+            }
+        }
+    }
+    Some(false)
+}
+
+/// Refuses to delete all rows below a directory that is more than one table.
+pub(super) fn check_one_table(dataset: &Dataset, directory: &Path, shown: &str) -> Result<()> {
+    let mut schemas = footers(dataset).map(|footer| footer.schema.fields());
+    let first = schemas.next().cloned().unwrap_or_default();
+    let is_shared = |field: &FieldRef| first.iter().any(|it| is_same_name(it.name(), field.name()));
+    let reason = match find_foreign_directory(directory) {
+        Some(name) => format!("it contains {name}, so it is not only a table"),
+        None if schemas.any(|fields| !fields.iter().any(is_shared)) => {
+            "its files have no column in common, so they seem to be unrelated tables".to_string()
+        }
+        None => return Ok(()),
+    };
+    Err(Error::usage(format!("cannot delete all rows of {shown}: {reason}"))
+        .hint("name the directory of one table, or add WHERE true"))
 }
 
 /// A column whose Parquet type a new file would not have.
@@ -125,6 +215,6 @@ pub(super) fn stored_fields(dataset: &Dataset) -> impl Iterator<Item = &FieldRef
     footers(dataset).flat_map(|footer| footer.schema.fields())
 }
 
-fn footers(dataset: &Dataset) -> impl Iterator<Item = &ParquetLayout> {
+pub(super) fn footers(dataset: &Dataset) -> impl Iterator<Item = &ParquetLayout> {
     dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet())
 }

@@ -8,13 +8,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{RecordBatch, new_null_array};
 use datafusion::arrow::compute::kernels::cmp::distinct;
 use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::common::ScalarValue;
 
 use super::directory::define_directory;
-use super::directory_checks::{find_obstacle, find_unwritable_column, is_parquet, stored_fields};
+use super::directory_checks::{
+    check_one_table, find_lossy_move, find_obstacle, find_stored_key_conflict,
+    find_unwritable_column, footers, is_parquet, stored_fields,
+};
 use super::writer::{FileTable, Removed, count_rows};
 use super::{
     IsReopened, Location, open_whole, refusal, unsupported_location, watch_reads, write_options,
@@ -25,6 +28,7 @@ use crate::dataset::row_ids::with_row_ids;
 use crate::dataset::{Dataset, DatasetFile, hive_partitions, listing};
 use crate::engine::planner::Planner;
 use crate::engine::runtime::shared::blocking;
+use crate::engine::table::change::lossy_move_error;
 use crate::engine::table::definition::Definition;
 use crate::engine::table::validator::cast_exactly;
 use crate::formats::parquet::viewed;
@@ -34,17 +38,20 @@ use crate::output::commit::{
     check_outside_declared, read_declarations,
 };
 use crate::output::partition::names;
-use crate::output::{PartitionedWriter, Written, has_nanoseconds};
+use crate::output::{ParquetTemplate, PartitionedWriter, Written, has_nanoseconds};
 use crate::sql::locations::sources::Source;
+use crate::sql::statement::change::Verb;
+use crate::sql::statement::table_names::quote_name;
 use crate::storage::catalog::check_no_catalog_below;
 use crate::storage::object_store;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};
 
 impl ChangedDirectory {
-    /// Waits for other changes of a directory, and opens it.
+    /// Waits for other changes of a directory, and opens it. ALTER TABLE has no `verb`.
     pub(super) async fn open(
         planner: &Planner<'_>,
         location: &Location,
+        verb: Option<Verb>,
     ) -> Result<(Self, Definition)> {
         let (Location { shown, source, path, .. }, places) =
             (location, planner.executor.runtime.places());
@@ -76,13 +83,23 @@ impl ChangedDirectory {
         let failed = |error| Error::cannot_write(path, &error).transient();
         let (version, text) =
             (Version::of(path).map_err(failed)?, read_declarations(path).map_err(failed)?);
-        let dataset = open_checked(planner, source, path, shown).await?;
+        let mut dataset = open_checked(planner, source, path, shown).await?;
+        let fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
+        let mut untyped = fields.iter().filter(|field| field.data_type().is_null()).peekable();
+        // As in a load, a column without values takes strings.
+        if matches!(verb, Some(Verb::Update | Verb::Merge)) && untyped.peek().is_some() {
+            let mut source = source.clone();
+            source
+                .options
+                .types
+                .extend(untyped.map(|it| (it.name().to_lowercase(), DataType::Utf8View)));
+            dataset = open_checked(planner, &source, path, shown).await?;
+        }
         let types = planner.catalog.default_schema().logical_types.get(&with_row_ids(&dataset)?);
         let mut definition =
             define_directory(shown, path, text.as_deref(), &dataset.schema, &types)?;
         definition.partition_columns =
             (dataset.columns.len()..dataset.schema.fields().len()).collect();
-        let fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
         let mut new = plan_new_files(planner, &dataset, path, fields);
         new.options.declarations = Some(DeclarationsChange::keeping(text));
         let is_reopened = watch_reads(planner, path.clone(), &definition);
@@ -90,6 +107,8 @@ impl ChangedDirectory {
         Ok((
             ChangedDirectory {
                 change: None,
+                only_deletes: matches!(verb, Some(Verb::Delete | Verb::Truncate)),
+                has_moved_rows: false,
                 turn,
                 version,
                 is_reopened,
@@ -113,19 +132,6 @@ impl ChangedDirectory {
         self.new = plan_new_files(planner, &self.dataset, &self.path, fields);
         self.new.options.declarations = Some(DeclarationsChange { before, after: declarations });
         self.is_reopened = Box::new(|| true);
-    }
-
-    /// Gives new files the permissions of the old ones, unless those differ.
-    pub(super) fn keep_permissions(&mut self) -> Result<()> {
-        for path in self.dataset.files.iter().filter_map(|file| file.source.path()) {
-            let own = fs::metadata(path)
-                .map_err(|it| Error::cannot_write(path, &it).transient())?
-                .permissions();
-            if *self.new.permissions.get_or_insert_with(|| own.clone()) != own {
-                return Err(refusal(&self.shown, "its files have different permissions"));
-            }
-        }
-        Ok(())
     }
 }
 
@@ -157,6 +163,7 @@ fn plan_new_files(
     let exact: HashSet<String> = exact.map(|field| field.name().to_lowercase()).collect();
     let columns = dataset.columns.iter().filter(|it| exact.contains(&it.name.to_lowercase()));
     file.nanosecond_types = columns.map(|column| column.data_type.clone()).collect();
+    file.template = footers(dataset).next().map(|it| Arc::new(ParquetTemplate::for_sibling(it)));
     let key_start = fields.len();
     let (above, mut is_padded) = (format!("{}/", path.display()), Vec::new());
     for key in
@@ -177,19 +184,14 @@ fn plan_new_files(
         is_padded.push(is_integer && dataset.partitions.is_converted(key.name()));
     }
     let keys = (key_start..fields.len()).collect();
-    NewFiles {
-        schema: Arc::new(Schema::new(fields)),
-        keys,
-        is_padded,
-        permissions: None,
-        file,
-        options,
-    }
+    NewFiles { schema: Arc::new(Schema::new(fields)), keys, is_padded, file, options }
 }
 
 pub(super) struct ChangedDirectory {
     /// Begun by the first change.
     change: Option<DirectoryChange>,
+    only_deletes: bool,
+    has_moved_rows: bool,
     turn: Turn,
     version: Version,
     is_reopened: IsReopened,
@@ -269,10 +271,15 @@ impl FileTable for ChangedDirectory {
     }
 
     fn replace(&mut self, file: usize) -> Result<(DatasetFile, Vec<u64>, CreateFile)> {
-        Ok((self.dataset.files[file].clone(), Vec::new(), self.change()?.replace(file)?))
+        let only_deletes = self.only_deletes;
+        let create = self.change()?.replace(file, only_deletes)?;
+        Ok((self.dataset.files[file].clone(), Vec::new(), create))
     }
 
     fn remove_all(&mut self) -> Result<Vec<u64>> {
+        if self.only_deletes {
+            check_one_table(&self.dataset, &self.path, &self.shown)?;
+        }
         (0..self.dataset.files.len()).map(|idx| count_rows(&self.replace(idx)?.0)).collect()
     }
 
@@ -293,10 +300,31 @@ impl FileTable for ChangedDirectory {
             }
         }
         let column = |field: &FieldRef| {
-            cast_exactly(rows.column(rows.schema().index_of(field.name())?), field.data_type())
+            let values = rows.column(rows.schema().index_of(field.name())?);
+            match field.data_type() {
+                DataType::Null if values.logical_null_count() == values.len() => {
+                    Ok(new_null_array(&DataType::Null, values.len()))
+                }
+                DataType::Null => {
+                    let (name, shown) = (quote_name(field.name()), &self.shown);
+                    Err(Error::data(format!("column `{}` has no type yet", field.name())).hint(
+                        format!("give it one: ALTER TABLE {shown} ALTER COLUMN {name} TYPE ..."),
+                    ))
+                }
+                data_type => cast_exactly(values, data_type),
+            }
         };
         let columns = self.new.schema.fields().iter().map(column).collect::<Result<_>>()?;
         Ok(RecordBatch::try_new(Arc::clone(&self.new.schema), columns)?)
+    }
+
+    fn check_moved(&mut self, rows: &RecordBatch) -> Result<()> {
+        let is_first = !std::mem::replace(&mut self.has_moved_rows, true);
+        let conflict = is_first.then(|| find_stored_key_conflict(&self.dataset)).flatten();
+        match conflict.or_else(|| find_lossy_move(&self.dataset, rows)) {
+            Some(reason) => Err(lossy_move_error(&reason)),
+            None => Ok(()),
+        }
     }
 
     fn row_writer(&mut self) -> Result<PartitionedWriter> {

@@ -48,6 +48,11 @@ pub(super) trait FileTable: Send {
         Ok(rows)
     }
 
+    /// Fails if rows that were read from the table would not be stored as they were.
+    fn check_moved(&mut self, _rows: &RecordBatch) -> Result<()> {
+        Ok(())
+    }
+
     fn row_writer(&mut self) -> Result<PartitionedWriter>;
 
     fn commit(self, removed: Vec<Removed>, added: Vec<Written>) -> Result<()>;
@@ -129,6 +134,11 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
             none => none.insert(self.table.row_writer()?),
         };
         writer.write(&self.table.convert_rows(rows)?)
+    }
+
+    fn insert_moved(&mut self, rows: RecordBatch) -> Result<()> {
+        self.table.check_moved(&rows)?;
+        self.insert(rows)
     }
 
     fn truncate(&mut self) -> Result<u64> {

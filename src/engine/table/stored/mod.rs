@@ -41,8 +41,8 @@ use crate::storage::load_record::Load;
 const MERGED_FILES_MIN: usize = 8;
 /// The most that an INSERT rewrites.
 const MERGED_LEN_MAX_BYTES: u64 = 8 << 20;
-/// The files that one line of the load record names.
-const KEYS_PER_PART: usize = 256;
+/// The length of one line of the load record, before Base64.
+const PART_LEN_MAX_BYTES: usize = 6144;
 
 #[derive(Clone)]
 pub(super) struct CatalogTable {
@@ -138,8 +138,9 @@ impl Appender for CatalogTable {
         .await?;
         let mut files = kept.to_vec();
         files.extend(staged.iter().map(|file| file.name().to_string()));
-        let loaded =
-            load.map(|load| load.new_parts(&table.load_record(), KEYS_PER_PART)).transpose()?;
+        let loaded = load
+            .map(|load| load.new_parts(&table.load_record(), PART_LEN_MAX_BYTES))
+            .transpose()?;
         let text = Some(with_data_files(
             &with_load_record(&table.definition, loaded.iter().flatten()),
             &files,

@@ -49,7 +49,7 @@ impl CsvReader {
         let error =
             Error::data(format!("cannot read `{name}` as {wanted}: found {:?}", shorten(text)))
                 .at(place);
-        let error = spec.mark_mismatch(error);
+        let error = spec.mark_mismatch(error, text);
         let error = spec.mismatch_hints("read_csv", file, text).fold(error, Error::hint);
         if spec.guessed {
             error.misfit(TypeMismatch {

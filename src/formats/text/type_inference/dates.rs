@@ -12,7 +12,7 @@ pub(super) struct DateEvidence {
     /// Values that fit some order.
     count: u64,
     /// Date cells of a spreadsheet, which agree with any order and are in no other count.
-    typed_count: u64,
+    pub(super) typed_count: u64,
     /// Values that fit each of [`DateOrder::ALL`].
     order_counts: [u64; DateOrder::ALL.len()],
     /// Values that fit with the day first and with the month first.
@@ -22,7 +22,7 @@ pub(super) struct DateEvidence {
     year_first_count: u64,
     /// The separators of dates that do not start with the year, as a set of bits. A column that
     /// mixes `31.12.2024` and `01/02/2024` may mix their orders as well.
-    separators: u8,
+    pub(super) separators: u8,
     has_time: bool,
     has_zoned: bool,
     has_unzoned: bool,

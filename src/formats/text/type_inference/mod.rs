@@ -14,11 +14,13 @@
 
 mod cells;
 mod dates;
+mod earlier;
 mod explain;
 mod numbers;
 mod spellings;
 #[cfg(test)]
 mod tests;
+mod widening;
 
 use std::collections::BTreeSet;
 
@@ -26,10 +28,12 @@ use datafusion::arrow::datatypes::{DataType, TimeUnit};
 use serde::{Deserialize, Serialize};
 
 use self::dates::{DateEvidence, DateReading};
+pub(crate) use self::earlier::{NotationConflict, SeenNotation};
 pub(crate) use self::numbers::{Ambiguity, NumberHints};
 use self::numbers::{NumberEvidence, NumberReading, Tally};
 use self::spellings::SpellingEvidence;
 pub(crate) use self::spellings::{Quoting, SpellingRisk};
+pub(crate) use self::widening::wider_type;
 use crate::common::units::NULL_WORDS;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::values::parse;
@@ -454,7 +458,9 @@ impl Evidence {
         } else {
             None
         };
-        let plain = Decision::plain(data_type.clone());
+        let mut plain = Decision::plain(data_type.clone());
+        plain.conversion.boolean_letters =
+            self.has_boolean_letters && *data_type == DataType::Boolean;
         match found {
             Some(found) => Decision { order: found.order, conversion: found.conversion, ..plain },
             None => plain,

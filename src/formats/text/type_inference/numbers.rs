@@ -375,7 +375,7 @@ impl NumberEvidence {
     }
 
     /// Whether both decimal separators fit equally many values, with different results.
-    fn needs_hints(&self) -> bool {
+    pub(super) fn needs_hints(&self) -> bool {
         let (point, comma) = (self.tally_with(b'.'), self.tally_with(b','));
         let has_separator = self.point_count > 0
             || (point.features | comma.features).has_any(Features::LONE_GROUP | Features::FRACTION);
@@ -383,7 +383,7 @@ impl NumberEvidence {
     }
 
     /// The decimal separator, unless the evidence leaves it open.
-    fn choose_decimal(&self) -> Option<u8> {
+    pub(super) fn choose_decimal(&self) -> Option<u8> {
         if self.given_decimal.is_some() {
             return self.given_decimal;
         }
@@ -429,6 +429,49 @@ impl NumberEvidence {
         is_point.then_some(b'.')
     }
 
+    /// The decimal separator that the user gave, or that more values fit than the other.
+    pub(super) fn proven_decimal(&self) -> Option<u8> {
+        let (point, comma) = (self.tally_with(b'.').count, self.tally_with(b',').count);
+        self.given_decimal.or((point != comma).then_some(if point > comma { b'.' } else { b',' }))
+    }
+
+    /// Counts a value of another file that fits only this decimal separator.
+    pub(super) fn add_proof(&mut self, decimal: u8, has_groups: bool) {
+        let features = Features::CLEAR_GROUPS.when(has_groups);
+        let total = if decimal == b'.' { &mut self.with_point } else { &mut self.with_comma };
+        total.merge(&Tally { count: 1, features, ..Tally::default() });
+        self.formatted_count += 1;
+    }
+
+    /// Counts a value of another file that fits both decimal separators, such as `1.500`.
+    pub(super) fn add_two_readings(&mut self) {
+        self.three_decimals.count += 1;
+    }
+
+    pub(super) fn has_clear_groups(&self, decimal: u8) -> bool {
+        self.tally_with(decimal).features.has_any(Features::CLEAR_GROUPS)
+    }
+
+    /// The one currency of the values.
+    pub(super) fn currency(&self) -> Option<&str> {
+        match &self.units[..] {
+            [unit] if unit != "%" => Some(unit),
+            _ => None,
+        }
+    }
+
+    /// The format of the values, if they have this decimal separator; `None` for plain numbers.
+    /// `has_groups` says that other files have thousands separators.
+    pub(super) fn format_with(&self, decimal: u8, has_groups: bool) -> Option<NumberFormat> {
+        let seen = self.tally_with(decimal).features | Features::CLEAR_GROUPS.when(has_groups);
+        let currency = self.currency().map(String::from);
+        (decimal == b',' || self.with_point.count > 0).then(|| NumberFormat {
+            decimal,
+            currency,
+            rejected: rejected_forms(seen),
+        })
+    }
+
     pub(super) fn is_given_decimal_comma(&self) -> bool {
         self.given_decimal == Some(b',')
     }
@@ -469,14 +512,7 @@ impl NumberEvidence {
             _ if is_plain => None,
             _ => self.find_lookalike(decimal, &tally),
         };
-        let format = (chosen.is_some() && !is_plain).then(|| NumberFormat {
-            decimal,
-            currency: match &self.units[..] {
-                [unit] if unit != "%" => Some(unit.clone()),
-                _ => None,
-            },
-            rejected: rejected_forms(tally.features),
-        });
+        let format = chosen.filter(|_| !is_plain).and_then(|_| self.format_with(decimal, false));
         let follows_hints = format.is_some()
             && self.needs_hints()
             && (self.hints.decimal_comma || self.hints.decimal_point);

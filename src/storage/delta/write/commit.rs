@@ -216,6 +216,7 @@ impl DeltaTable {
     pub(super) fn checkpoint_if_due(&self, version: u64) -> Result<()> {
         let is_due = self.is_checkpoint_due(version);
         let Some(previous) = self.snapshot.as_ref().filter(|_| is_due) else { return Ok(()) };
+        self.check_checkpoint_retention()?;
         let engine = self.log.engine();
         let committed = Snapshot::builder_from(Arc::clone(previous)).at_version(version);
         let written = committed.build(engine).and_then(|one| one.checkpoint(engine, None));

@@ -1,7 +1,8 @@
 //! The load record of a table: one `txn` action for each part.
 //!
-//! These need no table feature, and every writer copies them into its checkpoints. They have no
-//! `lastUpdated`, so `delta.setTransactionRetentionDuration` never expires them.
+//! These need no table feature, and every writer copies them into its checkpoints. Under
+//! `delta.setTransactionRetentionDuration`, Spark keeps only those with a recent `lastUpdated`, so
+//! theirs is far in the future.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -13,11 +14,15 @@ use delta_kernel::schema::{DataType, StructField, StructType};
 use delta_kernel::{KernelError, KernelResult, Snapshot};
 use serde_json::{Value, json};
 
+use super::actions::now_ms;
 use super::{DeltaTable, Operation, Transaction};
 use crate::common::error::Result;
+use crate::storage::load_record::is_version_1;
 
 const PREFIX: &str = "swath-load:";
-const KEYS_PER_PART: usize = 256;
+const PART_LEN_MAX_BYTES: usize = 6144;
+/// The start of the year 9999.
+const NEVER_EXPIRES_MS: i64 = 253_370_764_800_000;
 /// The versions of a transaction. An action can be superseded, but not deleted.
 const LOADED: i64 = 1;
 const FORGOTTEN: i64 = 0;
@@ -51,8 +56,16 @@ impl DeltaTable {
     /// The lines by which a commit after this version changes the record.
     pub(super) fn record_load(&self, transaction: &Transaction) -> Result<String> {
         let actions = match &self.pending_load {
+            Some(load) if load.base.is_none() => self.replace_load_record(
+                &load.added.encode(PART_LEN_MAX_BYTES).into_iter().collect(),
+            )?,
             Some(load) => {
-                let parts = load.new_parts(&self.load_record()?, KEYS_PER_PART)?;
+                let latest = self.load_record()?;
+                let mut parts = load.new_parts(&latest, PART_LEN_MAX_BYTES)?;
+                // The actions of version 1 have no `lastUpdated`.
+                if latest.iter().all(|part| is_version_1(part)) {
+                    parts.extend(latest);
+                }
                 parts.iter().map(|part| action(part, LOADED)).collect()
             }
             // Rows that are computed from the table are still those of their files.
@@ -89,7 +102,8 @@ impl DeltaTable {
 }
 
 fn action(part: &str, version: i64) -> Value {
-    json!({"txn": {"appId": format!("{PREFIX}{part}"), "version": version}})
+    let updated = if version == LOADED { NEVER_EXPIRES_MS } else { now_ms() };
+    json!({"txn": {"appId": format!("{PREFIX}{part}"), "version": version, "lastUpdated": updated}})
 }
 
 /// Adds the versions of the parts that have none yet.

@@ -11,6 +11,7 @@ use delta_kernel::table_properties::TableProperties;
 use serde_json::{Value, json};
 
 use super::Change;
+use super::retention::normalize_duration;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::Notes;
@@ -271,12 +272,19 @@ impl Alteration {
         let known = find_property(key)?;
         let (key, feature) = known.unwrap_or((key, None));
         let value = if known.is_some() { value.to_lowercase() } else { value.to_string() };
-        let parsed = TableProperties::from([(key, value.as_str())]);
-        if known.is_some() && !parsed.unknown_properties.is_empty() {
+        let stored = match known {
+            None => Some(value.clone()),
+            Some(_) if key.ends_with("Duration") => normalize_duration(&value),
+            Some(_) => {
+                let parsed = TableProperties::from([(key, value.as_str())]);
+                parsed.unknown_properties.is_empty().then(|| value.clone())
+            }
+        };
+        let Some(value) = stored else {
             return Err(Error::sql(format!("invalid value '{value}' for the property `{key}`"))
                 .with_code(ErrorCode::InvalidParameterValue)
                 .hint("values are written like 'true', '10', 'name' or 'interval 30 days'"));
-        }
+        };
         if key == MAPPING_MODE {
             self.set_mapping_mode(&value)?;
         }

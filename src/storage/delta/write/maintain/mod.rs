@@ -5,6 +5,7 @@
 mod alter;
 mod inventory;
 mod restore;
+mod retention;
 mod vacuum;
 
 use std::ops::RangeBounds;

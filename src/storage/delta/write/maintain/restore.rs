@@ -3,7 +3,10 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use delta_kernel::KernelError;
+use bytes::Bytes;
+use delta_kernel::{KernelError, KernelResult};
+use parquet::file::FOOTER_SIZE;
+use parquet::file::metadata::{FooterTail, ParquetMetaDataReader};
 use serde_json::{Value, json};
 
 use super::alter::MAX_COLUMN_ID;
@@ -66,10 +69,16 @@ impl DeltaTable {
                 add["stats"] = json!(logged.statistics);
                 Some(json!({"add": add}))
             });
-            let added: Vec<_> = added.collect();
+            let mut added: Vec<_> = added.collect();
             if !added.is_empty() {
                 self.check_not_vacuumed(version)?;
                 self.check_files_exist(version, &added)?;
+            }
+            // A checkpoint may have statistics only as a struct, and a deletion vector needs the count.
+            for add in added.iter_mut().map(|it| &mut it["add"]).filter(|it| it["stats"].is_null())
+            {
+                add["stats"] =
+                    json!({"numRecords": self.count_stored_rows(add)?}).to_string().into();
             }
             counts = [actions.len() as u64, added.len() as u64];
             actions.extend(added);
@@ -79,6 +88,23 @@ impl DeltaTable {
             Ok(Change { operation: "RESTORE", parameters, actions })
         })?;
         Ok(counts)
+    }
+
+    /// The number of rows in the footer of an added file.
+    fn count_stored_rows(&self, add: &Value) -> Result<i64> {
+        let (urls, storage) = (self.referenced_files(add)?, self.log.engine().storage_handler());
+        let size = add["size"].as_u64().unwrap_or_default();
+        let read_end = |len: u64| -> KernelResult<Bytes> {
+            let range =
+                urls.iter().take(1).map(|url| (url.clone(), Some(size.saturating_sub(len)..size)));
+            Ok(storage.read_files(range.collect())?.next().transpose()?.unwrap_or_default())
+        };
+        let tail = read_end(FOOTER_SIZE as u64).map_err(|error| self.log.error(error))?;
+        let len = FooterTail::try_from(&tail[..]).map_err(|it| self.invalid(it))?.metadata_length();
+        let footer = read_end((len + FOOTER_SIZE) as u64).map_err(|error| self.log.error(error))?;
+        let footer =
+            ParquetMetaDataReader::decode_metadata(&footer).map_err(|it| self.invalid(it))?;
+        Ok(footer.file_metadata().num_rows())
     }
 
     /// The `metaData` action, if one is needed.

@@ -41,16 +41,6 @@ struct LastUse {
 }
 
 impl DeltaTable {
-    /// For how long the table keeps removed files.
-    pub(crate) fn retention(&self) -> Result<Duration> {
-        const KEY: &str = "delta.deletedFileRetentionDuration";
-        let Some((snapshot, text)) = self.snapshot.as_ref().zip(self.property(KEY)) else {
-            return Ok(Duration::from_millis(WEEK_MS.unsigned_abs()));
-        };
-        let parsed = snapshot.table_properties().deleted_file_retention_duration;
-        parsed.ok_or_else(|| self.refusal(&format!("`{KEY}` is '{text}'")))
-    }
-
     /// Returns the names and sizes of the files that were deleted, or would be.
     pub(crate) fn vacuum(
         &self,

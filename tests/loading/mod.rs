@@ -1,14 +1,23 @@
-//! COPY INTO, with a Delta table and with a Parquet directory as the target.
+//! COPY INTO, with each kind of table as the target.
+
+mod notation;
+mod recognition;
+mod selection;
 
 use std::fs;
+use std::path::Path;
 
 use swath::Engine;
 
-use self::Step::{Fails, Gives, Run, Write};
+use self::Step::{Do, Fails, Gives, Notes, Run, Write};
 use crate::support::file_url;
 
 /// In SQL, `@` is a scratch directory and `#` the FORMAT option.
+#[derive(Clone, Copy)]
 enum Step {
+    Do(fn(&Path)),
+    /// One of the notes of a statement contains this. An empty string means that it has none.
+    Notes(&'static str, &'static str),
     Write(&'static str, &'static str),
     Run(&'static str),
     Gives(&'static str, &'static str),
@@ -25,18 +34,48 @@ fn check(steps: &[Step]) {
     FORMATS.iter().for_each(|format| check_format(format, steps));
 }
 
+/// Also for tables in memory and in the catalog, which get these columns.
+fn check_all_kinds(columns: &str, steps: &[Step]) {
+    check(steps);
+    check_kind("memory", columns, steps);
+    check_kind("catalog", columns, steps);
+}
+
 fn check_format(format: &str, steps: &[Step]) {
+    check_kind(format, "", steps);
+}
+
+fn check_kind(format: &str, columns: &str, steps: &[Step]) {
     let dir = tempfile::tempdir().expect("a directory");
-    let engine = Engine::open().expect("an engine");
-    let run = |sql: &str| {
-        let sql = sql.replace('#', &format!("FORMAT {format}"));
+    let engine = match format {
+        "catalog" => Engine::builder().catalog(dir.path().join("catalog")).build(),
+        _ => Engine::open(),
+    };
+    let engine = engine.expect("an engine");
+    let query = |sql: &str| {
+        let sql = match columns {
+            "" => sql.replace('#', &format!("FORMAT {format}")),
+            _ => sql.replace(" (#)", "").replace("'@/lake'", "lake"),
+        };
         let sql = sql.replace("file://@", &file_url(dir.path()));
         let answer = engine.query(&sql.replace('@', &dir.path().to_string_lossy()));
-        let rows = super::slt::rows(&answer.map_err(|error| error.to_string())?);
+        answer.map_err(|error| format!("{error} {:?}", error.hints()))
+    };
+    let run = |sql: &str| {
+        let rows = super::slt::rows(&query(sql)?);
         Ok::<_, String>(rows.iter().map(|row| row.join(" ")).collect::<Vec<_>>().join(", "))
     };
+    if !columns.is_empty() {
+        run(&format!("CREATE TABLE lake ({columns})")).expect("a table");
+    }
     for step in steps {
         match *step {
+            Do(action) => action(dir.path()),
+            Notes(sql, part) => {
+                let notes = query(sql).expect(sql).notes().to_vec();
+                let has_part = notes.iter().any(|note| note.message.contains(part));
+                assert_eq!(has_part, !part.is_empty(), "{format}: {sql}: {notes:?}");
+            }
             Write(name, content) => {
                 let path = dir.path().join(name);
                 fs::create_dir_all(path.parent().expect("a parent")).expect("creates");
@@ -213,4 +252,48 @@ fn concurrent_loaders_load_each_file_once() {
         }
         assert_eq!(run(&format!("FROM '{root}/lake' ORDER BY id")).concat(), ["1", "2", "3"]);
     }
+}
+
+#[test]
+fn errors_name_the_file() {
+    let fails = |content, part| [FIRST, Run(LOAD), Write("raw/b.csv", content), Fails(LOAD, part)];
+    for steps in [
+        fails("id,code,n\n2,y,5\n", "b.csv"),
+        fails("2,y\n3,z\n", "b.csv', names => ['id', 'code'])"),
+        fails("<html>\n<body>Not found</body>\n</html>\n", "HTML"),
+    ] {
+        check_all_kinds("id BIGINT, code VARCHAR", &steps);
+    }
+    let not_null = "ALTER TABLE '@/lake' ALTER id SET NOT NULL";
+    check_all_kinds(
+        "id BIGINT, code VARCHAR",
+        &[
+            FIRST,
+            Run(LOAD),
+            Write("raw/b.csv", "id\n2\n"),
+            Fails("COPY INTO '@/lake' FROM (SELECT id, code FROM '@/raw')", "b.csv"),
+            Notes(LOAD, "b.csv has no column `code`"),
+            Run(not_null),
+            Write("raw/c.csv", "id,code\n,z\n"),
+            Fails(LOAD, "c.csv"),
+        ],
+    );
+}
+
+#[test]
+fn a_load_removes_the_rejects_of_one_that_did_not_commit() {
+    let reject = "COPY INTO '@/lake' FROM '@/raw' (ON_ERROR 'reject')";
+    let forget_loads = Run("COPY (SELECT 0 AS id, 'z' AS code) TO '@/lake/' (#, OVERWRITE)");
+    check(&[
+        forget_loads,
+        Write("raw/a.csv", "id,code\n1,x\nbad,y\n"),
+        Run(reject),
+        Write("raw/a.csv", "id,code\n2,x\nworse,y\n"),
+        Run("COPY INTO '@/lake' FROM '@/raw' (ON_ERROR 'reject', ON_CHANGED 'reload')"),
+        Gives("SELECT text FROM '@/lake_rejects' ORDER BY text", "bad, worse"),
+        forget_loads,
+        FIRST,
+        Run(LOAD),
+        Fails("FROM '@/lake_rejects'", "no "),
+    ]);
 }

@@ -1,0 +1,92 @@
+//! Fingerprints: a hash of what a load reads from a file, by which it is known under any name.
+
+use std::hash::Hasher;
+use std::io::{self, Read};
+use std::sync::Arc;
+
+use twox_hash::XxHash64;
+
+use super::hive_partitions::keys_in;
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, Result};
+use crate::formats::compression::Compression;
+use crate::formats::csv::Depth;
+use crate::formats::source_file::SourceFile;
+use crate::formats::{FileColumn, FormatDetails, FormatOptions, Found, InputFormat, inspect};
+use crate::storage::load_record::hash;
+
+const BUFFER_LEN_BYTES: u64 = 256 * 1024;
+const SIGNATURE_LEN_BYTES: usize = 16;
+
+/// The fields `content` and `sheet` of an entry in the load record.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Fingerprint {
+    pub(crate) content: u64,
+    pub(crate) sheet: u16,
+}
+
+impl Fingerprint {
+    /// Reads the whole file, unless it is a large object whose store has a checksum of it.
+    ///
+    /// # Errors
+    /// When the file cannot be read. Invalid content is left for its reader to report.
+    pub(crate) fn read(
+        file: &Arc<SourceFile>,
+        options: &FormatOptions,
+        gate: &CommitGate,
+    ) -> Result<Self> {
+        let sheet = find_sheet(file, options).unwrap_or_default();
+        // Equal files in different partitions have different rows.
+        let mut hasher = XxHash64::with_seed(hash(&sheet));
+        for (key, value) in keys_in(&file.name) {
+            hasher.write(format!("{key}={}/", value.unwrap_or_default()).as_bytes());
+        }
+        let checksum = file.as_object().filter(|_| !file.is_small()).and_then(|it| it.checksum());
+        let content = match checksum {
+            Some(checksum) => hash(format!("{} {} {checksum}", hasher.finish(), file.identity.len)),
+            None => match Compression::detect(&file.head(SIGNATURE_LEN_BYTES)?) {
+                Compression::None => hash_bytes(file, Compression::None, hasher, gate)?,
+                compression => hash_bytes(file, compression, hasher.clone(), gate)
+                    .or_else(|_| hash_bytes(file, Compression::None, hasher, gate))?,
+            },
+        };
+        Ok(Fingerprint { content, sheet: hash(&sheet) as u16 })
+    }
+}
+
+fn hash_bytes(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    mut hasher: XxHash64,
+    gate: &CommitGate,
+) -> Result<u64> {
+    let fail = |error: io::Error| Error::io("read", &file.name, &error);
+    let mut reader = compression.decode(file.read_all()?).map_err(fail)?;
+    let mut buffer = vec![0; file.identity.len.clamp(4096, BUFFER_LEN_BYTES) as usize];
+    loop {
+        gate.check()?;
+        match reader.read(&mut buffer).map_err(fail)? {
+            0 => return Ok(hasher.finish()),
+            len => hasher.write(&buffer[..len]),
+        }
+    }
+}
+
+/// The name of the sheet that the options choose, if the file is a workbook.
+fn find_sheet(file: &Arc<SourceFile>, options: &FormatOptions) -> Option<String> {
+    let is_workbook = options.format == Some(InputFormat::Excel)
+        || InputFormat::Excel.reader().has_extension(&file.name.to_lowercase());
+    match is_workbook.then(|| inspect(file, options, Depth::Head))?.ok()?.details {
+        FormatDetails::Excel(layout) => layout.sheet_name().map(String::from),
+        _ => None,
+    }
+}
+
+/// Whether a file has only column names. Many exports of a day without data are equal in that way.
+pub(crate) fn has_no_values(file: &Arc<SourceFile>, options: &FormatOptions) -> bool {
+    let is_empty = |it: &FileColumn| matches!(&it.found, Found::Sniffed(seen) if seen.is_empty());
+    inspect(file, options, Depth::Head).is_ok_and(|layout| match layout.parquet() {
+        Some(footer) => footer.row_count() == 0,
+        None => layout.columns.iter().all(is_empty),
+    })
+}

@@ -1,0 +1,85 @@
+//! Describes a listed file for the load record, as far as that is possible without reading it.
+//!
+//! Invariant: `address` and `relative` depend neither on the working directory nor on how the source
+//! is spelled.
+
+use std::path::{Component, Path, PathBuf};
+
+use crate::formats::compression::Compression;
+use crate::formats::excel::{ExcelOptions, SheetChoice};
+use crate::formats::source_file::SourceFile;
+use crate::output::commit::origin_key;
+use crate::storage::load_record::{FileEntry, hash, hash_stamp};
+
+/// Builds the entries of the files of one location.
+pub(super) struct EntryBuilder<'a> {
+    /// The directory that contains the target, if that has one.
+    base: Option<&'a Path>,
+    /// The directory of the source.
+    root: PathBuf,
+    /// The fields that all files share.
+    shared: FileEntry,
+    /// The directory of the last file, relative to `base` and to `root`.
+    last_directory: Option<(PathBuf, String, String)>,
+}
+
+impl<'a> EntryBuilder<'a> {
+    pub(super) fn new(base: Option<&'a Path>, root: PathBuf, options: &ExcelOptions) -> Self {
+        let sheet = match &options.sheet {
+            None => String::new(),
+            Some(SheetChoice::Name(name)) => format!("'{name}"),
+            Some(SheetChoice::Position(position)) => position.to_string(),
+        };
+        let range = options.range.as_ref().map(ToString::to_string).unwrap_or_default();
+        let shared = FileEntry {
+            source: hash(relative_to(&root, base)) as u32,
+            source_parent: hash(relative_to(root.parent().unwrap_or(&root), base)) as u16,
+            sheet_options: hash(format!("{sheet}!{range}")) as u32,
+            range: hash(range) as u16,
+            ..FileEntry::default()
+        };
+        EntryBuilder { base, root, shared, last_directory: None }
+    }
+
+    pub(super) fn build(&mut self, file: &SourceFile, address: &Path) -> FileEntry {
+        let directory = address.parent().unwrap_or(address);
+        self.last_directory.take_if(|(last, ..)| last.as_os_str() != directory.as_os_str());
+        let (_, below_base, below_root) = self.last_directory.get_or_insert_with(|| {
+            let [below_base, below_root] =
+                [self.base, Some(self.root.as_path())].map(|it| relative_to(directory, it));
+            (directory.to_path_buf(), below_base, below_root)
+        });
+        let name = address.file_name().unwrap_or_default().to_string_lossy();
+        let stamp = find_stamp(file);
+        FileEntry {
+            address: hash(address.as_os_str().as_encoded_bytes()),
+            relative: hash(format!("{below_base}{name}")),
+            stamp,
+            origin: origin_key(address, stamp),
+            place: hash(format!("{below_root}{}", Compression::strip_extension(&name))) as u32,
+            directory: hash(below_base) as u16,
+            ..self.shared
+        }
+    }
+}
+
+/// It has no inode, so that a file that is restored with its times is unchanged.
+fn find_stamp(file: &SourceFile) -> u64 {
+    let len = file.identity.len;
+    match (file.archive_entry(), file.as_object().and_then(|object| object.listed_tag())) {
+        (Some(entry), _) => hash_stamp(len, entry.crc32),
+        (_, Some(tag)) => hash_stamp(len, tag),
+        _ => hash_stamp(len, file.identity.modified_ns),
+    }
+}
+
+/// The path from `base` to a directory, with `/` after each name. It is absolute if the two are in
+/// different stores.
+fn relative_to(directory: &Path, base: Option<&Path>) -> String {
+    let base: Vec<Component<'_>> = base.into_iter().flat_map(Path::components).collect();
+    let shared_count =
+        directory.components().zip(&base).take_while(|(own, other)| own == *other).count();
+    let up = "../".repeat(if shared_count == 0 { 0 } else { base.len() - shared_count });
+    let down = directory.iter().skip(shared_count);
+    down.fold(up, |path, name| path + &name.to_string_lossy() + "/")
+}

@@ -1,0 +1,231 @@
+//! Finds the files that the query of a COPY INTO selects by their paths. Only those are recorded.
+//!
+//! For each scan of the source, the plan is reduced to one with a row for each file, which has only
+//! the columns and conditions that follow from partition keys and `filename`. The result depends on
+//! what the conditions refer to, and not on what the optimizer can prune.
+//!
+//! Invariant: the rows of a file that a reduced plan drops do not affect the result of the query.
+
+use std::sync::Arc;
+
+use datafusion::catalog::MemTable;
+use datafusion::common::{Column, DFSchema, NullEquality, Result};
+use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::logical_expr::expr::WindowFunction;
+use datafusion::logical_expr::utils::{conjunction, split_conjunction};
+use datafusion::logical_expr::{
+    BinaryExpr, Distinct, Expr, Join, JoinType, LogicalPlan, LogicalPlanBuilder, Operator,
+    Projection, binary_expr, ident,
+};
+
+use crate::common::traverse::Traverse;
+use crate::dataset::Dataset;
+use crate::dataset::provider::DatasetTable;
+use crate::plan::cte_marker::{is_volatile, is_volatile_call};
+
+/// The column of a reduced plan that has the name of the file.
+const FILE: &str = "__swath_file";
+
+/// The new files, if a node is a scan of them.
+pub(super) fn loaded_dataset(node: &LogicalPlan) -> Option<Arc<Dataset>> {
+    let LogicalPlan::TableScan(scan) = node else { return None };
+    let table = source_as_provider(&scan.source).ok()?;
+    let dataset = table.downcast_ref::<DatasetTable>()?.dataset();
+    dataset.options.earlier_loads.is_some().then(|| Arc::clone(dataset))
+}
+
+/// Queries for the names of the selected files. `None` if all files are selected.
+pub(super) fn plan_selection(plan: &LogicalPlan) -> Result<Option<Vec<LogicalPlan>>> {
+    let reduced = reduce(plan, &[])?;
+    for plan in &reduced {
+        if !plan.exists(|it| Ok(matches!(it, LogicalPlan::Filter(_) | LogicalPlan::Join(_))))? {
+            return Ok(None);
+        }
+    }
+    let names = |plan| LogicalPlanBuilder::from(plan).project([ident(FILE)])?.distinct()?.build();
+    let queries = reduced.into_iter().map(names).collect::<Result<Vec<_>>>()?;
+    Ok(Some(queries).filter(|queries| !queries.is_empty()))
+}
+
+/// A reduced plan for each scan of the source outside subqueries. `above` has conditions that will be
+/// applied to the rows of this node, which may link the inputs of a join.
+fn reduce(plan: &LogicalPlan, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
+    match plan {
+        LogicalPlan::TableScan(scan) => {
+            let Some(dataset) = loaded_dataset(plan) else { return Ok(Vec::new()) };
+            let paths = DatasetTable::new(dataset).path_columns(FILE)?;
+            let table = Arc::new(MemTable::try_new(paths.schema(), vec![vec![paths]])?);
+            let name = scan.table_name.clone();
+            Ok(vec![LogicalPlanBuilder::scan(name, provider_as_source(table), None)?.build()?])
+        }
+        LogicalPlan::Filter(filter) => {
+            let above = [above, &split_conjunction(&filter.predicate)].concat();
+            let apply = |input: LogicalPlan| match path_condition(
+                &filter.predicate,
+                &[input.schema()],
+                false,
+            ) {
+                Some(condition) => LogicalPlanBuilder::from(input).filter(condition)?.build(),
+                None => Ok(input),
+            };
+            reduce(&filter.input, &above)?.into_iter().map(apply).collect()
+        }
+        LogicalPlan::Join(join) => reduce_join(plan, join, above),
+        _ => {
+            let mut all = Vec::new();
+            for input in plan.inputs() {
+                for reduced in reduce(input, &[])? {
+                    all.push(project(reduced, plan, row_values(plan, input))?);
+                }
+            }
+            Ok(all)
+        }
+    }
+}
+
+/// For the first columns of a node, their values in terms of `input`, where a condition on them could
+/// as well be applied to that input.
+fn row_values(node: &LogicalPlan, input: &LogicalPlan) -> Vec<Option<Expr>> {
+    let columns = || input.schema().columns().into_iter().map(Expr::Column);
+    match node {
+        LogicalPlan::Projection(projection) => projection.expr.iter().cloned().map(Some).collect(),
+        LogicalPlan::SubqueryAlias(_)
+        | LogicalPlan::Union(_)
+        | LogicalPlan::Sort(_)
+        | LogicalPlan::Distinct(Distinct::All(_)) => columns().map(Some).collect(),
+        LogicalPlan::Distinct(Distinct::On(on)) => {
+            let is_key = |value: &Expr| on.on_expr.contains(&value.clone().unalias());
+            on.select_expr.iter().map(|value| is_key(value).then(|| value.clone())).collect()
+        }
+        LogicalPlan::Aggregate(aggregate)
+            if !matches!(aggregate.group_expr[..], [Expr::GroupingSet(_)]) =>
+        {
+            aggregate.group_expr.iter().cloned().map(Some).collect()
+        }
+        LogicalPlan::Window(window) => {
+            let is_key = |column: &Expr| {
+                window.window_expr.iter().all(|call| match call.clone().unalias() {
+                    Expr::WindowFunction(call) => {
+                        let WindowFunction { params, .. } = *call;
+                        params.partition_by.contains(column)
+                    }
+                    _ => false,
+                })
+            };
+            columns().map(|column| is_key(&column).then_some(column)).collect()
+        }
+        LogicalPlan::Unnest(unnest) => {
+            let is_kept = |column: &Column| {
+                input.schema().has_column(column) && !unnest.exec_columns.contains(column)
+            };
+            let own = node.schema().columns().into_iter();
+            own.map(|column| is_kept(&column).then_some(Expr::Column(column))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Gives a reduced plan those columns of `node` whose `values` it can compute.
+fn project(
+    reduced: LogicalPlan,
+    node: &LogicalPlan,
+    values: Vec<Option<Expr>>,
+) -> Result<LogicalPlan> {
+    let columns =
+        values.into_iter().zip(node.schema().iter()).filter_map(|(value, (table, field))| {
+            let value = value.filter(|value| is_known(value, &[reduced.schema()]))?;
+            Some(value.unalias().alias_qualified(table.cloned(), field.name()))
+        });
+    let file = Expr::from(reduced.schema().qualified_field_with_unqualified_name(FILE)?);
+    let columns = columns.chain([file]).collect();
+    Projection::try_new(columns, Arc::new(reduced)).map(LogicalPlan::Projection)
+}
+
+fn reduce_join(plan: &LogicalPlan, join: &Join, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
+    let operator = match join.null_equality {
+        NullEquality::NullEqualsNull => Operator::IsNotDistinctFrom,
+        NullEquality::NullEqualsNothing => Operator::Eq,
+    };
+    let keys =
+        join.on.iter().map(|(left, right)| binary_expr(left.clone(), operator, right.clone()));
+    let own: Vec<Expr> = keys.chain(join.filter.clone()).collect();
+    let mut conditions: Vec<&Expr> = own.iter().flat_map(split_conjunction).collect();
+    let is_inner = join.join_type == JoinType::Inner;
+    conditions.extend(above.iter().filter(|_| is_inner));
+    let passed = if is_inner { conditions.as_slice() } else { &[] };
+    let sides = [reduce(&join.left, passed)?, reduce(&join.right, passed)?];
+    let is_self_join = sides.iter().all(|side| !side.is_empty());
+    let mut all = Vec::new();
+    for (side, is_left) in sides.into_iter().zip([true, false]) {
+        let other = if is_left { &join.right } else { &join.left };
+        let can_run_alone =
+            !is_self_join && !is_volatile(other) && other.all_out_ref_exprs().is_empty();
+        // As if the files were the left input.
+        let join_type = if is_left { join.join_type } else { join.join_type.swap() };
+        for files in side {
+            let schemas = [files.schema(), other.schema()];
+            let known = conditions.iter().filter_map(|it| path_condition(it, &schemas, false));
+            let known: Vec<Expr> = known.collect();
+            let is_linked = can_run_alone
+                && known.iter().any(|it| schemas.iter().all(|one| !is_known(it, &[one])));
+            let is_exact = is_linked && conditions.iter().all(|it| is_known(it, &schemas));
+            let join_other = |files, join_type| {
+                let other = LogicalPlan::clone(other);
+                LogicalPlanBuilder::from(files)
+                    .join_on(other, join_type, conjunction(known))?
+                    .build()
+            };
+            all.push(match join_type {
+                JoinType::Inner | JoinType::LeftSemi if is_linked => join_other(files, join_type)?,
+                JoinType::Left | JoinType::LeftAnti if is_exact => join_other(files, join_type)?,
+                JoinType::Inner | JoinType::Left | JoinType::LeftSemi | JoinType::LeftAnti => files,
+                // Without a file, rows of the other input would be padded with NULL, so no later
+                // condition can be applied.
+                JoinType::Right if is_linked => {
+                    project(join_other(files, JoinType::LeftSemi)?, plan, Vec::new())?
+                }
+                _ => project(files, plan, Vec::new())?,
+            });
+        }
+    }
+    Ok(all)
+}
+
+/// A condition on the columns of `schemas` that holds for every row for which `condition` does, or
+/// for which it is false if it `is_negated`.
+fn path_condition(condition: &Expr, schemas: &[&Arc<DFSchema>], is_negated: bool) -> Option<Expr> {
+    match condition {
+        _ if is_known(condition, schemas) => {
+            Some(if is_negated { !condition.clone() } else { condition.clone() })
+        }
+        Expr::Not(inner) => path_condition(inner, schemas, !is_negated),
+        Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right }) => {
+            let [left, right] = [left, right].map(|it| path_condition(it, schemas, is_negated));
+            match (*op == Operator::And) != is_negated {
+                true => conjunction(left.into_iter().chain(right)),
+                false => Some(left?.or(right?)),
+            }
+        }
+        _ => None,
+    }
+}
+
+/// Whether an expression refers only to these columns, and has the same value each time.
+fn is_known(value: &Expr, schemas: &[&Arc<DFSchema>]) -> bool {
+    let has = |column: &Column| schemas.iter().any(|schema| schema.has_column(column));
+    let is_unknown = |part: &Expr| {
+        let subquery = match part {
+            Expr::Column(column) => return Ok(!has(column)),
+            Expr::OuterReferenceColumn(..) => return Ok(true),
+            Expr::ScalarSubquery(subquery) => subquery,
+            Expr::InSubquery(test) => &test.subquery,
+            Expr::Exists(test) => &test.subquery,
+            Expr::SetComparison(test) => &test.subquery,
+            _ => return Ok(is_volatile_call(part)),
+        };
+        let is_missing =
+            |outer: &Expr| !matches!(outer, Expr::OuterReferenceColumn(_, it) if has(it));
+        Ok(is_volatile(&subquery.subquery) || subquery.outer_ref_columns.iter().any(is_missing))
+    };
+    matches!(value.exists(is_unknown), Ok(false))
+}

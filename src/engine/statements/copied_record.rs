@@ -1,0 +1,84 @@
+//! The load record of a table that is copied. Without it, the next load into the copy would add the
+//! rows of every file again, including those that were deleted.
+
+use std::collections::HashSet;
+use std::path::PathBuf;
+
+use crate::common::error::{Error, Result};
+use crate::dataset::listing::canonical_address;
+use crate::engine::planner::Planner;
+use crate::engine::write::Target;
+use crate::engine::write::load::{path_of, read_record_at};
+use crate::sql::ast::Query;
+use crate::sql::ast::inspect::has_wildcard;
+use crate::sql::locations::sources::Purpose;
+use crate::sql::locations::view_location::{find_location, only_table};
+use crate::storage::load_record::{Load, LoadRecord, concurrent_load};
+use crate::storage::object_store::is_url;
+
+/// The record of the table that a query copies.
+pub(super) struct CopiedRecord {
+    path: PathBuf,
+    parts: HashSet<String>,
+    /// If not, the copy gets an empty record, so that its first load has a warning.
+    is_kept: bool,
+}
+
+impl CopiedRecord {
+    /// Call it before the query is planned. `keeps_record` is the option KEEP_LOAD_RECORD.
+    pub(super) fn find(
+        planner: &Planner<'_>,
+        query: &Query,
+        target: &Target,
+        keeps_record: Option<bool>,
+    ) -> Result<Option<Self>> {
+        let is_asked = keeps_record == Some(true);
+        let is_wanted = keeps_record.unwrap_or_else(|| has_wildcard(query));
+        let places = planner.executor.runtime.places();
+        let path =
+            (is_wanted && target.can_replace_record()).then(|| first_location(planner, query));
+        let path = path.flatten().map(|location| path_of(&location, places));
+        // Asking a store costs requests, and a plain directory is rarely loaded from one.
+        let is_cheap = |path: &PathBuf| !is_url(&path.to_string_lossy()) || target.is_delta();
+        let parts = match &path {
+            Some(path) if is_asked || is_cheap(path) => read_record_at(path, places)?,
+            _ => HashSet::new(),
+        };
+        let Some(path) = path.filter(|_| !parts.is_empty()) else {
+            let error = Error::sql("KEEP_LOAD_RECORD does not apply to this statement").hint(
+                "it needs a query of one table that COPY INTO has loaded, and a target that is a new or overwritten Delta table or local Parquet directory",
+            );
+            return if is_asked { Err(error) } else { Ok(None) };
+        };
+        if canonical_address(&path) == canonical_address(target.path()) {
+            return Ok(None);
+        }
+        let view = |key: &str| planner.resolver().view(key);
+        let is_whole =
+            matches!(only_table(query), Some((name, None)) if find_location(name, &view).is_some());
+        Ok(Some(CopiedRecord { path, parts, is_kept: is_asked || is_whole }))
+    }
+
+    pub(super) fn is_kept(&self) -> bool {
+        self.is_kept
+    }
+
+    /// Call it once the query is planned, and so has its rows.
+    pub(super) fn into_load(self, planner: &Planner<'_>) -> Result<Load> {
+        if !self.is_kept {
+            return Ok(Load { base: None, added: LoadRecord::default() });
+        }
+        if read_record_at(&self.path, planner.executor.runtime.places())? != self.parts {
+            return Err(concurrent_load());
+        }
+        Ok(Load { base: None, added: LoadRecord::decode(&self.parts)? })
+    }
+}
+
+/// The first location that a query reads, if it reads its latest version.
+fn first_location(planner: &Planner<'_>, query: &Query) -> Option<String> {
+    let sources = planner.resolver().bind(&mut query.clone().into()).ok()?;
+    let source = sources.first().filter(|it| it.purpose == Purpose::Read)?;
+    let [location] = &source.locations[..] else { return None };
+    source.options.as_of.is_none().then(|| location.clone())
+}

@@ -1,0 +1,79 @@
+//! The options that COPY INTO has and COPY ... TO does not.
+
+use crate::common::error::{Error, Result};
+use crate::engine::write::options::OptionValue;
+use crate::formats::csv::reject::OnError;
+use crate::sql::statement::copy::WrittenOptions;
+
+#[derive(Default, Clone, Copy, PartialEq)]
+pub(super) enum OnChanged {
+    #[default]
+    Error,
+    Skip,
+    Reload,
+}
+
+#[derive(Default, Clone, Copy, PartialEq)]
+pub(super) enum OnDuplicate {
+    #[default]
+    Warn,
+    Skip,
+    Load,
+}
+
+#[derive(Default, Clone)]
+pub(super) struct LoadOptions {
+    pub(super) on_changed: OnChanged,
+    pub(super) on_duplicate: OnDuplicate,
+    pub(super) on_error: Option<OnError>,
+    pub(super) rejects: Option<String>,
+    pub(super) allows_new_columns: bool,
+    pub(super) is_forced: bool,
+}
+
+impl LoadOptions {
+    /// Removes them from the options of a statement.
+    pub(super) fn take(written: &mut WrittenOptions) -> Result<Self> {
+        let mut options = LoadOptions::default();
+        for (name, given) in std::mem::take(&mut written.values) {
+            let value = OptionValue { name: &name, value: &given };
+            match (name.trim_start_matches("format."), value.text().to_lowercase().as_str()) {
+                ("on_changed", "error") => options.on_changed = OnChanged::Error,
+                ("on_changed", "skip") => options.on_changed = OnChanged::Skip,
+                ("on_changed", "reload") => options.on_changed = OnChanged::Reload,
+                ("on_changed", _) => return Err(value.wrong("'error', 'skip' or 'reload'")),
+                ("on_duplicate", "warn") => options.on_duplicate = OnDuplicate::Warn,
+                ("on_duplicate", "skip") => options.on_duplicate = OnDuplicate::Skip,
+                ("on_duplicate", "load") => options.on_duplicate = OnDuplicate::Load,
+                ("on_duplicate", _) => return Err(value.wrong("'warn', 'skip' or 'load'")),
+                ("on_error", "error") => options.on_error = Some(OnError::Error),
+                ("on_error", "reject") => options.on_error = Some(OnError::Reject),
+                ("on_error", _) => return Err(value.wrong("'error' or 'reject'")),
+                ("rejects", "true" | "") => return Err(value.wrong("a directory")),
+                ("rejects", _) => options.rejects = Some(value.text()),
+                ("allow_new_columns", _) => options.allows_new_columns = value.flag()?,
+                ("force", _) => options.is_forced = value.flag()?,
+                (
+                    "append"
+                    | "batch"
+                    | "date_format"
+                    | "dateformat"
+                    | "error"
+                    | "keep_load_record"
+                    | "overwrite"
+                    | "overwrite_or_ignore"
+                    | "replace_partitions"
+                    | "return_stats"
+                    | "timestamp_format"
+                    | "timestampformat",
+                    _,
+                ) => {
+                    let message = format!("{} does not apply to COPY INTO", name.to_uppercase());
+                    return Err(Error::sql(message).hint("remove it, or use COPY ... TO"));
+                }
+                _ => written.values.push((name.clone(), given.clone())),
+            }
+        }
+        Ok(options)
+    }
+}

@@ -1,0 +1,165 @@
+//! Marks the files that swath writes in place of others, so that COPY INTO does not take their rows
+//! for new ones.
+//!
+//! ```text
+//! STEM.patch-ID-N.EXT           has the rows of one file, some with other values
+//! STEM.patch-ID-N-from-KEY.EXT  has some rows of the file KEY, unchanged
+//! part-ID-N.patch-new.EXT       may have rows of any file of the directory
+//! STEM.compacted-ID-N.EXT       has all rows of the files in .swath/origins/ID-N.KEYS
+//! part-N.EXT                    may have rows of any file, if .swath/origins/overwritten exists
+//! ```
+//!
+//! These names are a stored format.
+
+use std::collections::HashMap;
+use std::fs::Metadata;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
+use super::JOURNAL;
+use super::loaded::list_markers;
+use crate::formats::source_file::Identity;
+use crate::storage::load_record::{hash, hash_stamp};
+use crate::storage::sandbox::Sandbox;
+
+/// These follow the stem of a replaced file. They sort next to its extension, so files keep their
+/// order.
+pub(super) const PATCH: &str = ".patch-";
+pub(super) const COMPACTED: &str = ".compacted-";
+pub(super) const MOVED_ROWS: &str = ".patch-new";
+pub(super) const FROM: &str = "-from-";
+
+const ORIGINS: &str = "origins";
+const OVERWRITTEN: &str = "overwritten";
+/// So many fit into a file name.
+const KEYS_PER_MARKER: usize = 16;
+
+/// Identifies one version of a file among those of a dataset, wherever that lies. A file that only
+/// lacks some rows of another one has the key of that.
+pub(crate) fn origin_key(path: &Path, stamp: u64) -> u64 {
+    let mut names = path.iter().rev().map(|name| name.to_string_lossy());
+    let name = names.next().unwrap_or_default();
+    inherited_key(&name).unwrap_or_else(|| {
+        let partition = names.take_while(|name| name.contains('='));
+        hash(partition.fold(format!("{stamp} {name}"), |text, name| text + "/" + &name))
+    })
+}
+
+pub(super) fn origin_key_of(path: &Path, metadata: &Metadata) -> u64 {
+    let Identity { len, modified_ns, .. } = Identity::of(path, metadata);
+    origin_key(path, hash_stamp(len, modified_ns))
+}
+
+fn inherited_key(name: &str) -> Option<u64> {
+    let (_, key) = name.rsplit_once(PATCH)?.1.split_once('.')?.0.split_once(FROM)?;
+    u64::from_str_radix(key, 16).ok().filter(|_| compaction_id(name).is_none())
+}
+
+/// `ID-N`, if compaction was the last to write the file.
+fn compaction_id(name: &str) -> Option<&str> {
+    let (_, rest) = name.rsplit_once(COMPACTED)?;
+    Some(rest.split_once('.')?.0).filter(|_| !rest.contains(PATCH))
+}
+
+fn marker_path(name: &str) -> PathBuf {
+    Path::new(JOURNAL).join(ORIGINS).join(name)
+}
+
+/// The marker of a directory that was overwritten with rows that were computed from its own.
+pub(super) fn overwrite_marker() -> PathBuf {
+    marker_path(OVERWRITTEN)
+}
+
+/// The markers that list the files which were merged into the file `name`.
+pub(super) fn compaction_markers(name: &str, keys: &[u64]) -> Vec<PathBuf> {
+    let id = compaction_id(name).unwrap_or_default();
+    let marker = |keys: &[u64]| {
+        let bytes: Vec<u8> = keys.iter().flat_map(|key| key.to_le_bytes()).collect();
+        marker_path(&format!("{id}.{}", URL_SAFE_NO_PAD.encode(bytes)))
+    };
+    keys.chunks(KEYS_PER_MARKER).map(marker).collect()
+}
+
+/// The markers of compacted files that are removed.
+pub(super) fn obsolete_markers(target: &Path, removed: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
+    let ids = removed.iter().filter_map(|path| compaction_id(path.file_name()?.to_str()?));
+    let mut ids = ids.peekable();
+    if ids.peek().is_none() {
+        return Ok(Vec::new());
+    }
+    let markers = read_markers_by_id(target)?;
+    Ok(ids.filter_map(|id| markers.get(id)).flatten().map(|name| marker_path(name)).collect())
+}
+
+type MarkersById = HashMap<String, Vec<String>>;
+
+fn read_markers_by_id(directory: &Path) -> io::Result<MarkersById> {
+    let mut markers = MarkersById::new();
+    for name in list_markers(directory, ORIGINS)? {
+        let id = name.split('.').next().unwrap_or_default().to_string();
+        markers.entry(id).or_default().push(name);
+    }
+    Ok(markers)
+}
+
+/// Where the rows of a file come from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// It did not take the place of other files.
+    Original,
+    /// Each row is an unchanged one of the files with these keys.
+    Files(Vec<u64>),
+    /// Its rows may be those of files that it has replaced.
+    Rewritten,
+}
+
+/// Finds the origins of files. It reads the journal of each directory once.
+pub(crate) struct OriginFinder {
+    roots: Sandbox,
+    markers: HashMap<PathBuf, MarkersById>,
+}
+
+impl OriginFinder {
+    pub(crate) fn new(roots: Sandbox) -> Self {
+        OriginFinder { roots, markers: HashMap::new() }
+    }
+
+    pub(crate) fn find(&mut self, path: &Path) -> Origin {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if let Some(key) = inherited_key(&name) {
+            return Origin::Files(vec![key]);
+        }
+        if let Some(id) = compaction_id(&name) {
+            let markers = self.find_markers(path, id);
+            let keys = markers.and_then(|names| names.iter().map(|it| decode_keys(it)).collect());
+            return keys
+                .map_or(Origin::Rewritten, |all: Vec<Vec<u64>>| Origin::Files(all.concat()));
+        }
+        let number = name.strip_prefix("part-").and_then(|rest| rest.split('.').next());
+        let is_numbered = number.is_some_and(|number| number.parse::<u32>().is_ok());
+        match name.contains(PATCH) || is_numbered && self.find_markers(path, OVERWRITTEN).is_some()
+        {
+            true => Origin::Rewritten,
+            false => Origin::Original,
+        }
+    }
+
+    fn find_markers(&mut self, file: &Path, id: &str) -> Option<Vec<String>> {
+        file.ancestors().skip(1).find_map(|directory| {
+            let read = || {
+                let is_allowed = directory.is_absolute() && self.roots.holds(directory);
+                is_allowed.then(|| read_markers_by_id(directory).ok()).flatten().unwrap_or_default()
+            };
+            self.markers.entry(directory.to_path_buf()).or_insert_with(read).get(id).cloned()
+        })
+    }
+}
+
+fn decode_keys(marker: &str) -> Option<Vec<u64>> {
+    let bytes = URL_SAFE_NO_PAD.decode(marker.split_once('.')?.1).ok()?;
+    let (keys @ [_, ..], []) = bytes.as_chunks::<8>() else { return None };
+    Some(keys.iter().copied().map(u64::from_le_bytes).collect())
+}

@@ -1,0 +1,131 @@
+//! A later load reads its values as one query over all files would, or fails.
+
+use swath::Engine;
+
+use super::Step::{Fails, Gives, Notes, Run, Write};
+use super::{LOAD, check, check_all_kinds};
+use crate::support::with_slashes;
+
+const SECOND_VALUE: &str = "SELECT x::VARCHAR FROM '@/lake' WHERE id = 2";
+
+fn file(delimiter: char, id: u8, value: &str) -> &'static str {
+    let quote = if value.contains(delimiter) { "\"" } else { "" };
+    format!("id{delimiter}x\n{id}{delimiter}{quote}{value}{quote}\n").leak()
+}
+
+#[test]
+fn two_loads_agree_with_one_query() {
+    const NUMBERS: [&str; 11] =
+        ["7", "12.5", "12,50", "1.500", "1,500", "1.234,50", "1,234.50", "$5", "€5", "0123", "NA"];
+    const DATES: [&str; 5] = ["2024-01-02", "13/02/2024", "02/13/2024", "02/03/2024", "02.03.2024"];
+    let pairs =
+        |all: &'static [&str]| all.iter().flat_map(move |a| all.iter().map(move |b| (*a, *b)));
+    let engine = Engine::open().expect("an engine");
+    let rows = |sql: &str| engine.query(sql).map(|answer| crate::slt::rows(&answer).concat());
+    for delimiter in [',', ';'] {
+        for (first, second) in pairs(&NUMBERS).chain(pairs(&DATES)) {
+            let dir = tempfile::tempdir().expect("a directory");
+            let root = with_slashes(dir.path());
+            let load = |name: &str, id, value| {
+                std::fs::write(dir.path().join(name), file(delimiter, id, value)).expect("writes");
+                rows(&format!("COPY INTO '{root}/lake' FROM '{root}/*.csv'")).is_ok()
+            };
+            assert!(load("a.csv", 1, first), "{first}");
+            if !load("b.csv", 2, second) {
+                continue;
+            }
+            let [loaded, queried] = ["lake", "*.csv"].map(|it| {
+                rows(&format!("SELECT typeof(x), x FROM '{root}/{it}' ORDER BY id")).expect(it)
+            });
+            // Strings are as they were written, so they are not misread.
+            if loaded[0] != "VARCHAR" && queried[0] != "VARCHAR" {
+                let value = |text: &String| text.trim_end_matches(".0").to_string();
+                let values = |row: &[String]| [value(&row[1]), value(&row[3])];
+                assert_eq!(values(&loaded), values(&queried), "{delimiter} {first} {second}");
+            } else if loaded[0] != "VARCHAR" {
+                let has_two_readings = ["1.500", "1,500", "02/03/2024", "0123"].contains(&second);
+                assert!(!has_two_readings, "{delimiter} {first} {second}: {loaded:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_notation_carries_over_on_every_kind_of_table() {
+    for (sql_type, delimiter, first, second, expected) in [
+        ("DOUBLE", ',', "1.234,50", "1.500", "1500.0"),
+        ("DOUBLE", ';', "12,50", "1.500", "1500.0"),
+        ("DOUBLE", ',', "1,234.50", "1,500", "1500.0"),
+        ("DOUBLE", ',', "1.234,50", "2.5", "2.5"),
+        ("DATE", ',', "13/02/2024", "02/03/2024", "2024-03-02"),
+        ("DATE", ',', "02/13/2024", "02/03/2024", "2024-02-03"),
+        ("TIMESTAMP", ',', "13/02/2024 10:00", "02/03/2024 10:00", "2024-03-02 10:00:00"),
+    ] {
+        let steps = [
+            Write("raw/a.csv", file(delimiter, 1, first)),
+            Run(LOAD),
+            Write("raw/b.csv", file(delimiter, 2, second)),
+            Run(LOAD),
+            Gives(SECOND_VALUE, expected),
+        ];
+        check_all_kinds(&format!("id BIGINT, x {sql_type}"), &steps);
+    }
+}
+
+#[test]
+fn the_hint_widens_a_column_that_is_too_narrow() {
+    for (sql_type, first, second, wider) in [
+        ("BIGINT", "10", "40.5", "DOUBLE"),
+        ("BIGINT", "10", "12345678901234567890", "DECIMAL(38,0)"),
+        ("DATE", "2024-01-02", "2024-01-02 10:00:00", "TIMESTAMP"),
+    ] {
+        let steps = [
+            Write("raw/a.csv", file(',', 1, first)),
+            Run(LOAD),
+            Write("raw/b.csv", file(',', 2, second)),
+            Fails(LOAD, format!("ALTER COLUMN x TYPE {wider}\"").leak()),
+            Run(format!("ALTER TABLE '@/lake' ALTER COLUMN x TYPE {wider}").leak()),
+            Gives(LOAD, "1"),
+            Gives(SECOND_VALUE, second),
+        ];
+        check_all_kinds(&format!("id BIGINT, x {sql_type}"), &steps);
+    }
+}
+
+#[test]
+fn leading_zeros_are_never_dropped_silently() {
+    let (first, second) =
+        (Write("raw/a.csv", "id,x\n1,90210\n"), Write("raw/b.csv", "id,x\n2,01234\n"));
+    let widen = Run("ALTER TABLE '@/lake' ALTER COLUMN x TYPE VARCHAR");
+    check(&[
+        first,
+        Run(LOAD),
+        second,
+        Fails(LOAD, "x TYPE VARCHAR"),
+        widen,
+        Run(LOAD),
+        Gives(SECOND_VALUE, "01234"),
+    ]);
+    let typed = "COPY INTO '@/lake' FROM read_csv('@/raw', types => {'x': 'BIGINT'})";
+    check(&[first, Run(LOAD), second, Notes(typed, ""), Gives(SECOND_VALUE, "1234")]);
+    let declare = Run("COPY (SELECT 0 AS id, 0 AS x) TO '@/lake/' (#)");
+    check(&[declare, second, Notes(LOAD, "dropped leading zeros in `x`")]);
+    check(&[
+        Write("raw/x=90210/a.csv", "id\n1\n"),
+        Run(LOAD),
+        Write("raw/x=01/a.csv", "id\n2\n"),
+        Notes(LOAD, ""),
+        Write("raw/x=01234/a.csv", "id\n3\n"),
+        Fails(LOAD, "x=01234"),
+    ]);
+}
+
+#[test]
+fn dates_with_two_readings_are_not_rejected_one_by_one() {
+    check(&[
+        Write("raw/a.csv", "id,x\n1,2024-01-02\n"),
+        Run(LOAD),
+        Write("raw/b.csv", "id,x\n2,02/03/2024\n"),
+        Fails("COPY INTO '@/lake' FROM '@/raw' (ON_ERROR 'reject')", "b.csv"),
+    ]);
+}

@@ -1,0 +1,193 @@
+//! What people do to files, and whether a load still knows them.
+
+use std::fs;
+use std::io::Write as _;
+use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
+
+use swath::Engine;
+
+use super::Step::{self, Do, Fails, Gives, Notes, Run, Write};
+use super::{FIRST, LOAD, ROWS, SECOND, check, check_all_kinds};
+use crate::support::{scratch_copy, with_slashes};
+
+const COLUMNS: &str = "id BIGINT, code VARCHAR";
+const THIRD: Step = Write("raw/c.csv", "id,code\n3,z\n");
+const SKIP_DUPLICATES: &str = "COPY INTO '@/lake' FROM '@/raw' (ON_DUPLICATE 'skip')";
+
+fn rename(dir: &Path, from: &str, to: &str) {
+    fs::create_dir_all(dir.join(to).parent().expect("a parent")).expect("creates");
+    fs::rename(dir.join(from), dir.join(to)).expect("renames");
+}
+
+fn touch(path: &Path) {
+    let file = fs::File::options().write(true).open(path).expect("a file");
+    file.set_modified(UNIX_EPOCH + Duration::from_secs(1_000_000)).expect("a time");
+}
+
+fn compress(dir: &Path) {
+    let file = fs::File::create(dir.join("raw/a.csv.gz")).expect("creates");
+    let mut encoder = flate2::write::GzEncoder::new(file, flate2::Compression::fast());
+    encoder.write_all(&fs::read(dir.join("raw/a.csv")).expect("reads")).expect("writes");
+    encoder.finish().expect("writes");
+    fs::remove_file(dir.join("raw/a.csv")).expect("removes");
+}
+
+#[test]
+fn a_loaded_file_is_recognized_without_a_note() {
+    let actions = [
+        Do(|dir| touch(&dir.join("raw/a.csv"))),
+        Do(|dir| rename(dir, "raw/a.csv", "raw/done/monday.csv")),
+        Do(compress),
+        Run("OPTIMIZE '@/raw'"),
+    ];
+    for action in actions {
+        let steps = [FIRST, SECOND, Run(LOAD), action, Notes(LOAD, ""), THIRD, Notes(LOAD, "")];
+        check_all_kinds(COLUMNS, &[&steps[..], &[Gives(ROWS, "1 x, 2 y, 3 z")]].concat());
+    }
+}
+
+#[test]
+fn a_source_is_recognized_elsewhere_and_so_are_its_changes() {
+    let load = "COPY INTO '@/lake' FROM '@/mnt/inbox'";
+    let moved = [
+        FIRST,
+        SECOND,
+        Run(LOAD),
+        Do(|dir| rename(dir, "raw", "mnt/inbox")),
+        Do(|dir| touch(&dir.join("mnt/inbox/a.csv"))),
+    ];
+    check_all_kinds(COLUMNS, &[&moved[..], &[Notes(load, ""), Gives(ROWS, "1 x, 2 y")]].concat());
+    let changed = [Write("mnt/inbox/b.csv", "id,code\n2,y\n3,z\n"), Fails(load, "has changed")];
+    check_all_kinds(COLUMNS, &[&moved[..], &changed].concat());
+}
+
+#[test]
+fn a_second_file_with_the_same_content_needs_a_decision() {
+    let copy = Write("raw/copy.csv", "id,code\n1,x\n");
+    let warns = Notes(LOAD, "copy.csv, which has the same content");
+    let load_duplicates = "COPY INTO '@/lake' FROM '@/raw' (ON_DUPLICATE 'load')";
+    let is_gone = Do(|dir| {
+        fs::remove_file(dir.join("raw/a.csv")).expect("removes");
+        touch(&dir.join("raw/copy.csv"));
+    });
+    for start in [&[FIRST, copy][..], &[FIRST, Run(LOAD), copy], &[FIRST, Run(LOAD), copy, is_gone]]
+    {
+        for (decision, rows) in [(SKIP_DUPLICATES, "1 x"), (load_duplicates, "1 x, 1 x")] {
+            let end = [warns, warns, Run(decision), Notes(LOAD, ""), Gives(ROWS, rows)];
+            check_all_kinds(COLUMNS, &[start, &end].concat());
+        }
+    }
+}
+
+#[test]
+fn equal_names_or_contents_alone_do_not_make_a_file_known() {
+    check(&[
+        Write("raw/k=1/a.csv", "id\n1\n"),
+        Run(LOAD),
+        Write("raw/k=2/a.csv", "id\n1\n"),
+        Notes(LOAD, ""),
+        Gives(ROWS, "1 1, 1 2"),
+    ]);
+    check(&[
+        Write("days/1/a.csv", "id\n1\n"),
+        Run("COPY INTO '@/lake' FROM '@/days/1' (#)"),
+        Write("days/2/a.csv", "id\n2\n"),
+        Notes("COPY INTO '@/lake' FROM '@/days/2'", "none of these files"),
+        Write("days/3/a.csv", "id\n2\n"),
+        Do(|dir| touch(&dir.join("days/3/a.csv"))),
+        Notes("COPY INTO '@/lake' FROM '@/days/3'", "same content"),
+        Gives(ROWS, "1, 2"),
+    ]);
+    let header = "id,code\n";
+    check(&[
+        FIRST,
+        Write("raw/b.csv", header),
+        Run(LOAD),
+        Write("raw/c.csv", header),
+        Notes(LOAD, ""),
+    ]);
+}
+
+#[test]
+fn a_rewrite_of_the_source_never_loads_its_rows_again() {
+    let start = [
+        Run("COPY (SELECT n AS id, n % 2 AS k FROM range(6) r(n)) TO '@/raw' (PARTITION_BY (k))"),
+        Run("INSERT INTO '@/raw' VALUES (6, 0), (7, 1)"),
+        Run(LOAD),
+    ];
+    let is_unchanged = Gives("SELECT count(*) FROM '@/lake'", "8");
+    for sql in [
+        "DELETE FROM '@/raw' WHERE id = 1; DELETE FROM '@/raw' WHERE id = 3",
+        "DELETE FROM '@/raw' WHERE id = 1; OPTIMIZE '@/raw'",
+    ] {
+        check(&[&start[..], &[Run(sql), Notes(LOAD, ""), is_unchanged]].concat());
+    }
+    for sql in [
+        "UPDATE '@/raw' SET id = 9 WHERE id = 1",
+        "UPDATE '@/raw' SET k = 2 WHERE id = 7",
+        "ALTER TABLE '@/raw' ALTER id TYPE INTEGER",
+        "INSERT INTO '@/raw' VALUES (8, 0); OPTIMIZE '@/raw'",
+        "COPY (FROM '@/raw') TO '@/raw' (OVERWRITE)",
+        "COPY (FROM '@/raw' WHERE id < 7) TO '@/raw' (PARTITION_BY (k), REPLACE_PARTITIONS)",
+    ] {
+        check(
+            &[&start[..], &[Run(sql), Fails(LOAD, "in place of other files"), is_unchanged]]
+                .concat(),
+        );
+    }
+    let unloaded = "INSERT INTO '@/raw' VALUES (8, 2); INSERT INTO '@/raw' VALUES (9, 2), (10, 2);
+        DELETE FROM '@/raw' WHERE id = 9; OPTIMIZE '@/raw/k=2'";
+    check(&[&start[..], &[Run(unloaded), Gives(LOAD, "2")]].concat());
+}
+
+#[test]
+fn a_copy_of_a_table_has_its_record_or_a_warning() {
+    let load = "COPY INTO '@/new' FROM '@/raw'";
+    for (copy, then) in [
+        ("COPY (FROM '@/lake') TO '@/new/' (#)", Gives(load, "0")),
+        (
+            "COPY (SELECT 0 AS id) TO '@/new/' (#); COPY '@/lake' TO '@/new' (OVERWRITE)",
+            Gives(load, "0"),
+        ),
+        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#, KEEP_LOAD_RECORD)", Gives(load, "0")),
+        ("COPY (FROM '@/lake' WHERE id > 1) TO '@/new/' (#)", Notes(load, "KEEP_LOAD_RECORD")),
+        ("COPY (FROM '@/lake' WHERE false) TO '@/new/' (#)", Notes(load, "")),
+        ("COPY (FROM '@/lake') TO '@/new/' (#, KEEP_LOAD_RECORD false)", Gives(load, "2")),
+    ] {
+        check(&[FIRST, SECOND, Run(LOAD), Run(copy), then]);
+    }
+    check(&[
+        FIRST,
+        Fails("COPY (FROM '@/raw') TO '@/new/' (#, KEEP_LOAD_RECORD)", "does not apply"),
+    ]);
+}
+
+#[cfg(feature = "excel")]
+#[test]
+fn a_sheet_is_known_under_each_of_its_spellings() {
+    check(&[
+        Run("COPY (SELECT 1 AS id, 'x' AS code) TO '@/b.xlsx'"),
+        Gives("COPY INTO '@/lake' FROM '@/b.xlsx' (#)", "1"),
+        Notes("COPY INTO '@/lake' FROM read_xlsx('@/b.xlsx', sheet => 1)", ""),
+        Notes("COPY INTO '@/lake' FROM read_xlsx('@/b.xlsx', range => 'A1:B9')", "another range"),
+        Gives(ROWS, "1 x"),
+    ]);
+}
+
+/// The fixture is at another path and has other times than when it was written.
+#[test]
+fn a_stored_record_of_version_2_knows_its_files_and_their_notation() {
+    let targets = if cfg!(feature = "delta") { &["lake", "delta"][..] } else { &["lake"] };
+    for target in targets {
+        let dir = scratch_copy("testdata/load-record-2");
+        fs::write(dir.path().join("raw/new.csv"), "id;day;amount\n4;02/03/2024;1.500\n")
+            .expect("writes");
+        let [target, source] = [target, "raw"].map(|name| with_slashes(dir.path().join(name)));
+        let sql = format!(
+            "COPY INTO '{target}' FROM '{source}'; FROM '{target}' WHERE id > 2 ORDER BY id"
+        );
+        let rows = crate::slt::rows(&Engine::open().expect("opens").query(&sql).expect("loads"));
+        assert_eq!(rows.concat(), ["3", "2024-02-15", "3.5", "4", "2024-03-02", "1500.0"]);
+    }
+}

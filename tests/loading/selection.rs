@@ -1,0 +1,61 @@
+//! Which files a query of COPY INTO records.
+
+use super::Step::{Gives, Run, Write};
+use super::{LOAD, check_all_kinds};
+
+/// Runs a load of the partitions 1 to 3, and then one of all that it has not recorded.
+fn check_second_load(query: &str, row_count: &'static str) {
+    let load = format!("COPY INTO '@/lake' FROM ({}) (#)", query.replace("raw", "'@/raw' r"));
+    check_all_kinds(
+        "id BIGINT, k BIGINT",
+        &[
+            Write("raw/k=1/a.csv", "id\n1\n"),
+            Write("raw/k=2/a.csv", "id\n2\n"),
+            Write("raw/k=3/a.csv", "id\n3\n"),
+            Run(
+                "CREATE TEMP TABLE ready AS SELECT 1 AS d; CREATE TEMP TABLE late AS FROM range(2, 4) t(d)",
+            ),
+            Gives(load.leak(), "1"),
+            Gives(LOAD, row_count),
+        ],
+    );
+}
+
+#[test]
+fn every_spelling_of_a_condition_on_paths_leaves_the_other_files_new() {
+    for query in [
+        "FROM raw WHERE k IN (FROM ready)",
+        "FROM raw WHERE k NOT IN (FROM late)",
+        "FROM raw WHERE k = (SELECT max(d) FROM ready)",
+        "FROM raw WHERE EXISTS (FROM ready WHERE d = r.k)",
+        "FROM raw WHERE k < (SELECT max(k) - 1 FROM raw)",
+        "FROM raw WHERE filename LIKE '%=1%' AND id > 0",
+        "FROM raw WHERE (k = 1 AND id > 0) OR (k = 9 AND id < 0)",
+        "FROM raw WHERE NOT (k > 1 OR id < 0)",
+        "FROM raw WHERE k < year(now()) / year(now()) + 1",
+        "SELECT r.* FROM raw JOIN ready ON k = d",
+        "SELECT r.* FROM ready, raw WHERE k = d AND id > 0",
+        "SELECT r.* FROM ready LEFT JOIN raw ON k = d",
+        "SELECT r.* FROM raw LEFT JOIN late ON k = d WHERE d IS NULL",
+        "FROM raw SEMI JOIN ready ON k = d",
+        "FROM raw ANTI JOIN late ON k = d",
+        "FROM (SELECT max(id) AS id, k FROM raw GROUP BY k) WHERE k IN (FROM ready)",
+        "FROM (FROM raw QUALIFY row_number() OVER (PARTITION BY k) = 1) WHERE k = 1",
+        "WITH t AS (SELECT id, k + 0 AS k FROM raw) FROM (FROM t UNION FROM t) WHERE k = 1",
+    ] {
+        check_second_load(query, "2");
+    }
+}
+
+#[test]
+fn a_file_whose_rows_matter_is_recorded() {
+    for query in [
+        "FROM raw WHERE id = 1",
+        "FROM raw WHERE k = 1 OR id < 0",
+        "SELECT r.* FROM raw JOIN ready ON id = d",
+        "FROM raw ANTI JOIN late ON k = d AND id = d",
+        "FROM (FROM raw QUALIFY row_number() OVER (ORDER BY id) = 1) WHERE k = 1",
+    ] {
+        check_second_load(query, "0");
+    }
+}
