@@ -92,6 +92,17 @@ fn a_column_with_other_values_is_not_declared_as_the_old_one() {
     assert!(!read_schema(&dir.path().join("b.parquet")).metadata.contains_key("geo"));
 }
 
+#[test]
+fn rows_join_int96_timestamps_as_int96() {
+    let dir = tempfile::tempdir().expect("a directory");
+    fs::copy("testdata/traps/int96.parquet", dir.path().join("a.parquet")).expect("copies");
+    let rows = query(dir.path(), "FROM '@' ORDER BY ALL").expect("reads");
+    query(dir.path(), "INSERT INTO '@' FROM '@'").expect("inserts");
+    assert_eq!(query(dir.path(), "FROM '@/part-*' ORDER BY ALL").expect("reads"), rows);
+    let types = query(dir.path(), "SELECT type FROM parquet_schema('@/part-*')").expect("reads");
+    assert!(types.contains(&"INT96".to_string()), "{types:?}");
+}
+
 #[cfg(unix)]
 #[test]
 fn new_files_are_as_private_as_the_old_ones() {

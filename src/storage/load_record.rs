@@ -46,7 +46,7 @@ pub(crate) struct FileEntry {
     pub(crate) content: u64,
     /// The key by which a file that swath writes in its place refers to it.
     pub(crate) origin: u64,
-    /// Its path below the directory of the source.
+    /// Its path below the directory of the source, without the extensions of formats.
     pub(crate) place: u32,
     /// That directory, relative to the target.
     pub(crate) source: u32,

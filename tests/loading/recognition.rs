@@ -105,8 +105,11 @@ fn equal_names_or_contents_alone_do_not_make_a_file_known() {
         Write("raw/b.csv", header),
         Run(LOAD),
         Write("raw/c.csv", header),
+        Run(LOAD),
         Notes(LOAD, ""),
     ]);
+    let convert = Run("COPY '@/raw/a.csv' TO '@/raw/a.parquet'");
+    check(&[FIRST, Run(LOAD), convert, Fails(LOAD, "converted copy")]);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use crate::formats::InputFormat;
 use crate::formats::compression::Compression;
 use crate::formats::excel::{ExcelOptions, SheetChoice};
 use crate::formats::source_file::SourceFile;
@@ -56,10 +57,19 @@ impl<'a> EntryBuilder<'a> {
             relative: hash(format!("{below_base}{name}")),
             stamp,
             origin: origin_key(address, stamp),
-            place: hash(format!("{below_root}{}", Compression::strip_extension(&name))) as u32,
+            place: hash(format!("{below_root}{}", strip_extensions(&name))) as u32,
             directory: hash(below_base) as u16,
             ..self.shared
         }
+    }
+}
+
+/// A name without the extensions of its compression and its format, which a conversion changes.
+fn strip_extensions(name: &str) -> &str {
+    let name = Compression::strip_extension(name);
+    match name.rsplit_once('.') {
+        Some((stem, end)) if InputFormat::is_known_extension(&end.to_ascii_lowercase()) => stem,
+        _ => name,
     }
 }
 

@@ -2,7 +2,7 @@
 //! rows of every file again, including those that were deleted.
 
 use std::collections::HashSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::common::error::{Error, Result};
 use crate::dataset::listing::canonical_address;
@@ -33,8 +33,17 @@ impl CopiedRecord {
         keeps_record: Option<bool>,
     ) -> Result<Option<Self>> {
         let is_asked = keeps_record == Some(true);
-        let is_wanted = keeps_record.unwrap_or_else(|| has_wildcard(query));
         let places = planner.executor.runtime.places();
+        let is_target = |path: &Path| canonical_address(path) == canonical_address(target.path());
+        if keeps_record == Some(false)
+            && first_location(planner, query).is_some_and(|it| is_target(&path_of(&it, places)))
+        {
+            return Err(Error::sql(
+                "a table that is overwritten from itself keeps its load record",
+            )
+            .hint("to load all files again, use the option FORCE of COPY INTO"));
+        }
+        let is_wanted = keeps_record.unwrap_or_else(|| has_wildcard(query));
         let path =
             (is_wanted && target.can_replace_record()).then(|| first_location(planner, query));
         let path = path.flatten().map(|location| path_of(&location, places));
@@ -50,7 +59,7 @@ impl CopiedRecord {
             );
             return if is_asked { Err(error) } else { Ok(None) };
         };
-        if canonical_address(&path) == canonical_address(target.path()) {
+        if is_target(&path) {
             return Ok(None);
         }
         let view = |key: &str| planner.resolver().view(key);

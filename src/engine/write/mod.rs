@@ -445,6 +445,9 @@ impl Target {
         let Some(folder) = &mut self.folder else { return };
         let reads_target = || self.depends_on_rows || read_set.includes(&self.path, &self.places);
         folder.options.made_from.take_if(|_| !reads_target());
+        let replaces =
+            matches!(folder.options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions);
+        folder.options.moves_rows = replaces && reads_target();
         #[cfg(feature = "delta")]
         if let DirectoryKind::Delta(write) = &mut folder.kind {
             write.reads_table = reads_target();

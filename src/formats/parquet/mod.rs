@@ -150,6 +150,14 @@ impl ParquetLayout {
         &self.types.logical_types
     }
 
+    /// The schema from which to derive a new Arrow hint. INT96 columns keep their hinted unit.
+    pub(crate) fn hinted_schema(
+        &self,
+    ) -> parquet::errors::Result<datafusion::arrow::datatypes::Schema> {
+        let file = self.sanitized.file_metadata();
+        parquet::arrow::parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
+    }
+
     /// Rows in the file, without those that a table has deleted.
     pub fn row_count(&self) -> u64 {
         let stored = u64::try_from(self.metadata.file_metadata().num_rows()).unwrap_or(0);

@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use datafusion::arrow::array::ArrayRef;
-use datafusion::arrow::datatypes::{DataType, FieldRef, Schema};
+use datafusion::arrow::datatypes::{DataType, FieldRef};
+use parquet::arrow::ProjectionMask;
 use parquet::arrow::arrow_reader::{
     ArrowReaderMetadata, ArrowReaderOptions, ParquetRecordBatchReaderBuilder,
 };
-use parquet::arrow::{ProjectionMask, parquet_to_arrow_schema};
 use parquet::bloom_filter::Sbbf;
 use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::{ParquetError, Result};
@@ -56,12 +56,6 @@ impl Original {
 
     pub(crate) fn has_page_index(&self) -> bool {
         self.indexed.is_some()
-    }
-
-    /// The schema from which to derive a new Arrow hint. INT96 columns keep their hinted unit.
-    pub(crate) fn hinted_schema(&self) -> Result<Schema> {
-        let file = self.layout.sanitized.file_metadata();
-        parquet_to_arrow_schema(file.schema_descr(), file.key_value_metadata())
     }
 
     /// The name of the type that makes a column unreadable, if any.

@@ -183,7 +183,7 @@ impl Commit {
             read: Vec::new(),
             origin_markers: Vec::new(),
             permissions: options.permissions.clone(),
-            moves_rows: options.made_from.is_some() && if_exists != IfExists::Append,
+            moves_rows: options.moves_rows,
         }))
     }
 

@@ -83,6 +83,7 @@ impl StoreDirectory {
         let upload = Upload {
             directory: self.clone(),
             if_exists: options.if_exists,
+            moves_rows: options.moves_rows,
             gate: options.gate.clone(),
             observer: options.observer.clone(),
             keys: keys.iter().map(|key| schema.field(*key).clone()).collect(),
@@ -127,6 +128,7 @@ impl StoreDirectory {
 struct Upload {
     directory: StoreDirectory,
     if_exists: IfExists,
+    moves_rows: bool,
     gate: CommitGate,
     observer: Option<Arc<dyn RemovalObserver>>,
     keys: Vec<Field>,
@@ -139,7 +141,8 @@ struct Upload {
 impl Destination for Upload {
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
         let mut urls = self.urls.lock();
-        let name = format!("part-{}-{:05}.{extension}", self.id, urls.len());
+        let marker = if self.moves_rows { super::origins::MOVED_ROWS } else { "" };
+        let name = format!("part-{}-{:05}{marker}.{extension}", self.id, urls.len());
         let file = OutputFile::staged(&self.staged_path(urls.len()), &name, &Sandbox::default())?;
         urls.push(join(&self.directory.url, &join(partition, &name)));
         Ok(file)

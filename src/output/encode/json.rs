@@ -7,7 +7,7 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StructArra
 use datafusion::arrow::compute::{cast, max, min};
 use datafusion::arrow::datatypes::{DataType, Date32Type, Field, Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
-use datafusion::arrow::json::writer::{Encoder, EncoderOptions, make_encoder};
+use datafusion::arrow::json::writer::{EncoderOptions, make_encoder};
 
 use super::embedded_json::{embed_json, embedded_paths};
 use super::parallel_encoder::ParallelEncoder;

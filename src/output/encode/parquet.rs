@@ -106,7 +106,8 @@ impl<W: Write + Send> ParquetWriter<W> {
             (properties.max_row_group_row_count(), properties.max_row_group_bytes());
         let storable = |field: &FieldRef| {
             let data_type = storable_type(field.data_type(), TimeUnit::Nanosecond);
-            let is_nullable = field.is_nullable() || template.is_some();
+            let is_nullable =
+                field.is_nullable() || template.is_some_and(|it| it.is_optional(field));
             field.as_ref().clone().with_data_type(data_type).with_nullable(is_nullable)
         };
         let fields: Vec<Field> = schema.fields().iter().map(storable).collect();

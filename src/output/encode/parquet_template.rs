@@ -31,10 +31,21 @@ const GEO: &str = "geo";
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ParquetTemplate {
-    columns: Vec<(FieldRef, TypePtr)>,
+    columns: Vec<Column>,
+    /// Whether the file has an Arrow schema. Some readers choose other types without one.
+    has_hint: bool,
     /// The key-value metadata that is not about the rows of the file, or about its writer.
     metadata: BTreeMap<String, String>,
     keeps_int96: bool,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+struct Column {
+    /// As swath reads it.
+    field: FieldRef,
+    /// As the Arrow schema in the footer has it.
+    hint: FieldRef,
+    node: TypePtr,
 }
 
 /// The footer of a new file.
@@ -47,13 +58,18 @@ pub(super) struct Declaration {
 impl ParquetTemplate {
     /// For a file that joins this one in its directory.
     pub(crate) fn for_sibling(footer: &ParquetLayout) -> Self {
-        let nodes = footer.metadata.file_metadata().schema().get_fields();
+        let (file, hints) = (footer.metadata.file_metadata(), footer.hinted_schema().ok());
         let columns = footer.schema.fields().iter().filter_map(|field| {
-            let node = nodes.iter().find(|node| node.name() == field.name())?;
-            (!has_raw_values(field)).then(|| (Arc::clone(field), Arc::clone(node)))
+            let node =
+                file.schema().get_fields().iter().find(|node| node.name() == field.name())?;
+            let (_, hint) = hints.as_ref()?.fields().find(field.name())?;
+            let [field, hint] = [field, hint].map(Arc::clone);
+            (!has_raw_values(&field)).then(|| Column { field, hint, node: Arc::clone(node) })
         });
+        let mut pairs = file.key_value_metadata().into_iter().flatten();
         ParquetTemplate {
             columns: columns.collect(),
+            has_hint: pairs.any(|pair| pair.key == ARROW_SCHEMA_META_KEY),
             metadata: read_metadata(footer),
             keeps_int96: true,
         }
@@ -67,6 +83,8 @@ impl ParquetTemplate {
         let mut template = ParquetTemplate { keeps_int96: false, ..Self::for_sibling(first) };
         let pairs =
             |footer: &'a ParquetLayout| footer.metadata.file_metadata().key_value_metadata();
+        // INT96 is deprecated, so a copy does not have it.
+        template.columns.retain(|column| column.field == column.hint);
         for footer in footers {
             if !template.metadata.is_empty() && pairs(footer) != pairs(first) {
                 let other = read_metadata(footer);
@@ -74,19 +92,24 @@ impl ParquetTemplate {
             }
             // The values of a column may be JSON in one file and any string in another.
             let nodes = footer.metadata.file_metadata().schema().get_fields();
-            template.columns.retain(|(_, node)| nodes.contains(node));
+            template.columns.retain(|column| nodes.contains(&column.node));
         }
         Some(template)
     }
 
-    fn find_column(&self, field: &Field) -> Option<&(FieldRef, TypePtr)> {
-        self.columns.iter().find(|(own, _)| own.name() == field.name())
+    fn find_column(&self, field: &Field) -> Option<&Column> {
+        self.columns.iter().find(|column| column.field.name() == field.name())
+    }
+
+    /// Whether a column is declared as optional even if it has no NULL.
+    pub(super) fn is_optional(&self, field: &Field) -> bool {
+        self.find_column(field).is_some_and(|column| column.field.is_nullable())
     }
 
     /// Whether a column is written as INT96.
     pub(super) fn is_int96(&self, field: &Field) -> bool {
         self.keeps_int96
-            && self.find_column(field).is_some_and(|(own, node)| {
+            && self.find_column(field).is_some_and(|Column { field: own, node, .. }| {
                 node.is_primitive()
                     && node.get_physical_type() == PhysicalType::INT96
                     && matches!((own.data_type(), field.data_type()),
@@ -95,8 +118,7 @@ impl ParquetTemplate {
             })
     }
 
-    /// Declares the columns `schema`, which would otherwise have the nodes of `leaves`. All of them
-    /// must be nullable.
+    /// Declares the columns `schema`, which would otherwise have the nodes of `leaves`.
     pub(super) fn declare(
         &self,
         schema: &Schema,
@@ -105,29 +127,37 @@ impl ParquetTemplate {
         let (mut fields, mut nodes, mut kept) = (Vec::new(), Vec::new(), Vec::new());
         for (field, node) in schema.fields().iter().zip(leaves.root_schema().get_fields()) {
             let (field, node) = match self.find_column(field) {
-                Some((own, stored)) if self.is_int96(field) || has_same_values(own, field) => {
+                Some(own) if self.is_int96(field) || has_same_values(&own.field, field) => {
                     kept.push(field.name().as_str());
-                    let stored = optional_node(stored)?;
-                    match self.is_int96(field) || has_same_encoding(&stored, node)? {
-                        true => (to_hint(own), stored),
-                        false => (to_hint(own), with_ids_of(node, &stored)?),
-                    }
+                    let hint = own.hint.as_ref().clone().with_nullable(field.is_nullable());
+                    let stored = match field.is_nullable() {
+                        true => optional_node(&own.node)?,
+                        false => Arc::clone(&own.node),
+                    };
+                    let node = match self.is_int96(field) || has_same_encoding(&stored, node)? {
+                        true => stored,
+                        false => with_ids_of(node, &stored)?,
+                    };
+                    (widen_dictionaries(&Arc::new(hint)), node)
                 }
-                Some((_, stored)) => (Arc::clone(field), with_ids_of(node, stored)?),
+                Some(own) => (Arc::clone(field), with_ids_of(node, &own.node)?),
                 None => (Arc::clone(field), Arc::clone(node)),
             };
             fields.push(field);
             nodes.push(node);
         }
         let mut metadata = self.metadata.clone();
-        if kept.len() != self.columns.len() || kept.len() != fields.len() {
+        let are_all_kept = kept.len() == fields.len();
+        if !are_all_kept || kept.len() != self.columns.len() {
             metadata.retain(|key, _| !SCHEMA_KEYS.contains(&key.as_str()));
         }
         edit_json(&mut metadata, PANDAS, |pandas| restrict_pandas(pandas, &kept, schema));
         edit_json(&mut metadata, GEO, |geo| restrict_geo(geo, &kept));
-        let mut hint = Schema::new_with_metadata(fields, schema.metadata().clone());
-        hint.metadata.extend(metadata.clone());
-        metadata.insert(ARROW_SCHEMA_META_KEY.to_string(), encode_arrow_schema(&hint));
+        metadata.extend(schema.metadata().clone());
+        if self.has_hint || !are_all_kept {
+            let hint = Schema::new_with_metadata(fields, metadata.clone().into_iter().collect());
+            metadata.insert(ARROW_SCHEMA_META_KEY.to_string(), encode_arrow_schema(&hint));
+        }
         let root = Type::group_type_builder(leaves.name()).with_fields(nodes).build()?;
         Ok(Declaration {
             leaves: SchemaDescriptor::new(Arc::new(root)),
@@ -296,11 +326,6 @@ fn has_same_encoding(one: &TypePtr, other: &TypePtr) -> Result<bool> {
         Ok(leaves.collect())
     };
     Ok(describe(one)? == describe(other)?)
-}
-
-/// The field of a column that may have NULL and new values, for the Arrow schema in the footer.
-fn to_hint(stored: &FieldRef) -> FieldRef {
-    widen_dictionaries(&Arc::new(stored.as_ref().clone().with_nullable(true)))
 }
 
 /// New categories could exceed a narrow index type.

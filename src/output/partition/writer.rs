@@ -64,6 +64,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub declarations: Option<DeclarationsChange>,
     /// The folder as it was read, if rows that replace some of it are made from it.
     pub made_from: Option<Version>,
+    /// Whether the rows may be those of the files that they replace.
+    pub moves_rows: bool,
     /// Told which files are replaced.
     pub observer: Option<Arc<dyn RemovalObserver>>,
     /// Files are ended at about this length.

@@ -89,7 +89,7 @@ fn is_stored(column: &Column) -> bool {
 
 fn key_values(original: &Original, plan: &Plan) -> Result<Option<Vec<KeyValue>>> {
     let file = original.layout.metadata.file_metadata();
-    let old = original.hinted_schema()?;
+    let old = original.layout.hinted_schema()?;
     let mut metadata = old.metadata().clone();
     if file.schema().get_fields() != plan.root.get_fields() {
         metadata.retain(|key, _| !SCHEMA_KEYS.contains(&key.as_str()));

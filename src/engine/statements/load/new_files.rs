@@ -47,6 +47,8 @@ enum Status {
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Change {
     Edited,
+    /// It differs from a loaded file in its extension.
+    Converted,
     /// swath wrote it in place of files that may have been loaded.
     Rewritten,
 }
@@ -273,6 +275,12 @@ impl NewFiles {
         {
             return Status::Changed(Change::Edited);
         }
+        let mut namesakes = self.by_likeness.get(own.place.into());
+        if namesakes.any(|it| {
+            (it.place, it.source) == (own.place, own.source) && it.relative != own.relative
+        }) {
+            return Status::Changed(Change::Converted);
+        }
         let is_loaded =
             |key: &u64| self.by_likeness.get(*key).any(|it| !it.has_sibling_source(own));
         let may_replace_loaded = !gone.old_addresses.is_empty()
@@ -345,6 +353,9 @@ impl NewFiles {
         self.describe_first(|name, status| match status {
             Status::Changed(Change::Edited) => {
                 Some(format!("{name} has changed since it was loaded"))
+            }
+            Status::Changed(Change::Converted) => {
+                Some(format!("{name} may be a converted copy of a loaded file with that name"))
             }
             Status::Changed(Change::Rewritten) => Some(format!(
                 "{name} was written in place of other files, which may have been loaded"
