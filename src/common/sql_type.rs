@@ -66,3 +66,12 @@ fn quote_field(name: &str) -> String {
         && name.chars().all(|c| c.is_alphabetic() || c.is_ascii_digit() || c == '_');
     if is_word { name.to_string() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
+
+/// The type to suggest for a column that is too narrow for values of this one.
+pub(crate) fn wider_type_name(given: &DataType) -> String {
+    match given {
+        DataType::Decimal128(_, scale) => sql_type_name(&DataType::Decimal128(38, *scale)),
+        _ if given.is_floating() => sql_type_name(&DataType::Float64),
+        _ => sql_type_name(given),
+    }
+}

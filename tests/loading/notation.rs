@@ -3,7 +3,7 @@
 use swath::Engine;
 
 use super::Step::{Fails, Gives, Notes, Run, Write};
-use super::{LOAD, check, check_all_kinds};
+use super::{LOAD, check, check_all_kinds, check_kind};
 use crate::support::with_slashes;
 
 const SECOND_VALUE: &str = "SELECT x::VARCHAR FROM '@/lake' WHERE id = 2";
@@ -93,6 +93,37 @@ fn the_hint_widens_a_column_that_is_too_narrow() {
 }
 
 #[test]
+fn a_column_is_widened_however_the_value_reaches_it() {
+    let first = Write("raw/a.csv", "id,x\n1,10\n");
+    let renamed =
+        "COPY INTO '@/lake' FROM (SELECT id, y AS z FROM (SELECT id, x AS y FROM '@/raw')) (#)";
+    let steps =
+        [first, Run(renamed), Write("raw/b.csv", "id,x\n2,0.5\n"), Fails(renamed, "z TYPE DOUBLE")];
+    check_all_kinds("id BIGINT, z BIGINT", &steps);
+
+    let typed = Run("COPY (SELECT 2 AS id, 0.5::DOUBLE AS x) TO '@/raw/b.parquet'");
+    let exact = Run("COPY (SELECT 2 AS id, 5::DOUBLE AS x) TO '@/raw/b.parquet'");
+    let steps = [first, Run(LOAD), typed, Fails(LOAD, "x TYPE DOUBLE"), exact, Gives(LOAD, "1")];
+    for kind in ["memory", "catalog"] {
+        check_kind(kind, "id BIGINT, x BIGINT", &steps);
+    }
+    #[cfg(feature = "delta")]
+    check_kind("delta", "", &steps);
+
+    let rewrite = "COPY (SELECT * REPLACE (x::VARCHAR AS x) FROM '@/lake') TO '@/lake' (OVERWRITE, PARTITION_BY (x))";
+    let steps = [
+        first,
+        Run("COPY INTO '@/lake' FROM '@/raw' (PARTITION_BY (x))"),
+        Write("raw/b.csv", "id,x\n2,05\n"),
+        Fails(LOAD, "COPY (SELECT * REPLACE (x::VARCHAR AS x)"),
+        Run(rewrite),
+        Gives(LOAD, "1"),
+        Gives(SECOND_VALUE, "05"),
+    ];
+    check_kind("parquet", "", &steps);
+}
+
+#[test]
 fn leading_zeros_are_never_dropped_silently() {
     let (first, second) =
         (Write("raw/a.csv", "id,x\n1,90210\n"), Write("raw/b.csv", "id,x\n2,01234\n"));
@@ -106,6 +137,14 @@ fn leading_zeros_are_never_dropped_silently() {
         Run(LOAD),
         Gives(SECOND_VALUE, "01234"),
     ]);
+    for code in ["12E4", "+4915112345"] {
+        check(&[
+            first,
+            Run(LOAD),
+            Write("raw/b.csv", file(',', 2, code)),
+            Fails(LOAD, "x TYPE VARCHAR"),
+        ]);
+    }
     let typed = "COPY INTO '@/lake' FROM read_csv('@/raw', types => {'x': 'BIGINT'})";
     check(&[first, Run(LOAD), second, Notes(typed, ""), Gives(SECOND_VALUE, "1234")]);
     let declare = Run("COPY (SELECT 0 AS id, 0 AS x) TO '@/lake/' (#)");

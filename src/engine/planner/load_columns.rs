@@ -1,15 +1,64 @@
-//! Compares the columns of the new files of a load with those of its target, and names the file
-//! that differs.
+//! Compares the columns of the new files of a load with those of its target, names the file
+//! that differs, and says how to widen a column.
 
 use datafusion::arrow::datatypes::Field;
 
-use super::load_source::Selection;
-use crate::common::error::{Error, ErrorCode, Place, Result};
+use super::load_source::{LoadSource, Selection};
+use crate::common::error::{Detail, Error, ErrorCode, Place, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::units::{format_counted, quote_literal};
 use crate::formats::FileLayout;
 use crate::sql::binder::identifiers::is_same_name;
 use crate::sql::statement::table_names::quote_name;
+
+/// How a column of the target gets another type.
+#[derive(Clone)]
+pub(in crate::engine) enum Widening {
+    /// By ALTER TABLE, except for these partition keys of a directory.
+    Alter { fixed_keys: Vec<String> },
+    /// By a new file of that type, because the types of the target are inferred.
+    Append,
+}
+
+impl LoadSource {
+    /// The statement that gives a column of the target the type that a value needs.
+    pub(in crate::engine) fn suggest_widening(
+        &self,
+        error: &Error,
+        columns: &[Field],
+    ) -> Option<String> {
+        let ((own, sql_type), table) = (error.wider_type()?, &self.target);
+        let mut name = own.to_string();
+        // A reader knows a column by its name in the file.
+        if error.has_detail(&Detail::RejectableRow) {
+            for (old, new) in self.selection.lock().renamed.iter().rev() {
+                if is_same_name(old, &name) {
+                    name.clone_from(new);
+                }
+            }
+        }
+        let column = columns.iter().find(|column| is_same_name(column.name(), &name))?;
+        let quoted = quote_name(column.name());
+        let statement = match &self.widening {
+            Widening::Alter { fixed_keys }
+                if fixed_keys.iter().any(|key| is_same_name(key, &name)) =>
+            {
+                let keys: Vec<String> = fixed_keys.iter().map(|key| quote_name(key)).collect();
+                format!(
+                    "COPY (SELECT * REPLACE ({quoted}::{sql_type} AS {quoted}) FROM {table}) TO {table} (OVERWRITE, PARTITION_BY ({}))",
+                    keys.join(", ")
+                )
+            }
+            Widening::Alter { .. } => {
+                format!("ALTER TABLE {table} ALTER COLUMN {quoted} TYPE {sql_type}")
+            }
+            Widening::Append => {
+                format!("FROM read_csv(..., types => {{{}: '{sql_type}'}})", quote_literal(own))
+            }
+        };
+        Some(format!("to widen the column: {statement}"))
+    }
+}
 
 impl Selection {
     fn layouts(&self) -> impl Iterator<Item = (&str, &FileLayout)> {

@@ -11,6 +11,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, TableScan, Volatility};
 use parking_lot::Mutex;
 
 use super::Planner;
+use super::load_columns::Widening;
 use super::load_selection::{loaded_dataset, plan_selection};
 use super::rebind::{Planning, Unplanned};
 use crate::common::error::{Error, Result};
@@ -30,8 +31,9 @@ pub(in crate::engine) struct LoadSource {
     pub(in crate::engine) files: Arc<FileSubset>,
     pub(in crate::engine) earlier: Arc<EarlierLoads>,
     pub(in crate::engine) on_error: Option<OnError>,
-    /// The name of the target, if ALTER TABLE can change its columns.
-    pub(in crate::engine) alterable_target: Option<String>,
+    /// The name of the target in hints.
+    pub(in crate::engine) target: String,
+    pub(in crate::engine) widening: Widening,
     /// That of the last plan.
     pub(in crate::engine) selection: Arc<Mutex<Selection>>,
 }
@@ -45,6 +47,8 @@ pub(in crate::engine) struct Selection {
     names: Option<HashSet<String>>,
     /// The queries that found `names`, if they depend on the current time.
     timed_queries: Vec<LogicalPlan>,
+    /// The old and new name of each column that the query renames, outermost first.
+    pub(super) renamed: Vec<(String, String)>,
 }
 
 impl Selection {
@@ -101,6 +105,15 @@ impl LoadSource {
         }
         let mut selection = Selection::default();
         any_node(plan, |node| {
+            if let LogicalPlan::Projection(projection) = node {
+                for (value, field) in projection.expr.iter().zip(projection.schema.fields()) {
+                    if let Expr::Alias(alias) = value
+                        && let Expr::Column(column) = alias.expr.as_ref()
+                    {
+                        selection.renamed.push((column.name.clone(), field.name().clone()));
+                    }
+                }
+            }
             selection.dataset = loaded_dataset(node);
             Ok(selection.dataset.is_some())
         })?;

@@ -18,7 +18,7 @@ pub(super) mod definitions;
 pub(super) mod expected_schema;
 mod information_schema;
 pub(in crate::engine) mod lineage;
-mod load_columns;
+pub(super) mod load_columns;
 mod load_selection;
 pub(super) mod load_source;
 mod location_values;

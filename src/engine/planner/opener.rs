@@ -146,7 +146,13 @@ impl DatasetOpener {
             _ => Notes::default(),
         };
         let csv = &source.options.format.csv;
-        if csv.on_error != OnError::Error || csv.ragged == Ragged::Reject {
+        let rejects_whole_rows = match csv.on_error {
+            OnError::Error => csv.ragged == Ragged::Reject,
+            // The rows that remain have lost values.
+            OnError::Null => false,
+            OnError::Reject => true,
+        };
+        if rejects_whole_rows {
             notes.allow(NoteKind::Rejected);
         }
         if csv.ragged == Ragged::Pad || csv.lenient {

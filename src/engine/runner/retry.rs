@@ -7,15 +7,11 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use datafusion::arrow::datatypes::Field;
-
 use super::Runner;
 use crate::common::error::{Detail, Error, ErrorCode, ErrorKind, Place, Result};
 use crate::common::notes::{FileNote, NoteTag, Notes};
-use crate::common::units::quote_literal;
 use crate::dataset::file_selection::FileSelection;
 use crate::engine::planner::column_use::TypeOverrides;
-use crate::engine::planner::load_source::LoadSource;
 use crate::engine::planner::open::{reads_pipe, reads_stdin};
 use crate::engine::planner::statement::Statement;
 use crate::engine::results::answer::AnswerStream;
@@ -24,10 +20,9 @@ use crate::engine::runtime::cancel::Cancellation;
 use crate::engine::runtime::executor::Executor;
 use crate::engine::runtime::planning_timeout::PlanningTimer;
 use crate::optimizer::logical::tie_break::Ties;
-use crate::sql::binder::identifiers::is_same_name;
 use crate::sql::params::Params;
 use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::{as_location, quote_name};
+use crate::sql::statement::table_names::as_location;
 
 /// How often a statement is retried because an inferred type was too narrow.
 const WIDENINGS_MAX: usize = 200;
@@ -133,8 +128,7 @@ impl Runner {
                     );
                     let error = match &planner.load {
                         Some(load) => {
-                            let widening =
-                                suggest_widening(&error, load, &planner.expected_columns);
+                            let widening = load.suggest_widening(&error, &planner.expected_columns);
                             with_target_hints(error, widening, "ON_ERROR 'reject'")
                         }
                         None if overrides.has_declared_types() => {
@@ -165,26 +159,10 @@ impl Runner {
     }
 }
 
-/// How to give a column of the target of a load the type that a value needs.
-fn suggest_widening(error: &Error, load: &LoadSource, columns: &[Field]) -> Option<String> {
-    let (name, sql_type) = error.wider_type()?;
-    let column = columns.iter().find(|column| is_same_name(column.name(), name))?;
-    Some(match &load.alterable_target {
-        Some(table) => {
-            let name = quote_name(column.name());
-            format!("to widen the column: ALTER TABLE {table} ALTER COLUMN {name} TYPE {sql_type}")
-        }
-        None => {
-            let name = quote_literal(name);
-            format!("to widen the column: FROM read_csv(..., types => {{{name}: '{sql_type}'}})")
-        }
-    })
-}
-
 /// A reader's hint to change the type of a column does not help if the target has fixed it.
 fn with_target_hints(error: Error, widening: Option<String>, option: &str) -> Error {
     if !error.has_detail(&Detail::RejectableRow) {
-        return error;
+        return widening.into_iter().fold(error, Error::hint);
     }
     let has_other_notation = widening.is_none() && error.has_detail(&Detail::DateField);
     let notation =

@@ -194,7 +194,11 @@ pub(super) fn assign(
         {
             return Err(decimal_comma_error(column.field.name()));
         }
-        column.assign(Expr::from(rows.schema().qualified_field(given)), rows.schema(), &state)
+        let value = Expr::from(rows.schema().qualified_field(given));
+        match conversion {
+            Conversion::Parse => column.assign_exactly(value, rows.schema(), &state),
+            _ => column.assign(value, rows.schema(), &state),
+        }
     };
     let values = table.columns.iter().enumerate().map(value).collect::<Result<_>>()?;
     Ok(LogicalPlan::Projection(Projection::try_new(values, Arc::new(rows))?))

@@ -16,6 +16,7 @@ use crate::common::platform::paths::path_text;
 use crate::dataset::hive_partitions;
 use crate::dataset::listing::{self, StorageContext};
 use crate::engine::planner::Planner;
+use crate::engine::planner::load_columns::Widening;
 use crate::engine::planner::load_source::Selection;
 use crate::formats::InputFormat;
 use crate::output::OutputFormat;
@@ -213,9 +214,12 @@ impl Target {
         Ok(fields.collect())
     }
 
-    /// Whether ALTER TABLE can change the type of a column.
-    pub(in crate::engine) fn is_alterable(&self) -> bool {
-        self.format == OutputFormat::Parquet
+    pub(in crate::engine) fn widening(&self) -> Widening {
+        let keys = if self.is_delta() { &[] } else { self.partition_keys() };
+        match self.format {
+            OutputFormat::Parquet => Widening::Alter { fixed_keys: keys.to_vec() },
+            _ => Widening::Append,
+        }
     }
 
     pub(in crate::engine) fn is_delta(&self) -> bool {
@@ -229,7 +233,7 @@ impl Target {
     /// Whether the write creates or replaces a table that can have a load record.
     pub(in crate::engine) fn can_replace_record(&self) -> bool {
         let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
-        self.is_alterable()
+        self.format == OutputFormat::Parquet
             && self.folder.as_ref().is_some_and(has_record)
             && !self.if_exists().adds()
     }

@@ -25,7 +25,7 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::local_to_utc;
 use crate::common::units::quote_literal;
 use crate::common::zone::Zone;
-use crate::formats::text::type_inference::{SeenNotation, wider_type};
+use crate::formats::text::type_inference::{SeenNotation, is_code, wider_type};
 use crate::values::parse;
 use crate::values::parse::{Conversion, DUMP_NULL, DateOrder, LeadingZeros, Notation};
 use crate::values::rounding;
@@ -460,9 +460,9 @@ impl ColumnBuilder {
         }
         let zeros = self.spec.conversion.leading_zeros;
         let loses_zeros =
-            zeros != LeadingZeros::Accept && parse::has_leading_zero(trim_blanks(text));
+            zeros == LeadingZeros::Report && parse::has_leading_zero(trim_blanks(text));
         let is_pushed = match self.spec.assigned_type {
-            _ if loses_zeros && zeros == LeadingZeros::Reject => false,
+            _ if zeros == LeadingZeros::Reject && is_code(trim_blanks(text)) => false,
             Some(_) => self.push_assigned(text),
             None => self.push_value(text),
         };

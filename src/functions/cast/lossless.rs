@@ -1,5 +1,5 @@
-//! Lossless cast check: a value that is inserted into a directory must not be changed by the cast
-//! to a column type that was only inferred.
+//! Lossless cast check: a value must not be changed by the cast to a column type that was only
+//! inferred, or by a load.
 
 use datafusion::arrow::array::AsArray;
 use datafusion::arrow::datatypes::DataType;
@@ -9,23 +9,29 @@ use crate::common::error::{Detail, Error};
 
 pub(crate) const NAME: &str = "swath_unchanged";
 
-/// Takes whether a value is the same, its text and the name of its column; gives the first, or an error where that is false.
+/// Takes whether a value is the same, its text, the name of its column, and in a load a type that
+/// would hold it. Returns the first, or an error where that is false.
 pub(crate) fn function() -> ScalarUDF {
-    let arguments = vec![DataType::Boolean, DataType::Utf8, DataType::Utf8];
+    let arguments = vec![DataType::Boolean, DataType::Utf8, DataType::Utf8, DataType::Utf8];
     crate::functions::array_udf(NAME, arguments, DataType::Boolean, |arrays| {
         let Some(row) = arrays[0].as_boolean().iter().position(|is_same| is_same == Some(false))
         else {
             return Ok(std::sync::Arc::clone(&arrays[0]));
         };
-        let [text, column] = [1, 2].map(|idx| arrays[idx].as_string::<i32>().value(row));
-        Err(Error::data(format!(
+        let [text, column, wider] = [1, 2, 3].map(|idx| arrays[idx].as_string::<i32>().value(row));
+        let error = Error::data(format!(
             "cannot convert {text} to the current type of column `{column}` without changing it"
         ))
-        .with_detail(Detail::InvalidValue(text.trim().into()))
-        .hint(
-            "if that is intended, add a cast; to write it unchanged and widen the column, use \
-             COPY ... (APPEND)",
-        )
+        .with_detail(Detail::InvalidValue(text.trim().into()));
+        Err(match wider {
+            "" => error.hint(
+                "if that is intended, add a cast; to write it unchanged and widen the column, use \
+                 COPY ... (APPEND)",
+            ),
+            _ => error
+                .with_detail(Detail::WiderType(column.into(), wider.into()))
+                .hint("if that is intended, add a cast"),
+        }
         .into())
     })
 }

@@ -16,9 +16,9 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::array_value_to_string;
 
 use super::find_column;
-use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::error::{Detail, Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, Notes};
-use crate::common::sql_type::sql_type_name;
+use crate::common::sql_type::{sql_type_name, wider_type_name};
 use crate::storage::delta::write::Layout;
 
 #[derive(Debug)]
@@ -159,7 +159,8 @@ impl Column<'_> {
 
     /// Casts a scalar column, and casts it back to find values that have changed.
     fn cast_exactly(&self, array: &ArrayRef, wanted: &DataType) -> Result<ArrayRef> {
-        let converted = self.cast(array, wanted)?;
+        let wider = || Detail::WiderType(self.0.to_string(), wider_type_name(array.data_type()));
+        let converted = self.cast(array, wanted).map_err(|error| error.with_detail(wider()))?;
         if array.data_type() == wanted || wanted.is_string() || wanted.is_binary() {
             return Ok(converted);
         }
@@ -168,16 +169,14 @@ impl Column<'_> {
         let Some(row) = changed.values().set_indices().next() else { return Ok(converted) };
         let value = array_value_to_string(array, row).unwrap_or_default();
         let (name, sql_type) = (self.0, sql_type_name(wanted));
-        let hint = match (array.data_type(), wanted) {
-            (DataType::Timestamp(..), DataType::Timestamp(..)) => {
-                "Delta stores microseconds; to drop the rest: date_trunc('microsecond', x)".into()
-            }
-            _ => format!("to round it, add a cast: x::{sql_type}"),
-        };
-        Err(Error::data(format!(
+        let error = Error::data(format!(
             "cannot write {value} to column `{name}` of type {sql_type} without changing it"
-        ))
-        .hint(hint))
+        ));
+        Err(match (array.data_type(), wanted) {
+            (DataType::Timestamp(..), DataType::Timestamp(..)) => error
+                .hint("Delta stores microseconds; to drop the rest: date_trunc('microsecond', x)"),
+            _ => error.with_detail(wider()).hint(format!("to round it, add a cast: x::{sql_type}")),
+        })
     }
 
     fn cast(&self, array: &ArrayRef, wanted: &DataType) -> Result<ArrayRef> {

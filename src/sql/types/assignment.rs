@@ -10,7 +10,7 @@ use super::logical::LogicalType;
 use super::postgres_literals::read_bytea;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::list_item;
-use crate::common::sql_type::sql_type_name;
+use crate::common::sql_type::{sql_type_name, wider_type_name};
 use crate::common::units::format_counted;
 use crate::functions::cast::lossless;
 use crate::functions::cast::table::{CastLevel, TypeClass, cast_level};
@@ -92,8 +92,31 @@ impl TargetColumn {
             // The month 01 is the month 1.
             is_same = is_same.or(text.clone().like(lit("0_")));
         }
-        let is_lossless = lossless::function().call(vec![is_same, text, lit(self.field.name())]);
-        Ok(when(is_lossless, converted).end()?)
+        let arguments = vec![is_same, text, lit(self.field.name()), lit("")];
+        Ok(when(lossless::function().call(arguments), converted).end()?)
+    }
+
+    /// Like [`TargetColumn::assign`] for a load, in which a cast must not change a number or a time.
+    pub(crate) fn assign_exactly(
+        &self,
+        value: Expr,
+        schema: &DFSchema,
+        state: &SessionState,
+    ) -> Result<Expr> {
+        let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
+        let assigned = self.assign(value.clone(), schema, state)?;
+        let is_moment = |it: &DataType| matches!(it, DataType::Date32 | DataType::Timestamp(..));
+        let may_change = given.is_numeric() && wanted.is_numeric()
+            || given.is_string() && wanted.is_integer()
+            || matches!(given, DataType::Timestamp(..)) && is_moment(wanted);
+        if !may_change || given == *wanted {
+            return Ok(assigned);
+        }
+        let (converted, wider) = (assigned.unalias(), wider_type_name(&given));
+        let is_same = cast(converted.clone(), given).eq(value.clone());
+        let arguments =
+            vec![is_same, cast(value, DataType::Utf8), lit(self.field.name()), lit(wider)];
+        Ok(when(lossless::function().call(arguments), converted).end()?.alias(self.field.name()))
     }
 }
 

@@ -70,7 +70,7 @@ pub(crate) enum LeadingZeros {
     Accept,
     /// A number, with a note.
     Report,
-    /// A code that does not fit the type.
+    /// A code that does not fit the type, like `12E4` and a telephone number.
     Reject,
 }
 

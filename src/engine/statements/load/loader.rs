@@ -16,6 +16,7 @@ use crate::common::units::format_counted;
 use crate::dataset::earlier_loads::EarlierLoads;
 use crate::dataset::listing::{LoadableFile, list_loadable};
 use crate::engine::planner::Planner;
+use crate::engine::planner::load_columns::Widening;
 use crate::engine::planner::load_source::{LoadSource, Selection};
 use crate::engine::runtime::shared::blocking;
 use crate::engine::table::find_table;
@@ -98,7 +99,7 @@ impl Loader {
     pub(super) async fn plan<'a, T>(
         mut self,
         planner: &mut Planner<'a>,
-        (columns, is_alterable): (Vec<Field>, bool),
+        (columns, widening): (Vec<Field>, Widening),
         make_plan: impl AsyncFn(&mut Planner<'a>) -> Result<T>,
     ) -> Result<(Self, Option<T>)> {
         (planner.expected_columns, planner.has_target) = (columns, true);
@@ -112,7 +113,8 @@ impl Loader {
                 files: self.files.candidate_files(),
                 earlier: Arc::clone(&earlier),
                 on_error: self.options.on_error,
-                alterable_target: is_alterable.then(|| self.shown.clone()),
+                target: self.shown.clone(),
+                widening: widening.clone(),
                 selection: Arc::clone(&selection),
             });
             let plan = make_plan(planner).await;

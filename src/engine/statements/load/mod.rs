@@ -22,6 +22,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::listing::{StorageContext, canonical_address};
 use crate::engine::catalog::temporary_tables::shown_name;
 use crate::engine::planner::assignment::Conversion;
+use crate::engine::planner::load_columns::Widening;
 use crate::engine::planner::load_source::Selection;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::runtime::shared::blocking;
@@ -89,7 +90,7 @@ async fn load_files(
     let fields = target.stored_fields(planner, &stored).await?;
     // A view may declare the types of a directory that is still empty.
     let declared = stored.options.types.iter().map(|(name, it)| Field::new(name, it.clone(), true));
-    let columns = (fields.iter().cloned().chain(declared).collect(), target.is_alterable());
+    let columns = (fields.iter().cloned().chain(declared).collect(), target.widening());
     target.load = Some(LoadedColumns { stored: fields, allows_new: options.allows_new_columns });
     let make_plan = async |planner: &mut Planner<'_>| {
         PlannedWrite::new(planner, &copy.query, target.clone(), request).await
@@ -152,7 +153,8 @@ async fn load_table(
         });
         planned.await
     };
-    let (loader, plan) = loader.plan(planner, (columns, true), make_plan).await?;
+    let widening = Widening::Alter { fixed_keys: Vec::new() };
+    let (loader, plan) = loader.plan(planner, (columns, widening), make_plan).await?;
     let Some(plan) = plan else { return finish_empty(planner, &loader).await };
     let staged = append(planner, (table.as_ref(), target), plan, Some(loader.to_load()), None);
     let (staged, count) = staged.await.map_err(|error| loader.name_files(error))?;

@@ -160,7 +160,7 @@ impl Evidence {
     /// Observes a CSV field.
     pub(crate) fn observe_field(&mut self, text: &str, quoting: Quoting, notation: &Notation) {
         let count_before = self.value_count;
-        match is_exponent_code(text) {
+        match is_exponent_code(text.as_bytes()) {
             true => self.force_text(),
             false => self.observe(text, notation),
         }
@@ -518,10 +518,21 @@ impl Evidence {
 
 /// Whether a value only looks like a number with an exponent. Programs write `1.2E+05` and `1e20`,
 /// but `12E4` is a code.
-fn is_exponent_code(text: &str) -> bool {
-    let len = text.bytes().take_while(u8::is_ascii_digit).count();
-    let [b'E', exponent @ ..] = &text.as_bytes()[len..] else { return false };
+fn is_exponent_code(text: &[u8]) -> bool {
+    let len = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let [b'E', exponent @ ..] = &text[len..] else { return false };
     len > 0 && !exponent.is_empty() && exponent.iter().all(u8::is_ascii_digit)
+}
+
+/// Whether a value that parses as a number is far more likely a code or a telephone number.
+pub(crate) fn is_code(text: &[u8]) -> bool {
+    const TELEPHONE_DIGITS_MIN: usize = 7;
+    match text {
+        [b'+', digits @ ..] => {
+            digits.len() >= TELEPHONE_DIGITS_MIN && digits.iter().all(u8::is_ascii_digit)
+        }
+        _ => parse::has_leading_zero(text) || is_exponent_code(text),
+    }
 }
 
 fn number_decision(reading: NumberReading) -> Decision {

@@ -2,15 +2,15 @@
 
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
-use super::Evidence;
+use super::{Evidence, is_code};
 use crate::formats::csv::decode::ColumnSpec;
-use crate::values::parse::{LeadingZeros, has_leading_zero};
+use crate::values::parse::LeadingZeros;
 
 /// The type that holds both the values of a column and `text`, unless that is more likely a mistake.
 pub(crate) fn wider_type(spec: &ColumnSpec, text: &str) -> Option<DataType> {
     use DataType::{Date32, Decimal128, Int64, Timestamp, Utf8View};
     let (own, text) = (&spec.data_type, text.trim());
-    if spec.conversion.leading_zeros == LeadingZeros::Reject && has_leading_zero(text.as_bytes()) {
+    if spec.conversion.leading_zeros == LeadingZeros::Reject && is_code(text.as_bytes()) {
         return Some(Utf8View);
     }
     let mut evidence = Evidence::default();
