@@ -65,7 +65,9 @@ class Builder:
             for _ in range(0 if function.is_window or is_query(function.forms[0]) else INNER_ATTEMPTS_MAX):
                 try:
                     call, is_scalar = self._call(function, found)
-                    found += self._as_argument(call) if is_scalar else []
+                    # DuckDB truncates these to the scale of the type, and the outer call would magnify that.
+                    is_inexact = call.type.startswith("DECIMAL") and exclusions.is_interpolating(function.names)
+                    found += self._as_argument(call) if is_scalar and not is_inexact else []
                     break
                 except duckdb.Error:
                     continue

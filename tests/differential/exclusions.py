@@ -63,6 +63,7 @@ DIFFERENCES = [
     ("levenshtein|damerau_levenshtein|jaro_.*|jaccard|hamming", "shows($*, '[^ -~]|^$')"),
     ("regexp_.*|match", "shows($1, '[^ -~]') AND shows($2, '\\\\w')"),
     ("format", "has_type($*, 'DECIMAL')"),
+    ("printf", "has_type($*, 'DECIMAL') AND shows($1, '%[.0-9]*f')"),
     (TO_STRING, "has_type($*, 'BLOB|TIME ZONE|MAP|STRUCT') OR shows($*, 'nan')"),
     (TO_JSON, "has_type($*, 'DECIMAL|BLOB|TIME|INTERVAL') OR shows($*, 'nan|inf')"),
     ("subtract", "has_type($*, 'TIME ZONE') AND utc_offset($1) <> utc_offset($2)"),
