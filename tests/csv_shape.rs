@@ -123,6 +123,89 @@ fn first_lines_and_comments() {
     ]);
 }
 
+#[test]
+fn no_single_cell_decides_on_the_header() {
+    for (text, note) in [
+        ("id,k,n,360/1,a,5,3/2,b,6,4", "header => false"),
+        ("id,k,1,2,3,n/7,a,71,80,64,215/8,b,55,61,70,186", ""),
+        ("k,n,25%,50%/a,10,1,2/b,12,2,3", ""),
+        ("k,n,m/MA,(D),(D)/NY,120,5400/TX,98,4100", ""),
+    ] {
+        check(&[(text, text, note)]);
+    }
+    check(&[
+        (",0,1/0,0.5,0.25/1,1.5,2.5/", "column1,0,1/0,0.5,0.25/1,1.5,2.5", "no name"),
+        ("1,2,3/2,2,1/3,1,2/", "column1,column2,column3/1,2,3/2,2,1/3,1,2", ""),
+        ("1,2,3/4,5,6/7,8,9/", "column1,column2,column3/1,2,3/4,5,6/7,8,9", ""),
+        (
+            "1,few,none/2,5,6/3,7,9/",
+            "column1,column2,column3/1,few,none/2,5,6/3,7,9",
+            "header => true",
+        ),
+        ("Sales//From,May/Id,51//Fields/k,n,m/a,1,2/", "k,n,m/a,1,2", "skipped 6 lines"),
+        ("id,n,m,q/Id,Size,Mass,1 to 10?/1,2,3,4/5,7,8,9/", "id,n,m,q/1,2,3,4/5,7,8,9", "line 2"),
+    ]);
+}
+
+#[test]
+fn sums_that_match_by_chance_get_no_note() {
+    for text in [
+        "id,k,n/1,737,5/2,1.5,9/3,,7",
+        "k,n/a,1/b,1/c,2/d,4/e,8/f,16",
+        "k,n/a,120/b,233/c,353/d,500/e,41",
+        "k,n/a,1250/b,1250/c,1250/d,1250",
+    ] {
+        let run = read_with(text, "");
+        assert_eq!(run.stderr, "", "{text}");
+    }
+}
+
+#[test]
+fn the_notes_of_many_files_are_merged() {
+    let dir = tempfile::tempdir().expect("dir");
+    for day in 1..=9 {
+        let text = format!("k,n\na,12{day}\nb,230\nSubtotal,35{day}\nc,11\nTotal,36{day}\n");
+        write(dir.path(), &format!("{day}.csv"), text.as_bytes());
+    }
+    let location = dir.path().display();
+    let notes = query(&format!("SELECT sum(n) FROM '{location}'")).stderr;
+    assert_eq!(notes.lines().count(), 2, "{notes}");
+    assert!(notes.contains("8 similar notes") && notes.contains("9 times"), "{notes}");
+    assert!(notes.contains("'Subtotal,351'"), "{notes}");
+    let findings =
+        format!("SELECT count(*) AS n FROM check('{location}') WHERE finding LIKE '%as a footer%'");
+    assert_eq!(query(&findings).stdout, "n\n9\n");
+}
+
+#[test]
+fn missing_numbers_and_far_timestamps() {
+    let far = "t/2024-01-05 10:00:00.1234567/9999-12-31 23:59:59.9999999";
+    check(&[
+        ("k,n/a,./b,9.5/", "k,n/a,/b,9.5", "NULL"),
+        ("k,n/.,1/b,2/", "k,n/.,1/b,2", ""),
+        (
+            far,
+            "t/2024-01-05 10:00:00.123456/9999-12-31 23:59:59.999999",
+            "truncated to microseconds",
+        ),
+        ("t/2024-01-05 10:00:00.1234567", "t/2024-01-05 10:00:00.1234567", ""),
+    ]);
+    let declared = read_with(
+        "t/2024-01-05 10:00:00.1234567",
+        ", types => {'t': 'TIMESTAMP'}) WHERE (t > '2024-01-01'",
+    );
+    assert!(declared.stderr.contains("types => {'t': 'TIMESTAMP_NS'}"), "{}", declared.stderr);
+}
+
+#[test]
+fn a_byte_order_mark_is_written_on_request() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.csv").display().to_string();
+    query(&format!("COPY (SELECT 'é' AS k, 5 AS \"25%\") TO '{path}' (BOM)"));
+    assert_eq!(std::fs::read_to_string(&path).expect("read"), "\u{feff}k,\"25%\"\né,5\n");
+    assert_eq!(query(&format!("FROM '{path}'")).stdout, "k,25%\né,5\n");
+}
+
 /// The rows of a text that is read with some options.
 fn read_with(text: &str, options: &str) -> Run {
     let dir = tempfile::tempdir().expect("dir");
@@ -154,8 +237,7 @@ fn options_win() {
 fn hints_give_the_right_rows() {
     let bank = "Account,12-345/Balance,1250//Transactions/Day,Text,Out,In/1,a,16,/,card/2,b,,9/,x/";
     for (text, given, hint, count) in [
-        (bank, "", "skip => 4", None),
-        (bank, ", skip => 4", "ragged => 'pad'", Some(4)),
+        (bank, "", "ragged => 'pad'", Some(4)),
         ("k,n/#A0,1/# remark/c,3/", "", "ragged => 'reject'", Some(2)),
         ("k,n/a,1/# remark/c,3/", "", "comment => '#'", Some(2)),
         ("k,n/a,1/b,2/that is all/", "", "skip_footer => 1", Some(2)),
@@ -332,7 +414,7 @@ fn rows_without_a_label_are_kept_with_a_hint_that_excludes_them() {
         ),
         (
             "a,1201,3/b,2302,4/North,3503,7//c,5,1/".into(),
-            "WHERE coalesce(\"k\", '') NOT IN ('North')".into(),
+            "WHERE \"k\" IS DISTINCT FROM 'North'".into(),
             "3,3508",
         ),
     ] {
@@ -368,7 +450,7 @@ fn a_header_with_few_names_points_to_skip() {
     let text = "Table 7/Cars and;;;;/bicycles;;;;/;Homes;Share;Share;Share/;;Goods;Goods;Goods/\
         ;;Cars;Bikes;Boats/;Count;1000;Percent;Percent/a;5;3;7;1/b;6;4;8;2/";
     let path = write(dir.path(), "titles.csv", text.replace('/', "\n").as_bytes());
-    assert!(query(&format!("FROM '{path}'")).stderr.contains("skip => n"));
+    assert!(query(&format!("FROM '{path}'")).stderr.contains("to use it: skip => 6"));
     let sum = query(&format!("SELECT sum(column3) AS n FROM read_csv('{path}', skip => 7)"));
     assert_eq!(sum.stdout, "n\n7\n");
     let path = write(dir.path(), "named.csv", b"a,b,c,,\n1,2,3,4,5\n6,7,8,9,0\n");

@@ -29,6 +29,8 @@ mod column_use;
 mod compact;
 /// Equality and order are the same wherever values are compared.
 mod comparisons;
+/// Titles, details, units and totals around a table, as CSV and as sheets.
+mod composed_reports;
 /// COPY FROM loads files into tables.
 mod copy_from;
 /// Random CSV tables keep every row.
@@ -97,6 +99,8 @@ mod plans;
 mod queries;
 /// Range joins and ASOF joins give the same rows as joins that filter all pairs.
 mod range_joins;
+/// The hints of the readers give the right rows.
+mod reader_hints;
 mod regexp;
 mod release;
 /// The bytes that CSV and JSON scans fetch from an object store.

@@ -25,6 +25,102 @@ fn a_workbook_reads_back_as_it_was_written() {
 }
 
 #[test]
+fn no_row_of_a_written_workbook_is_skipped() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("out.xlsx").display().to_string();
+    for values in [
+        "('F', 512), ('M', 491), ('Total', 1003)",
+        "('a', 1), (NULL, NULL), ('Source: shop', NULL), (NULL, NULL)",
+    ] {
+        let rows = format!("FROM (VALUES {values}) t(k, \"7\")");
+        assert_eq!(swath(&[&format!("COPY ({rows}) TO '{path}'")]).code, 0);
+        let back = swath(&["--format", "jsonl", &format!("FROM '{path}'")]);
+        assert_eq!(back.stdout, swath(&["--format", "jsonl", &rows]).stdout);
+        assert_eq!(back.stderr, "");
+    }
+}
+
+/// Writes sheets whose lines are separated by slashes. `=SUM(B2:B3)=7` is a formula with its result.
+fn write_sheets(dir: &tempfile::TempDir, sheets: &[(&str, &str)], mark: Option<&str>) -> String {
+    let mut workbook = rust_xlsxwriter::Workbook::new();
+    if let Some(mark) = mark {
+        let properties = rust_xlsxwriter::DocProperties::new();
+        workbook.set_properties(&properties.set_custom_property("swath table", mark));
+    }
+    for (name, lines) in sheets {
+        let sheet = workbook.add_worksheet().set_name(*name).expect("a name");
+        for (row, line) in (0..).zip(lines.split('/')) {
+            for (column, cell) in (0..).zip(line.split(',')) {
+                match (cell.parse::<f64>(), cell.rsplit_once('=')) {
+                    (Ok(number), _) => sheet.write_number(row, column, number),
+                    (_, Some((formula, result))) => {
+                        let formula = rust_xlsxwriter::Formula::new(formula).set_result(result);
+                        sheet.write_formula(row, column, formula)
+                    }
+                    _ => sheet.write_string(row, column, cell),
+                }
+                .expect("written");
+            }
+        }
+    }
+    let path = dir.path().join("book.xlsx");
+    workbook.save(&path).expect("saved");
+    path.display().to_string()
+}
+
+#[test]
+fn a_total_that_is_added_to_a_written_workbook_is_found() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let sheet = ("Sheet1", "k,n/a,512/b,491/Total,1003");
+    let path = write_sheets(&dir, &[sheet], Some("header=true rows=3 filled=3"));
+    let run = swath(&["--format", "csv", &format!("SELECT sum(n) AS s FROM '{path}'")]);
+    assert_eq!(run.stdout, "s\n1003\n", "{}", run.stderr);
+}
+
+#[test]
+fn a_sum_formula_is_reported_however_small_it_is() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (cell, is_reported) in [("=SUM(B2:B3)=3", true), ("=B3+1=3", false), ("3", false)] {
+        let lines = format!("k,n/rent,1/power,2/Housing,{cell}/food,9");
+        let run = swath(&[&format!("FROM '{}'", write_sheets(&dir, &[("S", &lines)], None))]);
+        assert_eq!(
+            run.stderr.contains("IS DISTINCT FROM 'Housing'"),
+            is_reported,
+            "{}",
+            run.stderr
+        );
+    }
+}
+
+#[test]
+fn several_sheets_are_one_table() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let sheets =
+        [("Jan", "k,n/a,120/b,233/Total,353"), ("Feb", "N,memo,k/2.5,late,c"), ("Notes", "x")];
+    let path = write_sheets(&dir, &sheets, None);
+    let from = |sheets: &str| format!("FROM read_xlsx('{path}', sheet => [{sheets}])");
+    let run = swath(&[
+        "--format",
+        "csv",
+        &format!("SELECT *, file_row_number AS r {}", from("'Jan', 'feb'")),
+    ]);
+    assert_eq!(run.stdout, "k,n,memo,r\na,120.0,,0\nb,233.0,,1\nc,2.5,late,2\n", "{}", run.stderr);
+    for note in ["sheet 'Jan': skipped line 4", "`memo` is missing in sheet 'Jan'"] {
+        assert!(run.stderr.contains(note), "{}", run.stderr);
+    }
+    let load =
+        format!("COPY INTO '{}/t' {} (FORMAT delta)", dir.path().display(), from("'Jan', 'Feb'"));
+    for (sql, error) in [
+        (from("'Jan', 'JAN'"), "different names"),
+        (from("'Jan', 'Mar'"), "sheet 'Mar' does not exist"),
+        (load, "one COPY INTO statement for each sheet"),
+    ] {
+        let run = swath(&[&sql]);
+        assert!(run.code != 0 && run.stderr.contains(error), "{sql}: {}", run.stderr);
+    }
+}
+
+#[test]
 fn a_value_that_does_not_fit_leaves_no_workbook() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("out.xlsx");
@@ -67,10 +163,10 @@ fn notes_name_the_option_that_reads_a_sheet_as_it_is_shown() {
         ("cells.xlsx", "codes", "", "'1.1' and '1.10'"),
         ("cells.xlsx", "percent", ", units => ['%']", "in `share`, so the column holds fractions"),
         ("cells.xlsx", "percent", ", units => ['%']", "percentages as text in `plain`"),
-        ("cells.xlsx", "breaks", "", "line 6"),
+        ("cells.xlsx", "breaks", "", "treated line 2"),
         ("cells.xlsx", "stacked", "", "range => 'A1:B4' or range => 'A7:B9'"),
         ("cells.xlsx", "beside", "", "range => 'A1:B4' or range => 'D1:E3'"),
-        ("cells.xlsx", "series", "", "range => 'A4:C10', header => true"),
+        ("cells.xlsx", "series", "", "to use it: skip => 3"),
         ("cells.xlsx", "above", "", "range => 'A1:B3'"),
         ("cells.xlsx", "zeros", "", "4 formulas without a stored result"),
         ("cells.xlsx", "computed", "", "1 formula stored as 0"),

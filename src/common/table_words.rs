@@ -140,6 +140,11 @@ pub(crate) fn is_sentence(cell: &str) -> bool {
         || ideograph_count >= 8
 }
 
+/// Whether a cell has several words, as the question of a survey has, whatever numbers are among them.
+pub(crate) fn is_description(cell: &str) -> bool {
+    cell.split_whitespace().filter(|word| word.starts_with(char::is_alphabetic)).count() >= 3
+}
+
 /// Whether a cell or a line consists of the characters that tables are drawn with.
 pub(crate) fn is_dashes(text: &str) -> bool {
     text.contains(['-', '=', '_', '─']) && text.chars().all(|c| "-=_─+┼|: \t".contains(c))
@@ -153,6 +158,11 @@ pub(crate) fn is_missing(cell: &str) -> bool {
         || NULL_WORDS.contains(&cell)
         || cell.starts_with('#') && cell.len() > 1
         || is_listed(cell, WORDS)
+}
+
+/// Whether a cell is what a row of units or types has in a column of strings.
+pub(crate) fn is_units_label(cell: &str) -> bool {
+    is_listed(cell, "unit units einheit unité eenheid string text varchar")
 }
 
 /// Whether a cell names a unit of measurement or a data type, or labels a row of them.

@@ -276,7 +276,11 @@ pub(crate) const OPTIONS: [OptionDoc; 44] = [
         "Number of rows to sample for type inference; -1 for all [start, middle and end of the file]",
     ),
     some("auto_type_candidates", "LIST", "Types that inference may choose, besides VARCHAR [all]"),
-    some("sheet", "TEXT", "Name of the sheet, or its position from 1 [the first with values]"),
+    some(
+        "sheet",
+        "TEXT",
+        "Name of the sheet, its position from 1, or a list of names [the first with values]",
+    ),
     some("range", "TEXT", "Cells to read, such as B3:F100, B:F or B3 [all]"),
     some(
         "fill_merged",
@@ -519,6 +523,17 @@ impl ReadOptions {
             "sheet" => {
                 self.format.excel.sheet = Some(match value {
                     OptionValue::Text(name) => SheetChoice::Name(name.clone()),
+                    OptionValue::List(names) => {
+                        let distinct: std::collections::HashSet<String> =
+                            names.iter().map(|it| it.to_lowercase()).collect();
+                        let invalid = || wrong(name, "a list of different names", value);
+                        let (first, more) = names
+                            .split_first()
+                            .filter(|_| distinct.len() == names.len())
+                            .ok_or_else(invalid)?;
+                        self.format.excel.more_sheets = more.to_vec();
+                        SheetChoice::Name(first.clone())
+                    }
                     OptionValue::Number(position @ 1..) => {
                         SheetChoice::Position(usize::try_from(*position).unwrap_or(usize::MAX))
                     }

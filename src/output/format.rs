@@ -95,6 +95,8 @@ pub(crate) struct FileOptions {
     pub null_text: String,
     /// Whether CSV keeps spreadsheets from taking strings for formulas.
     pub escapes_formulas: bool,
+    /// Whether CSV starts with a byte order mark, without which Excel does not read it as UTF-8.
+    pub has_byte_order_mark: bool,
     /// Whether COPY embeds JSON values in JSON, if the statement says so itself.
     pub embeds_json: Option<bool>,
     /// Whether JSON is one array, if the statement says so itself.

@@ -43,7 +43,7 @@ impl Notes {
         if !self.shared.is_fatal.load(Ordering::Relaxed) {
             return Ok(());
         }
-        let mut warnings = self.scoped();
+        let mut warnings = super::similar::merge(self.scoped());
         warnings.retain(|it| is_warning(it) && !self.shared.allowed.lock().contains(&it.note.kind));
         let Some((first, others)) = warnings.split_first() else { return Ok(()) };
         let kinds: BTreeSet<&str> = warnings.iter().map(|it| it.note.kind.name()).collect();

@@ -7,6 +7,7 @@
 
 mod fatal;
 mod relevance;
+mod similar;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,6 +20,7 @@ use serde_json::json;
 
 pub(crate) use self::relevance::ScopedNote;
 use self::relevance::{NoteList, Subject};
+pub(crate) use self::similar::RowsNote;
 
 /// What a note is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -142,6 +144,8 @@ pub(crate) enum NoteTag {
     OtherRange,
     /// Typed values of a file lost digits when they were read, so they must not be written back.
     LossyRead,
+    /// Rows of one file are not data, or may not be. Such notes of many files are merged.
+    Rows(RowsNote),
 }
 
 /// A note that inspecting a file produced. It is cached with the file's layout.
@@ -446,10 +450,10 @@ impl Notes {
 
     /// All notes so far, in the order in which they arose.
     pub fn list(&self) -> Vec<Note> {
-        self.scoped().into_iter().map(|scoped| scoped.note).collect()
+        similar::merge(self.scoped()).into_iter().map(|scoped| scoped.note).collect()
     }
 
-    /// The notes of [`Notes::list`], each with what it is about.
+    /// The notes of [`Notes::list`] before those of many files are merged, each with what it is about.
     pub(crate) fn scoped(&self) -> Vec<ScopedNote> {
         let mut list = self.shared.notes.lock().relevant();
         let tallies = self.shared.tallies.lock();

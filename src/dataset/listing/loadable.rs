@@ -38,6 +38,11 @@ pub(crate) fn list_loadable(
     places: &StorageContext,
     notes: &Notes,
 ) -> Result<Vec<LoadableFile>> {
+    if !options.format.excel.more_sheets.is_empty() {
+        // The load record has one entry for each sheet of a file.
+        return Err(Error::unsupported("COPY INTO with a list of sheets")
+            .hint("use one COPY INTO statement for each sheet"));
+    }
     let base = target.and_then(find_parent);
     let (mut files, mut directories) = (Vec::new(), HashMap::new());
     // One by one, because an empty location must not hide the files of the others.

@@ -127,6 +127,7 @@ impl Column {
         if options.earlier_loads.is_some() {
             spec.seen_notation = self.evidence.seen_notation(&spec);
         }
+        self.notes(notes).report_truncation(&spec);
         self.notes(notes).report_thousands_periods(&spec);
         self.notes(notes).report_text_formulas(&spec);
         if csv.all_varchar && spec.data_type == DataType::Utf8View {

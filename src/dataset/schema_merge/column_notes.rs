@@ -62,6 +62,17 @@ impl ColumnNotes<'_> {
         }
     }
 
+    pub(super) fn report_truncation(&self, spec: &ColumnSpec) {
+        if spec.conversion.truncates_nanos && matches!(spec.data_type, DataType::Timestamp(..)) {
+            let message = format!(
+                "has timestamps beyond the range of nanoseconds (1677 to 2262), so its values are \
+                 truncated to microseconds; to keep all digits: {}",
+                self.types_option("VARCHAR")
+            );
+            self.add(NoteKind::Rounded, Some(NoteTag::LossyRead), &message);
+        }
+    }
+
     /// Warns that `1.299` may mean 1299, if it is read as a fraction.
     pub(super) fn report_thousands_periods(&self, spec: &ColumnSpec) {
         if spec.data_type.is_numeric()

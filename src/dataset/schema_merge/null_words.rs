@@ -71,9 +71,10 @@ impl<'a> NullWordNotes<'a> {
         }
         let is_word = |word: &&str| *word != DUMP_NULL && !word.trim().is_empty();
         let in_use: Vec<&str> = self.words_in_use().into_iter().filter(is_word).collect();
-        // Among strings, a dash has many other meanings.
-        let is_similar =
-            |word: &&str| in_use.contains(word) || !in_use.is_empty() && word.trim() != "-";
+        // Among strings, a dash or a period has many other meanings.
+        let is_similar = |word: &&str| {
+            in_use.contains(word) || !in_use.is_empty() && !matches!(word.trim(), "-" | ".")
+        };
         let (mut names, mut kept) = (Vec::new(), BTreeSet::new());
         for &(column, spec) in &self.columns {
             let mut words =

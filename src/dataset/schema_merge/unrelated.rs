@@ -5,7 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use datafusion::arrow::datatypes::DataType;
+
 use super::names::{Files, have_same_names};
+use crate::common::units::quote_literal;
+use crate::formats::{FileColumn, FileLayout, Found};
 
 /// The comparison is quadratic. So many schemas come from sparse records, not from tables.
 const SCHEMAS_MAX: usize = 256;
@@ -16,6 +20,9 @@ type Names = BTreeSet<String>;
 pub(super) fn describe_unrelated(files: &Files<'_>) -> Option<String> {
     let runs = || files.chunk_by(|(_, one), (_, other)| have_same_names(one, other));
     runs().nth(1)?;
+    if let Some(message) = describe_parts(files) {
+        return Some(message);
+    }
     let mut schemas: Vec<(&str, Names)> = Vec::new();
     for (file, layout) in runs().map(|run| run[0]) {
         let names: Names = layout.columns.iter().map(|column| column.name.to_lowercase()).collect();
@@ -36,6 +43,42 @@ pub(super) fn describe_unrelated(files: &Files<'_>) -> Option<String> {
         "the files seem to be unrelated tables, but are read as one: {first} and {other} share few \
          or no columns; to read one table, name its file or directory"
     ))
+}
+
+/// A sentence with the option that reads CSV files as the parts of one, if only one has a header.
+fn describe_parts(files: &Files<'_>) -> Option<String> {
+    let has_header = |layout: &FileLayout| layout.csv().is_some_and(|csv| csv.dialect.header);
+    let &(first, header) = files.iter().find(|(_, layout)| has_header(layout))?;
+    let is_string = |column: &FileColumn| match &column.found {
+        Found::Sniffed(seen) => seen.decide().data_type == DataType::Utf8View,
+        _ => false,
+    };
+    // In a table of strings, the first row of each later part is taken for a header.
+    let has_only_strings = files.iter().all(|(_, layout)| layout.columns.iter().all(is_string));
+    let is_part = |layout: &FileLayout| {
+        let has_other_names =
+            || layout.columns.iter().all(|it| header.position_of(&it.name).is_none());
+        layout.csv().is_some()
+            && layout.columns.len() == header.columns.len()
+            && (!has_header(layout) || has_only_strings && has_other_names())
+    };
+    let mut others =
+        files.iter().filter(|(_, it)| !it.columns.is_empty() && !have_same_names(it, header));
+    let &(other, _) = others.clone().next()?;
+    let names = header.columns.iter().map(|column| quote_literal(&column.name));
+    let option = match has_only_strings {
+        true => {
+            let entries: Vec<String> = names.map(|name| format!("{name}: 'VARCHAR'")).collect();
+            format!("columns => {{{}}}", entries.join(", "))
+        }
+        false => format!("names => [{}]", names.collect::<Vec<_>>().join(", ")),
+    };
+    others.all(|(_, layout)| is_part(layout)).then(|| {
+        format!(
+            "{other} has as many columns as {first} but not its header, so they are read as \
+             different columns; if the files are parts of one table: {option}"
+        )
+    })
 }
 
 /// Whether they share most columns of one, or half of the columns of both.

@@ -137,7 +137,7 @@ impl Runner {
                         }
                         None => error,
                     };
-                    let error = with_sheet_hint(error, &planner.executor.notes);
+                    let error = with_header_hints(error, &planner.executor.notes);
                     return Err(with_string_column_hints(error, &planner.executor.notes));
                 }
             }
@@ -174,12 +174,15 @@ fn with_target_hints(error: Error, widening: Option<String>, option: &str) -> Er
         .fold(error.without_hints(), Error::hint)
 }
 
-/// Adds to an error about a missing column that it may be in a sheet that was not read.
-fn with_sheet_hint(error: Error, notes: &Notes) -> Error {
-    match notes.tagged(&NoteTag::OtherSheets).into_iter().next() {
-        Some(note) if error.code() == ErrorCode::UndefinedColumn => error.hint(note.message),
-        _ => error,
+/// Adds to an error about a missing column that it may be in a sheet that was not read, or in a
+/// header that was read as data.
+fn with_header_hints(error: Error, notes: &Notes) -> Error {
+    if error.code() != ErrorCode::UndefinedColumn {
+        return error;
     }
+    let tags = [NoteTag::OtherRange, NoteTag::OtherSheets];
+    let found = tags.iter().filter_map(|tag| notes.tagged(tag).into_iter().next());
+    found.fold(error, |error, note| error.hint(note.message))
 }
 
 /// Adds to an error about a VARCHAR operand the notes that say why columns were read as VARCHAR.

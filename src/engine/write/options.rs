@@ -7,7 +7,7 @@ use crate::output::{Compression, FileOptions, OutputFormat, PartitionedWriteOpti
 use crate::sql::statement::copy::{CopyValue, WrittenOptions};
 
 /// The name, value and description of each option.
-pub(crate) const OPTION_DOCS: [(&str, &str, &str); 23] = [
+pub(crate) const OPTION_DOCS: [(&str, &str, &str); 24] = [
     (
         "FORMAT",
         "name",
@@ -38,6 +38,11 @@ pub(crate) const OPTION_DOCS: [(&str, &str, &str); 23] = [
         "ESCAPE_FORMULAS",
         "boolean",
         "CSV: put `'` before strings that start with `=`, `+`, `-` or `@`, for spreadsheets",
+    ),
+    (
+        "BOM",
+        "boolean",
+        "CSV: start each file with a byte order mark, so that Excel reads it as UTF-8",
     ),
     ("EMBED_JSON", "boolean", "JSON: write values of type JSON as they are, not as strings"),
     ("ARRAY", "boolean", "JSON: write one array, or else one object per line. Default: by format"),
@@ -118,6 +123,7 @@ impl CopyOptions {
                 },
                 "header" | "has_header" => file.no_header = !value.flag()?,
                 "escape_formulas" => file.escapes_formulas = value.flag()?,
+                "bom" => file.has_byte_order_mark = value.flag()?,
                 "embed_json" => file.embeds_json = Some(value.flag()?),
                 "array" => file.is_json_array = Some(value.flag()?),
                 "dateformat" | "date_format" => file.date_format = Some(value.time_format()?),
@@ -218,7 +224,8 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
     let of_csv = file.delimiter.is_some()
         || file.no_header && format != OutputFormat::Xlsx
         || !file.null_text.is_empty()
-        || file.escapes_formulas;
+        || file.escapes_formulas
+        || file.has_byte_order_mark;
     let of_parquet =
         file.row_group_rows.is_some() || !file.bloom_filters.is_empty() || file.no_statistics;
     let wrong = |what: &str| {
@@ -226,7 +233,7 @@ pub(super) fn check_format(format: OutputFormat, file: &FileOptions) -> Result<(
             .hint("remove the option or choose another FORMAT"))
     };
     if of_csv && !is_csv {
-        return wrong("DELIMITER, HEADER, NULLSTR or ESCAPE_FORMULAS");
+        return wrong("DELIMITER, HEADER, NULLSTR, BOM or ESCAPE_FORMULAS");
     }
     let is_json = matches!(format, OutputFormat::Json | OutputFormat::Jsonl);
     if (file.embeds_json == Some(true) || file.is_json_array.is_some()) && !is_json {

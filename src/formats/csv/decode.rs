@@ -139,13 +139,21 @@ impl ColumnSpec {
     ) -> impl Iterator<Item = String> {
         let (file, name) = (quote_literal(file), quote_literal(&self.name));
         let has_dates = matches!(self.data_type, DataType::Date32 | DataType::Timestamp(..));
-        let formats = parse::format_options(text).filter(|_| has_dates && !self.guessed);
+        // A value that is parsed but does not fit needs another type, not another format.
+        let is_parsed = self.notation.moment(text.trim().as_bytes(), self.order).is_some();
+        let wider = wider_type(self, text).filter(|_| has_dates && is_parsed && !self.guessed);
+        let wider = wider.map(|wider| {
+            let wider = sql_type_name(&wider);
+            format!("to read it as {wider}: {function}({file}, types => {{{name}: '{wider}'}})")
+        });
+        let formats =
+            parse::format_options(text).filter(|_| has_dates && !self.guessed && !is_parsed);
         let formats = formats.map(|options| {
             format!("if all values are written like this, specify the format: {options}")
         });
         let as_string =
             format!("to read it as VARCHAR: {function}({file}, types => {{{name}: 'VARCHAR'}})");
-        formats.into_iter().chain([as_string])
+        formats.into_iter().chain(wider).chain([as_string])
     }
 
     /// The name under which zone maps store the column. Each way of reading it has its own.
@@ -596,6 +604,7 @@ impl ColumnBuilder {
                 let text = trim_blanks(text);
                 let moment = notation.moment(text, self.spec.order);
                 let moment = moment
+                    .map(|it| if conversion.truncates_nanos { it.truncate_to_micros() } else { it })
                     .filter(|moment| match (moment.zoned, has_zone(&self.spec.data_type)) {
                         // A zone is never dropped, and only assumed if the user or a note says so.
                         (true, false) => false,

@@ -167,6 +167,11 @@ pub struct CsvOptions {
     pub names_without_header: Option<Vec<String>>,
     /// The columns of the table that COPY FROM reads the file into.
     pub declared_columns: Vec<super::sniff::declared::DeclaredColumn>,
+    /// Whether the text is known to quote every string, so that quotes do not mark a row as data.
+    pub quotes_all_strings: bool,
+    /// In the outline of a sheet, the ascending offsets of the rows that have a formula which adds
+    /// up its own column.
+    pub formula_totals: Vec<u64>,
     /// `normalize_names`: the names in the header become plain lower-case identifiers.
     pub normalizes_names: bool,
     /// `all_varchar`: no types are guessed.

@@ -73,7 +73,7 @@ impl Replay {
         Box::new(Recorder { data, recording })
     }
 
-    /// Compares every labeled row with its sums. Returns `None` if a stream was too long to keep.
+    /// Compares every row with the sums of its neighbors. Returns `None` if a stream was too long to keep.
     ///
     /// # Errors
     /// When the file cannot be read.
@@ -87,7 +87,7 @@ impl Replay {
         };
         let (file_name, newline) = (self.file.name.as_str(), dialect.newline);
         let (mut scan, mut text, mut offset) =
-            (TotalScan::new(shape.quoting), Vec::new(), self.start);
+            (TotalScan::new(shape.quoting, &shape.formula_totals), Vec::new(), self.start);
         loop {
             let wanted = CHUNK_LEN_BYTES.max(text.len());
             let read = data.by_ref().take(wanted as u64).read_to_end(&mut text);

@@ -8,6 +8,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 
 use calamine::{Cell, CellErrorType, DataRef};
 
+use super::formulas::adds_own_column;
 use super::number_format::NumberFormat;
 use super::range::Position;
 use crate::common::error::Result;
@@ -23,13 +24,25 @@ pub(super) struct ParsedCell<'a> {
     pub(super) cell: Cell<DataRef<'a>>,
     /// Whether it is known to be a formula.
     pub(super) is_formula: bool,
+    /// Whether that formula adds up other cells of its column.
+    pub(super) is_total: bool,
     /// `None` if the format is in the metadata of the sheet.
     pub(super) format: Option<NumberFormat>,
 }
 
 impl<'a> ParsedCell<'a> {
     pub(super) fn new(position: Position, value: DataRef<'a>, is_formula: bool) -> Self {
-        ParsedCell { cell: Cell::new(position, value), is_formula, format: None }
+        ParsedCell { cell: Cell::new(position, value), is_formula, is_total: false, format: None }
+    }
+
+    /// `formula` is empty if the cell shares the formula of another.
+    pub(super) fn with_formula(
+        position: Position,
+        value: DataRef<'a>,
+        formula: Option<&str>,
+    ) -> Self {
+        let is_total = formula.is_some_and(|formula| adds_own_column(formula, position));
+        ParsedCell { is_total, ..ParsedCell::new(position, value, formula.is_some()) }
     }
 
     fn owned_bytes(&self) -> usize {

@@ -8,7 +8,7 @@ use super::column::{ColumnCells, Value, data_cells};
 use super::outline::{Table, find_table};
 use super::sheet::Sheet;
 use super::workbook::Workbook;
-use super::{ExcelOptions, SheetChoice, SheetLayout, late_header, merged, other_tables};
+use super::{ExcelOptions, SheetChoice, SheetLayout, merged, other_tables};
 use crate::common::error::{Place, Result};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units::quote_literal;
@@ -25,10 +25,56 @@ pub(super) fn inspect(
     options: &FormatOptions,
 ) -> Result<FileLayout> {
     let mut notes = Vec::new();
-    let found = inspect_sheet(file, compression, options, &mut notes);
+    let found = inspect_sheets(file, compression, options, &mut notes);
     let (columns, layout) = found.map_err(|error| error.at(Place::file(&file.name)))?;
     let details = FormatDetails::Excel(layout);
     Ok(FileLayout { format: InputFormat::Excel, compression, columns, details, notes })
+}
+
+/// Merges the columns of the chosen sheets by name, as those of files are merged.
+fn inspect_sheets(
+    file: &Arc<SourceFile>,
+    compression: Compression,
+    options: &FormatOptions,
+    notes: &mut Vec<FileNote>,
+) -> Result<(Vec<FileColumn>, SheetLayout)> {
+    let (mut columns, mut layout) = inspect_sheet(file, compression, options, notes)?;
+    let mut sheets = Vec::new();
+    for name in &options.excel.more_sheets {
+        let mut own_options = options.clone();
+        own_options.excel.sheet = Some(SheetChoice::Name(name.clone()));
+        let (own, own_layout) = inspect_sheet(file, compression, &own_options, notes)?;
+        let mut positions = vec![None; columns.len()];
+        for (position, column) in own.into_iter().enumerate() {
+            let is_same = |idx: &usize| {
+                positions[*idx].is_none()
+                    && columns[*idx].0.to_lowercase() == column.0.to_lowercase()
+            };
+            if let Some(idx) = (0..columns.len()).find(is_same) {
+                columns[idx].1.merge(&column.1);
+                positions[idx] = Some(position);
+            } else {
+                columns.push(column);
+                positions.push(Some(position));
+            }
+        }
+        sheets.push((own_layout, positions));
+    }
+    layout.more = sheets;
+    for (idx, (name, _)) in columns.iter().enumerate().filter(|_| !layout.more.is_empty()) {
+        let mut more = layout.more.iter();
+        let lacking = match idx < layout.columns.len() {
+            true => more.find(|(_, it)| it.get(idx).is_none_or(Option::is_none)).map(|(it, _)| it),
+            false => Some(&layout),
+        };
+        if let Some(sheet) = lacking.and_then(SheetLayout::sheet_name) {
+            let (file, sheet) = (&file.name, quote_literal(sheet));
+            let message = format!("{file}: `{name}` is missing in sheet {sheet}; filled with NULL");
+            notes.push(FileNote::new(NoteKind::MissingColumn, message).about([name.as_str()]));
+        }
+    }
+    let to_column = |(name, evidence)| FileColumn { name, found: Found::Sniffed(evidence) };
+    Ok((columns.into_iter().map(to_column).collect(), layout))
 }
 
 fn inspect_sheet(
@@ -36,7 +82,7 @@ fn inspect_sheet(
     compression: Compression,
     options: &FormatOptions,
     notes: &mut Vec<FileNote>,
-) -> Result<(Vec<FileColumn>, SheetLayout)> {
+) -> Result<(Vec<(String, Evidence)>, SheetLayout)> {
     let mut workbook = Workbook::open(file, compression, true)?;
     let (name, others) = workbook.choose_sheet(options.excel.sheet.as_ref())?;
     let mut sheet = Sheet::read(&mut workbook, &file.name, &name, &options.excel, true)?;
@@ -44,18 +90,27 @@ fn inspect_sheet(
     notes.extend(report_other_sheets(&sheet, &others));
     sheet.report_formulas(notes);
     notes.extend(sheet.report_early_dates());
-    let Table { names, rows, columns } = find_table(&sheet, options, notes)?;
+    let earlier_count = notes.len();
+    let Table { names, rows, columns, later_header } = find_table(&sheet, options, notes)?;
     let layout = SheetLayout {
         options: ExcelOptions { sheet: Some(SheetChoice::Name(name)), ..options.excel.clone() },
         rows,
         columns,
         decimal: options.csv.notation.given_decimal(),
         on_error: options.csv.on_error,
+        more: Vec::new(),
     };
     if let Some(first) = layout.rows.first().filter(|_| options.csv.skip_lines.is_none()) {
         notes.extend(other_tables::report_skipped(&sheet, first.start));
     }
-    report_doubtful_rows(&sheet, &layout, notes);
+    if sheet.written.is_none()
+        && let Some(note) = report_other_tables(&sheet, &layout, later_header)
+    {
+        // The range of each table is a better hint than the header of one.
+        let own = notes.split_off(earlier_count);
+        notes.extend(own.into_iter().filter(|it| it.tag != Some(NoteTag::OtherRange)));
+        notes.push(note);
+    }
     if options.excel.fills_merged {
         merged::fill(&mut sheet, &layout)?;
     } else {
@@ -63,8 +118,7 @@ fn inspect_sheet(
     }
     let evidence = gather_evidence(&sheet, &layout, &names, &options.csv, notes);
     file.sheet_cache.put(&layout, sheet);
-    let to_column = |(name, evidence)| FileColumn { name, found: Found::Sniffed(evidence) };
-    Ok((names.into_iter().zip(evidence).map(to_column).collect(), layout))
+    Ok((names.into_iter().zip(evidence).collect(), layout))
 }
 
 fn report_other_sheets(sheet: &Sheet, others: &[String]) -> Option<FileNote> {
@@ -77,15 +131,23 @@ fn report_other_sheets(sheet: &Sheet, others: &[String]) -> Option<FileNote> {
     Some(FileNote { tag: Some(NoteTag::OtherSheets), ..sheet.note(NoteKind::Layout, &message) })
 }
 
-/// Reports the data rows that seem to belong to the header or to another table.
-fn report_doubtful_rows(sheet: &Sheet, layout: &SheetLayout, notes: &mut Vec<FileNote>) {
-    let Some((first, last)) = layout.rows.first().zip(layout.rows.last()) else { return };
+/// Reports the data rows that seem to belong to another table. Those up to `later_header` have a
+/// note of their own, unless they are a table too.
+fn report_other_tables(
+    sheet: &Sheet,
+    layout: &SheetLayout,
+    later_header: Option<u32>,
+) -> Option<FileNote> {
+    let (first, last) = layout.rows.first().zip(layout.rows.last())?;
     let cells = sheet.cells_in_rows(first.start, last.end - 1);
     let rows: Vec<&[Cell]> = cells.chunk_by(|a, b| a.position.0 == b.position.0).collect();
-    let (header_len, note) = late_header::find(sheet, layout, &rows).unzip();
-    notes.extend(note);
-    let top = header_len.map_or(0, |len| rows[len - 1][0].position.0);
-    notes.extend(other_tables::report(sheet, layout, &rows[header_len.unwrap_or(0)..], top));
+    let top = later_header.unwrap_or(0);
+    let (above, below) = rows.split_at(rows.partition_point(|row| row[0].position.0 <= top));
+    let has_values = |row: &&&[Cell]| row.iter().any(|cell| cell.kind != Kind::Text);
+    match later_header.is_some() && above.iter().filter(has_values).count() < 2 {
+        true => other_tables::report(sheet, layout, below, top),
+        false => other_tables::report(sheet, layout, &rows, 0),
+    }
 }
 
 fn gather_evidence(

@@ -16,11 +16,11 @@ mod cells;
 #[cfg(feature = "excel")]
 mod column;
 #[cfg(feature = "excel")]
+mod formulas;
+#[cfg(feature = "excel")]
 mod hand_over;
 #[cfg(feature = "excel")]
 mod inspection;
-#[cfg(feature = "excel")]
-mod late_header;
 #[cfg(feature = "excel")]
 mod merged;
 #[cfg(feature = "excel")]
@@ -40,6 +40,8 @@ mod sheet;
 pub(super) mod sheet_cache;
 #[cfg(feature = "excel")]
 mod workbook;
+#[cfg(feature = "excel")]
+pub(crate) mod written;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -69,6 +71,8 @@ const OLE_SIGNATURE: &[u8] = b"\xd0\xcf\x11\xe0";
 pub(crate) struct ExcelOptions {
     /// By default, the first visible sheet that has cells.
     pub sheet: Option<SheetChoice>,
+    /// The names of further sheets, whose rows follow.
+    pub more_sheets: Vec<String>,
     pub range: Option<CellRange>,
     /// Every cell of a merged range gets its value, not only the first.
     pub fills_merged: bool,
@@ -94,6 +98,8 @@ pub struct SheetLayout {
     /// The decimal separator of text cells, if the user specified one.
     decimal: Option<u8>,
     pub(crate) on_error: OnError,
+    /// The further sheets, each with the position in it of each column of the file.
+    more: Vec<(SheetLayout, Vec<Option<usize>>)>,
 }
 
 impl SheetLayout {

@@ -14,11 +14,12 @@ use super::cells::{Cell, Kind, TEXT_LEN_MAX_BYTES, TooLarge};
 use super::range::CellRange;
 use super::sheet::Sheet;
 use crate::common::error::{Error, Place, Result};
-use crate::common::notes::{FileNote, NoteKind};
-use crate::common::units::{quote_literal, show_count};
+use crate::common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use crate::common::units::{format_counted, quote_literal};
 use crate::formats::FormatOptions;
 use crate::formats::compression::Compression;
 use crate::formats::csv::dialect::CsvOptions;
+use crate::formats::csv::shape::row_filter::Skipped;
 use crate::formats::csv::{self, CsvLayout, Depth};
 use crate::formats::source_file::SourceFile;
 use crate::values::parse::parse_interval;
@@ -33,6 +34,8 @@ pub(super) struct Table {
     /// The runs of rows that are data.
     pub(super) rows: Vec<Range<u32>>,
     pub(super) columns: Range<u32>,
+    /// A row that may be the real header.
+    pub(super) later_header: Option<u32>,
 }
 
 /// Finds the names and the data rows of a sheet.
@@ -42,13 +45,33 @@ pub(super) fn find_table(
     notes: &mut Vec<FileNote>,
 ) -> Result<Table> {
     let Some(bounds) = CellRange::around(sheet.cells.iter().map(|cell| cell.position)) else {
-        return Ok(Table { names: Vec::new(), rows: Vec::new(), columns: 0..0 });
+        return Ok(Table {
+            names: Vec::new(),
+            rows: Vec::new(),
+            columns: 0..0,
+            later_header: None,
+        });
     };
     let text = Bytes::from(render(sheet, bounds)?);
-    let file: Arc<SourceFile> = SourceFile::from_bytes(sheet.file_name.clone(), text.clone());
+    // What the line numbers of notes refer to.
+    let place = match options.excel.more_sheets.is_empty() {
+        true => sheet.file_name.clone(),
+        false => format!("{}, sheet {}", sheet.file_name, quote_literal(&sheet.name)),
+    };
+    let file: Arc<SourceFile> = SourceFile::from_bytes(place.clone(), text.clone());
     let reword = |advice: &str| reword(advice, sheet, &options.excel);
-    let layout = csv::inspect(&file, Compression::None, &as_csv(&options.csv), Depth::Head)
-        .map_err(|error| {
+    let mut csv_options = as_csv(&options.csv);
+    csv_options.formula_totals = find_offsets(&text, &sheet.total_rows);
+    let written = sheet.written.filter(|it| {
+        let CsvOptions { header, skip_lines, skip_footer, .. } = options.csv;
+        header.is_none_or(|header| header == it.has_header) && skip_lines.or(skip_footer).is_none()
+    });
+    if let Some(written) = written {
+        csv_options.header = Some(written.has_header);
+        (csv_options.skip_lines, csv_options.skip_footer) = (Some(0), Some(0));
+    }
+    let layout =
+        csv::inspect(&file, Compression::None, &csv_options, Depth::Head).map_err(|error| {
             let message = format!("{} in sheet {}", error.message(), quote_literal(&sheet.name));
             error.reworded(message, reword).at(Place::file(&sheet.file_name))
         })?;
@@ -61,9 +84,20 @@ pub(super) fn find_table(
     let names: Vec<String> = layout.columns.iter().map(|it| restore_breaks(&it.name)).collect();
     let first_column = bounds.first().1;
     let columns = first_column..first_column.saturating_add(names.len() as u32);
-    let rows =
-        if names.is_empty() { Vec::new() } else { find_rows(sheet, bounds, &text, csv, notes) };
-    Ok(Table { names, rows, columns })
+    let rows = match written.map(|it| u32::from(it.has_header)..it.row_count) {
+        _ if names.is_empty() => Vec::new(),
+        Some(rows) => Vec::from_iter((!rows.is_empty()).then_some(rows)),
+        None => find_rows(&place, bounds, &text, csv, notes),
+    };
+    let later_header = csv.shape.later_header.map(|row| row as u32);
+    Ok(Table { names, rows, columns, later_header })
+}
+
+/// The offsets in the outline of some rows, which are in ascending order.
+fn find_offsets(text: &[u8], rows: &[u32]) -> Vec<u64> {
+    let starts = std::iter::once(0).chain(memchr::memchr_iter(b'\n', text).map(|at| at as u64 + 1));
+    let lines = starts.zip(0..rows.last().map_or(0, |last| last + 1));
+    lines.filter(|(_, row)| rows.binary_search(row).is_ok()).map(|(start, _)| start).collect()
 }
 
 /// One line for each row from the top of the sheet. It is empty if the row has no values, and
@@ -141,6 +175,7 @@ fn as_csv(given: &CsvOptions) -> CsvOptions {
         quote: Some(Some(b'"')),
         escape: Some(None),
         comment: Some(None),
+        quotes_all_strings: true,
         encoding: Some(encoding_rs::UTF_8),
         header: given.header,
         skip_lines: given.skip_lines,
@@ -148,6 +183,7 @@ fn as_csv(given: &CsvOptions) -> CsvOptions {
         null_words: given.null_words,
         names: given.names,
         names_without_header: given.names_without_header,
+        declared_columns: given.declared_columns,
         normalizes_names: given.normalizes_names,
         all_varchar: given.all_varchar,
         notation: given.notation,
@@ -159,7 +195,7 @@ fn as_csv(given: &CsvOptions) -> CsvOptions {
 
 /// The runs of rows that a CSV reader would return from the outline.
 fn find_rows(
-    sheet: &Sheet,
+    place: &str,
     bounds: CellRange,
     text: &[u8],
     csv: &CsvLayout,
@@ -170,7 +206,7 @@ fn find_rows(
     let first_row = memchr::memchr_iter(b'\n', &text[..start]).count() as u32;
     let body = text[start..end].trim_ascii_end();
     let ((top, left), (_, right)) = (bounds.first(), bounds.last());
-    let (mut runs, mut skipped) = (Vec::<Range<u32>>::new(), Vec::<(&str, u32, u64)>::new());
+    let (mut runs, mut skipped) = (Vec::<Range<u32>>::new(), Vec::<(Skipped, String, u64)>::new());
     let (width, mut offset) = ((right - left) as usize + 1, start as u64);
     for (line, row) in body.split_inclusive(|byte| *byte == b'\n').zip(first_row..) {
         let reason = csv.shape.filter.classify(line, offset, width);
@@ -179,10 +215,13 @@ fn find_rows(
         if line == b"\n" && (width > 1 || row < top) {
             continue;
         }
-        if let Some(what) = reason.map(|reason| reason.describe()) {
+        if let Some(what) = reason {
             match skipped.iter_mut().find(|(known, ..)| *known == what) {
                 Some((.., count)) => *count += 1,
-                None => skipped.push((what, row, 1)),
+                None => {
+                    let first = what.describe_first(place, u64::from(row) + 1, line);
+                    skipped.push((what, restore_breaks(&first), 1));
+                }
             }
         } else if let Some(run) = runs.last_mut().filter(|run| run.end == row) {
             run.end += 1;
@@ -190,13 +229,10 @@ fn find_rows(
             runs.push(row..row + 1);
         }
     }
-    notes.extend(skipped.into_iter().map(|(what, row, count)| {
-        let (file, count, line) = (&sheet.file_name, show_count(count), row + 1);
-        let message = format!(
-            "{file}: skipped {what} ({count}, first at line {line}); to keep every row: \
-             skip_footer => 0"
-        );
-        FileNote::new(NoteKind::Dialect, message)
+    notes.extend(skipped.into_iter().map(|(what, first, count)| {
+        let message =
+            format!("{} ({}, first at {first})", what.subject(), format_counted(count, "time"));
+        FileNote::tagged(NoteKind::Dialect, NoteTag::Rows(RowsNote::SkippedRows), message)
     }));
     runs
 }

@@ -22,6 +22,7 @@ use super::{SheetLayout, merged};
 use crate::common::error::{Error, Place, Result, TypeMismatch};
 use crate::common::notes::{Counts, NoteKind, Notes};
 use crate::common::units::quote_literal;
+use crate::formats::compression::Compression;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::csv::reader::shorten;
 use crate::formats::csv::reject::{OnError, Reject};
@@ -30,7 +31,7 @@ use crate::formats::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, rows_
 use crate::values::parse::LeadingZeros;
 use crate::values::parse::{Conversion, DateOrder, format_options};
 
-/// Opens the sheet that inspection chose.
+/// Opens the sheets that inspection chose. They are read one after another.
 pub(super) fn open(
     file: &Arc<SourceFile>,
     layout: &FileLayout,
@@ -39,41 +40,55 @@ pub(super) fn open(
     let FormatDetails::Excel(details) = &layout.details else {
         return Err(Error::internal("a workbook has no sheet"));
     };
-    let sheet =
-        read_sheet(file, layout, details).map_err(|error| error.at(Place::file(&file.name)))?;
-    let columns = ColumnCells::collect(&sheet, details);
     let wanted = request.columns.iter().map(|wanted| match wanted {
         Wanted::Column(spec) => Some(spec),
         Wanted::RowNumber => None,
     });
-    let decoders = wanted.chain(request.checked.iter().map(Some)).map(|spec| {
-        let (spec, idx) = (spec?, layout.position_of_column(spec?)?);
-        Some(Decoder::new(spec, details.columns.start + idx as u32, *columns.get(idx)?))
-    });
-    let mut reader = SheetReader {
-        sheet,
-        request: Arc::clone(request),
-        on_error: details.on_error,
-        decoders: decoders.collect(),
-        row_count: 0,
+    let wanted: Vec<Option<(ColumnSpec, usize)>> = wanted
+        .chain(request.checked.iter().map(Some))
+        .map(|spec| Some((spec?.clone(), layout.position_of_column(spec?)?)))
+        .collect();
+    let (file, request) = (Arc::clone(file), Arc::clone(request));
+    let (compression, on_error, batch_rows) =
+        (layout.compression, details.on_error, request.batch_rows);
+    let open_sheet = move |details: &SheetLayout, positions: &[Option<usize>], row_count: i64| {
+        let sheet = read_sheet(&file, compression, details);
+        let sheet = sheet.map_err(|error| error.at(Place::file(&file.name)))?;
+        let columns = ColumnCells::collect(&sheet, details);
+        let decoders = wanted.iter().map(|wanted| {
+            let (spec, idx) = wanted.as_ref()?;
+            let idx = (*positions.get(*idx)?)?;
+            Some(Decoder::new(spec, details.columns.start + idx as u32, *columns.get(idx)?))
+        });
+        let (request, decoders) = (Arc::clone(&request), decoders.collect());
+        let reader = SheetReader { sheet, request, on_error, decoders, row_count };
+        Ok::<_, Error>((reader, details.rows.clone().into_iter().flatten()))
     };
-    let (mut rows, batch_rows) = (details.rows.clone().into_iter().flatten(), request.batch_rows);
+    let own_positions: Vec<Option<usize>> = (0..details.columns.len()).map(Some).collect();
+    let (mut reader, mut rows) = open_sheet(details, &own_positions, 0)?;
+    let mut more = details.more.clone().into_iter();
     Ok(rows_of(move || {
-        let batch: Vec<u32> = rows.by_ref().take(batch_rows).collect();
-        (!batch.is_empty()).then(|| reader.read_batch(&batch)).transpose()
+        loop {
+            let batch: Vec<u32> = rows.by_ref().take(batch_rows).collect();
+            if !batch.is_empty() {
+                return reader.read_batch(&batch).map(Some);
+            }
+            let Some((details, positions)) = more.next() else { return Ok(None) };
+            (reader, rows) = open_sheet(&details, &positions, reader.row_count)?;
+        }
     }))
 }
 
 pub(super) fn read_sheet(
     file: &Arc<SourceFile>,
-    layout: &FileLayout,
+    compression: Compression,
     details: &SheetLayout,
 ) -> Result<Sheet> {
     if let Some(sheet) = file.sheet_cache.take(details) {
         return Ok(sheet);
     }
     let options = &details.options;
-    let mut workbook = Workbook::open(file, layout.compression, false)?;
+    let mut workbook = Workbook::open(file, compression, false)?;
     let (name, _) = workbook.choose_sheet(options.sheet.as_ref())?;
     let mut sheet = Sheet::read(&mut workbook, &file.name, &name, options, options.fills_merged)?;
     if options.fills_merged {
@@ -171,6 +186,7 @@ impl Decoder {
             assigned_type: spec.assigned_type.clone(),
             conversion: Conversion {
                 assumes_utc: spec.conversion.assumes_utc,
+                truncates_nanos: spec.conversion.truncates_nanos,
                 ..Conversion::default()
             },
             ..ColumnSpec::new(spec.name.clone(), spec.data_type.clone())

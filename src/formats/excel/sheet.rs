@@ -9,6 +9,7 @@ use super::cells::{Cell, Kind, Strings};
 use super::number_format::NumberFormat;
 use super::range::{CellRange, Position, cell_name};
 use super::workbook::Workbook;
+use super::written::WrittenTable;
 use crate::common::error::Result;
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units::{format_counted, quote_literal};
@@ -24,6 +25,10 @@ pub(super) struct Sheet {
     pub(super) cells: Vec<Cell>,
     /// The merged ranges that have a value, with their first cell, which need not be selected.
     pub(super) merged: Vec<(CellRange, Cell)>,
+    /// The selected rows that have a formula which adds up its column, in ascending order.
+    pub(super) total_rows: Vec<u32>,
+    /// Set if swath wrote the sheet, and no rows have been added or removed since.
+    pub(super) written: Option<WrittenTable>,
     formulas: Formulas,
     /// The first selected date that is stored as a negative number of days since 1900.
     early_date: Option<Position>,
@@ -52,7 +57,7 @@ impl Sheet {
         let (mut strings, mut cells) = (Strings::default(), Vec::<Cell>::new());
         let mut formulas = Formulas { uncomputed: metadata.uncomputed.clone(), zeros: Vec::new() };
         let (doubts_zeros, mut has_results) = (workbook.asks_for_recalculation, false);
-        let mut early_date = None;
+        let (mut early_date, mut total_rows) = (None, Vec::new());
         workbook.visit_cells(name, |parsed| {
             let (position, value) = (parsed.cell.get_position(), parsed.cell.get_value());
             match value {
@@ -61,6 +66,7 @@ impl Sheet {
                 _ if doubts_zeros && is_zero(value) => formulas.zeros.push(position),
                 _ => has_results = true,
             }
+            total_rows.extend((parsed.is_total && is_selected(position)).then_some(position.0));
             if is_selected(position) || origins.contains(&position) {
                 let format = match value {
                     DataRef::SharedString(_) | DataRef::String(_) => NumberFormat::Other,
@@ -91,8 +97,24 @@ impl Sheet {
         }
         formulas.uncomputed.retain(|position| is_selected(*position));
         formulas.zeros.retain(|position| is_selected(*position));
+        total_rows.sort_unstable();
+        total_rows.dedup();
+        let filled_row_count = cells.last().map_or(0, |cell| cell.position.0 + 1);
+        let written = workbook.find_written_table(name);
+        let written =
+            written.filter(|it| options.range.is_none() && it.filled_row_count == filled_row_count);
         let (file_name, name) = (file_name.to_string(), name.to_string());
-        Ok(Sheet { file_name, name, strings, cells, merged, formulas, early_date })
+        Ok(Sheet {
+            file_name,
+            name,
+            strings,
+            cells,
+            merged,
+            total_rows,
+            written,
+            formulas,
+            early_date,
+        })
     }
 
     /// The cells of each row that has some.

@@ -86,7 +86,7 @@ mod tests {
             assert!(file.sheet_cache.take(&other).is_none());
             let [first, second] = [true, false].map(|is_cached| {
                 assert_eq!(file.sheet_cache.0.lock().is_some(), is_cached);
-                let sheet = read_sheet(&file, &layout, details).expect("a sheet");
+                let sheet = read_sheet(&file, layout.compression, details).expect("a sheet");
                 let cells = sheet.cells.iter();
                 cells.map(|it| format!("{it:?} {}", sheet.strings.text(it))).collect::<Vec<_>>()
             });

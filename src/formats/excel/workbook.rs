@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use calamine::{
     Data, DataRef, Ods, Reader, SheetType, SheetVisible, Sheets, Style, Xls, XlsError, Xlsb, Xlsx,
-    XlsxError,
+    XlsxError, XlsxFormulaMetadata,
 };
 use zip::ZipArchive;
 
@@ -16,6 +16,7 @@ use super::metadata::element_search::ElementSearch;
 use super::metadata::{self, EXPANDED_LEN_MAX_BYTES, Metadata};
 use super::number_format::NumberFormat;
 use super::range::CellRange;
+use super::written::WrittenTable;
 use super::{OLE_SIGNATURE, SheetChoice};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::parallel::thread_count;
@@ -127,7 +128,7 @@ impl Workbook {
                     Ok(next.map(|(cell, style)| {
                         // Like `next_style_id`, this ignores the default style.
                         let format = styles.get(style).copied().filter(|_| style > 0);
-                        ParsedCell { cell, is_formula: false, format }
+                        ParsedCell { cell, is_formula: false, is_total: false, format }
                     }))
                 };
                 hand_over(thread_count(), parse, visit)?;
@@ -138,7 +139,9 @@ impl Workbook {
                     workbook.worksheet_cells_reader(name).map_err(|error| fail(&error))?;
                 let parse = || {
                     let next = reader.next_cell_with_formula().map_err(|error| fail(&error))?;
-                    Ok(next.map(|it| ParsedCell::new(it.pos, it.value, it.formula.is_some())))
+                    Ok(next.map(|it| {
+                        ParsedCell::with_formula(it.pos, it.value, it.formula.as_deref())
+                    }))
                 };
                 hand_over(thread_count(), parse, visit)?;
             }
@@ -148,7 +151,10 @@ impl Workbook {
                 let parse = || {
                     let next =
                         reader.next_cell_with_formula_metadata().map_err(|error| fail(&error))?;
-                    Ok(next.map(|it| ParsedCell::new(it.pos, it.value, it.formula.is_some())))
+                    Ok(next.map(|it| {
+                        let formula = it.formula.as_ref().map(formula_text);
+                        ParsedCell::with_formula(it.pos, it.value, formula)
+                    }))
                 };
                 hand_over(thread_count(), parse, visit)?;
             }
@@ -156,9 +162,13 @@ impl Workbook {
                 let mut reader =
                     workbook.worksheet_cells_reader(name).map_err(|error| fail(&error))?;
                 while let Some(cell) = reader.next_cell().map_err(|error| fail(&error))?
-                    && visit(&ParsedCell { cell, is_formula: false, format: None })?
-                {
-                }
+                    && visit(&ParsedCell {
+                        cell,
+                        is_formula: false,
+                        is_total: false,
+                        format: None,
+                    })?
+                {}
             }
             in_memory => {
                 let grid = in_memory.worksheet_range(name).map_err(|error| fail(&error))?;
@@ -172,6 +182,14 @@ impl Workbook {
             }
         }
         Ok(())
+    }
+
+    /// The extent of the table in a sheet, if swath wrote it.
+    pub(super) fn find_written_table(&self, name: &str) -> Option<WrittenTable> {
+        let is_first = matches!(self.sheets, Sheets::Xlsx(_)) && name == WrittenTable::SHEET_NAME;
+        let properties =
+            is_first.then(|| metadata::read_member(&self.bytes, "docProps/custom.xml"))??;
+        WrittenTable::parse(&String::from_utf8_lossy(&properties))
     }
 
     /// The metadata of a sheet. Finding the merged cells may take a pass over it.
@@ -199,6 +217,15 @@ impl Workbook {
         found.merged.sort_by_key(CellRange::first);
         found.formats.sort_by_key(|(position, _)| *position);
         Ok(found)
+    }
+}
+
+fn formula_text(formula: &XlsxFormulaMetadata) -> &str {
+    match formula {
+        XlsxFormulaMetadata::Normal { formula } | XlsxFormulaMetadata::Shared { formula, .. } => {
+            formula
+        }
+        _ => "",
     }
 }
 

@@ -16,7 +16,7 @@ use parquet::file::metadata::{
 
 use super::sanitize::sanitize_statistics;
 use super::schema::FileSchema;
-use super::{ParquetLayout, describe_unsupported, range_index, validate_metadata};
+use super::{ParquetLayout, describe_unsupported, periods, range_index, validate_metadata};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::formats::compression::Compression;
@@ -63,6 +63,7 @@ pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Resul
         })
         .collect();
     let mut notes = type_notes(&types, name);
+    notes.extend(periods::report(&schema, name));
     let range_index = range_index::find(&schema, file.num_rows(), &mut notes);
     columns.extend(range_index.iter().map(|index| FileColumn {
         name: index.name.clone(),

@@ -12,6 +12,7 @@ mod diagnose;
 mod int96;
 mod metadata;
 pub(crate) mod original;
+mod periods;
 mod range_index;
 pub(crate) mod raw_types;
 mod reader;

@@ -93,8 +93,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns the name, UTF-8 text, size and modification time of each file.",
         "SELECT content FROM read_text('testdata/formats/plain.csv')"),
     function("read_xlsx(location [, option => value, ...])",
-        "Reads one sheet of each Excel or OpenDocument workbook at a path, directory, glob, URL or \
-         list of these.",
+        "Reads one or several sheets of each Excel or OpenDocument workbook at a path, directory, \
+         glob, URL or list of these.",
         "SELECT * FROM read_xlsx('testdata/excel/report.xlsx', sheet => 'Sales')")
         .aliases(&["read_excel"]),
     function("rejects(location [, option => value, ...])",

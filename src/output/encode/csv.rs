@@ -13,6 +13,8 @@ use super::csv_marks::{Mark, Marker, Marks, is_scalar, is_typed};
 use super::csv_short_result::ShortResult;
 use super::parallel_encoder::ParallelEncoder;
 use crate::common::string_view::INLINE_LEN_MAX;
+use crate::common::units::BOM;
+use crate::formats::csv::sniff::may_be_value;
 use crate::output::format::{FileOptions, RowWriter};
 use crate::values::display::digits::append_prefix;
 use crate::values::display::scalar_text::{Scalars, TimestampStyle};
@@ -55,7 +57,7 @@ impl<W: Write> CsvWriter<W> {
     }
 
     fn start(
-        out: W,
+        mut out: W,
         delimiter: u8,
         schema: &SchemaRef,
         options: &FileOptions,
@@ -66,6 +68,9 @@ impl<W: Write> CsvWriter<W> {
             null_text: options.null_text.clone(),
             escapes_formulas: options.escapes_formulas,
         };
+        if options.has_byte_order_mark {
+            write!(out, "{BOM}")?;
+        }
         let header = (!options.no_header).then(|| dialect.header(schema, is_file));
         let marker = (is_file || header.is_some()).then(Marker::default);
         let out = ShortResult::new(out, header, schema.fields().len())?;
@@ -144,13 +149,13 @@ enum FastColumn {
 }
 
 impl Dialect {
-    fn header(&self, schema: &SchemaRef, marks_numbers: bool) -> Vec<u8> {
+    fn header(&self, schema: &SchemaRef, marks_values: bool) -> Vec<u8> {
         // A name that equals the text of NULL needs no quotes.
         let dialect = Dialect { null_text: String::new(), ..self.clone() };
         let mut line = Vec::new();
         for (idx, name) in names(schema).into_iter().enumerate() {
             line.extend((idx > 0).then_some(self.delimiter));
-            let is_marked = marks_numbers && is_typed(name);
+            let is_marked = marks_values && may_be_value(name);
             dialect.write_text(name, false, is_marked, &mut line);
         }
         line.push(b'\n');

@@ -9,14 +9,15 @@ use chrono::{NaiveDate, NaiveDateTime, NaiveTime, Timelike};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use rust_xlsxwriter::utility::row_col_to_cell;
-use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
+use rust_xlsxwriter::{DocProperties, Format, Workbook, Worksheet, XlsxError};
 
 use crate::common::error::{Error, ErrorKind};
 use crate::common::units::show_count;
+use crate::formats::excel::written::WrittenTable;
 use crate::output::format::RowWriter;
 use crate::values::display::{Values, names};
 
-const SHEET_ROWS_MAX: usize = 1_048_576;
+const SHEET_ROWS_MAX: usize = WrittenTable::ROWS_MAX as usize;
 const SHEET_COLUMNS_MAX: usize = 16_384;
 /// Excel shows and edits numbers with this many significant digits.
 const DIGITS_MAX: usize = 15;
@@ -31,7 +32,7 @@ pub(in crate::output) struct XlsxWriter<W> {
     sheet: Worksheet,
     /// The number format of each column.
     formats: Vec<Format>,
-    row_count: usize,
+    table: WrittenTable,
 }
 
 impl<W: Write + Send> XlsxWriter<W> {
@@ -56,20 +57,25 @@ impl<W: Write + Send> XlsxWriter<W> {
         if has_header {
             sheet.set_freeze_panes(1, 0).map_err(io::Error::other)?;
         }
-        Ok(XlsxWriter { out, workbook, sheet, formats, row_count: usize::from(has_header) })
+        let row_count = u32::from(has_header);
+        let table = WrittenTable { has_header, row_count, filled_row_count: row_count };
+        Ok(XlsxWriter { out, workbook, sheet, formats, table })
     }
 }
 
 impl<W: Write + Send> RowWriter for XlsxWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        if self.row_count + batch.num_rows() > SHEET_ROWS_MAX {
+        if self.table.row_count as usize + batch.num_rows() > SHEET_ROWS_MAX {
             return Err(limit_error(SHEET_ROWS_MAX, "rows"));
         }
         let columns = Values::of(batch)?;
         for idx in 0..batch.num_rows() {
-            let row = (self.row_count + idx) as u32;
+            let row = self.table.row_count + idx as u32;
             for ((column, values), array) in (0u16..).zip(&columns).zip(batch.columns()) {
                 let Some(text) = values.get(idx)? else { continue };
+                if !text.is_empty() {
+                    self.table.filled_row_count = row + 1;
+                }
                 let format = &self.formats[usize::from(column)];
                 let written = match (array.data_type(), to_number(array.data_type(), &text)) {
                     (DataType::Boolean, _) => self.sheet.write_boolean(row, column, text == "true"),
@@ -81,12 +87,15 @@ impl<W: Write + Send> RowWriter for XlsxWriter<W> {
                 written.map_err(|error| cell_error(row, column, &error))?;
             }
         }
-        self.row_count += batch.num_rows();
+        self.table.row_count += batch.num_rows() as u32;
         Ok(())
     }
 
     fn finish(self: Box<Self>) -> io::Result<()> {
-        let XlsxWriter { mut out, mut workbook, sheet, .. } = *self;
+        let XlsxWriter { mut out, mut workbook, sheet, table, .. } = *self;
+        let mark =
+            DocProperties::new().set_custom_property(WrittenTable::PROPERTY, table.to_value());
+        workbook.set_properties(&mark);
         workbook.push_worksheet(sheet);
         workbook.save_to_writer(&mut out).map_err(|error| match error {
             XlsxError::IoError(error) => error,

@@ -115,7 +115,7 @@ impl CopiedColumns {
             DeclaredColumn { name: field.name().clone(), values }
         };
         // For the detection of the header.
-        if options.format.format == Some(InputFormat::Csv) {
+        if matches!(options.format.format, Some(InputFormat::Csv | InputFormat::Excel)) {
             options.format.csv.declared_columns = self.columns.iter().map(declare).collect();
         }
         let fields = self.columns.iter().map(|(field, _)| field);

@@ -195,6 +195,10 @@ impl Moment {
         Moment { nanos, fraction_digits, zoned: offset_seconds.is_some() }
     }
 
+    pub(crate) fn truncate_to_micros(self) -> Self {
+        Moment { nanos: self.nanos - self.nanos.rem_euclid(1000), ..self }
+    }
+
     /// The moment in a unit since 1970, if it is whole in that unit and fits 64 bits.
     pub(crate) fn in_unit(self, unit: TimeUnit) -> Option<i64> {
         let divisor = match unit {

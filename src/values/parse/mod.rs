@@ -56,6 +56,8 @@ pub struct Conversion {
     pub(crate) boolean_letters: bool,
     /// Timestamps without a zone, among others that have one, are in UTC.
     pub(crate) assumes_utc: bool,
+    /// Timestamps lose their digits beyond microseconds, because nanoseconds cannot hold them all.
+    pub(crate) truncates_nanos: bool,
     /// How the quoted numbers of the sample are spelled.
     pub(crate) spelling: Option<SpellingRule>,
     /// The logical type that the user has declared.

@@ -76,6 +76,17 @@ impl CsvReader {
             |option: &str| format!("read_csv({}, {option})", quote_literal(&self.input.name));
         let line = self.line_of(self.position);
         let is_comment = self.buffer[self.position..self.filled].starts_with(b"#");
+        let delimiter = self.input.dialect.delimiter_text().unwrap_or_default();
+        let quoting = format!("values that contain '{delimiter}' must be quoted");
+        let shape = &self.input.shape;
+        let is_before = |count: &usize| line <= *count as u64 + 1;
+        let wider_rows = shape.wider_rows.filter(|count| found > width || is_before(count));
+        if let Some(count) = wider_rows.or(shape.later_header.filter(is_before)) {
+            // Skipping the rows of another width would skip the whole table.
+            let call = call(&format!("skip => {count}"));
+            let error = error.hint(format!("if the table starts in line {}: {call}", count + 1));
+            return if found > width && count == 1 { error.hint(quoting) } else { error };
+        }
         let hint = if is_comment && self.has_hash_rows() {
             format!("to skip the lines that are not rows: {}", call("ragged => 'reject'"))
         } else if is_comment {
@@ -83,17 +94,9 @@ impl CsvReader {
         } else if found < width {
             format!("to pad short rows with NULL: {}", call("ragged => 'pad'"))
         } else {
-            let delimiter = self.input.dialect.delimiter_text().unwrap_or_default();
-            format!(
-                "values that contain '{delimiter}' must be quoted; to skip such rows: {}",
-                call("ragged => 'reject'")
-            )
+            format!("{quoting}; to skip such rows: {}", call("ragged => 'reject'"))
         };
-        let later_header = self.input.shape.later_header.filter(|count| line <= *count as u64 + 1);
-        let outside = if let Some(count) = later_header {
-            let call = call(&format!("skip => {count}"));
-            Some(format!("if line {} is the header: {call}", count + 1))
-        } else if line == 1 || found > width && line == 2 {
+        let outside = if line == 1 || found > width && line == 2 {
             Some(format!("if line 1 is a title: {}", call("skip => 1")))
         } else {
             let call = self.count_footer_lines().map(|it| call(&format!("skip_footer => {it}")));

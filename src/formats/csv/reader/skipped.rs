@@ -13,7 +13,7 @@ use crate::formats::csv::sniff::directives::field_list;
 use crate::formats::csv::whole_file::Replay;
 
 /// A malformed row may be a footer if at most this many lines are left.
-const FOOTER_LINES_MAX: usize = 10;
+const FOOTER_LINES_MAX: usize = 100;
 
 /// A footer that the reader finds when it reaches the end of the file.
 pub(crate) struct PendingFooter {
@@ -30,9 +30,10 @@ impl CsvReader {
         if let Some(ranges) = &mut self.ranges {
             ranges.spoil();
         }
-        let subject = format!("{}: skipped {}", self.input.name, skipped.describe());
-        self.request.notes.tally(NoteKind::Dialect, &subject, 1, || {
-            format!("line {}; to keep every row: skip_footer => 0", self.line_of(self.position))
+        let (name, subject) = (&self.input.name, skipped.subject());
+        let order = Some((name.clone(), self.offset(), 0));
+        self.request.notes.tally_in_order(NoteKind::Dialect, subject, 1, order, || {
+            skipped.describe_first(name, self.line_of(self.position), record)
         });
         true
     }
@@ -114,7 +115,7 @@ impl CsvReader {
         let dialect = &self.input.dialect;
         let Some(delimiter) = dialect.delimiter else { return false };
         let mut later = text.split(|byte| *byte == dialect.newline).skip(1);
-        later.any(|line| memchr::memchr_iter(delimiter, line).count() + 1 >= self.input.width)
+        later.any(|line| count_delimiters(line, delimiter) + 1 >= self.input.width)
     }
 
     /// Refuses a `#Fields:` comment that changes the columns in the middle of a log.

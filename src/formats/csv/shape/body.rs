@@ -1,11 +1,13 @@
 //! Body detection: separates the data rows of a sample from the other lines below the header.
 
 use super::footer::{self, Ending, Footer, Table};
+use super::kept::Kept;
 use super::quoting::Quoting;
 use super::row_filter::{EmptyRows, RowFilter};
+use super::sum_search::{SumSearch, may_be_sum};
 use super::totals::{TotalScan, Totals, find_label, may_be_total};
-use super::{Excerpt, Shape, Verdict, columns, quote_name, subheader, trim_line_ending, unlabeled};
-use crate::common::notes::{FileNote, NoteTag};
+use super::{Excerpt, Shape, Verdict, columns, details, quote_name, subheader, trim_line_ending};
+use crate::common::notes::{FileNote, NoteTag, RowsNote};
 use crate::common::table_words::{is_dashes, is_sentence};
 use crate::common::units::quote_literal;
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
@@ -13,6 +15,11 @@ use crate::formats::csv::sniff::sample::Record;
 
 /// Up to this many empty rows between the data rows are spacing, however small the table is.
 const SPACER_ROWS_MAX: usize = 3;
+
+/// Sums are always looked for in about this many of the first cells. A table that has subtotals
+/// shows one there, or ends with one.
+const SEARCHED_CELLS_MAX: usize = 2000;
+const SEARCHED_ROWS_MIN: usize = 30;
 
 /// The start of a file, split into records whose offsets refer to the excerpt.
 pub(in crate::formats::csv) struct Sample<'a> {
@@ -25,6 +32,8 @@ pub(in crate::formats::csv) struct Sample<'a> {
     pub(in crate::formats::csv) names: &'a [String],
     /// Whether a comment was detected above the header.
     pub(in crate::formats::csv) has_comments: bool,
+    /// The offset of a later line that may be the real header.
+    pub(in crate::formats::csv) later_header: Option<usize>,
     /// The totals of the whole file, if it is longer than the sample and they have been checked.
     pub(in crate::formats::csv) totals: Option<&'a Totals>,
 }
@@ -56,33 +65,44 @@ impl Sample<'_> {
             Ending::find_last_lines(text, self.dialect.newline, count).unwrap_or(0).max(start)
         });
         records.retain(|record| specified.is_none_or(|end| record.start < end));
-        let quoting = Quoting::detect(self.dialect, self.header, &records, text);
+        let quoting = match options.quotes_all_strings {
+            true => Quoting::default(),
+            false => Quoting::detect(self.dialect, self.header, &records, text),
+        };
         let table = Table { dialect: self.dialect, width: self.names.len(), quoting };
         let mut filter = self.choose_filter(&records, table, notes);
         let subheaders = self.find_subheaders(&records, &filter, table, notes);
         filter.header_lines.extend(subheaders.iter().map(|row| self.line_of(row)));
         start = subheaders.last().map_or(start, |row| row.end);
         let mut rows = filter.select(&records, text);
-        let totals = self.totals.cloned().unwrap_or_else(|| self.find_totals(&rows, quoting));
-        let has_leading_total = || starts_with_total(&rows) && !quoting.is_marked(rows[0], text);
-        let needs_totals =
-            self.cut && self.totals.is_none() && (totals.has_matches || has_leading_total());
+        let formula_totals = options.formula_totals.clone();
+        let sampled = self.find_totals(&rows, table, &formula_totals);
+        let has_totals =
+            || sampled.has_matches || starts_with_total(&rows) && !quoting.is_marked(rows[0], text);
+        let has_sums = || sampled.has_sums || !formula_totals.is_empty() || starts_with_sum(&rows);
+        let needs_totals = self.cut && self.totals.is_none() && (has_totals() || has_sums());
+        let totals = match self.totals.cloned() {
+            Some(all) if has_totals() => all,
+            Some(all) => all.keep_subtotals(),
+            None => sampled,
+        };
         let offset_of = |row: &Record<'_>| excerpt.offset + row.start as u64;
         if let Some(&first) =
             rows.first().filter(|first| !needs_totals && totals.contains(offset_of(first)))
         {
-            notes.push(excerpt.note(&format!(
-                "skipped {} as a total; to keep every row: skip_footer => 0",
-                excerpt.describe_line(first.start)
-            )));
+            let line = excerpt.describe_line(first.start);
+            let message = format!("skipped {line} as a total; to keep every row: skip_footer => 0");
+            notes.push(excerpt.rows_note(RowsNote::SkippedTotal, &message));
             start = first.end;
             rows.remove(0);
         }
         filter.subtotals = totals.rows.iter().map(|total| total.offset).collect();
         let has_checked_totals = self.totals.is_some();
-        let mut shape = Shape { filter, quoting, has_checked_totals, ..Shape::default() };
+        let mut shape =
+            Shape { filter, quoting, has_checked_totals, formula_totals, ..Shape::default() };
+        let kept: Vec<u64> = totals.doubtful.iter().map(|total| total.offset).collect();
         // A cut sample can end inside the footer, which must not affect the types either.
-        let ending = match specified {
+        let mut ending = match specified {
             Some(end) => Ending::specified(end, &rows, excerpt, &shape.filter),
             // The lines after a malformed record are unknown.
             None if !self.cut
@@ -90,16 +110,16 @@ impl Sample<'_> {
             {
                 Ending::default()
             }
-            None => table.find_ending(&rows, excerpt, &shape.filter, !self.cut),
+            None => table.find_ending(&rows, excerpt, &shape.filter, &kept),
         };
-        let unreported = ending.doubtful.filter(|_| !self.cut).unwrap_or(text.len());
-        let doubtful = totals.doubtful.filter(|total| {
-            self.totals.is_some() || total.offset < excerpt.offset + unreported as u64
-        });
-        notes.extend(doubtful.map(|total| excerpt.note(&total.report_kept(self.names))));
+        let (skipped, names) = (&shape.filter.subtotals, self.names);
+        let report = Kept { totals: &totals.doubtful, skipped, rows: &rows, excerpt, names };
         if self.cut {
+            notes.extend(report.report(&mut Ending::default()));
+            shape.last_kept_total = kept.last().copied();
             shape.footer = Footer::Pending { line_count: options.skip_footer };
         } else {
+            notes.extend(report.report(&mut ending));
             notes.extend(ending.notes(excerpt));
             ending.apply(excerpt, &mut shape);
         }
@@ -109,30 +129,37 @@ impl Sample<'_> {
                 shape.filter.classify(&text[row.start..row.end], offset_of(row), row.values.len());
             (start..end).contains(&row.start) && skipped.is_none()
         });
-        self.report_unlabeled_rows(&records, notes);
+        notes.extend(self.report_later_header(&records).or_else(|| self.report_details(&records)));
         Body { rows: records, start, shape, needs_totals }
     }
 
-    fn report_unlabeled_rows(&self, rows: &[Record<'_>], notes: &mut Vec<FileNote>) {
-        if let [first, .., last] = &rows[..unlabeled::count_detail_rows(rows)] {
-            notes.push(self.note_other_range(&format!(
-                "{} to {} may describe the table, but were read as data; to skip them: {}",
-                self.excerpt.describe_line(first.start),
-                self.excerpt.describe_line(last.start),
-                self.format_skip_options(last)
-            )));
-        }
-        if let Some((row, column)) = unlabeled::find_subtotal(rows)
-            && let Some(name) = self.names.get(column)
-        {
-            notes.push(self.excerpt.note(&format!(
-                "{} has the sums of the rows above it, but was read as data, as are later \
-                 subtotals; to exclude them, list their names: WHERE coalesce({}, '') NOT IN ({})",
-                self.excerpt.describe_line(row.start),
-                quote_name(name),
-                quote_literal(&row.values[column])
-            )));
-        }
+    fn report_later_header(&self, rows: &[Record<'_>]) -> Option<FileNote> {
+        let idx = rows.iter().position(|row| Some(row.start) == self.later_header)?;
+        let has_values = |row: &Record<'_>| row.filled().any(|(_, it)| columns::is_typed_value(it));
+        // If only labels lie between the first header and the data, its names may be the better ones.
+        let labels = &rows[..rows.iter().position(has_values).unwrap_or(0)];
+        let as_labels =
+            match labels.last().filter(|_| labels.len() > idx && !self.header.is_empty()) {
+                Some(last) => {
+                    format!("; to keep the current names: {}", self.format_skip_options(last))
+                }
+                None => String::new(),
+            };
+        Some(self.note_other_range(&format!(
+            "{} may be the header, but was read as data; to use it: skip => {}{as_labels}",
+            self.excerpt.describe_line(rows[idx].start),
+            self.excerpt.line_number(rows[idx].start)? - 1
+        )))
+    }
+
+    fn report_details(&self, rows: &[Record<'_>]) -> Option<FileNote> {
+        let [first, .., last] = &rows[..details::count_detail_rows(rows)] else { return None };
+        Some(self.note_other_range(&format!(
+            "{} to {} may describe the table, but were read as data; to skip them: {}",
+            self.excerpt.describe_line(first.start),
+            self.excerpt.describe_line(last.start),
+            self.format_skip_options(last)
+        )))
     }
 
     /// A note about rows that make columns VARCHAR, which type errors show as their hint.
@@ -151,12 +178,25 @@ impl Sample<'_> {
         trim_line_ending(&self.excerpt.text[record.start..record.end]).to_vec()
     }
 
-    fn find_totals(&self, rows: &[&Record<'_>], quoting: Quoting) -> Totals {
+    fn find_totals(&self, rows: &[&Record<'_>], table: Table<'_>, formulas: &[u64]) -> Totals {
         let ends_with_count = rows.last().is_some_and(|row| row.cell(0).starts_with('('));
-        if !ends_with_count && rows.iter().all(|row| find_label(row).is_none()) {
+        let has_label = || rows.iter().any(|row| find_label(row).is_some());
+        let has_sums = || {
+            let count = (SEARCHED_CELLS_MAX / table.width.max(1)).max(SEARCHED_ROWS_MIN);
+            let mut search = SumSearch::default();
+            search.add_rows(&rows[..count.min(rows.len())], self.excerpt);
+            let data = &rows[..rows.len() - footer::count_candidates(rows, table.width)];
+            let ends_with_total = || {
+                let Some((last, others)) = data.split_last() else { return false };
+                may_be_sum(last, others.iter().rev().copied())
+            };
+            !search.finish().is_empty()
+                || rows.len() > count && !self.cut && (starts_with_sum(rows) || ends_with_total())
+        };
+        if !ends_with_count && formulas.is_empty() && !has_label() && !has_sums() {
             return Totals::default();
         }
-        let mut scan = TotalScan::new(quoting);
+        let mut scan = TotalScan::new(table.quoting, formulas);
         scan.add_rows(rows, self.excerpt);
         scan.finish()
     }
@@ -266,6 +306,10 @@ impl Sample<'_> {
         if verdict == Verdict::Data || table.quoting.is_marked(row, self.excerpt.text) {
             return false;
         }
+        // The note on a later header covers the rows up to it.
+        if verdict == Verdict::Doubtful && self.later_header.is_some_and(|at| at >= row.start) {
+            return false;
+        }
         let line = self.excerpt.describe_line(row.start);
         let lines_before = |offset| self.excerpt.line_number(offset).unwrap_or(1) - 1;
         let as_header = match subheader::is_units_row(row) {
@@ -287,7 +331,9 @@ impl Sample<'_> {
                 self.format_skip_options(rows[count - 1])
             )
         };
-        notes.push(self.excerpt.note(&message));
+        let kind =
+            if verdict == Verdict::Skip { RowsNote::SkippedUnits } else { RowsNote::KeptUnits };
+        notes.push(self.excerpt.rows_note(kind, &message));
         verdict == Verdict::Skip
     }
 }
@@ -297,6 +343,11 @@ fn starts_with_total(rows: &[&Record<'_>]) -> bool {
     let Some((first, below)) = rows.split_first() else { return false };
     let group_len = || below.iter().take_while(|row| find_label(row).is_none()).count();
     find_label(first).is_some() && may_be_total(first, &below[..group_len()])
+}
+
+/// The same for a row that need not have a label.
+fn starts_with_sum(rows: &[&Record<'_>]) -> bool {
+    rows.split_first().is_some_and(|(first, below)| may_be_sum(first, below.iter().copied()))
 }
 
 /// Whether a row that equals the header must be a repetition. It could be data if the names are

@@ -7,14 +7,13 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use super::columns::{has_gap, is_typed, is_typed_value, is_vacant};
+use super::columns::{has_gap, is_typed, is_typed_value};
 use super::quoting::Quoting;
 use super::row_filter::RowFilter;
 use super::subheader::{is_dash_row, is_rule};
-use super::sums::{count_significant_digits, is_amount};
-use super::totals::{add_up, find_label};
+use super::totals::find_label;
 use super::{Excerpt, Shape, Verdict, trim_line_ending};
-use crate::common::notes::FileNote;
+use crate::common::notes::{FileNote, RowsNote};
 use crate::common::table_words::{
     Label, is_dashes, is_row_count, is_sentence, starts_like_remark, total_label,
 };
@@ -28,9 +27,7 @@ const TAIL_LEN_BYTES: usize = 16 * 1024;
 /// The average length that is allowed for each line of `skip_footer`.
 const LINE_LEN_MAX_BYTES: usize = 16 * 1024;
 /// A detected footer has at most this many lines that are not empty.
-const LINES_MAX: usize = 50;
-/// A value that reaches the sum of this many rows is out of the ordinary.
-const OUTLIER_ROWS_MIN: usize = 8;
+const LINES_MAX: usize = 100;
 
 /// What is known about the footer of a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,10 +75,28 @@ impl Footer {
 pub(in crate::formats::csv) struct Ending {
     /// The start of the footer.
     pub(in crate::formats::csv) footer: Option<usize>,
-    /// A row that may belong to the footer, but is kept.
-    pub(in crate::formats::csv) doubtful: Option<usize>,
+    pub(in crate::formats::csv) doubtful: Option<Doubt>,
     /// If the user specified the footer: the end of the last row that is not a total.
     specified_data_end: Option<usize>,
+}
+
+/// Last lines that may be a footer, but are not all skipped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::formats::csv) struct Doubt {
+    /// The first of the lines, which may be a total that is skipped.
+    pub(super) start: usize,
+    /// The first that is read as data.
+    pub(super) row: usize,
+}
+
+impl Doubt {
+    /// `skip_footer` keeps the totals before its lines, so they are included.
+    fn new(at: usize, rows: &[&Record<'_>], excerpt: &Excerpt<'_>, filter: &RowFilter) -> Self {
+        let (above, rest) = rows.split_at(rows.partition_point(|row| row.start < at));
+        let first = above.iter().rev().take_while(|row| is_total(row, excerpt, filter)).last();
+        let kept = rest.iter().find(|row| !row.is_empty() && !is_total(row, excerpt, filter));
+        Doubt { start: first.map_or(at, |row| row.start), row: kept.map_or(at, |row| row.start) }
+    }
 }
 
 impl Ending {
@@ -108,7 +123,7 @@ impl Ending {
     }
 
     pub(in crate::formats::csv) fn has_notes(&self) -> bool {
-        self.specified_data_end.is_none() && self.footer.or(self.doubtful).is_some()
+        self.specified_data_end.is_none() && (self.footer.is_some() || self.doubtful.is_some())
     }
 
     /// Makes this the ending of the file.
@@ -129,17 +144,20 @@ impl Ending {
                 0 | 1 => line,
                 count => format!("{line} and {}", format_counted(count as u64 - 1, "more line")),
             };
-            format!("skipped {lines} as a footer; to keep every row: skip_footer => 0")
+            let message =
+                format!("skipped {lines} as a footer; to keep every row: skip_footer => 0");
+            excerpt.rows_note(RowsNote::SkippedFooter, &message)
         });
-        let kept = self.doubtful.map(|at| {
-            format!(
+        let kept = self.doubtful.map(|Doubt { start, row }| {
+            let message = format!(
                 "{} may be a total or a footer, but was read as data; to skip it: skip_footer \
                  => {}",
-                excerpt.describe_line(at),
-                excerpt.count_lines_from(at)
-            )
+                excerpt.describe_line(row),
+                excerpt.count_lines_from(start)
+            );
+            excerpt.rows_note(RowsNote::KeptFooter, &message)
         });
-        skipped.iter().chain(&kept).map(|message| excerpt.note(message)).collect()
+        skipped.into_iter().chain(kept).collect()
     }
 }
 
@@ -243,26 +261,26 @@ impl Table<'_> {
         lines.all(|line| line.is_empty() || line.first() == self.dialect.comment.as_ref())
     }
 
-    /// Finds the footer in the last rows of a file, which are all its rows if `is_complete`.
+    /// Finds the footer in the last rows of a file. `kept` are the offsets of its doubtful totals.
     pub(super) fn find_ending(
         self,
         rows: &[&Record<'_>],
         excerpt: &Excerpt<'_>,
         filter: &RowFilter,
-        is_complete: bool,
+        kept: &[u64],
     ) -> Ending {
         let first = rows.len() - count_candidates(rows, self.width);
         let is_data = |row: &&Record<'_>| !row.is_empty() && !is_total(row, excerpt, filter);
         let mut data: Vec<&Record<'_>> = rows[..first].iter().copied().filter(is_data).collect();
-        let mut doubtful = None;
-        if let Some((last, others)) = data.split_last()
-            && may_be_unlabeled_total(last, others, is_complete)
-        {
-            doubtful = Some(last.start);
-            data.pop();
-        }
+        let is_kept = |row: &Record<'_>| kept.contains(&(excerpt.offset + row.start as u64));
+        let mut doubtful = data.pop_if(|row| is_kept(row)).map(|row| row.start);
+        let ending = |footer: Option<usize>, doubtful: Option<usize>| Ending {
+            footer,
+            doubtful: doubtful.map(|at| Doubt::new(at, rows, excerpt, filter)),
+            specified_data_end: None,
+        };
         if first == rows.len() {
-            return Ending { doubtful, ..Ending::default() };
+            return ending(None, doubtful);
         }
         let follows_empty_line = |idx: usize| {
             let between = &excerpt.text[rows[idx - 1].end..rows[idx].start];
@@ -292,6 +310,7 @@ impl Table<'_> {
                 Some((idx, cell)) if !is_marked => {
                     self.judge_remark(row, idx, &cell, &data, distance)
                 }
+                _ if footer.is_some() && find_label(row).is_some() => Verdict::Doubtful,
                 _ => judge_unproven_total(row, &data),
             };
             let start = lead.take().unwrap_or(row.start);
@@ -312,7 +331,7 @@ impl Table<'_> {
         }
         // Empty rows and drawn lines at the very end may also be rows of missing values.
         let Some(lead) = lead.filter(|_| footer.is_none()) else {
-            return Ending { footer, doubtful, specified_data_end: None };
+            return ending(footer, doubtful);
         };
         let (above, trailing) = rows.split_at(rows.partition_point(|row| row.start < lead));
         let is_spacing = trailing.iter().all(|row| row.is_empty())
@@ -320,8 +339,8 @@ impl Table<'_> {
             && above.last().is_some_and(|row| self.quoting.lacks_mark(row, excerpt.text))
             && has_gap(trailing[0], above);
         match is_spacing {
-            true => Ending { footer: Some(lead), doubtful, specified_data_end: None },
-            false => Ending { doubtful: doubtful.or(Some(lead)), ..Ending::default() },
+            true => ending(Some(lead), doubtful),
+            false => ending(None, doubtful.or(Some(lead))),
         }
     }
 
@@ -379,31 +398,4 @@ fn judge_unproven_total(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict {
         || has_gap(row, data)
         || is_typed(data, column);
     if is_doubtful && !is_category { Verdict::Doubtful } else { Verdict::Data }
-}
-
-/// Whether a row without a label has the sums of `others`. It is kept anyway, because data can have
-/// them too: by chance, or as the result of `ROLLUP`.
-fn may_be_unlabeled_total(row: &Record<'_>, others: &[&Record<'_>], is_complete: bool) -> bool {
-    let amounts = || row.filled().filter(|(_, cell)| is_amount(cell));
-    let is_outlier = |rows: &[&Record<'_>]| {
-        let sums = add_up(rows);
-        amounts().any(|(idx, cell)| sums.is_outlier(idx, cell))
-    };
-    let has_gap = (0..row.values.len()).any(|idx| is_vacant(row.cell(idx))) && has_gap(row, others);
-    if !has_gap && !is_outlier(&others[others.len().saturating_sub(OUTLIER_ROWS_MIN)..]) {
-        return false;
-    }
-    if !is_complete {
-        return has_gap && others.len() >= OUTLIER_ROWS_MIN && is_outlier(others);
-    }
-    let sums = add_up(others);
-    let is_sum =
-        |(idx, cell): &(usize, &str)| sums.count_terms(*idx, cell).is_some_and(|it| it > 1);
-    let is_near = |cell: &(usize, &str)| is_sum(cell) || sums.is_rounded_sum(cell.0, cell.1);
-    let digit_count: usize =
-        amounts().filter(is_near).map(|(_, it)| count_significant_digits(it)).sum();
-    let has_only_sums = row.filled().all(|cell| is_sum(&cell));
-    let breaks_type =
-        || row.filled().any(|(idx, cell)| !is_typed_value(cell) && is_typed(others, idx));
-    digit_count >= 3 || digit_count > 0 && (has_gap && has_only_sums || breaks_type())
 }

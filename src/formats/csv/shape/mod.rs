@@ -14,14 +14,16 @@
 
 pub(super) mod body;
 mod columns;
+mod details;
 pub(super) mod footer;
+mod kept;
 pub(super) mod quoting;
-pub(super) mod row_filter;
+pub(crate) mod row_filter;
 mod subheader;
+mod sum_search;
 mod sums;
 pub(super) mod tail;
 pub(super) mod totals;
-mod unlabeled;
 
 use serde::{Deserialize, Serialize};
 
@@ -30,8 +32,9 @@ use self::footer::Footer;
 use self::quoting::Quoting;
 use self::row_filter::RowFilter;
 pub(super) use self::subheader::{is_dash_row, is_units_row};
+pub(super) use self::sums::is_amount;
 use super::reader::shorten;
-use crate::common::notes::{FileNote, NoteKind};
+use crate::common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
 use crate::common::units::quote_literal;
 
 /// Which lines of one file, from the start of its data on, are not rows.
@@ -42,8 +45,14 @@ pub(crate) struct Shape {
     pub(crate) quoting: Quoting,
     /// Whether all rows were compared with their totals, and not only those of the sample.
     pub(crate) has_checked_totals: bool,
+    /// The offset of the last row that a note has called a possible total.
+    pub(crate) last_kept_total: Option<u64>,
+    /// See [`CsvOptions::formula_totals`](super::dialect::CsvOptions::formula_totals).
+    pub(crate) formula_totals: Vec<u64>,
     /// The value of `skip` for a later line that may be the real header.
     pub(crate) later_header: Option<usize>,
+    /// The same for the first of the rows, if most of them are wider than the header.
+    pub(crate) wider_rows: Option<usize>,
     /// The list of a `#Fields:` line, which later ones must repeat.
     pub(crate) field_list: Option<Vec<u8>>,
 }
@@ -83,8 +92,7 @@ impl Excerpt<'_> {
     /// The line at an offset as a string literal.
     fn quote_line(&self, offset: usize) -> String {
         let line = self.text[offset..].split(|byte| *byte == self.newline).next();
-        let line = String::from_utf8_lossy(trim_line_ending(line.unwrap_or_default()));
-        quote_literal(&shorten(&line))
+        quote_record(line.unwrap_or_default())
     }
 
     /// Names and quotes the line at an offset: `line 5 ('Total,,7.75')`.
@@ -99,6 +107,16 @@ impl Excerpt<'_> {
     pub(super) fn note(&self, message: &str) -> FileNote {
         FileNote::new(NoteKind::Dialect, format!("{}: {message}", self.file_name))
     }
+
+    /// A note that many files of a directory may get alike.
+    pub(super) fn rows_note(&self, kind: RowsNote, message: &str) -> FileNote {
+        FileNote { tag: Some(NoteTag::Rows(kind)), ..self.note(message) }
+    }
+}
+
+/// The start of a record as a string literal.
+fn quote_record(record: &[u8]) -> String {
+    quote_literal(&shorten(&String::from_utf8_lossy(trim_line_ending(record))))
 }
 
 /// A column name as an identifier in a hint.

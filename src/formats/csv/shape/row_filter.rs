@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::trim_line_ending;
+use super::{quote_record, trim_line_ending};
 use crate::formats::csv::dialect::Dialect;
 use crate::formats::csv::sniff::sample::Record;
 
@@ -34,14 +34,23 @@ pub(crate) enum Skipped {
 }
 
 impl Skipped {
-    /// The plural that notes use.
-    pub(crate) fn describe(self) -> &'static str {
+    /// The start of the note that counts such records in all files.
+    pub(crate) fn subject(self) -> &'static str {
         match self {
-            Skipped::RepeatedHeader => "repeated header lines",
-            Skipped::Empty => "rows in which every field is empty",
-            Skipped::Comment => "comment lines",
-            Skipped::Subtotal => "subtotal rows",
+            Skipped::RepeatedHeader => "skipped repeated header lines",
+            Skipped::Empty => "skipped rows in which every field is empty",
+            Skipped::Comment => "skipped comment lines",
+            Skipped::Subtotal => "skipped subtotal rows",
         }
+    }
+
+    /// What that note says about the first record.
+    pub(crate) fn describe_first(self, file_name: &str, line: u64, record: &[u8]) -> String {
+        let quoted = match self {
+            Skipped::Subtotal => format!(", {}", quote_record(record)),
+            _ => String::new(),
+        };
+        format!("line {line} of {file_name}{quoted}; to keep every row: skip_footer => 0")
     }
 }
 

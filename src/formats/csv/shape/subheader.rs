@@ -2,7 +2,7 @@
 
 use super::Verdict;
 use super::columns::{has_gap, is_typed, is_typed_value, is_vacant};
-use crate::common::table_words::{is_dashes, is_missing, is_unit};
+use crate::common::table_words::{is_dashes, is_description, is_missing, is_unit, is_units_label};
 use crate::formats::csv::sniff::sample::Record;
 
 const ROWS_MAX: usize = 3;
@@ -56,21 +56,29 @@ pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict
         cells.partition(|(idx, _)| is_typed(data, *idx));
     // A value that is merely malformed has digits, and a row that lost its delimiters is short.
     let is_value = |cell: &str| {
-        is_missing(cell) || cell.contains(|c: char| c.is_ascii_digit()) && !is_unit(cell)
+        is_missing(cell)
+            || cell.contains(|c: char| c.is_ascii_digit())
+                && !is_unit(cell)
+                && !is_description(cell)
     };
     let is_ragged = data.first().is_some_and(|first| first.values.len() != row.values.len());
-    if is_ragged || over_typed.is_empty() || over_typed.iter().any(|(_, cell)| is_value(cell)) {
+    let value_count = over_typed.iter().filter(|(_, cell)| is_value(cell)).count();
+    let has_key = over_strings.iter().any(|(idx, cell)| is_like_column(cell, data, *idx));
+    let is_withheld = has_key && over_typed.iter().all(|(_, cell)| is_footnote_mark(cell));
+    if is_ragged || value_count * 2 >= over_typed.len() || is_withheld {
         return Verdict::Data;
     }
     let units: Vec<&str> =
         over_typed.iter().map(|(_, cell)| *cell).filter(|cell| is_unit(cell)).collect();
-    let has_no_data = over_strings.iter().all(|(_, cell)| is_unit(cell));
+    let has_no_data =
+        value_count == 0 && !has_key && over_strings.iter().all(|(_, cell)| is_unit(cell));
     // A data row may have words in place of measurements, but hardly in place of its key as well.
-    let labels_key = over_typed[0].0 == 0;
+    let labels_key = over_typed[0].0 == 0 && !is_value(over_typed[0].1);
+    let label_count = over_typed.len() - value_count;
     let labels_all =
         || (0..row.values.len()).all(|idx| !is_vacant(row.cell(idx)) || !is_typed(data, idx));
     let is_proven = match units[..] {
-        _ if labels_key && over_typed.len() >= LABELED_COLUMNS_MIN && labels_all() => true,
+        _ if labels_key && label_count >= LABELED_COLUMNS_MIN && labels_all() => true,
         [] => false,
         // One letter may as well be a size or a grade.
         [unit] => {
@@ -86,4 +94,20 @@ pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict
     } else {
         Verdict::Data
     }
+}
+
+/// Whether a word has the length and the case of the strings in its column, as `MA` above `NY`.
+fn is_like_column(cell: &str, data: &[&Record<'_>], idx: usize) -> bool {
+    let form = |text: &str| {
+        let has = |test: fn(char) -> bool| text.contains(test);
+        (text.chars().count(), has(char::is_uppercase), has(char::is_lowercase))
+    };
+    cell.chars().all(char::is_alphabetic)
+        && !is_units_label(cell)
+        && data.iter().any(|row| form(row.cell(idx)) == form(cell))
+}
+
+/// Whether a cell is a mark such as `(D)` or `[x]`, which statistical tables put for a withheld value.
+fn is_footnote_mark(cell: &str) -> bool {
+    matches!(cell.as_bytes(), [b'(' | b'[', _, b')' | b']'] | [b'(' | b'[', _, _, b')' | b']'])
 }

@@ -6,9 +6,9 @@ use crate::common::table_words::is_missing;
 /// The notation is not known yet, so `1.200` is tried as 1.2 and as 1200.
 const DECIMAL_MARKS: [char; 2] = ['.', ','];
 /// How far a total of rounded values may be from their sum, as a share of it.
-const ROUNDING_SHARE: f64 = 0.005;
+pub(super) const ROUNDING_SHARE: f64 = 0.005;
 /// The relative error of a sum of doubles.
-const EPSILON: f64 = 1e-12;
+pub(super) const EPSILON: f64 = 1e-12;
 
 /// What the rows of a group have in each column.
 #[derive(Clone, Default)]
@@ -189,10 +189,11 @@ impl Sums {
             })
     }
 
-    /// Whether a cell is at least the sum of the magnitudes in its column.
+    /// Whether a cell is at least the sum of the magnitudes in a column that is not mostly zeros.
     pub(super) fn is_outlier(&self, idx: usize, cell: &str) -> bool {
         self.read(idx, cell).any(|(total, terms)| {
-            terms.magnitude > 0.0 && total.value.abs() + total.last_digit / 2.0 >= terms.magnitude
+            terms.nonzero_count * 2 > self.row_count
+                && total.value.abs() + total.last_digit / 2.0 >= terms.magnitude
         })
     }
 
@@ -212,15 +213,44 @@ pub(super) fn count_significant_digits(cell: &str) -> usize {
 
 /// A number as a report shows it.
 #[derive(Clone, Copy)]
-struct Amount {
-    value: f64,
+pub(super) struct Amount {
+    pub(super) value: f64,
     /// The place value of the last digit.
-    last_digit: f64,
+    pub(super) last_digit: f64,
 }
 
 /// Whether a cell is a number in any common notation.
-pub(super) fn is_amount(cell: &str) -> bool {
-    parse_amount(cell, '.').or_else(|| parse_amount(cell, ',')).is_some()
+pub(in crate::formats::csv) fn is_amount(cell: &str) -> bool {
+    parse_readings(cell).is_some()
+}
+
+/// A number as read with each of the decimal marks. If it has only one reading, both are that one.
+pub(super) fn parse_readings(cell: &str) -> Option<[Amount; 2]> {
+    // Plain numbers and dates are decided in one pass, because this runs on the first rows of every file.
+    let digits = cell.strip_prefix('-').unwrap_or(cell).as_bytes();
+    let (mut value, mut last_digit, mut point) = (0.0, 1.0, None);
+    let mut is_plain = digits.first().is_some_and(u8::is_ascii_digit);
+    for (idx, byte) in digits.iter().enumerate() {
+        match byte {
+            _ if !is_plain => break,
+            b'0'..=b'9' => {
+                value = value * 10.0 + f64::from(byte - b'0');
+                last_digit *= if point.is_some() { 0.1 } else { 1.0 };
+            }
+            // Three decimals may be a group of thousands.
+            b'.' if point.is_none() && digits.len() != idx + 4 => point = Some(idx),
+            b'-' | b'/' | b':' if digits.get(idx + 1).is_some_and(u8::is_ascii_digit) => {
+                return None;
+            }
+            _ => is_plain = false,
+        }
+    }
+    if is_plain {
+        let sign = if digits.len() < cell.len() { -1.0 } else { 1.0 };
+        return Some([Amount { value: sign * value * last_digit, last_digit }; 2]);
+    }
+    let [point, comma] = DECIMAL_MARKS.map(|decimal| parse_amount(cell, decimal));
+    Some([point.or(comma)?, comma.or(point)?])
 }
 
 /// Parses a number approximately, ignoring currency signs and thousands separators. The result is

@@ -5,8 +5,10 @@
 //! include a total, so the rows do not depend on compression or on how a file is split.
 
 use super::footer::{Ending, Table, count_candidates, is_candidate};
+use super::kept::Kept;
+use super::sum_search::{NEIGHBOR_COUNT, may_be_sum};
 use super::totals::{Totals, find_label, may_be_total};
-use super::{Excerpt, Shape, trim_line_ending};
+use super::{Excerpt, Shape};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::FileNote;
 use crate::common::table_words::is_row_count;
@@ -51,22 +53,31 @@ impl<'a> Tail<'a> {
         let records = if self.ends_with_full_row() { None } else { self.read(text, shape) };
         let records = records.unwrap_or_default();
         let rows = shape.filter.select(&records, text);
-        let mut notes = Vec::new();
+        let (mut totals, mut kept) = (Vec::new(), Vec::new());
         if !shape.has_checked_totals
             && let Some(start) = self.find_possible_total(&rows)
-            && let Some(totals) = check_totals(shape)?
         {
-            // The reader of a stream has passed the earlier rows, so no reader skips them.
             let offset = self.excerpt.offset + start as u64;
-            let (earlier, own) =
-                totals.rows.split_at(totals.rows.partition_point(|it| it.offset < offset));
-            notes.extend(earlier.first().map(|it| self.excerpt.note(&it.report_kept(self.names))));
-            shape.filter.subtotals = own.iter().map(|total| total.offset).collect();
+            if let Some(Totals { mut rows, doubtful, .. }) = check_totals(shape)? {
+                // The reader of a stream has passed the earlier rows, so no reader skips them.
+                let own = rows.split_off(rows.partition_point(|it| it.offset < offset));
+                shape.filter.subtotals = own.iter().map(|total| total.offset).collect();
+                totals = [rows, doubtful].concat();
+                totals.sort_by_key(|total| total.offset);
+                kept.extend(totals.iter().map(|total| total.offset));
+            } else {
+                kept.push(offset);
+            }
         }
-        let table = self.table(shape);
-        let mut ending = table.find_ending(&rows, &self.excerpt, &shape.filter, self.is_complete);
+        let mut ending = self.table(shape).find_ending(&rows, &self.excerpt, &shape.filter, &kept);
         ending.footer = ending.footer.filter(|at| !self.is_quoted(*at));
-        ending.doubtful = ending.doubtful.filter(|at| !self.is_quoted(*at));
+        ending.doubtful = ending.doubtful.filter(|it| {
+            !self.is_quoted(it.start)
+                && shape.last_kept_total < Some(self.excerpt.offset + it.row as u64)
+        });
+        let (skipped, names) = (&shape.filter.subtotals, self.names);
+        let kept = Kept { totals: &totals, skipped, rows: &rows, excerpt: &self.excerpt, names };
+        let mut notes = Vec::from_iter(kept.report(&mut ending));
         if ending.has_notes() {
             self.excerpt.first_line = first_line();
             notes.extend(ending.notes(&self.excerpt));
@@ -97,13 +108,17 @@ impl<'a> Tail<'a> {
     /// Whether the last line is an ordinary row, as in most files. This saves parsing the tail.
     fn ends_with_full_row(&self) -> bool {
         let (text, width) = (self.excerpt.text, self.names.len());
-        let Some(at) = memchr::memrchr(self.dialect.newline, trim_line_ending(text)) else {
-            return true;
+        let read_last = |count: usize| {
+            let start = Ending::find_last_lines(text, self.dialect.newline, count)?;
+            Some(read_records(self.dialect, &text[start..], false, count))
         };
-        read_records(self.dialect, &text[at + 1..], false, 1).first().is_some_and(|row| {
+        let Some(last) = read_last(1) else { return true };
+        last.first().is_some_and(|row| {
             row.filled().count() == width
                 && !row.values.iter().any(|cell| cell == "-")
                 && !is_candidate(row, width)
+                && read_last(NEIGHBOR_COUNT + 1)
+                    .is_none_or(|rows| !may_be_sum(row, rows.iter().rev().skip(1)))
         })
     }
 
@@ -143,7 +158,10 @@ impl<'a> Tail<'a> {
             }
             None => row.values.len() == self.names.len() && is_row_count(row.cell(0)),
         };
-        candidates.iter().any(is_possible).then(|| candidates[0].start)
+        candidates.iter().any(is_possible).then(|| candidates[0].start).or_else(|| {
+            let (last, others) = data.split_last()?;
+            may_be_sum(last, others.iter().rev().copied()).then_some(last.start)
+        })
     }
 
     /// Whether an unpaired quote shows that the lines from an offset on end a quoted field.

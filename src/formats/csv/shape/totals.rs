@@ -4,12 +4,13 @@
 //! read in pieces. Small sums also match by chance, and count only in a table whose other labeled
 //! rows are totals too.
 
+use super::Excerpt;
 use super::columns::is_vacant;
+use super::kept::{Locator, TOTALS_MAX, Total};
 use super::quoting::Quoting;
+use super::sum_search::SumSearch;
 use super::sums::{Sums, count_significant_digits, is_amount};
-use super::{Excerpt, quote_name};
 use crate::common::table_words::{Label, is_row_count, total_label};
-use crate::common::units::quote_literal;
 use crate::formats::csv::sniff::sample::Record;
 
 /// A label is in one of the first cells that have a value.
@@ -17,7 +18,7 @@ const LABEL_CELLS_MAX: usize = 3;
 /// Subtotals may be nested this deep, including the grand total.
 const LEVEL_COUNT: usize = 5;
 /// Sums with this many significant digits hardly match by chance.
-const DISTINCTIVE_DIGITS_MIN: usize = 3;
+pub(super) const DISTINCTIVE_DIGITS_MIN: usize = 3;
 
 /// The position and kind of the total label of a row.
 pub(super) fn find_label(row: &Record<'_>) -> Option<(usize, Label)> {
@@ -57,37 +58,28 @@ fn is_beside(idx: usize, label_idx: usize, cell: &str) -> bool {
 pub(crate) struct Totals {
     /// In the order of the file.
     pub(in crate::formats::csv) rows: Vec<Total>,
-    /// The first row that may be a total but is not proven to be one.
-    pub(in crate::formats::csv) doubtful: Option<Total>,
-    /// Whether any row matched a sum, even if that did not prove it a total.
+    /// The rows that may be totals but are not proven to be, in the order of the file.
+    pub(in crate::formats::csv) doubtful: Vec<Total>,
+    /// Whether a labeled row matched a sum, even if that did not prove it a total.
     pub(in crate::formats::csv) has_matches: bool,
+    /// Whether any row did.
+    pub(in crate::formats::csv) has_sums: bool,
+    /// The offset of the last row that has a number and no label.
+    last_data_offset: u64,
 }
 
 impl Totals {
+    /// Makes the totals between the rows doubtful. The writer marks only the rows that the sample
+    /// shows, so later ones may be skipped only if the sample has such a total.
+    pub(super) fn keep_subtotals(mut self) -> Self {
+        let count = self.rows.partition_point(|total| total.offset < self.last_data_offset);
+        self.doubtful.extend(self.rows.drain(..count));
+        self.doubtful.sort_by_key(|total| total.offset);
+        self
+    }
+
     pub(super) fn contains(&self, offset: u64) -> bool {
         self.rows.binary_search_by_key(&offset, |total| total.offset).is_ok()
-    }
-}
-
-/// A labeled row, as notes name it.
-#[derive(Debug, Clone)]
-pub(crate) struct Total {
-    pub(in crate::formats::csv) offset: u64,
-    /// Its line number and text.
-    line: String,
-    column: usize,
-    label: String,
-}
-
-impl Total {
-    /// The message for a row that is kept.
-    pub(in crate::formats::csv) fn report_kept(&self, names: &[String]) -> String {
-        format!(
-            "{} may be a total, but was read as data; to exclude it: WHERE {} IS DISTINCT FROM {}",
-            self.line,
-            quote_name(names.get(self.column).map_or("", String::as_str)),
-            quote_literal(&self.label)
-        )
     }
 }
 
@@ -106,6 +98,8 @@ enum Proof {
 struct Labeled {
     cells: Vec<String>,
     label: Label,
+    /// The position of the label.
+    column: usize,
     total: Total,
     /// Whether the writer has marked it as data.
     is_marked: bool,
@@ -115,7 +109,7 @@ impl Labeled {
     /// The cells that have a value, without the label.
     fn values(&self) -> impl Iterator<Item = (usize, &str)> {
         let cells = self.cells.iter().map(String::as_str).enumerate();
-        cells.filter(|(idx, cell)| *idx != self.total.column && !is_vacant(cell))
+        cells.filter(|(idx, cell)| *idx != self.column && !is_vacant(cell))
     }
 }
 
@@ -140,7 +134,9 @@ pub(in crate::formats::csv) struct TotalScan {
     /// The first row, if it may be the total of all others.
     leading: Option<Labeled>,
     matches: Vec<Match>,
-    doubtful: Option<Total>,
+    doubtful: Vec<Total>,
+    search: SumSearch,
+    formula_totals: Vec<u64>,
     /// Whether a row such as `Total Wine,44` has turned out to be data.
     has_affixed_data: bool,
     /// The same for a row such as `Total,44`.
@@ -152,7 +148,7 @@ pub(in crate::formats::csv) struct TotalScan {
 }
 
 impl TotalScan {
-    pub(in crate::formats::csv) fn new(quoting: Quoting) -> Self {
+    pub(in crate::formats::csv) fn new(quoting: Quoting, formula_totals: &[u64]) -> Self {
         TotalScan {
             quoting,
             group: Sums::default(),
@@ -161,7 +157,9 @@ impl TotalScan {
             heading: None,
             leading: None,
             matches: Vec::new(),
-            doubtful: None,
+            doubtful: Vec::new(),
+            search: SumSearch::default(),
+            formula_totals: formula_totals.to_vec(),
             has_affixed_data: false,
             has_labeled_data: false,
             record_count: 0,
@@ -176,30 +174,23 @@ impl TotalScan {
         rows: &[&Record<'_>],
         excerpt: &Excerpt<'_>,
     ) {
-        let (mut counted_len, mut line_number) = (0, excerpt.first_line.unwrap_or(1));
-        let mut locate = |row: &Record<'_>, column: usize| {
-            let text = &excerpt.text[counted_len..row.start];
-            line_number += memchr::memchr_iter(excerpt.newline, text).count() as u64;
-            counted_len = row.start;
-            Total {
-                offset: excerpt.offset + row.start as u64,
-                line: format!("line {line_number} ({})", excerpt.quote_line(row.start)),
-                column,
-                label: row.values[column].to_string(),
-            }
-        };
+        self.search.add_rows(rows, excerpt);
+        let mut locator = Locator::new(excerpt);
         for &row in rows {
             let offset = excerpt.offset + row.start as u64;
             self.first_offset.get_or_insert(offset);
+            if self.formula_totals.binary_search(&offset).is_ok() {
+                self.add_doubt(locator.locate(row, self.record_count));
+            }
             let quoting = self.quoting;
             let is_marked = || quoting.is_marked(row, excerpt.text);
             let label = find_label(row).filter(|_| row.filled().any(|(_, cell)| is_amount(cell)));
             if let Some((column, label)) = label {
-                let (total, is_marked) = (locate(row, column), is_marked());
+                let (total, is_marked) = (locator.locate(row, self.record_count), is_marked());
                 let cells = (0..row.values.len()).map(|idx| row.cell(idx).to_string()).collect();
-                self.add_labeled(Labeled { cells, label, total, is_marked });
+                self.add_labeled(Labeled { cells, label, column, total, is_marked });
             } else if counts_rows(row, self.record_count) && !is_marked() {
-                let total = locate(row, 0);
+                let total = locator.locate(row, self.record_count);
                 self.matches.push(Match { total, proof: Proof::Weak, is_grand_total: true });
             } else if self.group.add(&row.values) {
                 self.last_data_offset = offset;
@@ -283,7 +274,7 @@ impl TotalScan {
 
     /// Takes note of a labeled row that is not the sum of any group.
     fn add_data(&mut self, row: Labeled) {
-        let is_bare = row.values().all(|(idx, cell)| idx > row.total.column && is_amount(cell));
+        let is_bare = row.values().all(|(idx, cell)| idx > row.column && is_amount(cell));
         self.has_affixed_data |= is_bare && row.label == Label::Affixed;
         self.has_labeled_data |= is_bare && matches!(row.label, Label::Plain | Label::Explicit);
         if row.label != Label::Statistic && stands_out(&row, &self.unlabeled) {
@@ -292,8 +283,8 @@ impl TotalScan {
     }
 
     fn add_doubt(&mut self, total: Total) {
-        if self.doubtful.as_ref().is_none_or(|first| total.offset < first.offset) {
-            self.doubtful = Some(total);
+        if self.doubtful.len() < TOTALS_MAX {
+            self.doubtful.push(total);
         }
     }
 
@@ -322,7 +313,20 @@ impl TotalScan {
                 self.add_doubt(total);
             }
         }
-        Totals { has_matches: has_sums || !rows.is_empty(), rows, doubtful: self.doubtful }
+        let mut doubtful = self.search.finish();
+        let mut totals = Totals {
+            has_matches: has_sums || !rows.is_empty(),
+            has_sums: !doubtful.is_empty(),
+            rows,
+            doubtful: Vec::new(),
+            last_data_offset: self.last_data_offset,
+        };
+        doubtful.append(&mut self.doubtful);
+        doubtful.retain(|total| !totals.contains(total.offset));
+        doubtful.sort_by_key(|total| total.offset);
+        doubtful.dedup_by_key(|total| total.offset);
+        totals.doubtful = doubtful;
+        totals
     }
 }
 
@@ -337,12 +341,12 @@ fn counts_rows(row: &Record<'_>, count: usize) -> bool {
 
 /// Whether a row differs from the rows of a group by more than a word that data may have too.
 fn stands_out(row: &Labeled, group: &Sums) -> bool {
-    row.label == Label::Explicit || group.has_gap(&row.cells) || group.is_typed(row.total.column)
+    row.label == Label::Explicit || group.has_gap(&row.cells) || group.is_typed(row.column)
 }
 
 /// Compares a labeled row with a group. Returns `None` if none of its numbers is a sum.
 fn prove(row: &Labeled, group: &Sums) -> Option<Proof> {
-    let column = row.total.column;
+    let column = row.column;
     let mut cells = row.values();
     if row.label == Label::Statistic {
         let is_right = cells.all(|(idx, cell)| idx > column && group.is_statistic(idx, cell));
@@ -372,7 +376,7 @@ fn prove(row: &Labeled, group: &Sums) -> Option<Proof> {
         return None;
     }
     let is_affixed = row.label == Label::Affixed;
-    let names_group = is_affixed && includes_group_name(&row.total.label, group);
+    let names_group = is_affixed && includes_group_name(&row.cells[column], group);
     let stands_out = names_group || stands_out(row, group);
     let is_distinctive = digit_count >= DISTINCTIVE_DIGITS_MIN;
     let is_certain = row.label == Label::Explicit || group.is_typed(column);

@@ -1,4 +1,4 @@
-//! CSV dialect detection: the newline, comment character, delimiter, quote, escape and preamble.
+//! CSV dialect detection: the newline, comment character, delimiter, quote and escape.
 //!
 //! Each candidate is scored by how consistently it splits the sampled records into the same number
 //! of fields. Options that the user specified are fixed in every candidate. When two delimiters
@@ -8,10 +8,7 @@ use super::comments::sniff_comment;
 use super::delimiter::{Usual, detect_padding};
 use super::directives::Directives;
 use super::header::begins_with_names;
-use super::header_rows::{
-    PREAMBLE_RECORDS_MAX, count_detail_rows, count_title_rows, is_followed_by_blank_line,
-    is_preamble,
-};
+use super::header_search::PREAMBLE_RECORDS_MAX;
 use super::sample::{is_text_value, read_records, skip_lines, walk_records};
 use super::{lines, row_names};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
@@ -36,13 +33,15 @@ pub(super) struct Score {
     pub(super) quoted: bool,
 }
 
+/// Also returns how many of the first records are narrower than the table, unless the file is of a
+/// kind that has no titles.
 pub(super) fn sniff_dialect(
     body: &[u8],
     cut: bool,
     directives: &Directives,
     notes: &mut Vec<FileNote>,
     file_name: &str,
-) -> Dialect {
+) -> (Dialect, Option<usize>) {
     let options = &directives.options;
     let newline = sniff_newline(body);
     let body = if cut { body } else { strip_likely_footer(body, newline, options.skip_footer) };
@@ -66,7 +65,7 @@ pub(super) fn sniff_dialect(
     if options.reads_lines {
         let dialect = lines::find_dialect(base, body, cut, options);
         report_dialect(&dialect, None, directives, notes, file_name);
-        return dialect;
+        return (dialect, None);
     }
     let start = skip_lines(body, base.skip_lines, newline);
     if options.delimiter.is_none() && is_log(&body[start..]) {
@@ -74,10 +73,10 @@ pub(super) fn sniff_dialect(
             NoteKind::Dialect,
             format!("{file_name}: detected a log file; read as one column"),
         ));
-        return Dialect { delimiter: None, quote: options.quote.flatten(), ..base };
+        return (Dialect { delimiter: None, quote: options.quote.flatten(), ..base }, None);
     }
     if let Some(dialect) = row_names::find_dialect(&base, &body[start..], cut, options) {
-        return dialect;
+        return (dialect, None);
     }
     let choice = choose_dialect(body, start, cut, &base, options);
     let usual = Usual {
@@ -97,7 +96,9 @@ pub(super) fn sniff_dialect(
     let unusual = unusual.and_then(|dialect| {
         Some(Choice { score: score(&dialect, &body[start..], cut, false)?, dialect, rival: None })
     });
-    let Some(Choice { mut dialect, mut score, rival }) = unusual.or(choice) else { return base };
+    let Some(Choice { mut dialect, mut score, rival }) = unusual.or(choice) else {
+        return (base, None);
+    };
     if options.delimiter.is_none() && is_decimal_column(&dialect, score, &body[start..]) {
         score = Score { width: 1, preamble: 0, ..score };
     }
@@ -111,31 +112,7 @@ pub(super) fn sniff_dialect(
     if score.width == 1 && options.delimiter.is_none() && !is_unusual {
         single_column(&mut dialect, &body[start..], cut, notes, file_name);
     }
-    let preamble_len = match score.preamble {
-        _ if options.skip_lines.is_some() => 0,
-        // A line with the fields of a row can only be a title if it is above a header.
-        0 if options.header == Some(false) => 0,
-        0 => match count_title_rows(&dialect, &body[start..], cut) {
-            0 if score.even < 1.0 => count_detail_rows(&dialect, &body[start..], cut),
-            count => count,
-        },
-        count if is_preamble(&dialect, &body[start..], cut, count, options) => count,
-        _ => 0,
-    };
-    if preamble_len > 0 {
-        let preamble = read_records(&dialect, &body[start..], cut, preamble_len);
-        let end = preamble.last().map_or(0, |record| record.end);
-        let title_lines = memchr::memchr_iter(newline, &body[start..start + end]).count();
-        dialect.skip_lines += title_lines;
-        notes.push(FileNote::new(
-            NoteKind::Dialect,
-            format!(
-                "{file_name}: skipped {} before the header",
-                units::format_counted(title_lines as u64, "line")
-            ),
-        ));
-    }
-    dialect
+    (dialect, Some(score.preamble))
 }
 
 /// Spaces next to a delimiter that the user specified are data, unless the option includes them.
@@ -549,6 +526,12 @@ fn find_separated_preamble(
     let names = read_records(dialect, body, true, start + 1).pop()?;
     let are_names = names.values.iter().all(|value| is_text_value(value));
     (names.values.len() == width && are_names).then_some(start)
+}
+
+/// Whether a blank line follows the first `count` records.
+fn is_followed_by_blank_line(dialect: &Dialect, body: &[u8], count: usize) -> bool {
+    let end = read_records(dialect, body, true, count).last().map_or(0, |record| record.end);
+    matches!(body.get(end..), Some([b'\r', b'\n', ..] | [b'\n', ..]))
 }
 
 pub(super) fn show_byte(byte: Option<u8>) -> String {

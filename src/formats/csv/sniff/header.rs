@@ -7,11 +7,12 @@ use std::collections::HashSet;
 use datafusion::arrow::datatypes::DataType;
 
 use super::sample::{Record, evidence_for, gather_evidence, is_text, is_text_value, values_of};
+use super::votes::Votes;
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::reader::shorten;
-use crate::formats::csv::shape::{Excerpt, is_mostly_typed};
+use crate::formats::csv::shape::{Excerpt, is_mostly_typed, is_typed_value};
 use crate::formats::text::type_inference::Evidence;
 use crate::values::parse::{DateOrder, parse_date};
 
@@ -63,10 +64,49 @@ fn are_distinct_names(first: &Record<'_>, records: &[Record<'_>]) -> bool {
 }
 
 /// Whether the first record names the columns.
-///
-/// Its values must all be text; that is a header if a typed column stands below one of them, or if
-/// all columns are text and the names are distinct. Years as names over numbers count as text.
 pub(super) fn has_header(records: &[Record<'_>]) -> bool {
+    has_only_names(records) || has_column_numbers(records) || Votes::count(records).are_for_names()
+}
+
+/// Whether the first record is `,0,1,2`, as pandas writes it above an index and unnamed columns.
+fn has_column_numbers(records: &[Record<'_>]) -> bool {
+    let Some((first, below @ [second, ..])) = records.split_first() else { return false };
+    let width = first.values.len();
+    first.cell(0).is_empty()
+        && (width > 2 || width == 2 && second.cell(0) == "0")
+        && (1..width).all(|idx| first.cell(idx).parse::<usize>() == Ok(idx - 1))
+        && below.iter().all(|row| !row.cell(0).is_empty())
+}
+
+/// Reports a first record that has evidence both for names and for values.
+pub(super) fn report_mixed_votes(
+    records: &[Record<'_>],
+    is_header: bool,
+    excerpt: &Excerpt<'_>,
+) -> Option<FileNote> {
+    let first = records.first().filter(|first| first.filled().any(|(_, it)| may_be_value(it)))?;
+    let votes = Votes::count(records);
+    let line = || excerpt.describe_line(first.start);
+    if is_header {
+        let is_doubtful = votes.values > 0 && !has_only_names(records);
+        let message = format!("treated {} as the header; if it is data: header => false", line());
+        return is_doubtful
+            .then(|| FileNote { tag: Some(NoteTag::Routine), ..excerpt.note(&message) });
+    }
+    let has_numeric_names = votes.are_numeric() && votes.numeric_names > 2 && records.len() > 2;
+    let message = || format!("{} was read as data; if it is the header: header => true", line());
+    (votes.names > 0 || has_numeric_names)
+        .then(|| FileNote { tag: Some(NoteTag::OtherRange), ..excerpt.note(&message()) })
+}
+
+/// Whether a name would make its line look like a row.
+pub(crate) fn may_be_value(name: &str) -> bool {
+    is_typed_value(name) || is_no_name(name)
+}
+
+/// Whether all cells of the first record are names: strings above a typed column, distinct strings
+/// above other strings, or years and dates above numbers.
+fn has_only_names(records: &[Record<'_>]) -> bool {
     let Some(first) = records.first() else { return true };
     let text_count = first.values.iter().filter(|value| is_text_value(value)).count();
     let has_names = first.values.iter().any(|value| !value.trim().is_empty());
@@ -133,7 +173,7 @@ pub(super) fn has_header(records: &[Record<'_>]) -> bool {
 }
 
 /// Whether a record has several integers, each of which differs from the last by one.
-fn are_consecutive_years(record: &Record<'_>) -> bool {
+pub(super) fn are_consecutive_years(record: &Record<'_>) -> bool {
     let years: Vec<u32> = record.filled().filter_map(|(_, cell)| cell.parse().ok()).collect();
     years.len() > 1 && years.windows(2).all(|pair| pair[0].abs_diff(pair[1]) == 1)
 }
@@ -195,21 +235,19 @@ pub(super) fn report_years(
     ))
 }
 
-/// Whether the first record has a number or a date in quotes above one without, as the CSV writer
-/// marks such a name.
-pub(super) fn has_quoted_name(records: &[Record<'_>], text: &[u8]) -> bool {
+/// Whether the first record has its numbers, dates and addresses in quotes, unlike the rows below.
+/// The CSV writer marks such names in this way.
+pub(super) fn has_quoted_name(records: &[Record<'_>]) -> bool {
     let [first, below @ ..] = records else { return false };
-    let is_quoted = |row: &Record<'_>, cell: &str| {
-        memchr::memmem::find(&text[row.start..row.end], format!("\"{cell}\"").as_bytes()).is_some()
-    };
-    let is_plain_number = |cell: &str| !is_text_value(cell) && !cell.contains([',', ';']);
-    let mut numbers = first.filled().filter(|(_, cell)| is_plain_number(cell)).peekable();
-    numbers.peek().is_some()
-        && numbers.all(|(idx, name)| {
-            let mut values = below.iter().filter(|row| is_plain_number(row.cell(idx))).peekable();
-            is_quoted(first, name)
-                && values.peek().is_some()
-                && values.all(|row| !is_quoted(row, row.cell(idx)))
+    let is_plain_value = |cell: &str| may_be_value(cell) && !cell.contains([',', ';']);
+    let mut values = first.filled().filter(|(_, cell)| is_plain_value(cell)).peekable();
+    !first.quoted.is_empty()
+        && values.peek().is_some()
+        && values.all(|(idx, _)| {
+            let is_quoted = |row: &Record<'_>| row.quoted.binary_search(&idx).is_ok();
+            is_quoted(first)
+                && below.iter().any(|row| !row.cell(idx).is_empty() && !is_quoted(row))
+                && below.iter().all(|row| !is_quoted(row) || !is_plain_value(row.cell(idx)))
         })
 }
 

@@ -1,149 +1,23 @@
-//! Rows above the column names: titles, and the group labels of a two-row header.
-//!
-//! Spreadsheets pad every row to the same width, so these rows are recognized by their empty cells.
+//! Two-row headers: labels for groups of columns above the column names.
 
 use std::collections::HashSet;
 
-use super::header::begins_with_names;
-use super::sample::{Record, is_text_value, read_records};
-use crate::common::table_words::{is_missing, is_sentence};
-use crate::formats::csv::dialect::{CsvOptions, Dialect};
-use crate::formats::csv::shape::{is_mostly_typed, is_typed_value, is_units_row};
+use super::sample::{Record, is_text_value};
+use super::votes::{Votes, is_year};
+use crate::common::table_words::is_missing;
+use crate::formats::csv::shape::{is_mostly_typed, is_units_row};
 
-/// Longer preambles are not looked for.
-pub(super) const PREAMBLE_RECORDS_MAX: usize = 50;
-/// The number of records that decide whether a table starts after a title.
-const TITLED_RECORDS_MAX: usize = 10;
-
-/// The number of records before the header that hold a title or nothing, such as `Sales,,,`.
-pub(super) fn count_title_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usize {
-    let filled = |record: &Record<'_>| record.filled().count();
-    let Some(first) = read_records(dialect, body, cut, 1).pop() else { return 0 };
-    let width = first.values.len();
-    if filled(&first) > 1 && is_followed_by_blank_line(dialect, body, 1) {
-        // `Sales, 2024`, a blank line, and the names after it.
-        let records = read_records(dialect, body, cut, TITLED_RECORDS_MAX);
-        if records.get(1..).is_some_and(begins_with_names) {
-            return 1;
-        }
-    }
-    if filled(&first) == width || filled(&first) > 2 {
-        return 0;
-    }
-    let records = read_records(dialect, body, cut, PREAMBLE_RECORDS_MAX + TITLED_RECORDS_MAX);
-    // Pairs such as `Exported:,2024-01-31,,` count as titles if an empty row sets them apart.
-    let sparse_count = records.iter().take_while(|row| filled(row) <= 2.min(width - 1)).count();
-    let is_set_apart = |idx: &usize| {
-        let (above, row) = (&records[idx - 1], &records[*idx]);
-        let is_apart = above.is_empty() || above.end < row.start || above.cell(0).ends_with(':');
-        is_apart && starts_table(&records[*idx..])
-    };
-    let count = records.iter().take_while(|row| filled(row) <= 1).count();
-    if let Some(start) = (count + 1..records.len().min(sparse_count + 1)).find(is_set_apart) {
-        return start;
-    }
-    let is_full = |record: &Record<'_>| record.values.len() == width && filled(record) == width;
-    let has_names = || records[count].filled().all(|(_, cell)| is_name(cell));
-    // Without numbers below the names, `Ana,,` may as well be a row and `name,` a header.
-    let is_title = width > 2
-        && records.get(count).is_some_and(is_full)
-        && (has_break(&records[..=count])
-            || has_names() && records[..count].iter().all(starts_with_sentence));
-    match count.checked_sub(1) {
-        // A single label over names with gaps or duplicates belongs to a two-row header.
-        Some(last) if !is_title && merge_header_rows(&records[last..]).is_some() => last,
-        _ if is_title || starts_table(&records[count..]) => count,
-        _ => 0,
-    }
-}
-
-/// Whether the first `count` records, which are shorter than the rest, are not rows of the table.
-pub(super) fn is_preamble(
-    dialect: &Dialect,
-    body: &[u8],
-    cut: bool,
-    count: usize,
-    options: &CsvOptions,
-) -> bool {
-    if options.header == Some(false) && options.takes_any_width() {
-        return false;
-    }
-    let records = read_records(dialect, body, cut, count + TITLED_RECORDS_MAX);
-    let Some((above, table @ [first, ..])) = records.split_at_checked(count) else { return false };
-    let may_have_header = options.header != Some(false);
-    let has_names = may_have_header && first.filled().all(|(_, cell)| is_name(cell));
-    let is_title = |row: &Record<'_>| {
-        let breaks_type = !is_typed_value(row.cell(0)) && is_mostly_typed(table, 0);
-        starts_with_sentence(row) || row.values.len() == 1 && (has_names || breaks_type)
-    };
-    has_break(&records[..=count])
-        || may_have_header && starts_table(table)
-        || above.iter().all(is_title)
-}
-
-/// The number of records before a wider table that are set apart from it and have details such as
-/// `Account:,12-345`. Records that may be a table of their own do not count.
-pub(super) fn count_detail_rows(dialect: &Dialect, body: &[u8], cut: bool) -> usize {
-    let records = read_records(dialect, body, cut, PREAMBLE_RECORDS_MAX + TITLED_RECORDS_MAX);
-    let Some(header) = find_later_header(&records) else { return 0 };
-    let count = records.partition_point(|row| row.start < header.start);
-    let caption_count =
-        records[..count].iter().rev().take_while(|row| row.filled().count() <= 1).count();
-    let is_apart = has_break(&records[count.saturating_sub(caption_count + 1)..=count]);
-    let has_label = records[..count].iter().any(|row| row.cell(0).ends_with(':'));
-    if is_apart && has_label { count } else { 0 }
-}
-
-/// Whether an empty line or row comes before the last record.
-fn has_break(records: &[Record<'_>]) -> bool {
-    records.windows(2).any(|pair| pair[0].is_empty() || pair[0].end < pair[1].start)
-}
-
-fn starts_with_sentence(record: &Record<'_>) -> bool {
-    record.filled().next().is_some_and(|(_, cell)| is_sentence(cell))
-}
-
-/// A later record that is wider than the first and has names above values.
-pub(super) fn find_later_header<'r, 't>(records: &'r [Record<'t>]) -> Option<&'r Record<'t>> {
-    let width = records.first()?.values.len();
-    let start =
-        records.iter().take(PREAMBLE_RECORDS_MAX).position(|row| row.values.len() > width)?;
-    has_names_over_values(&records[start..]).then(|| &records[start])
-}
-
-/// Whether a blank line follows the first `count` records.
-pub(super) fn is_followed_by_blank_line(dialect: &Dialect, body: &[u8], count: usize) -> bool {
-    let end = read_records(dialect, body, true, count).last().map_or(0, |record| record.end);
-    matches!(body.get(end..), Some([b'\r', b'\n', ..] | [b'\n', ..]))
-}
-
-fn starts_table(records: &[Record<'_>]) -> bool {
-    has_names_over_values(records) || merge_header_rows(records).is_some()
-}
-
-fn is_name(cell: &str) -> bool {
-    let is_year = cell.parse::<u32>().is_ok_and(|year| (1500..=2200).contains(&year));
-    (is_year || is_text_value(cell)) && !is_missing(cell)
+pub(super) fn is_name(cell: &str) -> bool {
+    (is_year(cell) || is_text_value(cell)) && !is_missing(cell)
 }
 
 /// Whether the first record has only names, and one of them is above a typed column.
-fn has_names_over_values(records: &[Record<'_>]) -> bool {
-    let Some((first, below)) = records.split_first() else { return false };
-    let is_contrast = |(idx, name): (usize, &str)| {
-        let is_alike = |row: &Record<'_>| is_name(row.cell(idx)) && !row.cell(idx).is_empty();
-        let is_repeated = below.iter().any(|row| row.cell(idx) == name);
-        // A word between the values shows that the first may be a value too.
-        let values = below.iter().map(|row| row.cell(idx)).filter(|cell| !is_missing(cell));
-        let kinds: Vec<bool> = values.take(TITLED_RECORDS_MAX).map(is_typed_value).collect();
-        let is_mixed = kinds.chunk_by(|a, b| a == b).filter(|run| run[0]).count() > 1;
-        !is_repeated
-            && !is_mixed
-            && is_mostly_typed(below, idx)
-            && !below.iter().take(3).all(is_alike)
-    };
-    first.filled().count() > 1
-        && first.filled().all(|(_, cell)| is_name(cell))
-        && first.filled().any(is_contrast)
+pub(super) fn has_names_over_values(records: &[Record<'_>]) -> bool {
+    let Some(first) = records.first() else { return false };
+    first.filled().count() > 1 && first.filled().all(|(_, cell)| is_name(cell)) && {
+        let votes = Votes::count(records);
+        votes.names + votes.numeric_names > 0
+    }
 }
 
 /// The column names, if the first record has labels for groups of the names in the second.

@@ -1,7 +1,7 @@
 //! CSV sniffer: detects the encoding, dialect, header and column types of a file from a sample.
 //!
 //! ```text
-//! start of the file -> encoding -> directives -> dialect (newline, delimiter, quote, titles)
+//! start of the file -> encoding -> directives -> dialect (newline, delimiter, quote)
 //!                   -> header -> shape (units, totals, footer) -> type evidence for each column
 //!                   -> notes about suspicious values
 //! ```
@@ -15,11 +15,13 @@ mod dialect;
 pub(super) mod directives;
 mod header;
 mod header_rows;
+mod header_search;
 mod lines;
 mod normalize;
 mod notes;
 mod row_names;
 pub(super) mod sample;
+mod votes;
 
 use std::borrow::Borrow;
 
@@ -28,11 +30,13 @@ use datafusion::arrow::datatypes::DataType;
 use self::declared::is_declared_row;
 use self::dialect::sniff_dialect;
 use self::directives::read_directives;
+pub(crate) use self::header::may_be_value;
 use self::header::{
-    begins_with_names, has_header, has_quoted_name, report_unconfirmed_header, report_years,
-    unique_names,
+    begins_with_names, has_header, has_quoted_name, report_mixed_votes, report_unconfirmed_header,
+    report_years, unique_names,
 };
-use self::header_rows::{find_later_header, may_have_two_rows, merge_header_rows};
+use self::header_rows::{may_have_two_rows, merge_header_rows};
+use self::header_search::{TableStart, find_table_start, find_wider_rows};
 use self::notes::{
     report_offsets, report_prose, report_repeated_header, report_short_years, share_number_hints,
 };
@@ -45,8 +49,8 @@ use super::shape::totals::Totals;
 use super::shape::{Excerpt, Shape};
 use super::tokenizer::Malformed;
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::notes::{FileNote, NoteKind, NoteTag};
-use crate::common::units::quote_literal;
+use crate::common::notes::{FileNote, NoteKind, NoteTag, RowsNote};
+use crate::common::units::{format_counted, quote_literal};
 use crate::formats::text::encoding::{self, Detected};
 use crate::formats::text::type_inference::Evidence;
 
@@ -121,8 +125,10 @@ pub(super) fn sniff_with(
     let directives = read_directives(body, cut, options);
     let has_specified_names = options.names.is_some();
     let options = &directives.options;
-    let mut dialect = sniff_dialect(body, cut, &directives, &mut notes, file_name);
+    let (mut dialect, short_count) = sniff_dialect(body, cut, &directives, &mut notes, file_name);
     dialect.encoding = encoding.encoding;
+    let short_count = short_count.filter(|_| options.skip_lines.is_none());
+    let (mut header, start) = read_table(&mut dialect, body, cut, short_count, options);
     let skipped = skip_lines(body, dialect.skip_lines, dialect.newline);
     let excerpt = Excerpt {
         file_name,
@@ -131,7 +137,11 @@ pub(super) fn sniff_with(
         offset: (mark_len_bytes + skipped) as u64,
         first_line: Some(dialect.skip_lines as u64 + 1),
     };
-    let mut header = read_records(&dialect, excerpt.text, cut, usize::MAX);
+    if start.title_lines > 0 {
+        let lines = format_counted(start.title_lines as u64, "line");
+        let message = format!("skipped {lines} before the header");
+        notes.push(excerpt.rows_note(RowsNote::SkippedTitle, &message));
+    }
     let record_count = header.len();
     if header.is_empty() {
         check_first_record(file_name, &dialect, body, skipped, cut)?;
@@ -139,11 +149,11 @@ pub(super) fn sniff_with(
     if options.header != Some(false) && row_names::has_row_names(&dialect, &header, excerpt.text) {
         header[0].values.insert(0, "".into());
     }
-    let later_header = find_later_header(&header).filter(|_| options.header != Some(false));
-    let later_header = later_header.and_then(|row| excerpt.line_number(row.start));
+    let wider_rows = find_wider_rows(&header).filter(|_| options.header != Some(false));
+    let wider_rows = wider_rows.and_then(|idx| excerpt.line_number(header[idx].start));
     // These options would hide the error that names the line.
-    if let Some(line) = later_header.filter(|_| options.lenient || options.ragged == Ragged::Reject)
-    {
+    let hides_errors = options.lenient || options.ragged == Ragged::Reject;
+    if let Some(line) = wider_rows.filter(|_| hides_errors && start.later_header.is_none()) {
         notes.push(excerpt.note(&format!("if line {line} is the header: skip => {}", line - 1)));
     }
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
@@ -175,11 +185,14 @@ pub(super) fn sniff_with(
         header: &header,
         names: &names,
         has_comments,
+        later_header: start.later_header,
         totals,
     };
+    let later_header = start.later_header.and_then(|at| excerpt.line_number(at));
     let Body { rows, start, mut shape, needs_totals } =
         sample.find_body(records, options, &mut notes);
     shape.later_header = later_header.map(|line| line as usize - 1);
+    shape.wider_rows = wider_rows.map(|line| line as usize - 1);
     let data = &rows[..];
     let mut evidence = gather_evidence(data, names.len(), options);
     if let Some((line_number, list)) = &directives.fields_line {
@@ -198,7 +211,9 @@ pub(super) fn sniff_with(
         let line_number = excerpt.line_number(first.start).unwrap_or(1);
         notes.extend(report_unconfirmed_header(first, data, &evidence, line_number, file_name));
     }
-    if let (Some(given), Some(header)) = (&options.names, first)
+    let declared: Vec<String> = options.declared_columns.iter().map(|it| it.name.clone()).collect();
+    let given = options.names.as_ref().or(Some(&declared).filter(|names| !names.is_empty()));
+    if let (Some(given), Some(header)) = (given, first)
         && dialect.header
         && options.header.is_none()
         && shares_no_name(&header.values, given)
@@ -243,6 +258,39 @@ pub(super) fn sniff_with(
         needs_totals,
         notes,
     })
+}
+
+/// What precedes the rows of a sample.
+#[derive(Default)]
+struct Preamble {
+    /// The number of lines that the header search has skipped.
+    title_lines: usize,
+    /// The offset, from the first record on, of a later line that may be the real header.
+    later_header: Option<usize>,
+}
+
+/// Reads the records from the start of the table on, and makes the dialect skip the lines before
+/// it. There is no search without `short_count`.
+fn read_table<'a>(
+    dialect: &mut Dialect,
+    body: &'a [u8],
+    cut: bool,
+    short_count: Option<usize>,
+    options: &CsvOptions,
+) -> (Vec<Record<'a>>, Preamble) {
+    let text = &body[skip_lines(body, dialect.skip_lines, dialect.newline)..];
+    let records = read_records(dialect, text, cut, usize::MAX);
+    let Some(short_count) = short_count else { return (records, Preamble::default()) };
+    let TableStart { preamble_len, later_header } =
+        find_table_start(&records, short_count, options);
+    let end = records[..preamble_len].last().map_or(0, |record| record.end);
+    let title_lines = memchr::memchr_iter(dialect.newline, &text[..end]).count();
+    let preamble =
+        Preamble { title_lines, later_header: later_header.map(|it| records[it].start - end) };
+    dialect.skip_lines += title_lines;
+    let records =
+        if end == 0 { records } else { read_records(dialect, &text[end..], cut, usize::MAX) };
+    (records, preamble)
 }
 
 /// The width of the header. Without one, a short first row does not decide it.
@@ -291,13 +339,14 @@ fn read_header(
         };
         records.first().is_some_and(is_other) && !begins_with_names(records)
     };
-    let is_quoted = has_quoted_name(records, excerpt.text);
+    let is_quoted = has_quoted_name(records);
     dialect.header = options.header.unwrap_or_else(|| {
         is_quoted
             || has_header(records) && !options.names_without_header.as_ref().is_some_and(is_renamed)
     });
     if options.header.is_none() && !is_quoted {
-        notes.extend(report_years(records, dialect.header, excerpt));
+        let years = report_years(records, dialect.header, excerpt);
+        notes.extend(years.or_else(|| report_mixed_votes(records, dialect.header, excerpt)));
     }
     if is_open && dialect.header && may_have_two_rows(records) {
         notes.push(excerpt.note(&format!(

@@ -54,7 +54,7 @@ pub(super) fn asks_for_recalculation(workbook: &Bytes) -> bool {
     })
 }
 
-fn read_member(workbook: &Bytes, name: &str) -> Option<Vec<u8>> {
+pub(super) fn read_member(workbook: &Bytes, name: &str) -> Option<Vec<u8>> {
     let mut archive = ZipArchive::new(Cursor::new(workbook.clone())).ok()?;
     let mut bytes = Vec::new();
     archive.by_name(name).ok()?.take(EXPANDED_LEN_MAX_BYTES).read_to_end(&mut bytes).ok()?;

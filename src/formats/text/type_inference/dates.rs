@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 use crate::values::parse;
 use crate::values::parse::{DateOrder, Moment, NamedDate, Notation};
 
+const NANOS_PER_DAY: i64 = 86_400_000_000_000;
+
 /// What the dates and timestamps of a column look like.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct DateEvidence {
@@ -27,6 +29,8 @@ pub(super) struct DateEvidence {
     has_zoned: bool,
     has_unzoned: bool,
     fraction_digits_max: u32,
+    /// Some values are before 1677 or after 2262, where nanoseconds end.
+    has_far: bool,
     /// The first value with a month name.
     pub(super) example: Option<String>,
     /// The longest date and the longest timestamp that start with the day or the month.
@@ -42,6 +46,8 @@ pub(super) struct DateReading {
     pub(super) data_type: DataType,
     /// Some values have a time zone and others have none.
     pub(super) mixes_zones: bool,
+    /// Some values need nanoseconds, and others are beyond their range.
+    pub(super) truncates_nanos: bool,
 }
 
 impl DateEvidence {
@@ -92,7 +98,8 @@ impl DateEvidence {
     }
 
     fn observe_in_order(&mut self, text: &[u8], order: DateOrder, notation: &Notation) -> bool {
-        if notation.date(text, order).is_some() {
+        if let Some(days) = notation.date(text, order) {
+            self.has_far |= i64::from(days).checked_mul(NANOS_PER_DAY).is_none();
             self.has_unzoned = true;
         } else if let Some(moment) = notation.moment(text, order) {
             self.observe_moment(moment, true);
@@ -116,6 +123,7 @@ impl DateEvidence {
         self.has_time |= has_time;
         self.has_zoned |= moment.zoned;
         self.has_unzoned |= !moment.zoned;
+        self.has_far |= moment.in_unit(TimeUnit::Nanosecond).is_none();
         self.fraction_digits_max = self.fraction_digits_max.max(moment.fraction_digits);
     }
 
@@ -136,6 +144,7 @@ impl DateEvidence {
         self.has_time |= other.has_time;
         self.has_zoned |= other.has_zoned;
         self.has_unzoned |= other.has_unzoned;
+        self.has_far |= other.has_far;
         self.fraction_digits_max = self.fraction_digits_max.max(other.fraction_digits_max);
         self.example = self.example.take().or_else(|| other.example.clone());
     }
@@ -193,15 +202,21 @@ impl DateEvidence {
             let mut fitting = DateOrder::ALL.into_iter().filter(fits);
             order = fitting.next().filter(|_| fitting.next().is_none() && !self.fits_year_first());
         }
-        let unit = match self.fraction_digits_max {
-            0..=6 => TimeUnit::Microsecond,
-            _ => TimeUnit::Nanosecond,
-        };
+        let has_nanos = self.fraction_digits_max > 6;
+        let truncates_nanos = has_nanos && self.has_far;
+        let unit =
+            if has_nanos && !self.has_far { TimeUnit::Nanosecond } else { TimeUnit::Microsecond };
         let data_type = match self.has_time {
             true => DataType::Timestamp(unit, self.has_zoned.then(|| "UTC".into())),
             false => DataType::Date32,
         };
         let mixes_zones = self.has_zoned && self.has_unzoned;
-        Some(DateReading { count: count + self.typed_count, order, data_type, mixes_zones })
+        Some(DateReading {
+            count: count + self.typed_count,
+            order,
+            data_type,
+            mixes_zones,
+            truncates_nanos,
+        })
     }
 }

@@ -427,8 +427,13 @@ impl Evidence {
         };
         Decision {
             order,
-            conversion: Conversion { assumes_utc: reading.mixes_zones, ..Conversion::default() },
+            conversion: Conversion {
+                assumes_utc: reading.mixes_zones,
+                truncates_nanos: reading.truncates_nanos,
+                ..Conversion::default()
+            },
             is_converted: reading.mixes_zones
+                || reading.truncates_nanos
                 || order.has_month_names()
                 || self.has_quoted_values && order != DateOrder::Iso,
             ..Decision::plain(reading.data_type)

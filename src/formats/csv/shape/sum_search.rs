@@ -1,0 +1,395 @@
+//! Finds the rows that equal the sum of their neighbors, with or without a label.
+//!
+//! Such a row is only reported. Data can have the same sums, by chance or as the result of
+//! `ROLLUP`, so skipping one needs the proof of [`super::totals`].
+//!
+//! The rows are seen once. The sum of any run of them is the difference of two running sums, and
+//! only runs that start at a boundary are tried, because some other run nearly always matches.
+
+use super::Excerpt;
+use super::columns::is_vacant;
+use super::kept::{Locator, TOTALS_MAX, Total};
+use super::sums::{
+    Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, parse_readings,
+};
+use super::totals::{DISTINCTIVE_DIGITS_MIN, add_up};
+use crate::common::table_words::{Label, is_missing, total_label};
+use crate::formats::csv::sniff::sample::Record;
+
+/// So many digits match so rarely that an empty line after the row is evidence enough.
+const SET_APART_DIGITS_MIN: usize = 4;
+/// So many digits in several columns are evidence alone.
+const CONVINCING_DIGITS_MIN: usize = 5;
+const HEADINGS_MAX: usize = 4;
+const OUTLIERS_MAX: usize = 64;
+/// The number of neighbors that rule out most rows as a total of the whole file.
+pub(super) const NEIGHBOR_COUNT: usize = 8;
+
+/// For each cell of a row, its value with a decimal point and with a decimal comma.
+type Amounts = Vec<Option<[Amount; 2]>>;
+
+/// What a run of rows has in one column.
+#[derive(Clone, Copy, Default)]
+struct Column {
+    sums: [f64; 2],
+    /// The numbers that are not zero.
+    term_count: usize,
+    filled_count: usize,
+    word_count: usize,
+}
+
+/// The rows with numbers from the start of the table to some position, without subtotals.
+#[derive(Clone, Default)]
+struct Prefix {
+    columns: Vec<Column>,
+    row_count: usize,
+}
+
+impl Prefix {
+    fn add(&mut self, cells: &[impl AsRef<str>], amounts: &Amounts) {
+        self.row_count += 1;
+        self.columns.resize(self.columns.len().max(cells.len()), Column::default());
+        for ((column, cell), amount) in self.columns.iter_mut().zip(cells).zip(amounts) {
+            let cell = cell.as_ref().trim_ascii();
+            column.filled_count += usize::from(!is_vacant(cell));
+            let is_word = amount.is_none() && cell.starts_with(|c: char| !c.is_ascii_digit());
+            column.word_count += usize::from(is_word);
+            if let Some([point, comma]) = amount {
+                column.sums = [column.sums[0] + point.value, column.sums[1] + comma.value];
+                column.term_count += usize::from(point.value != 0.0);
+            }
+        }
+    }
+
+    /// A column of the rows that `start` does not include.
+    fn since(&self, start: &Prefix, idx: usize) -> Column {
+        let [end, start] = [self, start].map(|it| it.columns.get(idx).copied().unwrap_or_default());
+        Column {
+            sums: [end.sums[0] - start.sums[0], end.sums[1] - start.sums[1]],
+            term_count: end.term_count - start.term_count,
+            filled_count: end.filled_count - start.filled_count,
+            word_count: end.word_count - start.word_count,
+        }
+    }
+}
+
+/// How well a row matches a run of rows.
+#[derive(Clone, Copy)]
+struct Evidence {
+    /// Whether it merely repeats a single row.
+    is_trivial: bool,
+    is_convincing: bool,
+    digit_count: usize,
+}
+
+/// A row that may be the sum of rows that are still to come.
+#[derive(Clone)]
+struct Candidate {
+    total: Total,
+    amounts: Amounts,
+}
+
+/// A row that may be the sum of the rows directly below it.
+struct Heading {
+    row: Candidate,
+    start: Prefix,
+    /// The chain of the heading whose rows end where this one is.
+    chain: Option<usize>,
+}
+
+struct Match {
+    row: Candidate,
+    evidence: Evidence,
+    is_heading: bool,
+    /// Matches whose runs follow each other have the same number, and confirm each other.
+    chain: usize,
+    /// Whether its run starts with the table.
+    is_from_start: bool,
+    /// The row count of the prefix at the end of its run.
+    end: usize,
+}
+
+/// The state of the search in one table.
+#[derive(Default)]
+pub(super) struct SumSearch {
+    rows: Prefix,
+    /// For each column, the sum of the absolute values, which bounds the error of its running sum.
+    magnitudes: Vec<f64>,
+    /// The positions of the last break, the last subtotal, the last total of subtotals and the
+    /// start of the table.
+    starts: [Prefix; 4],
+    headings: Vec<Heading>,
+    /// The chain that the next row continues as a heading.
+    next_chain: Option<usize>,
+    /// The rows that may be the total of all others.
+    outliers: Vec<Candidate>,
+    last: Option<Candidate>,
+    matches: Vec<Match>,
+    record_count: usize,
+    /// The offset at which the last row with a number ends.
+    end: u64,
+}
+
+impl SumSearch {
+    /// Adds the next rows of the file, whose offsets refer to the excerpt.
+    pub(super) fn add_rows(&mut self, rows: &[&Record<'_>], excerpt: &Excerpt<'_>) {
+        let (mut locator, mut amounts, mut last) = (Locator::new(excerpt), Amounts::new(), None);
+        for &row in rows {
+            let index = self.record_count;
+            self.record_count += 1;
+            amounts.clear();
+            amounts.extend((0..row.values.len()).map(|idx| parse_readings(row.cell(idx))));
+            if amounts.iter().all(Option::is_none) {
+                continue;
+            }
+            let follows_break = excerpt.offset + row.start as u64 > self.end;
+            self.end = excerpt.offset + row.end as u64;
+            if follows_break {
+                self.add_break();
+            }
+            let locate =
+                || Candidate { total: locator.locate(row, index), amounts: amounts.clone() };
+            last = self.add_row(row, &amounts, follows_break, locate).then_some((row, index));
+        }
+        self.last = last.map(|(row, index)| Candidate {
+            total: locator.locate(row, index),
+            amounts: (0..row.values.len()).map(|idx| parse_readings(row.cell(idx))).collect(),
+        });
+    }
+
+    fn add_break(&mut self) {
+        self.starts[0].clone_from(&self.rows);
+        if let Some(last) = self.matches.last_mut().filter(|it| it.end == self.rows.row_count) {
+            last.evidence.is_convincing |= last.evidence.digit_count >= SET_APART_DIGITS_MIN;
+        }
+    }
+
+    /// Returns whether the row was added to the running sums, because it is not a subtotal.
+    fn add_row(
+        &mut self,
+        row: &Record<'_>,
+        amounts: &Amounts,
+        follows_break: bool,
+        mut locate: impl FnMut() -> Candidate,
+    ) -> bool {
+        self.magnitudes.resize(self.magnitudes.len().max(amounts.len()), 0.0);
+        let has_label = find_wide_label(&row.values).is_some();
+        if let Some((level, evidence)) = self.compare_with_rows_above(row, amounts, has_label) {
+            self.add_subtotal(locate(), level, evidence);
+            return false;
+        }
+        let mut is_outlier = false;
+        for (idx, amount) in amounts.iter().enumerate() {
+            let value = amount.map_or(0.0, |[point, _]| point.value.abs());
+            is_outlier |= value > 0.0 && value >= self.magnitudes[idx];
+            self.magnitudes[idx] += value;
+        }
+        if is_outlier {
+            if self.outliers.len() == OUTLIERS_MAX {
+                self.outliers.remove(1);
+            }
+            self.outliers.push(locate());
+        }
+        self.rows.add(&row.values, amounts);
+        let has_terms = amounts.iter().flatten().any(|[point, _]| point.value != 0.0);
+        let chain = self.next_chain.take_if(|_| has_terms);
+        self.close_heading();
+        // The second row may head the first group below a grand total.
+        if chain.is_some() || follows_break || has_label || self.rows.row_count <= 2 {
+            if self.headings.len() == HEADINGS_MAX {
+                self.headings.remove(0);
+            }
+            self.headings.push(Heading { row: locate(), start: self.rows.clone(), chain });
+        }
+        if has_label {
+            self.starts[0].clone_from(&self.rows);
+        }
+        true
+    }
+
+    /// The nearest start from which the rows add up to this one.
+    fn compare_with_rows_above(
+        &self,
+        row: &Record<'_>,
+        amounts: &Amounts,
+        has_label: bool,
+    ) -> Option<(usize, Evidence)> {
+        let may_be_rounded = has_label || row.cell(0).is_empty();
+        let mut tried_count = self.rows.row_count;
+        self.starts.iter().enumerate().find_map(|(level, start)| {
+            if std::mem::replace(&mut tried_count, start.row_count) == start.row_count {
+                return None;
+            }
+            let evidence = self.compare(&row.values, amounts, start, may_be_rounded)?;
+            let continues = start.row_count > 0 && start.row_count == self.starts[1].row_count;
+            (!evidence.is_trivial || continues || row.cell(0).is_empty())
+                .then_some((level, evidence))
+        })
+    }
+
+    fn add_subtotal(&mut self, row: Candidate, level: usize, evidence: Evidence) {
+        let start = self.starts[level].row_count;
+        let previous = self.matches.last().filter(|it| !it.is_heading && it.end >= start);
+        let chain = previous.map_or(self.matches.len(), |it| it.chain);
+        let (is_from_start, end) = (start == 0, self.rows.row_count);
+        self.add_match(Match { row, evidence, is_heading: false, chain, is_from_start, end });
+        for start in &mut self.starts[..=level.clamp(1, 2)] {
+            start.clone_from(&self.rows);
+        }
+    }
+
+    /// Ends the group of the latest heading that has the sums of the rows since.
+    fn close_heading(&mut self) {
+        let found = self.headings.iter().enumerate().rev().find_map(|(idx, heading)| {
+            let Candidate { total, amounts } = &heading.row;
+            let evidence = self.compare(&total.cells, amounts, &heading.start, false)?;
+            (!evidence.is_trivial || heading.chain.is_some()).then_some((idx, evidence))
+        });
+        let Some((idx, evidence)) = found else { return };
+        let Heading { row, start, chain } = self.headings.remove(idx);
+        let chain = chain.unwrap_or(self.matches.len());
+        let (is_from_start, end) = (start.row_count == 1, self.rows.row_count);
+        self.next_chain = Some(chain);
+        self.add_match(Match { row, evidence, is_heading: true, chain, is_from_start, end });
+    }
+
+    fn add_match(&mut self, found: Match) {
+        if self.matches.len() < TOTALS_MAX {
+            self.matches.push(found);
+        }
+    }
+
+    /// Compares a row with the rows since `start`. `None` if chance explains any sum that matches.
+    fn compare(
+        &self,
+        cells: &[impl AsRef<str>],
+        amounts: &Amounts,
+        start: &Prefix,
+        may_be_rounded: bool,
+    ) -> Option<Evidence> {
+        let column = |idx: usize| self.rows.since(start, idx);
+        let is_sum = |idx: &usize| {
+            let noise = self.magnitudes[*idx] * EPSILON;
+            amounts[*idx].is_some_and(|it| is_sum(it, column(*idx), noise, may_be_rounded))
+        };
+        (0..amounts.len()).find(is_sum)?;
+        let cell = |idx: usize| cells.get(idx).map_or("", |it| it.as_ref().trim_ascii());
+        let (label, row_count) = (find_wide_label(cells), self.rows.row_count - start.row_count);
+        let digits = |idx: &usize| count_significant_digits(cell(*idx));
+        // Before the label, a small number is more likely an id.
+        let is_beside =
+            |idx: &usize| label.is_none_or(|at| *idx > at) || digits(idx) >= DISTINCTIVE_DIGITS_MIN;
+        let equal: Vec<usize> = (0..amounts.len()).filter(is_sum).collect();
+        let is_term = |idx: &usize| column(*idx).term_count > 1 && is_beside(idx);
+        let sums: Vec<usize> = equal.iter().copied().filter(is_term).collect();
+        let amount_count = amounts.iter().flatten().filter(|[it, _]| it.value != 0.0).count();
+        let has_only_sums = equal.len() == amount_count;
+        if sums.is_empty() {
+            let trivial = Evidence { is_trivial: true, is_convincing: false, digit_count: 0 };
+            return (has_only_sums && row_count == 1).then_some(trivial);
+        }
+        let digit_count: usize = sums.iter().map(digits).sum();
+        let is_distinctive = digit_count >= DISTINCTIVE_DIGITS_MIN;
+        let has_gap = (0..self.rows.columns.len())
+            .any(|idx| is_vacant(cell(idx)) && column(idx).filled_count == row_count);
+        let is_bare = (0..cells.len()).all(|idx| is_vacant(cell(idx)) || equal.contains(&idx));
+        let breaks_type = cell(0).starts_with(char::is_alphabetic)
+            && !is_missing(cell(0))
+            && column(0).word_count == 0
+            && column(0).filled_count == row_count;
+        // In a wide table, some column matches by chance.
+        let is_broad = sums.len() * 4 >= amount_count;
+        let is_convincing = label.is_some()
+            || breaks_type
+            || has_gap && (is_bare || is_distinctive && is_broad)
+            || sums.len() > 1 && is_broad && digit_count >= CONVINCING_DIGITS_MIN;
+        (is_convincing || is_distinctive && is_broad || has_gap && has_only_sums)
+            .then_some(Evidence { is_trivial: false, is_convincing, digit_count })
+    }
+
+    /// The rows that may be totals, in no particular order.
+    pub(super) fn finish(mut self) -> Vec<Total> {
+        // A chain needs one convincing match, or two others.
+        let mut weights = vec![0; self.matches.len()];
+        for Match { row, evidence, chain, is_from_start, end, .. } in &self.matches {
+            let covers_all = *is_from_start && *end == self.rows.row_count;
+            weights[*chain] += match evidence.is_trivial {
+                // The total of a table of one row shows only by its empty key.
+                true if covers_all && row.total.cells[0].is_empty() => 2,
+                true => 0,
+                false if covers_all && evidence.digit_count >= DISTINCTIVE_DIGITS_MIN => 2,
+                false => 1 + usize::from(evidence.is_convincing),
+            };
+        }
+        self.matches.retain(|it| weights[it.chain] >= 2);
+        let mut headings = Prefix::default();
+        for Match { row, .. } in self.matches.iter().filter(|it| it.is_heading) {
+            headings.add(&row.total.cells, &row.amounts);
+        }
+        let is_new = |row: &&Candidate| {
+            self.matches.iter().all(|it| it.row.total.offset != row.total.offset)
+        };
+        let grand_total = self.outliers.iter().chain(&self.last).filter(is_new).find(|row| {
+            let mut excluded = headings.clone();
+            excluded.add(&row.total.cells, &row.amounts);
+            self.compare(&row.total.cells, &row.amounts, &excluded, true)
+                .is_some_and(|it| it.is_convincing || it.digit_count >= DISTINCTIVE_DIGITS_MIN)
+        });
+        let grand_total = grand_total.map(|row| row.total.clone());
+        self.matches.into_iter().map(|it| it.row.total).chain(grand_total).collect()
+    }
+}
+
+/// Whether a number is the sum of a column, in either notation. `noise` is the error of that sum.
+fn is_sum(readings: [Amount; 2], column: Column, noise: f64, may_be_rounded: bool) -> bool {
+    const NOISE_SHARE_MAX: f64 = 1e-6;
+    readings.into_iter().zip(column.sums).any(|(Amount { value, last_digit }, sum)| {
+        let rounding = match column.term_count {
+            count @ 3.. if may_be_rounded => {
+                (last_digit / 2.0 * count as f64).min(sum.abs() * ROUNDING_SHARE)
+            }
+            _ => 0.0,
+        };
+        (value - sum).abs() <= rounding.max(last_digit / 2.0) + noise
+            && value != 0.0
+            && noise <= value.abs() * NOISE_SHARE_MAX
+    })
+}
+
+/// The position of a word for a total in any cell. `All` is what pandas calls its margins.
+fn find_wide_label(cells: &[impl AsRef<str>]) -> Option<usize> {
+    cells.iter().map(AsRef::as_ref).position(|cell| {
+        cell.eq_ignore_ascii_case("all")
+            || total_label(cell).is_some_and(|it| it != Label::Statistic)
+    })
+}
+
+/// Whether a row at one end of a table may be the sum of its nearest `others`, or of these and
+/// further rows. This spares most files the pass over all rows.
+pub(super) fn may_be_sum<'r, 't: 'r>(
+    row: &Record<'_>,
+    others: impl Iterator<Item = &'r Record<'t>> + Clone,
+) -> bool {
+    let amounts: Vec<(usize, &str)> = row.filled().filter(|(_, cell)| is_amount(cell)).collect();
+    // In a wide table, some column stands out by chance.
+    let are_enough = |count: usize, sums: &Sums| {
+        count > 0 && (count * 3 >= amounts.len() || sums.has_gap(&row.values))
+    };
+    let stands_out = |rows: &[&Record<'_>]| {
+        let has_own_key = (row.cell(0).is_empty() || row.cell(0).eq_ignore_ascii_case("all"))
+            && rows.iter().all(|other| other.cell(0) != row.cell(0));
+        let sums = add_up(rows);
+        let outliers = amounts.iter().filter(|(idx, cell)| sums.is_outlier(*idx, cell));
+        rows.len() >= NEIGHBOR_COUNT / 2 && (has_own_key || are_enough(outliers.count(), &sums))
+    };
+    if amounts.is_empty() || !stands_out(&Vec::from_iter(others.clone().take(NEIGHBOR_COUNT))) {
+        return false;
+    }
+    let (others, mut sums) = (Vec::from_iter(others), Sums::default());
+    stands_out(&others)
+        || others.iter().any(|other| {
+            sums.add(&other.values);
+            let equal = amounts.iter().filter(|(idx, cell)| sums.count_terms(*idx, cell) > Some(1));
+            are_enough(equal.count(), &sums)
+        })
+}

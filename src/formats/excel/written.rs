@@ -1,0 +1,39 @@
+//! The mark of a workbook that swath wrote: a document property that says where its table is.
+//!
+//! With it, no row is taken for a title or a total. Spreadsheet programs keep the property when the
+//! workbook is edited, so it counts only while the values still end in the same row.
+
+/// The extent of the table, which starts in the first cell of the only sheet.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct WrittenTable {
+    pub(crate) has_header: bool,
+    /// Including the header.
+    pub(crate) row_count: u32,
+    /// The same without the rows of NULLs at the end, which have no cells.
+    pub(crate) filled_row_count: u32,
+}
+
+impl WrittenTable {
+    pub(crate) const PROPERTY: &str = "swath table";
+    pub(crate) const SHEET_NAME: &str = "Sheet1";
+    /// A sheet has no more rows.
+    pub(crate) const ROWS_MAX: u32 = 1_048_576;
+
+    pub(crate) fn to_value(self) -> String {
+        let WrittenTable { has_header, row_count, filled_row_count } = self;
+        format!("header={has_header} rows={row_count} filled={filled_row_count}")
+    }
+
+    /// Finds the property in the text of `docProps/custom.xml`.
+    pub(super) fn parse(properties: &str) -> Option<Self> {
+        let (_, rest) = properties.split_once(&format!("name=\"{}\"", Self::PROPERTY))?;
+        let (value, _) = rest.split_once("header=")?.1.split_once('<')?;
+        let (has_header, counts) = value.split_once(" rows=")?;
+        let (row_count, filled_row_count) = counts.split_once(" filled=")?;
+        Some(WrittenTable {
+            has_header: has_header.parse().ok()?,
+            row_count: row_count.parse().ok().filter(|count| *count <= Self::ROWS_MAX)?,
+            filled_row_count: filled_row_count.parse().ok()?,
+        })
+    }
+}

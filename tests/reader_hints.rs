@@ -1,0 +1,187 @@
+//! Follows the hints that the readers give, and checks the rows that result.
+
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use regex::Regex;
+use swath::Engine;
+
+/// A way to read a file: the options of the table function, and a WHERE clause.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Reading {
+    /// Each is `name => value`.
+    options: Vec<String>,
+    filter: String,
+}
+
+/// What a reading gives.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Outcome {
+    /// The names, and then the rows. It is empty after an error.
+    pub(crate) table: Vec<Vec<String>>,
+    /// The notes, or the error with its hints.
+    pub(crate) messages: Vec<String>,
+}
+
+const OPTION: &str = r"\b[a-z_]+ => (?:\[[^\]]*\]|\{[^}]*\}|'(?:[^']|'')*'|\d+|true|false)";
+
+impl Reading {
+    pub(crate) fn run(&self, engine: &Engine, path: &Path) -> Outcome {
+        let is_workbook = path.extension().is_some_and(|it| it == "xlsx");
+        let function = if is_workbook { "read_xlsx" } else { "read_csv" };
+        let options: String = self.options.iter().map(|option| format!(", {option}")).collect();
+        let sql = format!("FROM {function}('{}'{options}) {}", path.display(), self.filter);
+        match engine.query(&sql) {
+            Ok(answer) => {
+                let names = answer.schema().fields().iter().map(|it| it.name().clone()).collect();
+                let messages = answer.notes().iter().map(|it| it.message.clone()).collect();
+                Outcome { table: [vec![names], crate::slt::rows(&answer)].concat(), messages }
+            }
+            Err(error) => Outcome { table: Vec::new(), messages: vec![error.to_string()] },
+        }
+    }
+
+    /// This reading with each of the options or filters that a message suggests.
+    pub(crate) fn follow(&self, message: &str) -> Vec<Reading> {
+        static ONE: LazyLock<Regex> = LazyLock::new(|| Regex::new(OPTION).expect("a pattern"));
+        static HINT: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(&format!("{OPTION}(?:, {OPTION})*|WHERE .*")).expect("a pattern")
+        });
+        let follow = |hint: &str| {
+            let mut reading = self.clone();
+            if hint.starts_with("WHERE") {
+                reading.filter = hint.to_string();
+                return reading;
+            }
+            for option in ONE.find_iter(hint).map(|found| found.as_str()) {
+                reading.options.retain(|old| old.split(' ').next() != option.split(' ').next());
+                reading.options.push(option.to_string());
+            }
+            reading
+        };
+        HINT.find_iter(message).map(|found| follow(found.as_str())).collect()
+    }
+}
+
+/// The CSV files of the repository, and the larger set of cases if it lies beside it.
+#[expect(clippy::print_stderr, reason = "says which files are skipped")]
+fn cases() -> Vec<PathBuf> {
+    let list =
+        |dir: &str| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path());
+    let mut files: Vec<PathBuf> = list("testdata/traps").chain(list("testdata/shape")).collect();
+    if !Path::new("../shared/cases").is_dir() {
+        eprintln!("skipped: ../shared/cases is absent");
+    }
+    files.extend(list("../shared/cases").map(|case| case.join("data.csv")));
+    files.retain(|path| path.is_file() && path.extension().is_some_and(|it| it == "csv"));
+    files.sort();
+    files
+}
+
+#[test]
+fn each_hint_changes_the_result_and_leaves_rows() {
+    let engine = Engine::builder().threads(1).build().expect("an engine");
+    let (mut wrong, mut hint_count) = (Vec::new(), 0);
+    for path in cases() {
+        let first = Reading::default().run(&engine, &path);
+        for message in &first.messages {
+            for reading in Reading::default().follow(message) {
+                hint_count += 1;
+                let next = reading.run(&engine, &path);
+                // Keeping every line may show that a footer has too few fields.
+                let keeps_all = reading.options == ["skip_footer => 0"];
+                let has_rows = next.table.len() > 1 && next.table.len() * 4 > first.table.len();
+                let has_next_error = first.table.is_empty() && next.table.is_empty();
+                if next == first || !(has_rows || keeps_all || has_next_error) {
+                    wrong.push(format!("{message}\n  {reading:?}\n  {:?}", next.messages));
+                }
+            }
+        }
+    }
+    assert!(hint_count > 20, "only {hint_count} hints");
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+/// Following the first hint that has `word` gives these rows. A slash stands for a line break.
+fn check(path: &Path, word: &str, expected: &str) {
+    let engine = Engine::builder().threads(1).build().expect("an engine");
+    let first = Reading::default().run(&engine, path);
+    let readings = first.messages.iter().flat_map(|message| Reading::default().follow(message));
+    let reading = readings.into_iter().find(|reading| format!("{reading:?}").contains(word));
+    let next = reading.unwrap_or_else(|| panic!("no {word}: {first:?}")).run(&engine, path);
+    let rows: Vec<String> = next.table.iter().map(|row| row.join(",")).collect();
+    assert_eq!(rows.join("/"), expected, "{first:?}\n{:?}", next.messages);
+}
+
+#[test]
+fn hints_give_the_true_table() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (rows, days) = ("k,n/a,1210/b,3425/c,987/d,2011", "d,t/2024-01-01,5/2024-01-02,7");
+    for (text, word, expected) in [
+        ("k,n/Whole country,7633/a,1210/b,3425/c,987/d,2011", "WHERE", rows),
+        ("k,n/a,1210/b,3425/World,7633/c,987/d,2011", "WHERE", rows),
+        ("k,n/a,1210/b,3425/,4635/c,987/d,2011/,2998", "IS NOT NULL", rows),
+        ("k,n/East,4635/a,1210/b,3425/West,2998/c,987/d,2011", "NOT IN", rows),
+        ("k,n/a,1210/b,3425/East,4635/c,987/d,2011/West,2998/Both,7633", "NOT IN", rows),
+        ("k,n/a,1210/b,3425/a,4635/c,987/d,2011/c,2998", "file_row_number", rows),
+        ("k,n/a,1210/b,3425/c,987/d,2011/Total,7633/Total: Search,4635", "skip_footer => 2", rows),
+        ("Station,Oslo/Latitude,59.9/d,t/2024-01-01,5/2024-01-02,7", "skip => 2", days),
+        ("k,n,360/a,1,2/b,3,4", "header", "k,n,360/a,1,2/b,3,4"),
+        ("k,1,2,3/a,7,9,14/b,5,8,16", "header", "k,1,2,3/a,7,9,14/b,5,8,16"),
+        ("a,b/c,d/k,x,y/e,f,g/h,i,j/l,m,n", "skip => 2", "k,x,y/e,f,g/h,i,j/l,m,n"),
+    ] {
+        let path = dir.path().join("t.csv");
+        std::fs::write(&path, text.replace('/', "\n")).expect("written");
+        check(&path, word, expected);
+    }
+}
+
+#[test]
+fn the_parts_of_a_split_file_get_a_hint_with_its_names() {
+    for (parts, word) in [
+        (["k,n/a,1/b,2", "c,3/d,4", "e,5"], "names"),
+        (["k,n/a,v/b,w", "c,x/d,y", "e,z"], "columns"),
+    ] {
+        let dir = tempfile::tempdir().expect("a directory");
+        for (idx, part) in parts.iter().enumerate() {
+            let path = dir.path().join(format!("part{idx}.csv"));
+            std::fs::write(path, part.replace('/', "\n")).expect("written");
+        }
+        check(dir.path(), word, &parts.join("/"));
+    }
+}
+
+#[test]
+fn the_hint_for_a_long_file_excludes_all_its_totals() {
+    let (engine, dir) = (Engine::open().expect("an engine"), tempfile::tempdir().expect("dir"));
+    let group = |name: &str, len: usize| -> (String, usize) {
+        let amounts = (0..len).map(|idx| 100 + idx * 7919 % 900);
+        (amounts.clone().map(|it| format!("{name},shop,{it}\n")).collect(), amounts.sum())
+    };
+    let ((east, east_sum), (west, west_sum)) = (group("East", 6000), group("West", 20));
+    let total = east_sum + west_sum;
+    let small: String = (0..100)
+        .map(|idx| {
+            let (rows, sum) = group(&format!("R{idx}"), 60);
+            format!("{rows},,{sum}\n")
+        })
+        .collect();
+    for (rows, row_count) in [
+        (format!("{east}{west}All,shop,{total}\n"), 6020),
+        (format!("Country,shop,{total}\n{east}{west}"), 6020),
+        (format!("{east},,{east_sum}\n{west},,{west_sum}\n"), 6020),
+        (
+            format!("{east}East Total,,{east_sum}\n{west}West Total,,{west_sum}\nTotal,,{total}\n"),
+            6020,
+        ),
+        (small, 6000),
+    ] {
+        let path = dir.path().join("t.csv");
+        std::fs::write(&path, format!("region,kind,n\n{rows}")).expect("written");
+        let messages = Reading::default().run(&engine, &path).messages;
+        let kept: Vec<&String> = messages.iter().filter(|it| it.contains("read as data")).collect();
+        let [note] = kept[..] else { panic!("{messages:?}") };
+        let table = Reading::default().follow(note)[0].run(&engine, &path).table;
+        assert_eq!(table.len() - 1, row_count, "{note}");
+    }
+}
