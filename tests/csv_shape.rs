@@ -142,7 +142,11 @@ fn no_single_cell_decides_on_the_header() {
             "column1,column2,column3/1,few,none/2,5,6/3,7,9",
             "header => true",
         ),
-        ("Sales//From,May/Id,51//Fields/k,n,m/a,1,2/", "k,n,m/a,1,2", "skipped 6 lines"),
+        (
+            "Sales//From,May/Id,51//Fields/k,n,m/a,1,2/b,3,4/c,5,7/",
+            "k,n,m/a,1,2/b,3,4/c,5,7",
+            "skipped 6 lines",
+        ),
         ("id,n,m,q/Id,Size,Mass,1 to 10?/1,2,3,4/5,7,8,9/", "id,n,m,q/1,2,3,4/5,7,8,9", "line 2"),
     ]);
 }

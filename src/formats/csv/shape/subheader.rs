@@ -87,9 +87,10 @@ pub(super) fn judge_subheader(row: &Record<'_>, data: &[&Record<'_>]) -> Verdict
         }
         _ => has_no_data,
     };
+    let has_labels = !units.is_empty() || over_typed.len() >= 2 || is_description(over_typed[0].1);
     if is_proven {
         Verdict::Skip
-    } else if has_no_data || data.len() >= 2 && (!units.is_empty() || over_typed.len() >= 2) {
+    } else if has_no_data || data.len() >= 2 && has_labels {
         Verdict::Doubtful
     } else {
         Verdict::Data

@@ -126,7 +126,7 @@ fn weigh_line(records: &[Record<'_>], idx: usize) -> Option<Votes> {
 fn belongs_to_header(records: &[Record<'_>], names: Names, idx: usize) -> bool {
     let (header, row) = (&records[names.idx], &records[idx]);
     // Two cells may be a key and its value, with the real header below them.
-    let is_subheader = is_units_row(row)
+    let is_subheader = is_units_row(row) && !has_typed_value(row)
         || row.filled().all(|(_, cell)| is_description(cell))
         || count_filled(header) > 2
             && header.values.len() == row.values.len()
