@@ -122,7 +122,11 @@ class Project:
             day = datetime.date(2024, 3, 14 if is_proof else self.chance.choice([2, 3, 15]))
             value = amount or Decimal("1234.50" if is_proof else self.chance.choice(["7", "1500", "12.25", "2000.75"]))
             text = f"{value:,}".translate({ord(","): thousands, ord("."): decimal})
-            rows[self.count] = (day.isoformat(), self.chance.choice(CUSTOMERS), value)
+            customer = self.chance.choice(CUSTOMERS)
+            # In a column of numbers, it suggests a decimal point, and the job rightly refuses an amount of 1.500.
+            if customer == "1.50" and decimal == "," and not any(row[1].islower() for row in rows.values()):
+                customer = "737"
+            rows[self.count] = (day.isoformat(), customer, value)
             lines.append([self.count, day.strftime(date_format), rows[self.count][1], text])
         path = self.path / self.inbox / self.new_name(".csv")
         with path.open("w", newline="") as file:
