@@ -127,6 +127,7 @@ mod shorthands;
 /// The sqllogictest files, under several settings.
 mod slt;
 mod sorts;
+mod spellings;
 mod spreadsheets;
 /// Credentials, retries and web servers, against scripted servers.
 mod store_client;

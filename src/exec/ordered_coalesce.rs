@@ -29,6 +29,7 @@ use datafusion::physical_plan::{
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::range_join::RangeJoinExec;
+use super::shared_subplan::SharedSubplanExec;
 
 /// Makes a plan emit its partitions one after another wherever it coalesces them.
 ///
@@ -131,6 +132,14 @@ pub(crate) fn with_own_files(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Ex
     Arc::clone(plan).transform_up(files_stay).data()
 }
 
+/// If a plan only scans, filters and projects, its partitions in sequence have the order of its files.
+///
+/// # Errors
+/// Those of putting the plan together.
+pub(crate) fn preserve_file_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    if comes_from_files(&plan) { with_own_files(&plan) } else { Ok(plan) }
+}
+
 /// The partitions that an operator of ours reads beside each other.
 pub(crate) fn gathered(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
     let coalesce = plan.downcast_ref::<OrderedCoalesceExec>()?;
@@ -140,7 +149,10 @@ pub(crate) fn gathered(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn Executi
 /// Whether each partition has its rows as they lie in its files.
 fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
     match plan.children()[..] {
-        [] => plan.is::<DataSourceExec>(),
+        [] => match plan.downcast_ref::<SharedSubplanExec>() {
+            Some(shared) => comes_from_files(shared.inner()),
+            None => plan.is::<DataSourceExec>(),
+        },
         [input] => {
             let keeps_order = match plan.downcast_ref::<RepartitionExec>() {
                 Some(deal) => {

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use super::analyzer::comparison_keys;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
-    grouping_sets, not_in,
+    grouping_sets, not_in, prune_columns, regexp_groups,
 };
 use super::physical::{hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
@@ -40,7 +40,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
 type OperatorPass = fn(Plan, PlanTarget) -> Result<Plan>;
 
-const LOGICAL_PASSES: [(&str, LogicalPass); 6] = [
+const LOGICAL_PASSES: [(&str, LogicalPass); 7] = [
     ("hash_window", |plan, _| hash_window::move_filters_into_arguments(plan)),
     ("eager_aggregation", |plan, goal| match goal {
         Goal::Incremental => Ok(plan),
@@ -50,6 +50,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 6] = [
     ("aggregate_join_keys", |plan, _| aggregate_join_keys::move_to_filters(plan)),
     ("not_in", |plan, _| not_in::use_plain_anti_joins(plan)),
     ("computed_structs", |plan, _| computed_structs::compute_once(plan)),
+    ("regexp_groups", |plan, _| regexp_groups::extract_together(plan)),
 ];
 
 /// Replace DataFusion's operators with swath's. They run last: optimizer rules match only DataFusion's.
@@ -108,6 +109,14 @@ impl Passes {
         // Within one process, the tasks of a hash join share one build side. A partitioned join of
         // DataFusion above such a join could also deadlock with its dynamic filter.
         options.optimizer.repartition_joins &= self.target == PlanTarget::Cluster;
+    }
+
+    /// Runs the analyzer and the logical rules on a bound plan.
+    pub(crate) fn optimize(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
+        state.optimize(&match self.target {
+            PlanTarget::Plain => bound,
+            _ => trace::logical("prune_columns", bound, prune_columns::prune)?,
+        })
     }
 
     /// `shared_count` numbers the shared subplans of the statement.
@@ -249,31 +258,15 @@ impl Passes {
         for aggregate in aggregates {
             let physical =
                 self.plan_operators(Goal::Fastest, state.clone(), aggregate.clone()).await?;
-            logical = replace_with_shared(
-                logical,
-                |node| node == aggregate,
-                aggregate,
-                physical,
-                shared_count,
-            )?;
+            let physical = preserve_order_where_observable(physical)?;
+            trace::record_operators(&physical);
+            *shared_count += 1;
+            let estimate = cardinality::statistics(aggregate);
+            let table = Arc::new(SharedTable::new(*shared_count, physical, estimate));
+            logical = common_subplan::replace_with_table(logical, aggregate, *shared_count, table)?;
         }
         Ok(logical)
     }
-}
-
-/// Replaces the copies of a subplan by scans of its rows, which `physical` computes once.
-pub(crate) fn replace_with_shared(
-    logical: LogicalPlan,
-    is_copy: impl Fn(&LogicalPlan) -> bool,
-    subplan: &LogicalPlan,
-    physical: Plan,
-    shared_count: &mut usize,
-) -> Result<LogicalPlan> {
-    let physical = preserve_order_where_observable(physical)?;
-    trace::record_operators(&physical);
-    *shared_count += 1;
-    let table = SharedTable::new(*shared_count, physical, cardinality::statistics(subplan));
-    common_subplan::replace_with_table(logical, is_copy, *shared_count, Arc::new(table))
 }
 
 /// Leaves the choice to DataFusion if a join has no estimate.

@@ -7,11 +7,12 @@ use datafusion::common::{Column, DFSchema, ExprSchema, NullEquality, Result};
 use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{
-    Expr, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Operator, Projection, binary_expr,
-    lit,
+    Expr, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Operator, Projection, Window,
+    binary_expr, lit,
 };
 
 use crate::common::traverse::Traverse;
+use crate::common::units::HIDDEN;
 
 /// `count(*)`
 pub(crate) fn all_rows() -> Expr {
@@ -68,4 +69,21 @@ pub(crate) fn joined(
     let constraint = JoinConstraint::On;
     Join::try_new(left, right, Vec::new(), filter, join_type, constraint, null_equality, false)
         .map(LogicalPlan::Join)
+}
+
+/// Adds a column to the input of a node, and returns a reference to it.
+pub(crate) fn add_column(input: &mut Arc<LogicalPlan>, value: Expr) -> Result<Expr> {
+    let mut name = format!("{HIDDEN}key{}", input.schema().fields().len());
+    while input.schema().has_column_with_unqualified_name(&name) {
+        name.insert_str(0, HIDDEN);
+    }
+    let plan = if matches!(value, Expr::WindowFunction(_)) {
+        LogicalPlan::Window(Window::try_new(vec![value.alias(&name)], Arc::clone(input))?)
+    } else {
+        let mut items = columns_of(input.schema());
+        items.push(value.unalias().alias(&name));
+        projected(input.as_ref().clone(), items)?
+    };
+    *input = Arc::new(plan);
+    Ok(column(&name))
 }

@@ -1,27 +1,65 @@
-//! Common table expressions that must be computed once, because two evaluations could return different
-//! rows: those that are volatile, sampled or limited.
+//! Markers on the plans of common table expressions that may have to be computed only once.
 //!
-//! The binder puts a marker on each copy of such a plan. Before optimization, which would change the
-//! copies in different ways, the engine replaces them by one shared subplan.
+//! Each reference to a CTE gets a copy of its plan. The marker records that the copies are one
+//! table, so that `optimizer::logical::shared_ctes` can replace them before other rules change
+//! them in different ways. A marked plan is not correlated and reads no enclosing recursion.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, TableReference};
 use datafusion::datasource::source_as_provider;
-use datafusion::logical_expr::{Expr, LogicalPlan, SubqueryAlias};
+use datafusion::logical_expr::{LogicalPlan, SubqueryAlias};
 
+use super::expr_properties::is_volatile_call;
 use super::inspect::{any_expr, any_node};
 use super::work_table::WorkTable;
 use crate::common::traverse::TraverseSubqueries;
-use crate::functions::registry::{Property, has_property};
 
-const PREFIX: &str = "__swath_cte_";
+/// Why a CTE is computed once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Sharing {
+    /// Two evaluations could return different rows: it is volatile, sampled or limited.
+    Required,
+    /// It is declared `AS MATERIALIZED`.
+    Requested,
+    /// It has several references, so it is shared if that is cheaper.
+    Optional,
+}
 
-pub(crate) fn is_volatile_call(expr: &Expr) -> bool {
-    expr.is_volatile_node()
-        && !matches!(expr, Expr::ScalarFunction(call) if has_property(call.name(), Property::ScanMetadata))
+impl Sharing {
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::Required => "__swath_cte_",
+            Self::Requested => "__swath_materialized_cte_",
+            Self::Optional => "__swath_repeated_cte_",
+        }
+    }
+}
+
+/// What all copies of a marked plan have in common.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Marker {
+    pub(crate) id: usize,
+    pub(crate) sharing: Sharing,
+}
+
+impl Marker {
+    /// Marks a plan.
+    pub(crate) fn mark(self, plan: LogicalPlan) -> Result<LogicalPlan> {
+        let name = TableReference::bare(format!("{}{}", self.sharing.prefix(), self.id));
+        SubqueryAlias::try_new(Arc::new(plan), name).map(LogicalPlan::SubqueryAlias)
+    }
+
+    /// The marker that a node is, if it is one.
+    pub(crate) fn of(node: &LogicalPlan) -> Option<Self> {
+        let LogicalPlan::SubqueryAlias(own) = node else { return None };
+        [Sharing::Required, Sharing::Requested, Sharing::Optional].into_iter().find_map(|sharing| {
+            let id = own.alias.table().strip_prefix(sharing.prefix())?.parse().ok()?;
+            Some(Marker { id, sharing })
+        })
+    }
 }
 
 pub(crate) fn is_volatile(plan: &LogicalPlan) -> bool {
@@ -35,10 +73,9 @@ pub(crate) fn may_vary(plan: &LogicalPlan) -> bool {
     let _ = plan.apply_deep(|node| {
         varies |= matches!(node, LogicalPlan::Limit(_))
             || any_expr(node, |expr| Ok(is_volatile_call(expr)))?;
-        Ok(if marker_id(node).is_some() {
-            TreeNodeRecursion::Jump
-        } else {
-            TreeNodeRecursion::Continue
+        Ok(match Marker::of(node) {
+            Some(_) => TreeNodeRecursion::Jump,
+            None => TreeNodeRecursion::Continue,
         })
     });
     varies
@@ -55,40 +92,4 @@ pub(crate) fn reads_work_table(plan: &LogicalPlan) -> bool {
             if !own.contains(scan.table_name.table()) && source_as_provider(&scan.source)?.is::<WorkTable>()))
     });
     found.unwrap_or_default()
-}
-
-/// Marks a plan. Its `id` is greater than those of the marked plans in it.
-pub(crate) fn mark(plan: LogicalPlan, id: usize) -> Result<LogicalPlan> {
-    SubqueryAlias::try_new(Arc::new(plan), TableReference::bare(format!("{PREFIX}{id}")))
-        .map(LogicalPlan::SubqueryAlias)
-}
-
-fn marker_id(node: &LogicalPlan) -> Option<usize> {
-    let LogicalPlan::SubqueryAlias(marker) = node else { return None };
-    marker.alias.table().strip_prefix(PREFIX)?.parse().ok()
-}
-
-/// The innermost marked plan that would be evaluated more than once, and its id.
-pub(crate) fn next_repeated(plan: &LogicalPlan) -> Result<Option<(usize, LogicalPlan)>> {
-    let (mut copies, mut has_loop) = (BTreeMap::new(), false);
-    plan.apply_deep(|node| {
-        has_loop |= matches!(node, LogicalPlan::RecursiveQuery(_))
-            || node.contains_outer_reference()
-            || any_expr(node, |expr| {
-                Ok(matches!(expr, Expr::InSubquery(_) | Expr::SetComparison(_)))
-            })?;
-        let Some(id) = marker_id(node) else { return Ok(TreeNodeRecursion::Continue) };
-        let (count, _) = copies.entry(id).or_insert_with(|| (0, node.clone()));
-        *count += 1;
-        Ok(if *count > 1 { TreeNodeRecursion::Jump } else { TreeNodeRecursion::Continue })
-    })?;
-    // Recursion, decorrelation and IN also evaluate a single reference repeatedly.
-    let mut repeated =
-        copies.into_iter().filter(|(_, (count, cte))| *count > 1 || has_loop && is_volatile(cte));
-    Ok(repeated.next().map(|(id, (_, cte))| (id, cte)))
-}
-
-/// Whether a node is a copy of the marked plan with this id.
-pub(crate) fn is_copy(node: &LogicalPlan, id: usize) -> bool {
-    marker_id(node) == Some(id)
 }

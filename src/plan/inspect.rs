@@ -1,5 +1,6 @@
 //! Searches in logical plans and expressions.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -7,6 +8,7 @@ use datafusion::common::{DFSchema, DFSchemaRef, Result};
 use datafusion::logical_expr::utils::merge_schema;
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator};
 
+use super::cte_marker::Marker;
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 
 /// Whether an operator is a comparison.
@@ -15,15 +17,24 @@ pub(crate) fn compares(op: Operator) -> bool {
     matches!(op, Eq | NotEq | Lt | LtEq | Gt | GtEq | IsDistinctFrom | IsNotDistinctFrom)
 }
 
-/// Whether any node of a plan or of its subqueries matches.
+/// Whether any node of a plan or of its subqueries matches. The references to a CTE share the nodes
+/// of its plan, which are visited only once.
 pub(crate) fn any_node(
     plan: &LogicalPlan,
     mut is_it: impl FnMut(&LogicalPlan) -> Result<bool>,
 ) -> Result<bool> {
-    let mut is_found = false;
+    let (mut is_found, mut visited) = (false, HashSet::new());
     plan.apply_deep(|node| {
         is_found = is_found || is_it(node)?;
-        Ok(if is_found { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+        Ok(match node {
+            _ if is_found => TreeNodeRecursion::Stop,
+            LogicalPlan::SubqueryAlias(own)
+                if Marker::of(node).is_some() && !visited.insert(Arc::as_ptr(&own.input)) =>
+            {
+                TreeNodeRecursion::Jump
+            }
+            _ => TreeNodeRecursion::Continue,
+        })
     })?;
     Ok(is_found)
 }

@@ -4,6 +4,7 @@
 pub(crate) mod builders;
 pub(crate) mod cte_marker;
 pub(crate) mod dependencies;
+pub(crate) mod expr_properties;
 pub(crate) mod inspect;
 pub(crate) mod outer_refs;
 pub(crate) mod using_key;

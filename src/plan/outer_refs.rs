@@ -8,6 +8,7 @@ use datafusion::logical_expr::expr::{Exists, InSubquery};
 use datafusion::logical_expr::logical_plan::Subquery;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
+use super::cte_marker::Marker;
 use super::inspect::schema_within;
 use crate::common::traverse::Traverse;
 
@@ -25,6 +26,9 @@ pub(crate) fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&T
 
 /// The columns from outside that a plan names.
 pub(crate) fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
+    if Marker::of(plan).is_some() {
+        return Ok(Vec::new());
+    }
     let mut found: Vec<Column> = Vec::new();
     let mut add = |given: Column| {
         if !found.contains(&given) {

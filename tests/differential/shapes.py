@@ -15,7 +15,7 @@ The result is compared without regard to order, and must be exact. A table name 
 import dataclasses
 import re
 
-from . import distinct_shapes, join_shapes, kernel_shapes, moving_shapes, nested_shapes, scan_shapes, tables
+from . import distinct_shapes, join_shapes, kernel_shapes, moving_shapes, nested_shapes, scan_shapes, sharing_shapes, tables
 from .aggregates import aggregate
 from .clock_changes import unambiguous_key
 from .expressions import predicate
@@ -145,7 +145,7 @@ SHAPES = {
     "exists_on_field": Shape("WITH t AS (SELECT id, {'x': qty} AS s FROM $returns ORDER BY id LIMIT 50) SELECT id FROM t WHERE EXISTS (SELECT 1 FROM t u WHERE u.id = t.id + 40) OR EXISTS (SELECT 1 FROM t u WHERE u.s['x'] «<|>» t.id - 20)", SMALL),
     "volatile_join": Shape("SELECT count(*), count(b.id) FROM $returns a LEFT JOIN $returns b ON a.id = b.id + 1 AND random() BETWEEN «-1|1.5» AND 2", SMALL),
 }  # fmt: skip
-for module in (distinct_shapes, join_shapes, kernel_shapes, moving_shapes, nested_shapes, scan_shapes):
+for module in (distinct_shapes, join_shapes, kernel_shapes, moving_shapes, nested_shapes, scan_shapes, sharing_shapes):
     assert SHAPES.keys().isdisjoint(module.SHAPES), f"{module.__name__} repeats the name of a shape"
     SHAPES |= module.SHAPES
 

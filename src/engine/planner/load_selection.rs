@@ -21,7 +21,8 @@ use datafusion::logical_expr::{
 use crate::common::traverse::Traverse;
 use crate::dataset::Dataset;
 use crate::dataset::provider::DatasetTable;
-use crate::plan::cte_marker::{is_volatile, is_volatile_call};
+use crate::plan::cte_marker::is_volatile;
+use crate::plan::expr_properties::is_volatile_call;
 
 /// The column of a reduced plan that has the name of the file.
 const FILE: &str = "__swath_file";

@@ -261,8 +261,8 @@ impl<'a> Planner<'a> {
         let is_summary = request.statement.is_summary();
         self.inputs.virtual_columns.extend(tables.virtual_columns());
         self.inputs.inferred = Inputs::new(&statement, is_summary, &tables, self);
-        let state = self.catalog.context().state();
-        let keeps_order = desugar_statement(&mut statement, is_summary, &state)?;
+        let state = self.catalog.context().state_ref();
+        let keeps_order = desugar_statement(&mut statement, is_summary, &state.read())?;
         Ok(Bound { statement, headers, keeps_order, tables })
     }
 

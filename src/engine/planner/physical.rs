@@ -19,11 +19,13 @@ use crate::common::logical_type::LogicalType;
 use crate::engine::catalog::logical_types::with_embedded_json;
 use crate::engine::runtime::remote::Remote;
 use crate::exec::aggregate_cache::{self, AggregateCache};
-use crate::exec::ordered_coalesce::{preserve_order_where_observable, preserve_partition_order};
-use crate::optimizer::logical::{prune_columns, tie_break};
-use crate::optimizer::passes::{CacheUse, Passes, replace_with_shared, with_partitions};
+use crate::exec::ordered_coalesce::{
+    preserve_file_order, preserve_order_where_observable, preserve_partition_order,
+};
+use crate::optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
+use crate::optimizer::logical::tie_break;
+use crate::optimizer::passes::{CacheUse, Passes, with_partitions};
 use crate::optimizer::{PlanTarget, trace};
-use crate::plan::cte_marker;
 use crate::sql::statement::Statement as SqlStatement;
 
 impl Planner<'_> {
@@ -74,25 +76,46 @@ impl Planner<'_> {
         state: SessionState,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let (mut logical, mut shared_count) = (logical.clone(), 0);
-        while let Some((id, cte)) = cte_marker::next_repeated(&logical)? {
-            let mut local = self.clone();
-            local.executor.remote = Remote::default();
-            local.views.end_refresh();
-            let inner = local.optimize_and_plan(state.clone(), &cte, &mut shared_count).await?;
-            let is_copy = |node: &LogicalPlan| cte_marker::is_copy(node, id);
-            logical = replace_with_shared(logical, is_copy, &cte, inner, &mut shared_count)?;
+        let mut shared_count = 0;
+        if !shared_ctes::has_markers(logical)? {
+            let (passes, state) = self.prepare_passes(state).await?;
+            let optimized = passes.optimize(&state, logical.clone()).map_err(not_decorrelated)?;
+            return self.plan_optimized(&passes, state, optimized, &mut shared_count).await;
         }
-        self.optimize_and_plan(state, &logical, &mut shared_count).await
+        let mut local = self.clone();
+        local.executor.remote = Remote::default();
+        local.views.end_refresh();
+        let (cte_passes, cte_state) = local.prepare_passes(state.clone()).await?;
+        let (passes, state) = self.prepare_passes(state).await?;
+        // A shared CTE would leave the cluster, or the cached partial aggregates of a view.
+        let shares_for_speed =
+            passes.target == PlanTarget::Local && self.views.aggregate_cache().is_none();
+        let (optimized, ctes) = {
+            let optimizers = Optimizers {
+                statement: &|plan| passes.optimize(&state, plan),
+                cte: &|plan| cte_passes.optimize(&cte_state, plan),
+                cte_state: &cte_state,
+                shares_for_speed,
+            };
+            shared_ctes::optimize(logical, &optimizers).map_err(not_decorrelated)?
+        };
+        let is_in_order = cte_state.config().target_partitions() == 1;
+        for SharedCte { table, plan, columns, .. } in ctes {
+            let state = cte_state.clone();
+            let plan = local.plan_optimized(&cte_passes, state, plan, &mut shared_count).await?;
+            let plan = match is_in_order {
+                true => preserve_partition_order(plan)?,
+                false => preserve_file_order(preserve_order_where_observable(plan)?)?,
+            };
+            trace::record_operators(&plan);
+            shared_count += 1;
+            table.set_plan(shared_count, plan, &columns)?;
+        }
+        self.plan_optimized(&passes, state, optimized, &mut shared_count).await
     }
 
-    /// `shared_count` numbers the shared subplans of the statement.
-    async fn optimize_and_plan(
-        &self,
-        mut state: SessionState,
-        logical: &LogicalPlan,
-        shared_count: &mut usize,
-    ) -> Planning<Arc<dyn ExecutionPlan>> {
+    /// The passes for this statement, and the state that they run with.
+    async fn prepare_passes(&self, mut state: SessionState) -> Result<(Passes, SessionState)> {
         let cache = self.aggregate_cache()?.map(|cache| CacheUse {
             cache,
             environment: aggregate_cache::environment_key(state.config_options()),
@@ -114,19 +137,25 @@ impl Planner<'_> {
         // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
-        let mut logical = logical.clone();
-        if target != PlanTarget::Plain {
-            logical = trace::logical("prune_columns", logical, prune_columns::prune)?;
-        }
-        let logical = state.optimize(&logical).map_err(not_decorrelated)?;
+        Ok((passes, state))
+    }
+
+    /// `shared_count` numbers the shared subplans of the statement.
+    async fn plan_optimized(
+        &self,
+        passes: &Passes,
+        state: SessionState,
+        logical: LogicalPlan,
+        shared_count: &mut usize,
+    ) -> Planning<Arc<dyn ExecutionPlan>> {
         let logical = MaterializedViews::prepare_plan(self, logical).await?;
         let physical = passes.plan(state, logical, shared_count).await.map_err(not_decorrelated)?;
         // Every physical plan passes here, so none with an incomplete scan can run.
         if self.executor.files.has_requests() {
             return Err(Unplanned::Needs(Need::RequestedFiles));
         }
-        if let Some(cache) = passes.cache {
-            self.views.record_obstacle(cache.obstacle.into_inner());
+        if let Some(cache) = &passes.cache {
+            self.views.record_obstacle(cache.obstacle.lock().take());
         }
         Ok(physical)
     }

@@ -1,6 +1,7 @@
 //! Name resolution: expands macros, binds parameters, inlines views and turns locations into
 //! tables.
 
+use std::cell::OnceCell;
 use std::sync::atomic::Ordering;
 
 use datafusion::arrow::datatypes::DataType;
@@ -140,17 +141,24 @@ impl Resolver<'_> {
         if parsed.is_template() {
             return Ok(Macros::new());
         }
-        let state = self.catalog.context().state();
+        // A copy of the state has a copy of every function's name, so most statements avoid one.
+        let (context, copy) = (self.catalog.context(), OnceCell::new());
+        let state = context.state_ref();
         let is_aggregate = |name: &str| {
+            let state = state.read();
             state.aggregate_functions().contains_key(name)
                 || state.window_functions().contains_key(name)
         };
         let is_view = matches!(parsed, SqlStatement::CreateView(_));
-        let evaluate = |value: &SqlExpr| self.evaluate_constant(value, is_view, &state);
+        let evaluate = |value: &SqlExpr| {
+            self.evaluate_constant(value, is_view, copy.get_or_init(|| context.state()))
+        };
         let is_registered = |name: &str| {
-            is_aggregate(name)
-                || state.scalar_functions().contains_key(name)
-                || state.table_functions().contains_key(name)
+            is_aggregate(name) || {
+                let state = state.read();
+                state.scalar_functions().contains_key(name)
+                    || state.table_functions().contains_key(name)
+            }
         };
         macros::expand(parsed, macros, &is_aggregate, &is_registered, &evaluate)
     }

@@ -26,6 +26,7 @@ use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 
 use super::conjunction::ConjunctionExpr;
+use super::substring_search::SubstringSearchExpr;
 use super::with_fast_parts;
 use crate::common::traverse::Traverse;
 use crate::exec::remap_columns;
@@ -176,7 +177,7 @@ impl MemoizedExpr {
                 .is_some_and(|binary| matches!(binary.op(), Operator::And | Operator::Or));
         let field = schema.fields().get(column);
         let is_text = field.is_some_and(|field| *field.data_type() == DataType::Utf8View);
-        if is_of_parts || !is_text {
+        if !is_text || is_of_parts && !SubstringSearchExpr::has_form(expr) {
             return Ok(None);
         }
         let is_expensive = takes_long(expr);

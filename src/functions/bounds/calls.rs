@@ -66,7 +66,6 @@ pub(crate) fn bound_calls(expr: Expr) -> Result<Transformed<Expr>> {
 }
 
 /// The function as it is registered.
-#[cfg(feature = "cluster")]
 pub(crate) fn without_bounds(function: &ScalarUDF) -> &ScalarUDF {
     function.inner().downcast_ref::<Bounded>().map_or(function, |own| own.inner.as_ref())
 }

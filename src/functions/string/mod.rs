@@ -16,7 +16,7 @@ pub(crate) mod re2;
 pub(crate) mod regexp;
 pub(super) mod regexp_cache;
 pub(crate) mod regexp_catalog;
-mod regexp_extract;
+pub(crate) mod regexp_extract;
 pub(crate) mod regexp_fast_path;
 pub(crate) mod regexp_options;
 mod reverse;
@@ -56,7 +56,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     ];
     all.push(glob::function());
     all.push(re2::function());
-    all.push(regexp_extract::function());
+    all.extend([regexp_extract::function(), regexp_extract::groups_function()]);
     all.push(regexp_options::function());
     all.push(similar_to::function());
     all.push(substring::function());

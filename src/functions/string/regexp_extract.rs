@@ -1,25 +1,28 @@
 //! `regexp_extract`: the first match of a pattern, or one of its groups.
 //!
 //! Each row uses the cheapest method that finds the group: the steps of
-//! [`super::regexp_fast_path`], a search for the whole match, and last the capture engine.
+//! [`super::regexp_fast_path`], a search for the whole match, and last the capture engine. The
+//! optimizer merges calls that need that engine for one pattern into `swath_regexp_groups`.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, AsArray, StringViewBuilder};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewBuilder, StructArray};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Int64Type};
-use datafusion::common::Result;
+use datafusion::arrow::datatypes::{DataType, Field, Fields, Int64Type};
+use datafusion::common::{Result, ScalarValue, internal_datafusion_err};
 use datafusion::logical_expr::{
-    ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature,
-    Volatility,
+    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, TypeSignature,
+    Volatility, lit,
 };
 use regex::{CaptureLocations, Regex};
 
 use super::TEXT;
-use super::regexp_cache::Patterns;
+use super::regexp_cache::{Patterns, compile};
 use super::regexp_fast_path::Search;
+use crate::functions::bounds::calls::without_bounds;
 
 const NAME: &str = "regexp_extract";
 
@@ -112,5 +115,90 @@ impl Extractor {
         }
         self.regex.captures_read(&mut self.locations, string)?;
         self.locations.get(self.group).map(|(start, end)| start..end)
+    }
+}
+
+/// Whether a function is this one, and not a program's function of the same name.
+pub(crate) fn is_function(function: &ScalarUDF) -> bool {
+    function.name() == NAME && without_bounds(function).inner().is::<RegexpExtract>()
+}
+
+/// Whether the pattern is valid, and would run the capture engine for several of the groups.
+pub(crate) fn is_one_pass_faster(pattern: &str, groups: &BTreeSet<i64>) -> bool {
+    let needs_engine = |group: &&i64| {
+        u32::try_from(**group).is_ok_and(|group| Search::new(pattern, group).is_none())
+    };
+    groups.len() > 1
+        && groups.iter().filter(needs_engine).count() > 1
+        && compile(NAME, pattern).is_ok()
+}
+
+/// A struct with the result of `regexp_extract` for each group, in the fields [`field_name`].
+pub(crate) fn call_groups(string: Expr, pattern: Expr, groups: &BTreeSet<i64>) -> Expr {
+    let groups = groups.iter().map(|group| lit(*group));
+    groups_function().call([string, pattern].into_iter().chain(groups).collect())
+}
+
+pub(crate) fn field_name(position: usize) -> String {
+    format!("g{position}")
+}
+
+/// `swath_regexp_groups(string, pattern, group, ...)`, of which all but the string are constants.
+pub(super) fn groups_function() -> ScalarUDF {
+    ScalarUDF::new_from_impl(RegexpGroups(Signature::variadic_any(Volatility::Immutable)))
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct RegexpGroups(Signature);
+
+fn group_fields(argument_count: usize) -> Fields {
+    (0..argument_count.saturating_sub(2)).map(|at| Field::new(field_name(at), TEXT, true)).collect()
+}
+
+/// The pattern and the groups among the arguments of `swath_regexp_groups`.
+fn constant_arguments(args: &[ColumnarValue]) -> Option<(&str, Vec<usize>)> {
+    let [_, ColumnarValue::Scalar(pattern), groups @ ..] = args else { return None };
+    let groups = groups.iter().map(|group| match group {
+        // A group that does not exist never matches.
+        ColumnarValue::Scalar(ScalarValue::Int64(Some(group))) => {
+            Some(u16::try_from(*group).unwrap_or(u16::MAX).into())
+        }
+        _ => None,
+    });
+    Some((pattern.try_as_str()??, groups.collect::<Option<_>>()?))
+}
+
+impl ScalarUDFImpl for RegexpGroups {
+    fn name(&self) -> &str {
+        "swath_regexp_groups"
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.0
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        Ok(DataType::Struct(group_fields(types.len())))
+    }
+
+    fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let (pattern, groups) = constant_arguments(&args.args)
+            .ok_or_else(|| internal_datafusion_err!("the groups of a pattern must be constants"))?;
+        let strings = cast(&args.args[0].to_array(args.number_rows)?, &TEXT)?;
+        let regex = compile(NAME, pattern)?;
+        let mut locations = regex.capture_locations();
+        let mut columns: Vec<_> =
+            groups.iter().map(|_| StringViewBuilder::with_capacity(strings.len())).collect();
+        for string in strings.as_string_view() {
+            let is_match =
+                string.is_some_and(|it| regex.captures_read(&mut locations, it).is_some());
+            for (group, column) in groups.iter().zip(&mut columns) {
+                let (start, end) = locations.get(*group).filter(|_| is_match).unwrap_or_default();
+                column.append_option(string.map(|string| &string[start..end]));
+            }
+        }
+        let columns = columns.iter_mut().map(|it| Arc::new(it.finish()) as ArrayRef).collect();
+        let record = StructArray::try_new(group_fields(args.args.len()), columns, None)?;
+        Ok(ColumnarValue::Array(Arc::new(record)))
     }
 }

@@ -2,19 +2,25 @@
 //! `sum(CASE WHEN k = 'a' THEN x END)` becomes `sum(x) FILTER (WHERE k = 'a')`.
 //!
 //! Hash aggregation evaluates all such filters with one lookup per row, and each aggregate then
-//! reads only its own rows, whereas each CASE builds a whole column.
+//! reads only its own rows, whereas each CASE builds a whole column. A computed `x` is evaluated
+//! once for all aggregates that have it. If it can fail, it is evaluated only for the rows that
+//! meet one of their conditions.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use datafusion::common::{Column, DFSchema, Result, ScalarValue};
+use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::functions_aggregate::count::count;
-use datafusion::logical_expr::utils::split_conjunction;
+use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{
-    Aggregate, Expr, ExprFunctionExt, ExprSchemable, LogicalPlan, Operator, Projection, lit, when,
+    Aggregate, BinaryExpr, Expr, ExprFunctionExt, ExprSchemable, LogicalPlan, Operator, lit, when,
 };
 
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::rule::AggregateRule;
+use crate::plan::builders::{add_column, column, projected};
+use crate::plan::expr_properties::can_fail;
+use crate::plan::inspect::contains_subquery;
 
 /// The rule.
 pub(crate) const RULE: AggregateRule = AggregateRule { name: "case_to_filter", replacement };
@@ -22,95 +28,149 @@ pub(crate) const RULE: AggregateRule = AggregateRule { name: "case_to_filter", r
 /// Fewer CASE expressions cost too little to matter.
 const CASES_MIN: usize = 4;
 
-/// An aggregate whose CASE has become a FILTER.
-struct Filtered {
-    call: Expr,
-    /// For `sum(CASE .. ELSE 0 END)`, the condition of the CASE.
-    zero_unless: Option<Expr>,
+/// An aggregate of `CASE WHEN condition THEN value END`.
+struct Conditional<'a> {
+    call: &'a AggregateFunction,
+    condition: &'a Expr,
+    value: &'a Expr,
+    /// Whether it is a sum, and the CASE has `ELSE 0`.
+    has_zero: bool,
 }
 
 fn replacement(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
-    if matches!(aggregate.group_expr.first(), None | Some(Expr::GroupingSet(_))) {
+    if matches!(aggregate.group_expr.first(), Some(Expr::GroupingSet(_))) {
         return Ok(None);
     }
-    let input = aggregate.input.schema();
-    let filtered: Vec<_> = aggregate.aggr_expr.iter().map(|call| to_filter(call, input)).collect();
-    if filtered.iter().flatten().count() < CASES_MIN {
+    let schema = aggregate.input.schema();
+    let mut found: Vec<_> = aggregate.aggr_expr.iter().map(|it| conditional(it, schema)).collect();
+    let mut conditions: HashMap<&Expr, Vec<&Expr>> = HashMap::new();
+    for own in found.iter().flatten() {
+        conditions.entry(own.value).or_default().push(own.condition);
+    }
+    // For one aggregate alone, a CASE is the cheapest way to compute a value.
+    for own in &mut found {
+        own.take_if(|own| is_computed(own.value) && conditions[own.value].len() == 1);
+    }
+    if found.iter().flatten().count() < CASES_MIN {
         return Ok(None);
     }
+
+    let (mut input, mut computed) = (Arc::clone(&aggregate.input), HashMap::new());
+    for value in found.iter().flatten().map(|own| own.value).filter(|it| is_computed(it)) {
+        let Some(conditions) = conditions.remove(value) else { continue };
+        let guarded = match can_fail(value, schema) {
+            true => when(any_of(&conditions), value.clone()).end()?,
+            false => value.clone(),
+        };
+        computed.insert(value, add_column(&mut input, guarded)?);
+    }
+
     let mut calls: Vec<Expr> = Vec::new();
     let mut add = |call: Expr| {
         let idx = calls.iter().position(|known| *known == call).unwrap_or_else(|| {
             calls.push(call);
             calls.len() - 1
         });
-        Expr::Column(Column::from_name(call_name(idx)))
+        column(&call_name(idx))
     };
     let columns = aggregate.schema.columns();
-    let (keys, results) = columns.split_at(columns.len() - filtered.len());
+    let (keys, results) = columns.split_at(columns.len() - found.len());
     let mut outputs: Vec<Expr> = keys.iter().cloned().map(Expr::Column).collect();
-    for ((original, filtered), result) in aggregate.aggr_expr.iter().zip(filtered).zip(results) {
-        let output = match filtered {
-            None => add(original.clone().unalias()),
-            Some(Filtered { call, zero_unless: None }) => add(call),
+    for ((original, own), result) in aggregate.aggr_expr.iter().zip(&found).zip(results) {
+        let mut output = add(match own {
+            Some(own) => own.with_filter(computed.get(own.value).unwrap_or(own.value)),
+            None => original.clone().unalias(),
+        });
+        if let Some(own) = own.as_ref().filter(|own| own.has_zero) {
             // The sum is NULL only if no row takes the ELSE branch.
-            Some(Filtered { call, zero_unless: Some(condition) }) => {
-                let zero = ScalarValue::new_zero(&call.get_type(input)?)?;
-                let matching = add(count(lit(1_i64)).filter(condition).build()?);
-                let has_others = matching.lt(add(count(lit(1_i64))));
-                let sum = add(call);
-                when(sum.clone().is_null().and(has_others), lit(zero)).otherwise(sum)?
-            }
-        };
+            let zero = ScalarValue::new_zero(&original.get_type(schema)?)?;
+            let matching = add(count(lit(1_i64)).filter(own.condition.clone()).build()?);
+            let has_others = matching.lt(add(count(lit(1_i64))));
+            output = when(output.clone().is_null().and(has_others), lit(zero)).otherwise(output)?;
+        }
         outputs.push(output.alias_qualified(result.relation.clone(), result.name.as_str()));
     }
     let calls = calls.into_iter().enumerate().map(|(idx, call)| call.alias(call_name(idx)));
-    let (input, keys) = (Arc::clone(&aggregate.input), aggregate.group_expr.clone());
-    let groups =
-        Arc::new(LogicalPlan::Aggregate(Aggregate::try_new(input, keys, calls.collect())?));
-    Ok(Some(LogicalPlan::Projection(Projection::try_new(outputs, groups)?)))
+    let groups = Aggregate::try_new(input, aggregate.group_expr.clone(), calls.collect())?;
+    projected(LogicalPlan::Aggregate(groups), outputs).map(Some)
+}
+
+impl Conditional<'_> {
+    fn with_filter(&self, value: &Expr) -> Expr {
+        let mut call = self.call.clone();
+        call.params.args = vec![value.clone()];
+        call.params.filter = Some(Box::new(self.condition.clone()));
+        Expr::AggregateFunction(call)
+    }
 }
 
 fn call_name(idx: usize) -> String {
     format!("aggregate {idx}")
 }
 
-fn to_filter(call: &Expr, input: &DFSchema) -> Option<Filtered> {
+fn is_computed(value: &Expr) -> bool {
+    !matches!(value, Expr::Column(_) | Expr::Literal(..))
+}
+
+fn conditional<'a>(call: &'a Expr, input: &DFSchema) -> Option<Conditional<'a>> {
     let call = match call {
         Expr::Alias(alias) => alias.expr.as_ref(),
         call => call,
     };
     let Expr::AggregateFunction(call) = call else { return None };
-    let [Expr::Case(case)] = &call.params.args[..] else { return None };
+    let [argument @ Expr::Case(case)] = &call.params.args[..] else { return None };
     let ([(condition, value)], None) = (&case.when_then_expr[..], &case.expr) else { return None };
-    // These aggregates all skip NULL. The value is now evaluated for every row, so it must not fail.
-    let is_safe = has_property(call.func.name(), Property::OrderInsensitive)
+    // These aggregates all skip NULL.
+    let is_eligible = has_property(call.func.name(), Property::OrderInsensitive)
         && !call.params.distinct
         && call.params.filter.is_none()
-        && matches!(**value, Expr::Column(_) | Expr::Literal(..))
-        && split_conjunction(condition).into_iter().all(is_equality);
+        && !argument.is_volatile()
+        && !contains_subquery(argument);
     let data_type = value.get_type(input).ok()?;
-    if !is_safe || data_type != call.params.args[0].get_type(input).ok()? {
+    if !is_eligible || data_type != argument.get_type(input).ok()? {
         return None;
     }
     let is_sum = call.func.name() == "sum" && data_type.is_numeric();
-    let zero_unless = match case.else_expr.as_deref() {
-        None => None,
-        Some(Expr::Literal(other, _)) if other.is_null() => None,
+    let has_zero = match case.else_expr.as_deref() {
+        None => false,
+        Some(Expr::Literal(other, _)) if other.is_null() => false,
         Some(Expr::Literal(other, _))
             if is_sum && ScalarValue::new_zero(&data_type).is_ok_and(|zero| zero == *other) =>
         {
-            Some(Expr::clone(condition))
+            true
         }
         Some(_) => return None,
     };
-    let mut call = call.clone();
-    call.params.args = vec![Expr::clone(value)];
-    call.params.filter = Some(condition.clone());
-    Some(Filtered { call: Expr::AggregateFunction(call), zero_unless })
+    // Other conditions would be evaluated several times, once for each filter and for a guard.
+    let is_cheap = !can_fail(condition, input);
+    is_cheap.then_some(Conditional { call, condition, value, has_zero })
 }
 
-fn is_equality(condition: &Expr) -> bool {
-    matches!(condition, Expr::BinaryExpr(binary) if binary.op == Operator::Eq
-        && matches!((&*binary.left, &*binary.right), (Expr::Column(_), Expr::Literal(..))))
+/// The disjunction of at least one condition, as an IN list if they compare one operand with
+/// constants.
+fn any_of(conditions: &[&Expr]) -> Expr {
+    let equalities: Option<Vec<_>> = conditions.iter().map(|it| equality(it)).collect();
+    if let Some(equalities) = equalities
+        && let [(operand, _), ..] = equalities[..]
+        && equalities.iter().all(|(other, _)| *other == operand)
+    {
+        let constants = equalities.iter().map(|(_, constant)| (*constant).clone()).collect();
+        return operand.clone().in_list(constants, false);
+    }
+    // A balanced tree stays shallow for thousands of conditions.
+    match conditions.split_at(conditions.len() / 2) {
+        ([], rest) => rest.first().map_or(lit(false), |only| (*only).clone()),
+        (left, right) => any_of(left).or(any_of(right)),
+    }
+}
+
+fn equality(condition: &Expr) -> Option<(&Expr, &Expr)> {
+    match condition {
+        Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right }) => {
+            // An IN list of floats compares their bits.
+            let is_exact = right.as_literal().is_some_and(|it| !it.data_type().is_floating());
+            is_exact.then_some((left, right))
+        }
+        _ => None,
+    }
 }

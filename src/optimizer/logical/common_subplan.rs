@@ -1,7 +1,7 @@
 //! Common subplan elimination: finds aggregates to plan separately from the rest of a statement.
 //! [`crate::exec::shared_subplan`] computes each of them once.
 //!
-//! Two kinds qualify: aggregates that are used more than once, as in a CTE that is referenced
+//! Two kinds qualify: aggregates that are used more than once, as in a view that is read
 //! twice, and very wide aggregates without GROUP BY. Every output of the latter is a constant, and
 //! DataFusion (55) searches for each constant in all operators above, which takes ten seconds for
 //! SUMMARIZE over 70 columns.
@@ -11,11 +11,12 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
-use datafusion::common::{Column, DFSchema, Result};
+use datafusion::common::{Column, DFSchema, Result, TableReference};
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection};
 
 use crate::common::traverse::TraverseSubqueries;
+use crate::exec::shared_subplan::column_name;
 use crate::plan::inspect::{any_expr, any_node};
 
 /// More constants than this are kept from what stands above them.
@@ -92,37 +93,43 @@ pub(super) fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
 /// Those of building a plan.
 pub(crate) fn replace_with_table(
     plan: LogicalPlan,
-    is_replaced: impl Fn(&LogicalPlan) -> bool,
+    subplan: &LogicalPlan,
     id: usize,
     table: Arc<dyn TableProvider>,
 ) -> Result<LogicalPlan> {
-    let source = provider_as_source(table);
     let mut use_count = 0;
     let plan = plan.transform_down_deep(|node| {
-        if !is_replaced(&node) {
+        if node != *subplan {
             return Ok(Transformed::no(node));
         }
         use_count += 1;
-        // A table's columns have its name; those that stood here get theirs back.
-        let name = format!("shared_{id}_{use_count}");
-        let columns = node.schema().iter().enumerate().map(|(idx, (qualifier, field))| {
-            Expr::Column(Column::new(Some(name.clone()), format!("c{idx}")))
-                .alias_qualified(qualifier.cloned(), field.name())
-        });
-        let scan = LogicalPlanBuilder::scan(name.clone(), Arc::clone(&source), None)?;
-        // Deriving the schema from the expressions would search the scan for each column.
-        let fields =
-            node.schema().iter().zip(scan.schema().fields()).map(|((qualifier, old), new)| {
-                (qualifier.cloned(), Arc::new(new.as_ref().clone().with_name(old.name())))
-            });
-        let schema =
-            DFSchema::new_with_metadata(fields.collect(), scan.schema().metadata().clone())?;
-        let read = LogicalPlan::Projection(Projection::try_new_with_schema(
-            columns.collect(),
-            Arc::new(scan.build()?),
-            Arc::new(schema),
-        )?);
-        Ok(Transformed::new(read, true, TreeNodeRecursion::Jump))
+        let name = TableReference::bare(format!("shared_{id}_{use_count}"));
+        Ok(Transformed::new(
+            scan_in_place_of(&node, &name, Arc::clone(&table))?,
+            true,
+            TreeNodeRecursion::Jump,
+        ))
     })?;
     Ok(plan.data)
+}
+
+/// A scan of the rows of `node`, whose columns have the names that they had.
+pub(super) fn scan_in_place_of(
+    node: &LogicalPlan,
+    name: &TableReference,
+    table: Arc<dyn TableProvider>,
+) -> Result<LogicalPlan> {
+    let columns = node.schema().iter().enumerate().map(|(idx, (qualifier, field))| {
+        Expr::Column(Column::new(Some(name.clone()), column_name(idx)))
+            .alias_qualified(qualifier.cloned(), field.name())
+    });
+    let source = provider_as_source(table);
+    let scan = LogicalPlanBuilder::scan(name.clone(), source, None)?;
+    // Deriving the schema from the expressions would search the scan for each column.
+    let fields = node.schema().iter().zip(scan.schema().fields()).map(|((qualifier, old), new)| {
+        (qualifier.cloned(), Arc::new(new.as_ref().clone().with_name(old.name())))
+    });
+    let schema = DFSchema::new_with_metadata(fields.collect(), scan.schema().metadata().clone())?;
+    Projection::try_new_with_schema(columns.collect(), Arc::new(scan.build()?), Arc::new(schema))
+        .map(LogicalPlan::Projection)
 }

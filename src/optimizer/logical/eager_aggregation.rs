@@ -18,16 +18,16 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
-use datafusion::common::{Column, DFSchema, Result, ScalarValue};
+use datafusion::common::{Column, DFSchema, Result};
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{
-    Aggregate, BinaryExpr, Expr, ExprSchemable, Join, JoinType, LogicalPlan, Operator, Projection,
-    cast,
+    Aggregate, Expr, ExprSchemable, Join, JoinType, LogicalPlan, Projection, cast,
 };
 
 use crate::common::traverse::TraverseSubqueries;
 use crate::functions::aggregate::partial_state::Decomposed;
 use crate::optimizer::cardinality::estimate;
+use crate::plan::expr_properties::can_fail;
 
 /// Fewer rows are aggregated in less time than another aggregate takes to start.
 const ROWS_MIN: f64 = 100_000.0;
@@ -166,7 +166,7 @@ fn split_call(
     state: Expr,
     schema: &DFSchema,
 ) -> Result<Option<(Expr, Expr)>> {
-    let is_safe = call.params.args.iter().all(|argument| cannot_fail(argument, schema));
+    let is_safe = call.params.args.iter().all(|argument| !can_fail(argument, schema));
     let Some(function) = Decomposed::new(call, schema)?.filter(|_| is_safe) else {
         return Ok(None);
     };
@@ -255,50 +255,4 @@ fn insert(
             LogicalPlan::Aggregate(Aggregate::try_new(Arc::clone(plan), keys, states.to_vec())?)
         }
     }))
-}
-
-/// Whether an expression has a value for every row, without an overflow or another error.
-fn cannot_fail(expr: &Expr, schema: &DFSchema) -> bool {
-    match (expr, expr.get_type(schema)) {
-        (Expr::Column(_) | Expr::Literal(..), _) => true,
-        (Expr::Cast(cast), Ok(to)) => {
-            let is_widening = cast.expr.get_type(schema).is_ok_and(|from| widens(&from, &to));
-            is_widening && cannot_fail(&cast.expr, schema)
-        }
-        (Expr::BinaryExpr(BinaryExpr { left, op, right }), Ok(result)) => {
-            let is_total = match (op, result) {
-                // The precision of a result has room for every value, unless it was capped.
-                (
-                    Operator::Plus | Operator::Minus | Operator::Multiply,
-                    DataType::Decimal128(..38, _) | DataType::Float64,
-                ) => true,
-                (Operator::Divide, DataType::Float64) => {
-                    matches!(**right, Expr::Literal(ScalarValue::Float64(Some(by)), _) if by != 0.0)
-                }
-                _ => false,
-            };
-            is_total && cannot_fail(left, schema) && cannot_fail(right, schema)
-        }
-        _ => false,
-    }
-}
-
-/// Whether every value of one type is in the range of another.
-fn widens(from: &DataType, to: &DataType) -> bool {
-    let integer_digits = |data_type: &DataType| match data_type {
-        DataType::Int8 | DataType::Int16 | DataType::Int32 => Some(10),
-        DataType::Int64 => Some(19),
-        DataType::Decimal128(precision, scale) => Some(i16::from(*precision) - i16::from(*scale)),
-        _ => None,
-    };
-    match (from, to) {
-        (_, DataType::Float64) => from.is_numeric(),
-        (_, DataType::Int64) => from.is_signed_integer(),
-        // Rounding to fewer decimal places can carry into another digit.
-        (DataType::Decimal128(_, from), DataType::Decimal128(_, to)) if from > to => false,
-        (_, DataType::Decimal128(..)) => {
-            integer_digits(from).is_some_and(|digits| Some(digits) <= integer_digits(to))
-        }
-        _ => false,
-    }
 }

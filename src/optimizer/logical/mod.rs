@@ -15,16 +15,18 @@
 //! | `join_reorder` | yes | Inner and semi joins are ordered by estimated size |
 //! | `list_limit_pushdown` | yes | An ordered list keeps only the items that are read |
 //! | `not_in` | yes | NOT IN with a small subquery is a plain anti join |
-//! | `outer_to_inner` | yes | An outer join whose NULLs a later join drops is an inner join |
+//! | `outer_to_inner` | yes | An outer join whose NULLs a later filter or join drops is an inner join |
 //! | `postpone_left_join` | yes | Inner joins that do not add rows run before a left join |
 //! | `prune_columns` | yes | Unused columns are dropped before the analyzer sees them |
 //! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
+//! | `regexp_groups` | yes | Several groups of one pattern are extracted in one pass |
+//! | `shared_ctes` | no | A CTE with several references is computed once |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
 //!
-//! The planner calls some of them directly: `tie_break` and `prune_columns` before all other rules;
-//! then, on the optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`,
-//! `aggregate_join_keys`, `not_in`, `computed_structs` and `build_side`.
+//! The planner calls some of them directly: `tie_break`, `shared_ctes` and `prune_columns` before all
+//! other rules; then, on the optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`,
+//! `aggregate_join_keys`, `not_in`, `computed_structs`, `regexp_groups` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -43,5 +45,7 @@ pub(crate) mod outer_to_inner;
 pub(crate) mod postpone_left_join;
 pub(crate) mod prune_columns;
 pub(crate) mod recursive_nullability;
+pub(crate) mod regexp_groups;
+pub(crate) mod shared_ctes;
 pub(crate) mod tie_break;
 pub(crate) mod window_quantile;

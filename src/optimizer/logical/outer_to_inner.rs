@@ -1,19 +1,27 @@
-//! Outer join simplification by the keys of a later join.
+//! Outer join simplification by a later filter or join.
 //!
 //! ```text
+//! FROM sales LEFT JOIN returns ON ... WHERE upper(returns.reason) = 'LATE'
 //! FROM sales LEFT JOIN returns ON ... JOIN reasons ON returns.reason = reasons.id
 //! ```
 //!
-//! The second join drops the rows that the first one pads with NULLs, so the first is an inner
-//! join, which can be reordered. DataFusion draws this conclusion only from filters.
+//! Both drop the rows that the first join pads with NULLs, so it is an inner join, which can be
+//! reordered. DataFusion draws this conclusion only from filters, and not through most functions.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::{NullEquality, Result};
+use datafusion::common::{Column, DFSchema, NullEquality, Result};
+use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, JoinType, LogicalPlan};
 use datafusion::optimizer::optimizer::ApplyOrder;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
+
+use crate::plan::expr_properties::{propagates_null, rejects_null};
+
+/// The positions of the columns of a plan in which NULL drops a row.
+type Positions = BTreeSet<usize>;
 
 /// The rule.
 #[derive(Debug)]
@@ -33,76 +41,89 @@ impl OptimizerRule for OuterToInner {
         mut plan: LogicalPlan,
         _: &dyn OptimizerConfig,
     ) -> Result<Transformed<LogicalPlan>> {
-        let mut is_changed = false;
-        if let LogicalPlan::Join(join) = &mut plan
-            && matches!(join.join_type, JoinType::Inner | JoinType::LeftSemi | JoinType::RightSemi)
-            && join.null_equality == NullEquality::NullEqualsNothing
-        {
-            for (left, right) in &join.on {
-                for (key, input) in [(left, &mut join.left), (right, &mut join.right)] {
-                    if let Some(simpler) = reject_nulls_of(key, input) {
-                        *input = simpler;
-                        is_changed = true;
-                    }
-                }
+        let is_changed = match &mut plan {
+            LogicalPlan::Filter(filter) => {
+                simplify(&mut filter.input, split_conjunction(&filter.predicate), rejects_null)
             }
-        }
+            LogicalPlan::Join(join)
+                if join.null_equality == NullEquality::NullEqualsNothing
+                    && matches!(
+                        join.join_type,
+                        JoinType::Inner | JoinType::LeftSemi | JoinType::RightSemi
+                    ) =>
+            {
+                let (left, right) = join.on.iter().map(|(left, right)| (left, right)).unzip();
+                simplify(&mut join.left, left, propagates_null)
+                    | simplify(&mut join.right, right, propagates_null)
+            }
+            _ => false,
+        };
         Ok(Transformed::new_transformed(plan, is_changed))
     }
 }
 
-/// As [`reject_nulls`], if an expression is a column of the plan.
-fn reject_nulls_of(expr: &Expr, plan: &LogicalPlan) -> Option<Arc<LogicalPlan>> {
-    match expr {
-        Expr::Alias(alias) => reject_nulls_of(&alias.expr, plan),
-        Expr::Column(column) => reject_nulls(plan.schema().maybe_index_of_column(column)?, plan),
-        _ => None,
+/// Simplifies the outer joins that pad a column for which `drops_row` holds in one of the
+/// expressions. Returns whether there were any.
+fn simplify(
+    plan: &mut Arc<LogicalPlan>,
+    exprs: Vec<&Expr>,
+    drops_row: fn(&Expr, &Column, &DFSchema) -> bool,
+) -> bool {
+    if !has_outer_join(plan) {
+        return false;
+    }
+    let (schema, mut positions) = (plan.schema(), Positions::new());
+    for expr in exprs {
+        let columns = expr.column_refs().into_iter().filter(|it| drops_row(expr, it, schema));
+        positions.extend(columns.filter_map(|column| schema.maybe_index_of_column(column)));
+    }
+    simplify_at(plan, &positions)
+}
+
+fn has_outer_join(plan: &LogicalPlan) -> bool {
+    match plan {
+        LogicalPlan::Projection(projection) => has_outer_join(&projection.input),
+        LogicalPlan::Filter(filter) => has_outer_join(&filter.input),
+        LogicalPlan::SubqueryAlias(alias) => has_outer_join(&alias.input),
+        LogicalPlan::Join(join) => {
+            join.join_type.is_outer() || has_outer_join(&join.right) || has_outer_join(&join.left)
+        }
+        _ => false,
     }
 }
 
-/// The plan without the outer joins that pad the column at `idx`; `None` if there are none.
-fn reject_nulls(idx: usize, plan: &LogicalPlan) -> Option<Arc<LogicalPlan>> {
-    Some(Arc::new(match plan {
+fn simplify_at(plan: &mut Arc<LogicalPlan>, positions: &Positions) -> bool {
+    if positions.is_empty() || !has_outer_join(plan) {
+        return false;
+    }
+    match Arc::make_mut(plan) {
         LogicalPlan::Projection(projection) => {
-            let input = reject_nulls_of(projection.expr.get(idx)?, &projection.input)?;
-            let mut projection = projection.clone();
-            projection.input = input;
-            LogicalPlan::Projection(projection)
+            let exprs = positions.iter().filter_map(|at| projection.expr.get(*at)).collect();
+            simplify(&mut projection.input, exprs, propagates_null)
         }
-        LogicalPlan::Filter(filter) => {
-            let input = reject_nulls(idx, &filter.input)?;
-            let mut filter = filter.clone();
-            filter.input = input;
-            LogicalPlan::Filter(filter)
-        }
-        LogicalPlan::SubqueryAlias(alias) => {
-            let input = reject_nulls(idx, &alias.input)?;
-            let mut alias = alias.clone();
-            alias.input = input;
-            LogicalPlan::SubqueryAlias(alias)
-        }
+        LogicalPlan::Filter(filter) => simplify_at(&mut filter.input, positions),
+        LogicalPlan::SubqueryAlias(alias) => simplify_at(&mut alias.input, positions),
         LogicalPlan::Join(join) => {
-            let right_idx = idx.checked_sub(join.left.schema().fields().len());
-            let join_type = match (join.join_type, right_idx) {
-                (JoinType::Full | JoinType::Left, None) => JoinType::Left,
-                (JoinType::Full | JoinType::Right, Some(_)) => JoinType::Right,
-                (JoinType::Inner | JoinType::Left | JoinType::Right, _) => JoinType::Inner,
-                _ => return None,
+            let width = join.left.schema().fields().len();
+            let left: Positions = positions.range(..width).copied().collect();
+            let right: Positions = positions.range(width..).map(|at| at - width).collect();
+            let (pads_left, pads_right) = match join.join_type {
+                JoinType::Inner => (false, false),
+                JoinType::Left => (false, true),
+                JoinType::Right => (true, false),
+                JoinType::Full => (true, true),
+                _ => return false,
             };
-            let input = match right_idx {
-                None => reject_nulls(idx, &join.left),
-                Some(idx) => reject_nulls(idx, &join.right),
+            let join_type = match (pads_left && left.is_empty(), pads_right && right.is_empty()) {
+                (false, false) => JoinType::Inner,
+                (false, true) => JoinType::Left,
+                (true, false) => JoinType::Right,
+                (true, true) => JoinType::Full,
             };
-            if input.is_none() && join_type == join.join_type {
-                return None;
-            }
-            let mut join = join.clone();
-            join.join_type = join_type;
-            if let Some(input) = input {
-                *(if right_idx.is_some() { &mut join.right } else { &mut join.left }) = input;
-            }
-            LogicalPlan::Join(join)
+            (std::mem::replace(&mut join.join_type, join_type) != join_type)
+                | simplify_at(&mut join.left, &left)
+                | simplify_at(&mut join.right, &right)
         }
-        _ => return None,
-    }))
+        _ => false,
+    }
 }

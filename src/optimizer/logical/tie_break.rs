@@ -14,6 +14,7 @@ use datafusion::logical_expr::{Distinct, Expr, FetchType, LogicalPlan, Sort, Sor
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::exec::ordered_coalesce::HEAD_ROWS_MAX;
 use crate::functions::registry::{Property, has_property};
+use crate::plan::inspect::any_node;
 
 /// Which ties are broken: each further key of a sort takes time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,7 +40,10 @@ pub(crate) fn break_ties(plan: LogicalPlan, ties: Ties) -> Result<LogicalPlan> {
             _ => Ok(Transformed::no(node)),
         }
     };
-    let plan = plan.transform_up_deep(below_limits).data()?;
+    let plan = match any_node(&plan, |node| Ok(matches!(node, LogicalPlan::Limit(_))))? {
+        true => plan.transform_up_deep(below_limits).data()?,
+        false => plan,
+    };
     if ties == Ties::All { in_one_order(plan, ties).data() } else { Ok(plan) }
 }
 

@@ -13,6 +13,7 @@ pub(crate) mod constant_equivalence;
 pub(crate) mod disabled_rules;
 pub(crate) mod filter_barriers;
 pub(crate) mod filter_below_global_aggregate;
+pub(crate) mod filter_growth;
 pub(crate) mod functional_dependencies;
 pub(crate) mod grouping_set_names;
 pub(crate) mod in_list_simplify;

@@ -12,18 +12,18 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::logical_expr::utils::split_conjunction_owned;
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use super::filter_below_global_aggregate;
+use super::filter_growth;
 use crate::optimizer::analyzer::volatile_calls::contains_call;
 use crate::plan::builders::filter;
 
-/// Applies the rule, with its other guard, where it cannot reach a volatile predicate.
+/// Applies the rule, with its other guards, where it cannot reach a volatile predicate.
 pub(crate) fn rewrite(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
     if !is_affected(&plan) {
-        return filter_below_global_aggregate::rewrite(rule, plan, config);
+        return filter_growth::rewrite(rule, plan, config);
     }
     crate::optimizer::trace::record_rule("volatile_predicates");
     let LogicalPlan::Filter(own) = plan else { return Ok(Transformed::no(plan)) };

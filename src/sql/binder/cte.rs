@@ -1,7 +1,8 @@
 //! Common table expressions. Each is bound once, and every reference gets a copy of its plan.
 //!
-//! If the copies could return different rows, they carry a marker and are computed once.
+//! If they must or may be computed once, the copies carry a marker ([`cte_marker`]).
 
+use std::collections::HashMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use super::set_operation::{cast_and_rename, check_same_width, field_names, proje
 use super::using_key::{self, KeyItem};
 use super::{Binder, Result, error_at};
 use crate::common::error::Error;
-use crate::plan::cte_marker;
+use crate::plan::cte_marker::{self, Marker, Sharing};
 use crate::plan::outer_refs::outer_columns;
 use crate::plan::work_table::{Iterations, WorkTable};
 use crate::sql::ast::inspect::is_by_name;
@@ -63,8 +64,9 @@ impl Dependency {
 }
 
 impl Binder<'_> {
-    pub(super) fn bind_with(&mut self, with: &ast::With, outer: Outer<'_>) -> Result<()> {
-        let first = self.ctes.len();
+    pub(super) fn bind_with(&mut self, query: &ast::Query, outer: Outer<'_>) -> Result<()> {
+        let Some(with) = &query.with else { return Ok(()) };
+        let (first, mentions) = (self.ctes.len(), count_mentions(query));
         for cte in &with.cte_tables {
             let name = normalize(&cte.alias.name);
             if self.ctes[first..].iter().any(|known| known.name == name) {
@@ -98,12 +100,20 @@ impl Binder<'_> {
                 }
             };
             let mut dependency = None;
-            if cte_marker::may_vary(&rows.plan) {
+            let is_repeated = mentions.get(&name.to_lowercase()).is_some_and(|count| *count > 1);
+            let sharing = match cte.materialized {
+                _ if cte_marker::may_vary(&rows.plan) => Some(Sharing::Required),
+                Some(ast::CteAsMaterialized::Materialized) => Some(Sharing::Requested),
+                Some(ast::CteAsMaterialized::NotMaterialized) => None,
+                None => is_repeated.then_some(Sharing::Optional),
+            };
+            if let Some(sharing) = sharing {
+                let varies = sharing == Sharing::Required;
                 if cte_marker::reads_work_table(&rows.plan) {
-                    dependency = Some(Dependency::WorkTable);
+                    dependency = varies.then_some(Dependency::WorkTable);
                 } else if outer_columns(&rows.plan)?.is_empty() {
-                    rows.plan = cte_marker::mark(rows.plan, self.next_id())?;
-                } else if cte_marker::is_volatile(&rows.plan) {
+                    rows.plan = Marker { id: self.next_id(), sharing }.mark(rows.plan)?;
+                } else if varies && cte_marker::is_volatile(&rows.plan) {
                     dependency = Some(Dependency::OuterRow);
                 }
             }
@@ -119,7 +129,7 @@ impl Binder<'_> {
         if is_in_step || !cte_marker::is_volatile(&plan) || !outer_columns(&plan)?.is_empty() {
             return Ok(plan);
         }
-        Ok(cte_marker::mark(plan, self.next_id())?)
+        Ok(Marker { id: self.next_id(), sharing: Sharing::Required }.mark(plan)?)
     }
 
     /// The rows of the innermost CTE with this name, if there is one.
@@ -247,6 +257,16 @@ fn term_rows(term: Relation, key: &[KeyItem]) -> Result<LogicalPlan> {
     }
     // The optimizer would remove a sort without a limit.
     Ok(limit_rows(term.into_result()?, None, Some(lit(i64::MAX))))
+}
+
+/// How often each lower-case name stands for a table in a query.
+fn count_mentions(query: &ast::Query) -> HashMap<String, usize> {
+    let mut counts = HashMap::new();
+    let _ = visit_relations(query, |table| {
+        *counts.entry(written_name(table).to_lowercase()).or_default() += 1;
+        ControlFlow::<()>::Continue(())
+    });
+    counts
 }
 
 fn mentions_table(body: &ast::SetExpr, name: &str) -> bool {

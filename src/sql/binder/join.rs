@@ -225,7 +225,12 @@ impl Binder<'_> {
                         Operand::new(other, &Scope::new(right, None)),
                     ];
                     self.unify_operands(&mut operands, Context::Arguments, "`USING`")?;
-                    Some(self.call_builtin("coalesce", operands.map(|side| side.value).into())?)
+                    // `coalesce` repeats its arguments, so nested calls would grow exponentially.
+                    let values = operands.into_iter().flat_map(|side| match side.value {
+                        Expr::ScalarFunction(call) if call.name() == "coalesce" => call.args,
+                        other => vec![other],
+                    });
+                    Some(self.call_builtin("coalesce", values.collect())?)
                 }
                 _ => None,
             };

@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use datafusion::logical_expr::{Distinct, DistinctOn, Expr, LogicalPlan, SortExpr, lit};
+use datafusion::logical_expr::{
+    Distinct, DistinctOn, Expr, ExprSchemable, LogicalPlan, SortExpr, lit,
+};
 use datafusion::sql::planner::NullOrdering;
 use datafusion::sql::sqlparser::ast;
 
@@ -21,6 +23,7 @@ use super::select::Clauses;
 use super::select_list::{Item, Naming, find_item, result_names};
 use super::{Binder, Result, error_at};
 use crate::common::error::Error;
+use crate::common::normalized_key;
 use crate::plan::outer_refs::outer_columns;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::as_identifier;
@@ -177,9 +180,17 @@ impl Binder<'_> {
             positions.iter().map(|position| column_at(&rows.plan, *position)).collect();
         let (order, columns) = (rows.sort_keys(), plan_columns(&rows.plan));
         let is_sorted_by_keys = order.iter().map(|key| &key.expr).take(keys.len()).eq(&keys);
+        // The keys are constant within a group.
+        let mut order_in_group = order.clone();
+        order_in_group.retain(|key| !keys.contains(&key.expr));
+        // A window keeps only the first rows of each group if their first sort key has a fixed
+        // width. Otherwise it would sort all rows.
+        let is_top_n = order_in_group.first().is_some_and(|key| {
+            key.expr.get_type(rows.plan.schema()).is_ok_and(|it| normalized_key::is_supported(&it))
+        });
         // This form needs no window, but cannot be decorrelated.
         if count.is_none()
-            && (order.is_empty() || is_sorted_by_keys)
+            && (order.is_empty() || is_sorted_by_keys && !is_top_n)
             && outer_columns(&rows.plan)?.is_empty()
         {
             let distinct = DistinctOn::try_new(
@@ -191,7 +202,7 @@ impl Binder<'_> {
             return Ok(Relation { plan: LogicalPlan::Distinct(Distinct::On(distinct)), ..rows });
         }
         let name = HelperNames::new(&rows.plan, "row").take();
-        let numbered = self.number_rows(rows.plan, keys, order, &name)?;
+        let numbered = self.number_rows(rows.plan, keys, order_in_group, &name)?;
         let is_first = match count {
             Some(count) => helper_column(&name).lt_eq(count),
             None => helper_column(&name).eq(lit(1_i64)),

@@ -16,6 +16,7 @@ use super::Result;
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
 use crate::plan::cte_marker;
+use crate::plan::expr_properties::is_volatile_call;
 use crate::plan::outer_refs::{outer_columns, subquery_of};
 
 /// The input of a SELECT without FROM.
@@ -226,6 +227,6 @@ pub(super) fn is_subquery(expr: &Expr) -> bool {
 pub(super) fn is_volatile(expr: &Expr) -> bool {
     match subquery_of(expr) {
         Some(subquery) => cte_marker::is_volatile(&subquery.subquery),
-        None => cte_marker::is_volatile_call(expr),
+        None => is_volatile_call(expr),
     }
 }

@@ -62,9 +62,7 @@ impl Binder<'_> {
     ) -> Result<Relation> {
         let (cte_count, alias_uses) = (self.ctes.len(), std::mem::take(&mut self.alias_uses));
         self.query_depth += 1;
-        if let Some(with) = &query.with {
-            recurse(|| self.bind_with(with, outer))?;
-        }
+        recurse(|| self.bind_with(query, outer))?;
         let one = build::number(1);
         let (mut count, offset, keys) = limit_parts(query, &one)?;
         let limit_by = count.take_if(|_| !keys.is_empty()).map(|count| (count, keys));

@@ -570,6 +570,20 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "filter_growth",
+        files: &[
+            "src/optimizer/workarounds/filter_growth.rs",
+            "src/optimizer/workarounds/filter_barriers.rs",
+        ],
+        defect: "Filter pushdown replaces each use of a computed column by its definition, so a \
+                 predicate grows exponentially in a chain of projections.",
+        sql: "SELECT b FROM (SELECT a * a AS b FROM (SELECT value * value AS a FROM range(3))) \
+              WHERE b > 1",
+        plain: Plan("__common_expr_3@0 * __common_expr_3@0 > 1"),
+        right: Rows("16"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "filter_pushdown_by_name",
         files: &["src/optimizer/workarounds/filter_barriers.rs"],
         defect: "`FilterPushdown` resolves columns by name, so a filter on one side of a join is \

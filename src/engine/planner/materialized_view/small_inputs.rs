@@ -44,7 +44,7 @@ pub(super) async fn read_small_inputs(
             batches.first().map_or_else(|| Arc::clone(input.schema().inner()), |it| it.schema());
         let schema = numbered_schema(&written);
         let batches = batches.iter().map(|batch| relabel(batch, &schema)).collect::<Result<_>>()?;
-        plan = replace_with_table(plan, |node| node == input, idx, memory_table(schema, batches)?)?;
+        plan = replace_with_table(plan, input, idx, memory_table(schema, batches)?)?;
     }
     Ok(plan)
 }

@@ -86,7 +86,20 @@ fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataType> {
     }
     let states = call.state_fields().ok()?;
     let DataType::List(item) = states.first()?.data_type() else { return None };
-    ValueCounts::supports(item.data_type()).then(|| item.data_type().clone())
+    let own = item.data_type();
+    (ValueCounts::supports(own) || has_equal_bytes(own)).then(|| own.clone())
+}
+
+/// Whether values of a type are equal exactly if their encoded bytes are. The analyzer has replaced
+/// nested floats and intervals by their keys.
+fn has_equal_bytes(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::Struct(fields) => {
+            !fields.is_empty() && fields.iter().all(|field| has_equal_bytes(field.data_type()))
+        }
+        DataType::List(item) => has_equal_bytes(item.data_type()),
+        other => other.is_binary() || ValueCounts::supports(other),
+    }
 }
 
 /// The states of groups that have one row each, from an accumulator without groups.

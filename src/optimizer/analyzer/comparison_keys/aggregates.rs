@@ -19,14 +19,14 @@ use datafusion::logical_expr::expr::WindowFunction;
 use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, Window, lit};
 
-use super::{add_column, is_compared_directly, nan, needs_key_unless_float, use_key, use_keys};
+use super::{is_compared_directly, nan, needs_key_unless_float, use_key, use_keys};
 use crate::common::comparison_key::has_intervals;
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
 use crate::functions::comparison::keyed::Comparison;
 use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::registry::{Property, has_property, written_name};
-use crate::plan::builders::{column, columns_of, projected};
+use crate::plan::builders::{add_column, column, columns_of, projected};
 use crate::values::canonical_nan::has_nan;
 
 pub(super) fn rewrite_aggregate(mut aggregate: Aggregate) -> Result<Transformed<LogicalPlan>> {

@@ -25,22 +25,18 @@ mod expressions;
 pub(crate) mod nan;
 mod operators;
 
-use std::sync::Arc;
-
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::TransformedResult;
 use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, SortExpr, Window};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, SortExpr};
 use datafusion::optimizer::AnalyzerRule;
 
 use crate::common::comparison_key::needs_equality_key;
 use crate::common::traverse::TraverseSubqueries;
-use crate::common::units::HIDDEN;
 use crate::functions::comparison::keyed::Comparison;
 use crate::functions::comparison::keys::KeyFunction;
 use crate::optimizer::with_expressions;
-use crate::plan::builders::{column, columns_of, projected};
 use crate::plan::inspect::schema_within;
 use crate::values::canonical_nan::has_nan;
 pub(crate) use operators::joins_floats;
@@ -117,21 +113,4 @@ fn use_sort_keys(order: &mut [SortExpr], schema: &DFSchema) -> bool {
         order.last().is_some_and(|key| key.expr.get_type(schema).is_ok_and(|own| has_nan(&own)));
     let count = order.len() - usize::from(ends_with_float);
     use_keys(order[..count].iter_mut().map(|key| &mut key.expr), Comparison::Order, schema)
-}
-
-/// Adds a column to the input of a node, and returns a reference to it.
-fn add_column(input: &mut Arc<LogicalPlan>, value: Expr) -> Result<Expr> {
-    let mut name = format!("{HIDDEN}key{}", input.schema().fields().len());
-    while input.schema().has_column_with_unqualified_name(&name) {
-        name.insert_str(0, HIDDEN);
-    }
-    let plan = if matches!(value, Expr::WindowFunction(_)) {
-        LogicalPlan::Window(Window::try_new(vec![value.alias(&name)], Arc::clone(input))?)
-    } else {
-        let mut items = columns_of(input.schema());
-        items.push(value.unalias().alias(&name));
-        projected(input.as_ref().clone(), items)?
-    };
-    *input = Arc::new(plan);
-    Ok(column(&name))
 }

@@ -8,8 +8,9 @@ use datafusion::logical_expr::{
     Aggregate, Distinct, DistinctOn, Expr, ExprSchemable, Join, LogicalPlan,
 };
 
-use super::{add_column, aggregates, is_compared_directly, nan, use_key, use_sort_keys};
+use super::{aggregates, is_compared_directly, nan, use_key, use_sort_keys};
 use crate::functions::comparison::keyed::Comparison;
+use crate::plan::builders::add_column;
 use crate::plan::builders::columns_of;
 use crate::plan::inspect::any_node;
 

@@ -2,8 +2,8 @@
 
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    Cte, Expr, Ident, LimitClause, Query, SelectFlavor, SetExpr, SetOperator, TableAlias,
-    TableAliasColumnDef, With,
+    Cte, CteAsMaterialized, Expr, Ident, LimitClause, Query, SelectFlavor, SetExpr, SetOperator,
+    TableAlias, TableAliasColumnDef, With,
 };
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
@@ -212,16 +212,19 @@ fn parse_cte(parser: &mut Parser<'_>) -> Parse<Cte> {
         let names = items.into_iter().flat_map(|item| key_columns(item, &name));
         columns.extend(names.map(|name| TableAliasColumnDef { name, data_type: None }));
     }
-    if parser.parse_keyword(AS) {
-        // The hint cannot affect a result.
-        let _ = parser.parse_keyword(MATERIALIZED) || parser.parse_keywords(&[NOT, MATERIALIZED]);
-    }
+    let materialized = match parser.parse_keyword(AS) {
+        true if parser.parse_keyword(MATERIALIZED) => Some(CteAsMaterialized::Materialized),
+        true if parser.parse_keywords(&[NOT, MATERIALIZED]) => {
+            Some(CteAsMaterialized::NotMaterialized)
+        }
+        _ => None,
+    };
     let query = parse_subquery(parser)?;
     Ok(Cte {
         alias: TableAlias { explicit: false, name, columns, at: None },
         query,
         from: None,
-        materialized: None,
+        materialized,
         closing_paren_token: AttachedToken(parser.get_current_token().clone()),
     })
 }

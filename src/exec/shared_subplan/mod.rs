@@ -4,26 +4,25 @@
 //! The first consumer starts it on separate tasks, so that it finishes regardless of which consumer
 //! is polled. The batches are kept until the statement ends, in spill files if they are large.
 
+mod table;
+
 use std::fmt;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
-use datafusion::arrow::datatypes::{Schema, SchemaRef};
-use datafusion::catalog::{Session, TableProvider};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
-use datafusion::common::{DataFusionError, Result, Statistics, exec_datafusion_err};
+use datafusion::common::{DataFusionError, Result, exec_datafusion_err};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
-use datafusion::logical_expr::{Expr, TableType};
-use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::{EquivalenceProperties, Partitioning, PhysicalExpr};
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::metrics::{
     BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics,
 };
-use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SpillManager,
@@ -34,7 +33,7 @@ use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt};
 use parking_lot::Mutex;
 
-use crate::common::forward_scan::forward_scan;
+pub(crate) use table::{SharedTable, column_name, numbered_schema};
 
 /// The batches are spilled if they take more than the memory limit divided by this, because other
 /// operators cannot reclaim their memory.
@@ -68,67 +67,6 @@ struct State(Mutex<Option<Shared<BoxFuture<'static, Outcome>>>>);
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("State")
-    }
-}
-
-/// A plan as a table; its columns are `c0`, `c1` and so on.
-#[derive(Debug)]
-pub(crate) struct SharedTable {
-    plan: Arc<SharedSubplanExec>,
-    estimate: Option<Statistics>,
-}
-
-impl SharedTable {
-    /// Makes a table of a plan, the `id`th of its statement.
-    pub(crate) fn new(
-        id: usize,
-        inner: Arc<dyn ExecutionPlan>,
-        estimate: Option<Statistics>,
-    ) -> Self {
-        let schema = numbered_schema(&inner.schema());
-        SharedTable { plan: Arc::new(SharedSubplanExec::new(id, inner, schema)), estimate }
-    }
-}
-
-/// The same columns, named `c0`, `c1` and so on.
-pub(crate) fn numbered_schema(schema: &Schema) -> SchemaRef {
-    let fields = schema.fields().iter().enumerate();
-    let fields = fields.map(|(idx, field)| field.as_ref().clone().with_name(format!("c{idx}")));
-    Arc::new(Schema::new(fields.collect::<Vec<_>>()))
-}
-
-impl TableProvider for SharedTable {
-    fn schema(&self) -> SchemaRef {
-        self.plan.schema()
-    }
-
-    fn table_type(&self) -> TableType {
-        TableType::Temporary
-    }
-
-    fn statistics(&self) -> Option<Statistics> {
-        self.estimate.clone()
-    }
-
-    forward_scan!(SharedTable);
-}
-
-impl SharedTable {
-    async fn plan_scan(
-        &self,
-        _state: &dyn Session,
-        projection: Option<&Vec<usize>>,
-        _filters: &[Expr],
-        _limit: Option<usize>,
-    ) -> Result<Arc<dyn ExecutionPlan>> {
-        let plan = self.plan.another();
-        let Some(projection) = projection else { return Ok(plan) };
-        let schema = plan.schema();
-        let columns = projection.iter().map(|idx| {
-            let name = schema.field(*idx).name();
-            (Arc::new(Column::new(name, *idx)) as Arc<dyn PhysicalExpr>, name.clone())
-        });
-        Ok(Arc::new(ProjectionExec::try_new(columns.collect::<Vec<_>>(), plan)?))
     }
 }
 
@@ -210,12 +148,17 @@ async fn compute(
 ) -> Result<Arc<[Materialized]>> {
     let files = SpillManager::new(context.runtime_env(), metrics, plan.schema());
     let streams = execute_stream_partitioned(plan, Arc::clone(&context))?;
-    let budget = match context.memory_pool().memory_limit() {
-        MemoryLimit::Finite(limit) => limit / MEMORY_SHARE / streams.len().max(1),
+    let pool = context.memory_pool();
+    let budget = match pool.memory_limit() {
+        // Other shared subplans of the statement may already hold their share.
+        MemoryLimit::Finite(limit) => {
+            (limit / MEMORY_SHARE).min((limit / 2).saturating_sub(pool.reserved()))
+                / streams.len().max(1)
+        }
         MemoryLimit::Infinite | MemoryLimit::Unknown => usize::MAX,
     };
     let tasks = streams.into_iter().map(|stream| {
-        let reservation = MemoryConsumer::new("SharedSubplanExec").register(context.memory_pool());
+        let reservation = MemoryConsumer::new("SharedSubplanExec").register(pool);
         finished(SpawnedTask::spawn(materialize(stream, reservation, budget, files.clone())))
     });
     Ok(futures::future::try_join_all(tasks).await?.into())
@@ -290,7 +233,7 @@ impl ExecutionPlan for SharedSubplanExec {
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let schema = self.schema();
-        let renamed = Arc::clone(&schema);
+        let declared = Arc::clone(&schema);
         let outcome = self.outcome(&context);
         let metrics = BaselineMetrics::new(&self.metrics, partition);
         let batches = async move {
@@ -301,8 +244,12 @@ impl ExecutionPlan for SharedSubplanExec {
         let batches = batches.try_flatten_stream().map(move |batch| {
             let batch = batch?;
             let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-            let columns = batch.columns().to_vec();
-            let batch = RecordBatch::try_new_with_options(Arc::clone(&renamed), columns, &options)?;
+            // The fields of nested types may differ from those that the logical plan declared.
+            let columns = batch.columns().iter().zip(declared.fields());
+            let columns = columns.map(|(column, field)| cast(column, field.data_type()));
+            let columns = columns.collect::<Result<_, _>>()?;
+            let batch =
+                RecordBatch::try_new_with_options(Arc::clone(&declared), columns, &options)?;
             metrics.record_output(batch.num_rows());
             Ok(batch)
         });

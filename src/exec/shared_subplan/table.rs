@@ -1,0 +1,112 @@
+//! A shared subplan as a table, which logical plans scan. Its columns are `c0`, `c1` and so on.
+//!
+//! The table of a CTE gets its physical plan late, once its scans have shown which columns and rows
+//! they need.
+
+use std::sync::{Arc, OnceLock};
+
+use datafusion::arrow::datatypes::{Schema, SchemaRef};
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::{Result, Statistics, internal_datafusion_err};
+use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::projection::ProjectionExec;
+
+use super::SharedSubplanExec;
+use crate::common::forward_scan::forward_scan;
+
+/// The table.
+#[derive(Debug)]
+pub(crate) struct SharedTable {
+    schema: SchemaRef,
+    estimate: Option<Statistics>,
+    /// It has the columns that any scan reads.
+    plan: OnceLock<SharedSubplanExec>,
+}
+
+impl SharedTable {
+    /// Makes a table of a plan, the `id`th of its statement.
+    pub(crate) fn new(
+        id: usize,
+        inner: Arc<dyn ExecutionPlan>,
+        estimate: Option<Statistics>,
+    ) -> Self {
+        let schema = numbered_schema(&inner.schema());
+        let plan = SharedSubplanExec::new(id, inner, Arc::clone(&schema)).into();
+        SharedTable { schema, estimate, plan }
+    }
+
+    /// A table that needs [`SharedTable::set_plan`] before its scans are planned.
+    pub(crate) fn unplanned(schema: &Schema, estimate: Option<Statistics>) -> Self {
+        // A physical plan may consider a column nullable that its logical plan does not.
+        let fields = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true));
+        let schema = numbered_schema(&Schema::new(fields.collect::<Vec<_>>()));
+        SharedTable { schema, estimate, plan: OnceLock::new() }
+    }
+
+    /// Sets the plan that computes the columns at the given positions.
+    pub(crate) fn set_plan(
+        &self,
+        id: usize,
+        inner: Arc<dyn ExecutionPlan>,
+        columns: &[usize],
+    ) -> Result<()> {
+        let plan = SharedSubplanExec::new(id, inner, Arc::new(self.schema.project(columns)?));
+        self.plan.set(plan).map_err(|_| internal_datafusion_err!("a CTE was planned twice"))
+    }
+
+    async fn plan_scan(
+        &self,
+        _state: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        _filters: &[Expr],
+        _limit: Option<usize>,
+    ) -> Result<Arc<dyn ExecutionPlan>> {
+        let plan = self.plan.get().ok_or_else(|| internal_datafusion_err!("a CTE has no plan"))?;
+        let plan = plan.another();
+        let Some(projection) = projection else { return Ok(plan) };
+        let schema = plan.schema();
+        let columns = projection.iter().map(|idx| {
+            let name = column_name(*idx);
+            Ok((Arc::new(Column::new_with_schema(&name, &schema)?) as Arc<dyn PhysicalExpr>, name))
+        });
+        Ok(Arc::new(ProjectionExec::try_new(columns.collect::<Result<Vec<_>>>()?, plan)?))
+    }
+}
+
+impl TableProvider for SharedTable {
+    fn schema(&self) -> SchemaRef {
+        Arc::clone(&self.schema)
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::Temporary
+    }
+
+    fn statistics(&self) -> Option<Statistics> {
+        self.estimate.clone()
+    }
+
+    /// Scans only record their filters.
+    fn supports_filters_pushdown(
+        &self,
+        filters: &[&Expr],
+    ) -> Result<Vec<TableProviderFilterPushDown>> {
+        Ok(vec![TableProviderFilterPushDown::Inexact; filters.len()])
+    }
+
+    forward_scan!(SharedTable);
+}
+
+pub(crate) fn column_name(position: usize) -> String {
+    format!("c{position}")
+}
+
+/// The same columns, named by [`column_name`].
+pub(crate) fn numbered_schema(schema: &Schema) -> SchemaRef {
+    let fields = schema.fields().iter().enumerate();
+    let fields = fields.map(|(idx, field)| field.as_ref().clone().with_name(column_name(idx)));
+    Arc::new(Schema::new(fields.collect::<Vec<_>>()))
+}

@@ -1,0 +1,108 @@
+//! Pushdown into a shared CTE: it computes the columns that any scan reads, and the rows that any
+//! scan may keep. Each scan still has its own filter above it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use datafusion::common::{Column, DFSchema, Result};
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::utils::{conjunction, disjunction};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, TableScan};
+
+use super::SharedCte;
+use crate::exec::shared_subplan::column_name;
+use crate::plan::builders::{columns_of, filter, projected};
+use crate::plan::cte_marker;
+use crate::plan::expr_properties::{can_fail, may_need_guard};
+use crate::plan::inspect::{any_node, schema_within};
+
+/// Restricts a CTE to what its scans need.
+pub(super) fn restrict(
+    cte: &mut SharedCte,
+    scans: &[&TableScan],
+    state: &SessionState,
+) -> Result<()> {
+    // Calls such as `nextval` must run for every row and column.
+    if cte_marker::is_volatile(&cte.plan) {
+        return Ok(());
+    }
+    let mut columns = columns_read(cte, scans);
+    // A batch without columns cannot be spilled.
+    if columns.is_empty() {
+        columns.extend(cte.columns.first());
+    }
+    let filters = common_filters(scans);
+    if !filters.is_empty() || columns.len() < cte.columns.len() {
+        let columns = Vec::from_iter(columns);
+        cte.plan = with_filters(cte, filters, &columns, state)?;
+        cte.columns = columns;
+    }
+    Ok(())
+}
+
+/// Whether the shared plan could fail on a row that the filters of every copy would have rejected:
+/// only filtered scans read some column, and the plan has an expression that may need those filters.
+pub(super) fn may_lose_guard(cte: &SharedCte, scans: &[&TableScan]) -> Result<bool> {
+    let is_in_all = |own: &Expr| scans.iter().all(|scan| scan.filters.contains(own));
+    let complete = scans.iter().copied().filter(|scan| scan.filters.iter().all(is_in_all));
+    let complete = Vec::from_iter(complete);
+    if !complete.is_empty() && columns_read(cte, &complete) == columns_read(cte, scans) {
+        return Ok(false);
+    }
+    any_node(&cte.plan, |node| {
+        let schema = schema_within(node)?;
+        Ok(node.expressions().iter().any(|expr| may_need_guard(expr, &schema)))
+    })
+}
+
+fn columns_read(cte: &SharedCte, scans: &[&TableScan]) -> BTreeSet<usize> {
+    scans
+        .iter()
+        .flat_map(|scan| scan.projection.as_ref().unwrap_or(&cte.columns))
+        .copied()
+        .collect()
+}
+
+/// Some columns of the rows of a CTE that pass filters over the columns of its table, optimized.
+pub(super) fn with_filters(
+    cte: &SharedCte,
+    filters: Vec<Expr>,
+    columns: &[usize],
+    state: &SessionState,
+) -> Result<LogicalPlan> {
+    let numbered = columns_of(cte.plan.schema()).into_iter().enumerate();
+    let numbered = numbered.map(|(idx, own)| own.alias(column_name(idx))).collect();
+    let rows = LogicalPlanBuilder::from(projected(cte.plan.clone(), numbered)?);
+    let rows = filter(rows.alias(cte.name.clone())?.build()?, filters)?;
+    let column = |idx: &usize| Column::new(Some(cte.name.clone()), column_name(*idx));
+    let plan = projected(rows, columns.iter().map(column).map(Expr::Column).collect())?;
+    // There are no new expressions for the analyzer.
+    state.optimizer().optimize(plan, state, |_, _| {})
+}
+
+/// Conditions that hold for every row that any of the scans keeps. Each is a filter of all scans, or
+/// has one column, so that it can pass the aggregates and joins that its column passes.
+pub(super) fn common_filters(scans: &[&TableScan]) -> Vec<Expr> {
+    let Some(first) = scans.first() else { return Vec::new() };
+    let is_in_all = |own: &&Expr| scans.iter().all(|scan| scan.filters.contains(own));
+    let mut common: Vec<Expr> = first.filters.iter().filter(is_in_all).cloned().collect();
+    let by_column: Vec<_> = scans.iter().map(|scan| filters_by_column(scan, &common)).collect();
+    for column in by_column[0].keys() {
+        let alternatives = by_column.iter().map(|own| conjunction(own.get(column)?.clone()));
+        let Some(alternatives) = alternatives.collect::<Option<Vec<_>>>() else { continue };
+        common.extend(disjunction(alternatives));
+    }
+    common
+}
+
+/// The filters of one column that are not in `common`. They will see the rows of other scans too,
+/// so they must not fail.
+fn filters_by_column<'a>(scan: &'a TableScan, common: &[Expr]) -> BTreeMap<&'a Column, Vec<Expr>> {
+    let mut by_column: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let schema: &DFSchema = &scan.projected_schema;
+    for own in scan.filters.iter().filter(|own| !common.contains(own) && !can_fail(own, schema)) {
+        if let [column] = Vec::from_iter(own.column_refs())[..] {
+            by_column.entry(column).or_default().push(own.clone());
+        }
+    }
+    by_column
+}
