@@ -12,7 +12,9 @@ pub(super) fn adds_own_column(formula: &str, (_, column): Position) -> bool {
     let functions = ["SUM(", "SUBTOTAL(9,", "SUBTOTAL(109,"];
     let arguments = functions.iter().find_map(|it| formula.strip_prefix(it)?.strip_suffix(')'));
     let is_own = |term: &str| {
-        CellRange::parse(term).is_some_and(|it| it.first().1 == column && it.last().1 == column)
+        // One cell alone would be a range without an end.
+        let range = if term.contains(':') { term.to_string() } else { format!("{term}:{term}") };
+        CellRange::parse(&range).is_some_and(|it| it.first().1 == column && it.last().1 == column)
     };
     (arguments.is_some() || formula.contains('+'))
         && arguments.unwrap_or(&formula).split([',', '+']).all(is_own)
