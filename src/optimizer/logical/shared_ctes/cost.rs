@@ -71,7 +71,7 @@ fn multiplies_copies(plan: &LogicalPlan) -> Result<bool> {
     Ok(count > 1)
 }
 
-fn is_shared(scan: &TableScan) -> bool {
+pub(super) fn is_shared(scan: &TableScan) -> bool {
     source_as_provider(&scan.source).is_ok_and(|table| table.is::<SharedTable>())
 }
 

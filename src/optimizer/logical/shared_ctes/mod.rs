@@ -78,7 +78,8 @@ pub(crate) fn optimize(
         let (mut scans, mut shared, rejected_count) = (Vec::new(), Vec::new(), rejected.len());
         collect_scans(&statement, &mut scans)?;
         for mut cte in extractor.shared.into_iter().rev() {
-            let own: Vec<_> = scans.iter().filter(|scan| scan.table_name == cte.name).collect();
+            let is_own = |scan: &&TableScan| scan.table_name == cte.name && cost::is_shared(scan);
+            let own: Vec<_> = scans.iter().filter(is_own).collect();
             if own.is_empty() {
                 continue;
             }
