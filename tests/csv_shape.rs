@@ -158,6 +158,7 @@ fn sums_that_match_by_chance_get_no_note() {
         "k,n/a,1/b,1/c,2/d,4/e,8/f,16",
         "k,n/a,120/b,233/c,353/d,500/e,41",
         "k,n/a,1250/b,1250/c,1250/d,1250",
+        "id,k,n,m/0,a,0,0/1,b,37,41/2,c,74,82/3,d,111,123/4,e,148,164/5,f,185,205",
     ] {
         let run = read_with(text, "");
         assert_eq!(run.stderr, "", "{text}");

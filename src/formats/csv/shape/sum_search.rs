@@ -34,6 +34,8 @@ struct Column {
     sums: [f64; 2],
     /// The numbers that are not zero.
     term_count: usize,
+    /// The last number, with a decimal point.
+    last: f64,
     filled_count: usize,
     word_count: usize,
 }
@@ -57,6 +59,7 @@ impl Prefix {
             if let Some([point, comma]) = amount {
                 column.sums = [column.sums[0] + point.value, column.sums[1] + comma.value];
                 column.term_count += usize::from(point.value != 0.0);
+                column.last = point.value;
             }
         }
     }
@@ -67,6 +70,7 @@ impl Prefix {
         Column {
             sums: [end.sums[0] - start.sums[0], end.sums[1] - start.sums[1]],
             term_count: end.term_count - start.term_count,
+            last: end.last,
             filled_count: end.filled_count - start.filled_count,
             word_count: end.word_count - start.word_count,
         }
@@ -299,10 +303,16 @@ impl SumSearch {
             && column(0).filled_count == row_count;
         // In a wide table, some column matches by chance.
         let is_broad = sums.len() * 4 >= amount_count;
+        // A column that counts up in even steps from zero has one such sum: 37, 74 and 111.
+        let counts_up = |idx: &usize| {
+            let Column { sums: [sum, _], term_count, last, .. } = column(*idx);
+            term_count == 2 && (sum - 1.5 * last).abs() <= sum.abs() * EPSILON
+        };
+        let has_several = sums.iter().filter(|idx| !counts_up(idx)).count() > 1;
         let is_convincing = label.is_some()
             || breaks_type
             || has_gap && (is_bare || is_distinctive && is_broad)
-            || sums.len() > 1 && is_broad && digit_count >= CONVINCING_DIGITS_MIN;
+            || has_several && is_broad && digit_count >= CONVINCING_DIGITS_MIN;
         (is_convincing || is_distinctive && is_broad || has_gap && has_only_sums)
             .then_some(Evidence { is_trivial: false, is_convincing, digit_count })
     }
