@@ -29,7 +29,13 @@ SIZE_WEIGHTS = {LARGE: 1, SMALL: 7, TINY: 2}
 # Every sixth is a shorthand. Its two forms run under one setting, which costs as much as one query under two.
 SHORTHAND_EVERY = 6
 SHORTHAND_SIZES = (SMALL, TINY, TINY)
-REJECTIONS = (duckdb.BinderException, duckdb.DataError, duckdb.InternalException, duckdb.NotImplementedException)
+REJECTIONS = (
+    duckdb.BinderException,
+    duckdb.DataError,
+    duckdb.InternalException,
+    duckdb.InvalidTypeException,
+    duckdb.NotImplementedException,
+)
 ATTEMPTS_MAX = 50
 
 
