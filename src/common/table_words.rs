@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use super::units::NULL_WORDS;
+use super::units::is_usual_null_word;
 
 /// A longer cell is a sentence, not a label.
 const LABEL_LEN_MAX_BYTES: usize = 60;
@@ -24,14 +24,21 @@ pub(crate) enum Label {
 }
 
 /// The kind of total that a cell announces, if any.
+#[inline]
 pub(crate) fn total_label(cell: &str) -> Option<Label> {
-    // Numbers, dates and times are the most common cells, and the fastest to rule out.
-    if cell.len() > LABEL_LEN_MAX_BYTES
-        || matches!(cell.as_bytes(), [] | [_] | [b'0'..=b'9' | b'-', .., b'0'..=b'9'])
-    {
-        return None;
+    match cell.as_bytes() {
+        // Numbers, dates and times are the most common cells, and the fastest to rule out.
+        [] | [_] | [b'0'..=b'9' | b'-', .., b'0'..=b'9'] => None,
+        _ if cell.len() > LABEL_LEN_MAX_BYTES => None,
+        [first, .., last] if first.is_ascii_alphanumeric() && last.is_ascii_alphanumeric() => {
+            classify_words(cell)
+        }
+        _ => classify_words(cell.trim_matches(|c: char| !c.is_alphanumeric())),
     }
-    let cell = cell.trim_matches(|c: char| !c.is_alphanumeric());
+}
+
+/// The kind of a label that is a whole cell, or its first or last word.
+fn classify_words(cell: &str) -> Option<Label> {
     classify_label(cell).or_else(|| {
         let first = &cell[..cell.bytes().position(|byte| matches!(byte, b' ' | b':'))?];
         let last = &cell[cell.bytes().rposition(|byte| byte == b' ')? + 1..];
@@ -76,11 +83,13 @@ const fn add_lengths(mut lengths: [u32; 256], mut labels: &[&str]) -> [u32; 256]
 }
 
 /// Runs on cells of every sampled row, so one table lookup rules out most words.
+#[inline]
 fn classify_label(word: &str) -> Option<Label> {
     let lengths = LABEL_LENGTHS[usize::from(word.as_bytes().first()?.to_ascii_lowercase())];
-    if lengths.checked_shr(word.len() as u32)? & 1 == 0 {
-        return None;
-    }
+    if lengths.checked_shr(word.len() as u32)? & 1 == 0 { None } else { look_up_label(word) }
+}
+
+fn look_up_label(word: &str) -> Option<Label> {
     let is_in = |labels: &[&str]| labels.iter().any(|label| label.eq_ignore_ascii_case(word));
     if is_in(PLAIN_LABELS) {
         Some(Label::Plain)
@@ -152,12 +161,18 @@ pub(crate) fn is_dashes(text: &str) -> bool {
 
 /// Whether a cell stands for a missing value, as it may in a column of any type.
 pub(crate) fn is_missing(cell: &str) -> bool {
-    const WORDS: &str = "unknown none missing nan nil tbd tba pending error absent n.a. n/k k.a.";
-    let is_mark = cell.bytes().all(|byte| matches!(byte, b'*' | b'.' | b'?'));
-    is_mark
-        || NULL_WORDS.contains(&cell)
-        || cell.starts_with('#') && cell.len() > 1
-        || is_listed(cell, WORDS)
+    const WORD_LEN_MAX_BYTES: usize = 7;
+    const WORDS: [&str; 13] = [
+        "unknown", "none", "missing", "nan", "nil", "tbd", "tba", "pending", "error", "absent",
+        "n.a.", "n/k", "k.a.",
+    ];
+    match cell.as_bytes() {
+        [b'0'..=b'9', ..] => false,
+        [b'#', _, ..] => true,
+        bytes if bytes.iter().all(|byte| matches!(byte, b'*' | b'.' | b'?')) => true,
+        _ if cell.len() > WORD_LEN_MAX_BYTES => false,
+        _ => is_usual_null_word(cell) || WORDS.iter().any(|word| word.eq_ignore_ascii_case(cell)),
+    }
 }
 
 /// Whether a cell is what a row of units or types has in a column of strings.

@@ -9,11 +9,14 @@ use super::error::{Error, Result};
 pub(crate) const HIDDEN: &str = "__swath_hidden_";
 /// The name of the function that reads a field of a struct. Parquet scans recognize it.
 pub(crate) const STRUCT_FIELD: &str = "swath_field";
-/// Words that stand for NULL in a column of numbers, dates or booleans of a text file; in text they stay words.
-pub(crate) const NULL_WORDS: [&str; 10] =
-    ["NA", "N/A", "n/a", "NULL", "null", "Null", "-", ".", "\\N", "#N/A"];
 /// What some editors begin a text with, to say that it is Unicode.
 pub(crate) const BOM: char = '\u{feff}';
+
+/// Whether a word stands for NULL in a column of numbers, dates or booleans of a text file.
+#[inline]
+pub(crate) fn is_usual_null_word(word: &str) -> bool {
+    matches!(word, "NA" | "N/A" | "n/a" | "NULL" | "null" | "Null" | "-" | "." | "\\N" | "#N/A")
+}
 
 /// Names that are there once, whatever their case: those that come again end with `_1`, `_2`.
 pub(crate) fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<String> {

@@ -123,7 +123,7 @@ class Project:
             value = amount or Decimal("1234.50" if is_proof else self.chance.choice(["7", "1500", "12.25", "2000.75"]))
             text = f"{value:,}".translate({ord(","): thousands, ord("."): decimal})
             customer = self.chance.choice(CUSTOMERS)
-            # In a column of numbers, it suggests a decimal point, and the job rightly refuses an amount of 1.500.
+            # Among numbers, it suggests a decimal point even though it is a string, and an amount of 1.500 is then refused.
             if customer == "1.50" and decimal == "," and not any(row[1].islower() for row in rows.values()):
                 customer = "737"
             rows[self.count] = (day.isoformat(), customer, value)

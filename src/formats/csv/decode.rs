@@ -15,6 +15,7 @@ use datafusion::arrow::compute::{CastOptions, cast_with_options};
 use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::arrow::error::ArrowError;
 
+use super::reject::OnError;
 use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
 use super::simd::strings::TextBuilder;
@@ -216,6 +217,7 @@ pub(crate) struct ColumnBuilder {
     has_rules: bool,
     local_zone: Option<Zone>,
     labels: Option<HashSet<Vec<u8>>>,
+    rejects_period: bool,
 }
 
 enum Values {
@@ -290,7 +292,15 @@ impl ColumnBuilder {
             has_rules,
             local_zone,
             labels,
+            rejects_period: false,
         }
+    }
+
+    /// A lone period is a missing number, but also a mangled one. A user who has declared the type
+    /// and asks for the rows that do not fit gets such rows too.
+    pub(crate) fn for_reader(spec: ColumnSpec, on_error: OnError) -> Self {
+        let rejects_period = on_error == OnError::Reject && !spec.guessed;
+        ColumnBuilder { rejects_period, ..ColumnBuilder::new(spec) }
     }
 
     pub(crate) fn spec(&self) -> &ColumnSpec {
@@ -481,7 +491,8 @@ impl ColumnBuilder {
         let Some(text) = std::str::from_utf8(text).ok().filter(|_| !is_text) else {
             return Err(Misread::NotUtf8);
         };
-        if self.spec.null_words.is_none() && parse::is_null_word(text) {
+        let is_rejected = self.rejects_period && text.trim_ascii() == ".";
+        if self.spec.null_words.is_none() && parse::is_null_word(text) && !is_rejected {
             self.push_null_word(text);
             return Ok(());
         }
@@ -637,7 +648,8 @@ impl ColumnBuilder {
 
     /// Forgets all values since the last call of `finish`.
     pub(crate) fn clear(&mut self) {
-        *self = ColumnBuilder::new(self.spec.clone());
+        let rejects_period = self.rejects_period;
+        *self = ColumnBuilder { rejects_period, ..ColumnBuilder::new(self.spec.clone()) };
     }
 
     /// The array of all values since the last call.

@@ -58,7 +58,7 @@ pub(super) fn open(
         let decoders = wanted.iter().map(|wanted| {
             let (spec, idx) = wanted.as_ref()?;
             let idx = (*positions.get(*idx)?)?;
-            Some(Decoder::new(spec, details.columns.start + idx as u32, *columns.get(idx)?))
+            Some(Decoder::new(spec, details.columns.start + idx as u32, *columns.get(idx)?, on_error))
         });
         let (request, decoders) = (Arc::clone(&request), decoders.collect());
         let reader = SheetReader { sheet, request, on_error, decoders, row_count };
@@ -179,7 +179,7 @@ struct Decoder {
 }
 
 impl Decoder {
-    fn new(spec: &ColumnSpec, column: u32, cells: ColumnCells) -> Self {
+    fn new(spec: &ColumnSpec, column: u32, cells: ColumnCells, on_error: OnError) -> Self {
         let plain = ColumnSpec {
             guessed: spec.guessed,
             null_words: spec.null_words.clone(),
@@ -191,7 +191,7 @@ impl Decoder {
             },
             ..ColumnSpec::new(spec.name.clone(), spec.data_type.clone())
         };
-        let (text, typed) = (ColumnBuilder::new(spec.clone()), ColumnBuilder::new(plain));
+        let [text, typed] = [spec.clone(), plain].map(|it| ColumnBuilder::for_reader(it, on_error));
         Decoder { column, cells, text, typed, padded: None, rounded: None }
     }
 

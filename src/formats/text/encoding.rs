@@ -83,6 +83,7 @@ fn is_nearly_utf_8(head: &[u8]) -> bool {
 
 /// UTF-16 of mostly Latin text: every other byte is zero, and hardly any of the others.
 fn wide_without_mark(head: &[u8]) -> Option<&'static Encoding> {
+    memchr::memchr(0, head)?;
     let (pairs, _) = head.as_chunks::<2>();
     let zeros = |at: usize| pairs.iter().filter(|pair| pair[at] == 0).count();
     let (first, second) = (zeros(0), zeros(1));

@@ -31,6 +31,7 @@ pub(super) fn is_currency(unit: &str) -> bool {
 }
 
 /// Whether three ASCII letters may be the start of a currency.
+#[inline]
 pub(super) fn may_start_currency(start: [u8; 3]) -> bool {
     let starts = |name: &&str| name.as_bytes().first_chunk() == Some(&start);
     match start.iter().all(u8::is_ascii_uppercase) {

@@ -177,7 +177,7 @@ pub(crate) fn starts_with_plain_word(text: &str) -> bool {
     if !start.iter().all(u8::is_ascii_alphabetic) {
         return false;
     }
-    let lower = start.map(|byte| byte.to_ascii_lowercase());
+    let lower = [start[0] | 0x20, start[1] | 0x20, start[2] | 0x20];
     !matches!(&lower, b"tru" | b"fal" | b"nan" | b"inf")
         && !month_names::may_start_date(lower)
         && !currency::may_start_currency(*start)

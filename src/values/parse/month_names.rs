@@ -55,6 +55,7 @@ static NAME_STARTS: LazyLock<[[u32; 26]; 26]> = LazyLock::new(|| {
 });
 
 /// Whether three lower-case ASCII letters start the name of a month or a weekday.
+#[inline]
 pub(super) fn may_start_date([first, second, third]: [u8; 3]) -> bool {
     NAME_STARTS[usize::from(first - b'a')][usize::from(second - b'a')] >> (third - b'a') & 1 == 1
 }

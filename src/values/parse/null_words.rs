@@ -1,6 +1,6 @@
 //! Values that stand for NULL in a column that is not VARCHAR.
 
-use crate::common::units::NULL_WORDS;
+use crate::common::units::is_usual_null_word;
 
 /// What database dumps write for NULL. Unquoted, it is NULL in VARCHAR columns too.
 pub(crate) const DUMP_NULL: &str = "\\N";
@@ -12,11 +12,13 @@ const OTHER_ERROR_CELLS: [&str; 10] =
 /// Whether a value is a word such as `NA` or a spreadsheet error cell, with any padding, or only
 /// padding.
 pub(crate) fn is_null_word(text: &str) -> bool {
-    let text = text.trim_matches(' ');
-    text.is_empty() || NULL_WORDS.contains(&text) || is_error_cell(text)
+    let is_padded = matches!(text.as_bytes(), [b' ', ..] | [.., b' ']);
+    let text = if is_padded { text.trim_matches(' ') } else { text };
+    text.is_empty() || is_usual_null_word(text) || is_error_cell(text)
 }
 
 /// Recognizes `#DIV/0!` and `#NAME?` in any language, and `Err:502` of LibreOffice.
+#[inline]
 fn is_error_cell(text: &str) -> bool {
     if !matches!(text.as_bytes(), [b'E' | b'#', ..]) {
         return false;

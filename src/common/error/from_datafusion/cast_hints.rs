@@ -4,7 +4,7 @@
 //! here, so an expression removes only the characters that this value has, and fails on others.
 
 use super::Error;
-use crate::common::units::NULL_WORDS;
+use crate::common::units::is_usual_null_word;
 
 const UNITS: [&str; 6] = ["$", "€", "£", "¥", "%", " "];
 const INTEGER_TYPES: [&str; 5] = ["BIGINT", "INTEGER", "SMALLINT", "TINYINT", "HUGEINT"];
@@ -17,7 +17,7 @@ pub(super) fn try_cast_hint(target: &str) -> String {
 /// date in some notation, because it would drop that value.
 pub(super) fn hint_cast(error: Error, value: &str, target: &str) -> Error {
     let is_integer = INTEGER_TYPES.contains(&target);
-    if NULL_WORDS.contains(&value) {
+    if is_usual_null_word(value) {
         let hint =
             "in files this value is read as NULL unless nullstr is set; test it with x IS NOT NULL";
         return error.hint(hint).hint(try_cast_hint(target));

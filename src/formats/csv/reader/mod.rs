@@ -154,7 +154,7 @@ impl CsvReader {
             .map(|(wanted, source)| match (wanted, source) {
                 (Wanted::RowNumber, _) => Column::RowNumber(Int64Builder::new()),
                 (Wanted::Column(spec), Some(idx)) => {
-                    let builder = Box::new(ColumnBuilder::new(spec));
+                    let builder = Box::new(ColumnBuilder::for_reader(spec, input.on_error));
                     Column::Field { idx: *idx, builder, done: Vec::new() }
                 }
                 (Wanted::Column(_), None) => Column::Missing,

@@ -12,6 +12,7 @@ use crate::common::table_words::{is_dashes, is_sentence};
 use crate::common::units::quote_literal;
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
 use crate::formats::csv::sniff::sample::Record;
+use crate::formats::csv::sniff::votes::has_typed_value;
 
 /// Up to this many empty rows between the data rows are spacing, however small the table is.
 const SPACER_ROWS_MAX: usize = 3;
@@ -135,9 +136,8 @@ impl Sample<'_> {
 
     fn report_later_header(&self, rows: &[Record<'_>]) -> Option<FileNote> {
         let idx = rows.iter().position(|row| Some(row.start) == self.later_header)?;
-        let has_values = |row: &Record<'_>| row.filled().any(|(_, it)| columns::is_typed_value(it));
         // If only labels lie between the first header and the data, its names may be the better ones.
-        let labels = &rows[..rows.iter().position(has_values).unwrap_or(0)];
+        let labels = &rows[..rows.iter().position(has_typed_value).unwrap_or(0)];
         let as_labels =
             match labels.last().filter(|_| labels.len() > idx && !self.header.is_empty()) {
                 Some(last) => {

@@ -2,13 +2,18 @@
 
 use crate::formats::csv::sniff::sample::Record;
 use crate::formats::text::type_inference::ValueKind;
+use crate::values::parse;
 
 /// The number of values that decide whether a column is typed.
 const VALUES_MAX: usize = 20;
 
 /// Whether a cell is a number, a date, a time or a boolean.
 pub(in crate::formats::csv) fn is_typed_value(cell: &str) -> bool {
-    ValueKind::of(cell) == ValueKind::Typed || super::sums::is_amount(cell)
+    match cell.as_bytes() {
+        [b'0'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => true,
+        _ if parse::starts_with_plain_word(cell) => false,
+        _ => ValueKind::of(cell) == ValueKind::Typed || super::sums::is_amount(cell),
+    }
 }
 
 /// How many of the first values of a column are typed, and how many are strings.

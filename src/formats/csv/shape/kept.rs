@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::columns::is_typed_value;
 use super::footer::Ending;
-use super::{Excerpt, quote_name};
+use super::{Excerpt, quote_name, quote_record};
 use crate::common::notes::{FileNote, RowsNote};
 use crate::common::table_words::total_label;
 use crate::common::units::{format_counted, quote_literal};
@@ -17,6 +17,8 @@ use crate::formats::text::type_inference::ValueKind;
 /// Further doubtful rows of a file are not recorded.
 pub(super) const TOTALS_MAX: usize = 100_000;
 const QUOTED_ROWS_MAX: usize = 3;
+/// More than a note shows of a line.
+const QUOTED_LEN_MAX_BYTES: usize = 256;
 /// A filter lists at most this many values.
 const LISTED_VALUES_MAX: usize = 30;
 
@@ -26,14 +28,19 @@ pub(crate) struct Total {
     pub(super) offset: u64,
     /// The number of rows before it, including totals.
     index: usize,
-    /// Its line number and text.
-    line: String,
+    line_number: u64,
+    /// Enough of its first line to quote it.
+    line_start: Vec<u8>,
     /// Its values as they are read.
     pub(super) cells: Vec<String>,
     has_quoted_empty: bool,
 }
 
 impl Total {
+    fn describe(&self) -> String {
+        format!("line {} ({})", self.line_number, quote_record(&self.line_start))
+    }
+
     fn value(&self, idx: usize) -> &str {
         self.cells.get(idx).map_or("", String::as_str)
     }
@@ -55,11 +62,14 @@ impl<'a> Locator<'a> {
         let text = &self.excerpt.text[self.counted_len..row.start];
         self.line_number += memchr::memchr_iter(self.excerpt.newline, text).count() as u64;
         self.counted_len = row.start;
+        let record = &self.excerpt.text[row.start..row.end.min(row.start + QUOTED_LEN_MAX_BYTES)];
+        let line_len = memchr::memchr(self.excerpt.newline, record).unwrap_or(record.len());
         Total {
             offset: self.excerpt.offset + row.start as u64,
             index,
-            line: format!("line {} ({})", self.line_number, self.excerpt.quote_line(row.start)),
-            cells: row.values.iter().map(ToString::to_string).collect(),
+            line_number: self.line_number,
+            line_start: record[..line_len].to_vec(),
+            cells: row.values.iter().map(|value| String::from(&**value)).collect(),
             has_quoted_empty: row.quoted.iter().any(|idx| row.cell(*idx).is_empty()),
         }
     }
@@ -91,7 +101,7 @@ impl Kept<'_> {
             _ => {}
         }
         let mut lines: Vec<String> =
-            self.totals.iter().take(QUOTED_ROWS_MAX).map(|it| it.line.clone()).collect();
+            self.totals.iter().take(QUOTED_ROWS_MAX).map(Total::describe).collect();
         let more_count = (self.totals.len() - lines.len()) as u64;
         lines.extend((more_count > 0).then(|| format_counted(more_count, "more row")));
         let (message, pronoun) = match lines.split_last()? {

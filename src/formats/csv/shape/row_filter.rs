@@ -110,7 +110,9 @@ impl RowFilter {
         records: &'r [Record<'t>],
         text: &[u8],
     ) -> Vec<&'r Record<'t>> {
-        records.iter().filter(|row| self.keeps(row, text)).collect()
+        let mut rows = Vec::with_capacity(records.len());
+        rows.extend(records.iter().filter(|row| self.keeps(row, text)));
+        rows
     }
 
     /// Whether a sampled record of `text` is a row or a total.

@@ -51,10 +51,10 @@ impl Prefix {
     fn add(&mut self, cells: &[impl AsRef<str>], amounts: &Amounts) {
         self.row_count += 1;
         self.columns.resize(self.columns.len().max(cells.len()), Column::default());
-        for ((column, cell), amount) in self.columns.iter_mut().zip(cells).zip(amounts) {
-            let cell = cell.as_ref().trim_ascii();
+        for (idx, amount) in amounts.iter().enumerate() {
+            let (column, cell) = (&mut self.columns[idx], cells[idx].as_ref().trim_ascii());
             column.filled_count += usize::from(!is_vacant(cell));
-            let is_word = amount.is_none() && cell.starts_with(|c: char| !c.is_ascii_digit());
+            let is_word = amount.is_none() && !matches!(cell.as_bytes(), [] | [b'0'..=b'9', ..]);
             column.word_count += usize::from(is_word);
             if let Some([point, comma]) = amount {
                 column.sums = [column.sums[0] + point.value, column.sums[1] + comma.value];
@@ -65,8 +65,10 @@ impl Prefix {
     }
 
     /// A column of the rows that `start` does not include.
+    #[inline]
     fn since(&self, start: &Prefix, idx: usize) -> Column {
-        let [end, start] = [self, start].map(|it| it.columns.get(idx).copied().unwrap_or_default());
+        let Some(end) = self.columns.get(idx) else { return Column::default() };
+        let Some(start) = start.columns.get(idx) else { return *end };
         Column {
             sums: [end.sums[0] - start.sums[0], end.sums[1] - start.sums[1]],
             term_count: end.term_count - start.term_count,
@@ -142,7 +144,9 @@ impl SumSearch {
             let index = self.record_count;
             self.record_count += 1;
             amounts.clear();
-            amounts.extend((0..row.values.len()).map(|idx| parse_readings(row.cell(idx))));
+            for value in &row.values {
+                amounts.push(parse_readings(value.trim_ascii()));
+            }
             if amounts.iter().all(Option::is_none) {
                 continue;
             }
@@ -264,6 +268,7 @@ impl SumSearch {
     }
 
     /// Compares a row with the rows since `start`. `None` if chance explains any sum that matches.
+    #[inline]
     fn compare(
         &self,
         cells: &[impl AsRef<str>],
@@ -271,19 +276,33 @@ impl SumSearch {
         start: &Prefix,
         may_be_rounded: bool,
     ) -> Option<Evidence> {
+        let mut equal = Vec::new();
+        for (idx, amount) in amounts.iter().enumerate() {
+            let Some(readings) = amount else { continue };
+            let noise = self.magnitudes[idx] * EPSILON;
+            if is_sum(readings, &self.rows.since(start, idx), noise, may_be_rounded) {
+                equal.push(idx);
+            }
+        }
+        if equal.is_empty() { None } else { self.weigh(cells, amounts, start, &equal) }
+    }
+
+    /// The evidence of a row that has the sums since `start` in the columns `equal`.
+    #[cold]
+    fn weigh(
+        &self,
+        cells: &[impl AsRef<str>],
+        amounts: &Amounts,
+        start: &Prefix,
+        equal: &[usize],
+    ) -> Option<Evidence> {
         let column = |idx: usize| self.rows.since(start, idx);
-        let is_sum = |idx: &usize| {
-            let noise = self.magnitudes[*idx] * EPSILON;
-            amounts[*idx].is_some_and(|it| is_sum(it, column(*idx), noise, may_be_rounded))
-        };
-        (0..amounts.len()).find(is_sum)?;
         let cell = |idx: usize| cells.get(idx).map_or("", |it| it.as_ref().trim_ascii());
         let (label, row_count) = (find_wide_label(cells), self.rows.row_count - start.row_count);
         let digits = |idx: &usize| count_significant_digits(cell(*idx));
         // Before the label, a small number is more likely an id.
         let is_beside =
             |idx: &usize| label.is_none_or(|at| *idx > at) || digits(idx) >= DISTINCTIVE_DIGITS_MIN;
-        let equal: Vec<usize> = (0..amounts.len()).filter(is_sum).collect();
         let is_term = |idx: &usize| column(*idx).term_count > 1 && is_beside(idx);
         let sums: Vec<usize> = equal.iter().copied().filter(is_term).collect();
         let amount_count = amounts.iter().flatten().filter(|[it, _]| it.value != 0.0).count();
@@ -351,9 +370,10 @@ impl SumSearch {
 }
 
 /// Whether a number is the sum of a column, in either notation. `noise` is the error of that sum.
-fn is_sum(readings: [Amount; 2], column: Column, noise: f64, may_be_rounded: bool) -> bool {
+#[inline]
+fn is_sum(readings: &[Amount; 2], column: &Column, noise: f64, may_be_rounded: bool) -> bool {
     const NOISE_SHARE_MAX: f64 = 1e-6;
-    readings.into_iter().zip(column.sums).any(|(Amount { value, last_digit }, sum)| {
+    let matches = |Amount { value, last_digit }, sum: f64| {
         let rounding = match column.term_count {
             count @ 3.. if may_be_rounded => {
                 (last_digit / 2.0 * count as f64).min(sum.abs() * ROUNDING_SHARE)
@@ -363,7 +383,8 @@ fn is_sum(readings: [Amount; 2], column: Column, noise: f64, may_be_rounded: boo
         (value - sum).abs() <= rounding.max(last_digit / 2.0) + noise
             && value != 0.0
             && noise <= value.abs() * NOISE_SHARE_MAX
-    })
+    };
+    matches(readings[0], column.sums[0]) || matches(readings[1], column.sums[1])
 }
 
 /// The position of a word for a total in any cell. `All` is what pandas calls its margins.

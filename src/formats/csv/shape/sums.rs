@@ -227,7 +227,10 @@ pub(in crate::formats::csv) fn is_amount(cell: &str) -> bool {
 /// A number as read with each of the decimal marks. If it has only one reading, both are that one.
 pub(super) fn parse_readings(cell: &str) -> Option<[Amount; 2]> {
     // Plain numbers and dates are decided in one pass, because this runs on the first rows of every file.
-    let digits = cell.strip_prefix('-').unwrap_or(cell).as_bytes();
+    let digits = match cell.as_bytes() {
+        [] | [b'A'..=b'Z' | b'a'..=b'z', ..] => return None,
+        [b'-', digits @ ..] | digits => digits,
+    };
     let (mut value, mut last_digit, mut point) = (0.0, 1.0, None);
     let mut is_plain = digits.first().is_some_and(u8::is_ascii_digit);
     for (idx, byte) in digits.iter().enumerate() {
@@ -249,7 +252,7 @@ pub(super) fn parse_readings(cell: &str) -> Option<[Amount; 2]> {
         let sign = if digits.len() < cell.len() { -1.0 } else { 1.0 };
         return Some([Amount { value: sign * value * last_digit, last_digit }; 2]);
     }
-    let [point, comma] = DECIMAL_MARKS.map(|decimal| parse_amount(cell, decimal));
+    let (point, comma) = (parse_amount(cell, '.'), parse_amount(cell, ','));
     Some([point.or(comma)?, comma.or(point)?])
 }
 

@@ -21,7 +21,7 @@ mod normalize;
 mod notes;
 mod row_names;
 pub(super) mod sample;
-mod votes;
+pub(super) mod votes;
 
 use std::borrow::Borrow;
 

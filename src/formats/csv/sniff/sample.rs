@@ -96,6 +96,7 @@ pub(crate) struct Record<'a> {
 
 impl Record<'_> {
     /// A value without surrounding spaces; empty if the record is too short to have it.
+    #[inline]
     pub(crate) fn cell(&self, idx: usize) -> &str {
         self.values.get(idx).map_or("", |value| value.trim_ascii())
     }
@@ -127,8 +128,14 @@ pub(crate) fn read_records<'a>(
             Some(value) if !field.escaped => Cow::Borrowed(value),
             _ => Cow::Owned(String::from_utf8_lossy(&tokenizer.value(bytes, field)).into_owned()),
         };
-        let quoted = (0..fields.len()).filter(|idx| fields[*idx].quoted).collect();
-        records.push(Record { values: fields.iter().map(value).collect(), quoted, start, end });
+        let (mut values, mut quoted) = (Vec::with_capacity(fields.len()), Vec::new());
+        for (idx, field) in fields.iter().enumerate() {
+            values.push(value(field));
+            if field.quoted {
+                quoted.push(idx);
+            }
+        }
+        records.push(Record { values, quoted, start, end });
     });
     records
 }

@@ -3,7 +3,7 @@
 //! No cell has a veto, because a header may have a number among its names, and a row may have a
 //! word in place of a number.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::header::is_no_name;
@@ -43,13 +43,15 @@ impl Votes {
             |pair: &[Record<'_>]| pair[0].end < pair[1].start && !has_typed_value(&pair[1]);
         let len =
             below.windows(2).take(ROWS_MAX).position(starts_table).map_or(ROWS_MAX, |idx| idx + 1);
-        let below = below.iter().take(len);
-        let below: Vec<&Record<'_>> = below.filter(|other| other.values != row.values).collect();
+        let others = below.iter().take(len).filter(|other| other.values != row.values);
+        let mut below = Vec::with_capacity(len);
+        below.extend(others);
         let series = find_series(row);
-        let mut words = HashSet::new();
+        let (mut words, mut column) = (BTreeSet::new(), Vec::with_capacity(VALUES_MAX));
         for (idx, cell) in row.filled().filter(|(_, cell)| !is_missing(cell)) {
-            let column = below.iter().map(|other| other.cell(idx));
-            let column: Vec<&str> = column.filter(|it| !is_missing(it)).take(VALUES_MAX).collect();
+            let values = below.iter().map(|other| other.cell(idx));
+            column.clear();
+            column.extend(values.filter(|it| !is_missing(it)).take(VALUES_MAX));
             if !is_typed_value(cell) {
                 if column.contains(&cell) || is_no_name(cell) {
                     votes.values += 1;
@@ -80,7 +82,7 @@ impl Votes {
     }
 }
 
-pub(super) fn has_typed_value(row: &Record<'_>) -> bool {
+pub(in crate::formats::csv) fn has_typed_value(row: &Record<'_>) -> bool {
     row.filled().any(|(_, cell)| is_typed_value(cell))
 }
 
@@ -113,9 +115,14 @@ fn is_by_chance(series: Range<usize>, below: &[&Record<'_>]) -> bool {
 /// Words may precede or follow the values, as units and footers do. One between them shows that
 /// the column has words too.
 fn is_typed_column(column: &[&str]) -> bool {
-    let kinds: Vec<bool> = column.iter().map(|cell| is_typed_value(cell)).collect();
-    kinds.iter().filter(|is_typed| **is_typed).count() * 2 >= kinds.len()
-        && kinds.chunk_by(|one, other| one == other).filter(|run| run[0]).count() == 1
+    let (mut typed_count, mut run_count, mut follows_typed) = (0, 0, false);
+    for cell in column {
+        let is_typed = is_typed_value(cell);
+        typed_count += usize::from(is_typed);
+        run_count += usize::from(is_typed && !follows_typed);
+        follows_typed = is_typed;
+    }
+    typed_count * 2 >= column.len() && run_count == 1
 }
 
 /// Whether a typed cell is of another kind than most values of its column.

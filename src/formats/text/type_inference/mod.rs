@@ -34,7 +34,7 @@ use self::numbers::{NumberEvidence, NumberReading, Tally};
 use self::spellings::SpellingEvidence;
 pub(crate) use self::spellings::{Quoting, SpellingRisk};
 pub(crate) use self::widening::wider_type;
-use crate::common::units::NULL_WORDS;
+use crate::common::units::is_usual_null_word;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::values::parse;
 use crate::values::parse::{Conversion, DateOrder, Features, Notation, SpellingRule};
@@ -242,7 +242,7 @@ impl Evidence {
         }
         if parse::is_null_word(text) {
             self.add_null_word(text);
-            self.has_unusual_null_words |= !NULL_WORDS.contains(&text);
+            self.has_unusual_null_words |= !is_usual_null_word(text);
             return;
         }
         if self.is_mostly_strings() {
