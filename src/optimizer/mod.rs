@@ -115,7 +115,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
             "extract_leaf_expressions" => mark_join_fields::rewrite,
             "push_down_leaf_projections" => shadowed_columns::rewrite,
             "replace_distinct_aggregate" => functional_dependencies::distinct,
-            "eliminate_cross_join" => workarounds::spanning_join_keys::rewrite,
+            "eliminate_cross_join" => shortcuts::eliminate_cross_join,
             "extract_equijoin_predicate" => null_equality::rewrite,
             "decorrelate_predicate_subquery" => not_in_nulls::rewrite,
             "common_sub_expression_eliminate" => window_key_aliases::rewrite,

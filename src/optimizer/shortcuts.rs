@@ -8,7 +8,8 @@ use datafusion::common::{Result, internal_err};
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan};
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
-use super::workarounds::{in_list_simplify, shifted_sum_names};
+use super::workarounds::{in_list_simplify, shifted_sum_names, spanning_join_keys};
+use crate::plan::builders::WIDE_COLUMN_COUNT;
 use crate::plan::inspect::{any_expr, any_node};
 
 /// The rule builds a schema and a simplifier even for a node that has nothing but columns.
@@ -62,14 +63,36 @@ pub(super) fn optimize_unions(
     })
 }
 
-/// The rule searches the schema for every column of every node, even in a plan without joins.
+/// The rule searches the schema for every column of every node, even in a plan without joins. It
+/// needs an input of which no column is used, so it has little to find in a very wide result.
 pub(super) fn eliminate_join(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
-    match any_node(&plan, |node| Ok(matches!(node, LogicalPlan::Join(_))))? {
+    let is_narrow = plan.schema().fields().len() < WIDE_COLUMN_COUNT;
+    match is_narrow && any_node(&plan, |node| Ok(matches!(node, LogicalPlan::Join(_))))? {
         true => rule.rewrite(plan, config),
+        false => Ok(Transformed::no(plan)),
+    }
+}
+
+/// The rule rebuilds the nodes above an equijoin, even if no filter or other join adjoins it.
+pub(super) fn eliminate_cross_join(
+    rule: &dyn OptimizerRule,
+    plan: LogicalPlan,
+    config: &dyn OptimizerConfig,
+) -> Result<Transformed<LogicalPlan>> {
+    let is_join = |node: &LogicalPlan| matches!(node, LogicalPlan::Join(_));
+    let has_work = |node: &LogicalPlan| match node {
+        LogicalPlan::Filter(filter) => is_join(&filter.input),
+        LogicalPlan::Join(join) => {
+            join.on.is_empty() || is_join(&join.left) || is_join(&join.right)
+        }
+        _ => false,
+    };
+    match any_node(&plan, |node| Ok(has_work(node)))? {
+        true => spanning_join_keys::rewrite(rule, plan, config),
         false => Ok(Transformed::no(plan)),
     }
 }

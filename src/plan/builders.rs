@@ -1,5 +1,6 @@
 //! Shorthand constructors for the plan nodes and expressions that rewrites build.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::{Transformed, TransformedResult};
@@ -7,12 +8,15 @@ use datafusion::common::{Column, DFSchema, ExprSchema, NullEquality, Result};
 use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{
-    Expr, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Operator, Projection, Window,
-    binary_expr, lit,
+    Expr, ExprSchemable, Filter, Join, JoinConstraint, JoinType, LogicalPlan, Operator, Projection,
+    Window, binary_expr, lit,
 };
 
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
+
+/// From this many columns on, searching a schema for each of them dominates planning.
+pub(crate) const WIDE_COLUMN_COUNT: usize = 500;
 
 /// `count(*)`
 pub(crate) fn all_rows() -> Expr {
@@ -47,7 +51,28 @@ pub(crate) fn seen_from_within(expr: Expr, rows: &DFSchema) -> Result<Expr> {
 }
 
 pub(crate) fn projected(rows: LogicalPlan, items: Vec<Expr>) -> Result<LogicalPlan> {
-    Projection::try_new(items, Arc::new(rows)).map(LogicalPlan::Projection)
+    let projection = match wide_schema(&items, rows.schema())? {
+        Some(schema) => Projection::try_new_with_schema(items, Arc::new(rows), Arc::new(schema)),
+        None => Projection::try_new(items, Arc::new(rows)),
+    };
+    projection.map(LogicalPlan::Projection)
+}
+
+/// The schema of a projection of many columns. DataFusion would search its input for each of them.
+fn wide_schema(items: &[Expr], input: &DFSchema) -> Result<Option<DFSchema>> {
+    if items.len() < WIDE_COLUMN_COUNT || !input.functional_dependencies().is_empty() {
+        return Ok(None);
+    }
+    let known: HashMap<_, _> =
+        input.iter().map(|(table, field)| ((table, field.name()), field)).collect();
+    let fields = items.iter().map(|item| {
+        let own = item.try_as_col().filter(|own| own.relation.is_some());
+        match own.and_then(|own| Some((own, known.get(&(own.relation.as_ref(), &own.name))?))) {
+            Some((own, field)) => Ok((own.relation.clone(), Arc::clone(field))),
+            None => item.to_field(input),
+        }
+    });
+    DFSchema::new_with_metadata(fields.collect::<Result<_>>()?, input.metadata().clone()).map(Some)
 }
 
 pub(crate) fn filter(rows: LogicalPlan, conditions: Vec<Expr>) -> Result<LogicalPlan> {

@@ -36,6 +36,7 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
         let mut file_fields = file.fields().to_vec();
         let mut table_fields = table.fields().to_vec();
         let (mut spellings, mut conversions) = (HashMap::new(), HashMap::new());
+        let mut unchanged = HashMap::new();
         // In reverse, so that the first of equal names wins.
         let positions: HashMap<&String, usize> =
             (0..file_fields.len()).rev().map(|idx| (file.field(idx).name(), idx)).collect();
@@ -55,6 +56,8 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
             if let Some(function) = conversion(&file.fields()[idx], field.data_type()) {
                 let result = std::mem::replace(field, Arc::clone(&file_fields[idx]));
                 conversions.insert(name, (function, result));
+            } else if found == field.as_ref() {
+                unchanged.insert(name, idx);
             }
         }
         let file = Arc::new(Schema::new_with_metadata(file_fields, file.metadata().clone()));
@@ -62,7 +65,7 @@ impl PhysicalExprAdapterFactory for CaselessAdapterFactory {
             Arc::new(Schema::new_with_metadata(table_fields, table.metadata().clone())),
             Arc::clone(&file),
         )?;
-        Ok(Arc::new(CaselessAdapter { inner, file, spellings, conversions }))
+        Ok(Arc::new(CaselessAdapter { inner, file, spellings, conversions, unchanged }))
     }
 }
 
@@ -102,10 +105,18 @@ struct CaselessAdapter {
     spellings: HashMap<String, Column>,
     /// The function and its result for each converted column, by its name in the table.
     conversions: HashMap<String, (Arc<ScalarUDF>, FieldRef)>,
+    /// The positions of the columns that the file has exactly as the table does.
+    unchanged: HashMap<String, usize>,
 }
 
 impl PhysicalExprAdapter for CaselessAdapter {
     fn rewrite(&self, expr: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
+        // DataFusion's adapter searches both schemas for each column.
+        if let Some(column) = expr.downcast_ref::<Column>()
+            && let Some(idx) = self.unchanged.get(column.name())
+        {
+            return Ok(Arc::new(Column::new(column.name(), *idx)));
+        }
         let converted = replace_columns(expr, &self.conversions, |column, (function, result)| {
             let options = Arc::new(ConfigOptions::default());
             let (udf, result) = (Arc::clone(function), Arc::clone(result));

@@ -104,10 +104,8 @@ impl Planner<'_> {
         statement: &SqlStatement,
         targets: &[TargetColumn],
     ) -> Planning<BoundPlan> {
-        let (state, virtual_columns) = (
-            &self.executor.bounds.apply(self.catalog.context().state()),
-            &self.inputs.virtual_columns,
-        );
+        let borrowed = self.executor.borrow_state();
+        let (state, virtual_columns) = (&*borrowed, &self.inputs.virtual_columns);
         if let SqlStatement::Delegated(delegated) = statement {
             let plan = state.statement_to_plan(delegated.to_datafusion()).await?;
             return Ok(BoundPlan { plan, logical_types: Vec::new(), string_requests: Vec::new() });

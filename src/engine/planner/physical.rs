@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::SchemaError;
+use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::provider_as_source;
 use datafusion::error::DataFusionError;
 use datafusion::execution::session_state::SessionState;
@@ -23,7 +24,7 @@ use crate::exec::ordered_coalesce::{
     preserve_file_order, preserve_order_where_observable, preserve_partition_order,
 };
 use crate::optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
-use crate::optimizer::logical::tie_break;
+use crate::optimizer::logical::{constant_rows, tie_break};
 use crate::optimizer::passes::{CacheUse, Passes, with_partitions};
 use crate::optimizer::{PlanTarget, trace};
 use crate::sql::statement::Statement as SqlStatement;
@@ -55,6 +56,13 @@ impl Planner<'_> {
         logical: &LogicalPlan,
         keeps_order: bool,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
+        if self.may_fold_constants()
+            && let Some(rows) = constant_rows::evaluate(logical, &self.executor.borrow_state())
+            && !self.executor.files.has_requests()
+        {
+            let schema = rows.schema();
+            return Ok(MemorySourceConfig::try_new_exec(&[vec![rows]], schema, None)?);
+        }
         let state = self.catalog.context().state();
         // A single partition reads the files in order.
         let in_order = keeps_order || comes_in_order(logical, self.ties);
@@ -76,10 +84,13 @@ impl Planner<'_> {
         state: SessionState,
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        let mut shared_count = 0;
-        if !shared_ctes::has_markers(logical)? {
+        let (mut shared_count, mut logical) = (0, logical.clone());
+        if self.may_fold_constants() {
+            logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
+        }
+        if !shared_ctes::has_markers(&logical)? {
             let (passes, state) = self.prepare_passes(state).await?;
-            let optimized = passes.optimize(&state, logical.clone()).map_err(not_decorrelated)?;
+            let optimized = passes.optimize(&state, logical).map_err(not_decorrelated)?;
             return self.plan_optimized(&passes, state, optimized, &mut shared_count).await;
         }
         let mut local = self.clone();
@@ -97,7 +108,7 @@ impl Planner<'_> {
                 cte_state: &cte_state,
                 shares_for_speed,
             };
-            shared_ctes::optimize(logical, &optimizers).map_err(not_decorrelated)?
+            shared_ctes::optimize(&logical, &optimizers).map_err(not_decorrelated)?
         };
         let is_in_order = cte_state.config().target_partitions() == 1;
         for SharedCte { table, plan, columns, .. } in ctes {
@@ -112,6 +123,13 @@ impl Planner<'_> {
             table.set_plan(shared_count, plan, &columns)?;
         }
         self.plan_optimized(&passes, state, optimized, &mut shared_count).await
+    }
+
+    /// A cluster and a materialized view take a table in memory for an input that they cannot use.
+    fn may_fold_constants(&self) -> bool {
+        !self.executor.remote.is_set()
+            && !self.executor.runtime.engine().options.plain_plans
+            && self.views.aggregate_cache().is_none()
     }
 
     /// The passes for this statement, and the state that they run with.
@@ -132,8 +150,8 @@ impl Planner<'_> {
         let paused = self.executor.timer.pause();
         let state = self.executor.remote.planning(state).await?;
         drop(paused);
-        let mut state =
-            self.executor.timer.watch(trace::observe(self.executor.bounds.apply(state)));
+        let mut state = trace::observe(self.executor.bounds.apply(state));
+        self.executor.timer.watch(&mut state);
         // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
         let start = &mut state.execution_props_mut().query_execution_start_time;
         *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));

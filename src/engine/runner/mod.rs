@@ -127,8 +127,10 @@ impl Runner {
         let lease = self.lease()?;
         let runner = Runner { lease: Some(Arc::clone(&lease)), ..self.clone() };
         let bounds = (cancellation.clone(), timer.clone());
-        let work =
-            async move { runner.until_first_rows(statement, &params, &bounds.0, &bounds.1).await };
+        // The future is large, and would be copied into each one that wraps it.
+        let work = Box::pin(async move {
+            runner.until_first_rows(statement, &params, &bounds.0, &bounds.1).await
+        });
         let engine = Arc::clone(self.session.runtime.engine());
         // The statement may not notice a cancellation for a while; its caller does not wait for that.
         let work = async move {

@@ -6,6 +6,7 @@ use datafusion::common::config::{ConfigNonZeroUsize, ConfigOptions};
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::prelude::{SessionConfig, SessionContext};
 
+use super::planning_timeout::TimerCheck;
 use super::session_options::SessionOptions;
 use super::settings::Settings;
 use super::shared::Inner;
@@ -71,9 +72,18 @@ pub(in crate::engine) fn session_state(engine: &Inner, session: &SessionOptions)
         .with_runtime_env(session.environment(engine))
         .with_default_features()
         .with_type_planner(Arc::new(type_names::SqlTypePlanner))
-        .with_analyzer_rules(optimizer::analyzers())
-        .with_optimizer_rules(optimizer::logical(purpose))
-        .with_physical_optimizer_rules(optimizer::physical(purpose));
+        .with_analyzer_rules(TimerCheck::before_each(
+            optimizer::analyzers(),
+            &(Arc::new(TimerCheck) as _),
+        ))
+        .with_optimizer_rules(TimerCheck::before_each(
+            optimizer::logical(purpose),
+            &(Arc::new(TimerCheck) as _),
+        ))
+        .with_physical_optimizer_rules(TimerCheck::before_each(
+            optimizer::physical(purpose),
+            &(Arc::new(TimerCheck) as _),
+        ));
     // These come before DataFusion's planners, which treat every slice as a list slice.
     let planners = builder.expr_planners().get_or_insert_default();
     planners.insert(0, Arc::new(slice::StringSlicePlanner));

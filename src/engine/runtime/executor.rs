@@ -6,11 +6,14 @@ use std::sync::atomic::AtomicBool;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::datasource::source::DataSourceExec;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::{ExecutionPlan, collect_partitioned, execute_stream};
 use futures::{StreamExt, TryFutureExt};
 
 use super::batches::{Batches, relabel};
+use super::borrowed_state::BorrowedState;
 use super::cancel::Cancellation;
 use super::handle::{Handle, Running};
 use super::planning_timeout::PlanningTimer;
@@ -67,9 +70,21 @@ impl Executor {
         }
     }
 
-    /// What the plans of the statement are executed with.
-    pub(in crate::engine) fn task_context(&self) -> Arc<TaskContext> {
-        self.runtime.task_context_within(self.bounds.clone(), Arc::clone(&self.scan_budget))
+    /// The state of the session, for binding and for evaluating expressions.
+    pub(in crate::engine) fn borrow_state(&self) -> BorrowedState<'_> {
+        self.runtime.borrow_state(&self.bounds)
+    }
+
+    /// What a plan of the statement is executed with. Copying the functions takes long, and a plan
+    /// that only returns batches cannot need them.
+    pub(in crate::engine) fn task_context(
+        &self,
+        plan: &Arc<dyn ExecutionPlan>,
+    ) -> Arc<TaskContext> {
+        let source = plan.downcast_ref::<DataSourceExec>().map(DataSourceExec::data_source);
+        let has_functions = !source.is_some_and(|source| source.is::<MemorySourceConfig>());
+        let (bounds, budget) = (self.bounds.clone(), Arc::clone(&self.scan_budget));
+        self.runtime.task_context_within(bounds, budget, has_functions)
     }
 
     /// A statement has up to four spools at once, beside the operators that fill them.
@@ -89,7 +104,7 @@ impl Executor {
         schema: SchemaRef,
     ) -> Result<Batches> {
         let plan = self.prepare_to_run(plan).await?;
-        let batches = execute_stream(plan, self.task_context())?;
+        let batches = execute_stream(Arc::clone(&plan), self.task_context(&plan))?;
         Ok(batches.map(move |batch| relabel(&batch?, &schema)).boxed())
     }
 
@@ -143,7 +158,7 @@ impl Executor {
         // This is execution, so it does not count as planning time.
         let _paused = self.timer.pause();
         let plan = self.prepare_to_run(physical).await?;
-        let batches = collect_partitioned(plan, self.task_context());
+        let batches = collect_partitioned(Arc::clone(&plan), self.task_context(&plan));
         self.cancellation.bounded(async { Ok(batches.await?) }).await
     }
 
@@ -154,7 +169,7 @@ impl Executor {
     ) -> Result<Batches> {
         let _paused = self.timer.pause();
         let plan = self.prepare_to_run(plan).await?;
-        let rows = execute_stream(plan, self.task_context())?;
+        let rows = execute_stream(Arc::clone(&plan), self.task_context(&plan))?;
         Ok(rows.map(|batch| batch.map_err(Error::from)).boxed())
     }
 }

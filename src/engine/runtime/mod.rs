@@ -3,6 +3,7 @@
 
 pub(super) mod allocations;
 pub(super) mod batches;
+pub(super) mod borrowed_state;
 pub(super) mod builder;
 pub(super) mod cancel;
 pub(super) mod config;

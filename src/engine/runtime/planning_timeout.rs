@@ -7,16 +7,16 @@
 //! There is no timeout unless the session sets one, because machine load must not decide whether a
 //! statement succeeds. The timer counts CPU time where the operating system reports it.
 
+use std::any::Any;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use datafusion::common::Result as DataFusionResult;
-use datafusion::common::config::ConfigOptions;
+use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
 use datafusion::common::tree_node::Transformed;
+use datafusion::common::{Result as DataFusionResult, plan_err};
 use datafusion::error::DataFusionError;
 use datafusion::execution::SessionState;
-use datafusion::execution::session_state::SessionStateBuilder;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::optimizer::{AnalyzerRule, OptimizerConfig, OptimizerRule};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
@@ -218,21 +218,10 @@ impl PlanningTimer {
         }
     }
 
-    /// The same state with this clock looked at before each rule.
-    pub(in crate::engine) fn watch(&self, state: SessionState) -> SessionState {
-        let analyzer = between(&state.analyzer().rules, || Arc::new(self.clone()) as _);
-        let optimizer = between(state.optimizers(), || Arc::new(self.clone()) as _);
-        let physical = between(state.physical_optimizers(), || Arc::new(self.clone()) as _);
-        SessionStateBuilder::new_from_existing(state)
-            .with_analyzer_rules(analyzer)
-            .with_optimizer_rules(optimizer)
-            .with_physical_optimizer_rules(physical)
-            .build()
+    /// Makes the [`TimerCheck`] rules of a state check this timer.
+    pub(in crate::engine) fn watch(&self, state: &mut SessionState) {
+        state.config_mut().options_mut().extensions.insert(Watched(Arc::downgrade(&self.0)));
     }
-}
-
-fn between<T: ?Sized>(rules: &[Arc<T>], look: impl Fn() -> Arc<T>) -> Vec<Arc<T>> {
-    rules.iter().flat_map(|rule| [look(), Arc::clone(rule)]).collect()
 }
 
 /// Stops a clock when dropped.
@@ -255,17 +244,64 @@ impl Drop for Paused<'_> {
     }
 }
 
-impl AnalyzerRule for PlanningTimer {
+/// The timer in the options of a statement. A running plan may keep the options, and the timer
+/// refers to that plan.
+#[derive(Debug, Clone)]
+struct Watched(Weak<State>);
+
+impl ConfigExtension for Watched {
+    const PREFIX: &'static str = "swath_timer";
+}
+
+impl ExtensionOptions for Watched {
+    fn as_any(&self) -> &dyn Any {
+        self
+    }
+
+    fn as_any_mut(&mut self) -> &mut dyn Any {
+        self
+    }
+
+    fn cloned(&self) -> Box<dyn ExtensionOptions> {
+        Box::new(self.clone())
+    }
+
+    fn set(&mut self, key: &str, _: &str) -> DataFusionResult<()> {
+        plan_err!("unknown setting `{key}`")
+    }
+
+    fn entries(&self) -> Vec<ConfigEntry> {
+        Vec::new()
+    }
+}
+
+/// A rule that changes nothing, and fails if the statement must stop.
+#[derive(Debug)]
+pub(super) struct TimerCheck;
+
+impl TimerCheck {
+    /// The rules with `check` before each of them.
+    pub(super) fn before_each<T: ?Sized>(rules: Vec<Arc<T>>, check: &Arc<T>) -> Vec<Arc<T>> {
+        rules.into_iter().flat_map(|rule| [Arc::clone(check), rule]).collect()
+    }
+
+    fn check(options: &ConfigOptions) -> DataFusionResult<()> {
+        let state = options.extensions.get::<Watched>().and_then(|watched| watched.0.upgrade());
+        state.map_or(Ok(()), |state| PlanningTimer(state).check().map_err(DataFusionError::from))
+    }
+}
+
+impl AnalyzerRule for TimerCheck {
     fn name(&self) -> &str {
         "clock"
     }
 
-    fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> DataFusionResult<LogicalPlan> {
-        self.check().map(|()| plan).map_err(DataFusionError::from)
+    fn analyze(&self, plan: LogicalPlan, options: &ConfigOptions) -> DataFusionResult<LogicalPlan> {
+        Self::check(options).map(|()| plan)
     }
 }
 
-impl OptimizerRule for PlanningTimer {
+impl OptimizerRule for TimerCheck {
     fn name(&self) -> &str {
         "clock"
     }
@@ -273,27 +309,27 @@ impl OptimizerRule for PlanningTimer {
     fn rewrite(
         &self,
         plan: LogicalPlan,
-        _: &dyn OptimizerConfig,
+        config: &dyn OptimizerConfig,
     ) -> DataFusionResult<Transformed<LogicalPlan>> {
-        self.check().map(|()| Transformed::no(plan)).map_err(DataFusionError::from)
+        Self::check(&config.options()).map(|()| Transformed::no(plan))
     }
 }
 
-impl PhysicalOptimizerRule for PlanningTimer {
+impl PhysicalOptimizerRule for TimerCheck {
     fn name(&self) -> &str {
         "clock"
     }
 
     fn schema_check(&self) -> bool {
-        true
+        false
     }
 
     fn optimize(
         &self,
         plan: Arc<dyn ExecutionPlan>,
-        _: &ConfigOptions,
+        options: &ConfigOptions,
     ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
-        self.check().map(|()| plan).map_err(DataFusionError::from)
+        Self::check(options).map(|()| plan)
     }
 }
 

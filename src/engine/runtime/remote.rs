@@ -31,6 +31,7 @@ impl Remote {
     pub(in crate::engine) async fn planning(&self, state: SessionState) -> Result<SessionState> {
         use datafusion::execution::session_state::SessionStateBuilder;
 
+        use super::planning_timeout::TimerCheck;
         use crate::common::error::Error;
 
         let Some(cluster) = &self.cluster else { return Ok(state) };
@@ -49,10 +50,12 @@ impl Remote {
         let mut config = state.config().clone().with_target_partitions(task_count);
         crate::cluster::configure(config.options_mut());
         let logical = crate::cluster::optimizer_rules(state.optimizers());
+        let physical = crate::cluster::physical_rules();
+        let physical = TimerCheck::before_each(physical, &(Arc::new(TimerCheck) as _));
         Ok(SessionStateBuilder::new_from_existing(state)
             .with_config(config)
             .with_optimizer_rules(logical)
-            .with_physical_optimizer_rules(crate::cluster::physical_rules())
+            .with_physical_optimizer_rules(physical)
             .build())
     }
 

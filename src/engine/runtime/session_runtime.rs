@@ -1,5 +1,6 @@
 //! The runtime of a session: its settings, restrictions, memory limit and cluster.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -8,6 +9,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
 
+use super::borrowed_state::{BorrowedState, SpareState};
 use super::config::{limit_sort_reservation, session_state};
 use super::remote::Remote;
 use super::session_options::SessionOptions;
@@ -24,6 +26,7 @@ use crate::functions::bounds::Bounds;
 pub(in crate::engine) struct SessionRuntime {
     /// Dropped before the engine, whose files it may still hold.
     context: SessionContext,
+    spare_state: SpareState,
     engine: Arc<Inner>,
     options: SessionOptions,
     /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
@@ -42,6 +45,7 @@ impl SessionRuntime {
         let remote = Mutex::new(engine.options.remote.clone());
         SessionRuntime {
             context,
+            spare_state: SpareState::default(),
             engine,
             options,
             lowered_memory: Mutex::default(),
@@ -54,6 +58,10 @@ impl SessionRuntime {
 
     pub(in crate::engine) fn context(&self) -> &SessionContext {
         &self.context
+    }
+
+    pub(super) fn borrow_state(&self, bounds: &Bounds) -> BorrowedState<'_> {
+        self.spare_state.borrow(&self.context, bounds)
     }
 
     pub(in crate::engine) fn engine(&self) -> &Arc<Inner> {
@@ -124,18 +132,31 @@ impl SessionRuntime {
         Bounds::new(limit, held_max_bytes(limit))
     }
 
-    /// What plans are executed with.
+    /// The memory, disk and settings of the session, for work that looks up no function.
     pub(in crate::engine) fn task_context(&self) -> Arc<TaskContext> {
-        self.task_context_within(self.bounds(), Arc::default())
+        self.task_context_within(self.bounds(), Arc::default(), false)
     }
 
-    pub(in crate::engine) fn task_context_within(
+    pub(super) fn task_context_within(
         &self,
         bounds: Bounds,
         scan_budget: Arc<ScanBudget>,
+        has_functions: bool,
     ) -> Arc<TaskContext> {
-        let context = &self.context;
-        let (mut task, mut config) = (TaskContext::from(context), context.copied_config());
+        let (context, mut config) = (&self.context, self.context.copied_config());
+        let mut task = match has_functions {
+            true => TaskContext::from(context),
+            false => TaskContext::new(
+                None,
+                context.session_id(),
+                config.clone(),
+                HashMap::new(),
+                HashMap::new(),
+                HashMap::new(),
+                HashMap::new(),
+                context.runtime_env(),
+            ),
+        };
         config.options_mut().extensions.insert(bounds);
         config.set_extension(scan_budget);
         if self.settings().frugal {

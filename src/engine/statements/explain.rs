@@ -72,7 +72,7 @@ async fn render_plan(
         executor.check_scan(&physical)?;
         let progress = RemoteProgress::default();
         physical = executor.remote.submit(physical, &executor.notes, &progress).await?;
-        let context = executor.task_context();
+        let context = executor.task_context(&physical);
         let pool = Arc::clone(context.memory_pool());
         run = Some(measure(execute_stream(Arc::clone(&physical), context)?, &pool).await?);
         if let Some(remote_stages) = &mut remote_stages {

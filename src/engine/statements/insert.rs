@@ -178,7 +178,7 @@ pub(super) fn assign(
     let queries = vec![AssignedQuery { plan: query.plan.clone(), targets }];
     let (rows, _) = planner.review(query, &Writes { queries, changes_rows: false })?;
     let (rows, state) =
-        (tie_break::break_ties(rows, planner.ties)?, planner.catalog.context().state());
+        (tie_break::break_ties(rows, planner.ties)?, planner.executor.borrow_state());
     let value = |(idx, column): (usize, &TargetColumn)| {
         let Some(given) = assigned.iter().position(|it| *it == idx) else {
             return column.assign(

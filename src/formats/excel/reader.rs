@@ -58,7 +58,12 @@ pub(super) fn open(
         let decoders = wanted.iter().map(|wanted| {
             let (spec, idx) = wanted.as_ref()?;
             let idx = (*positions.get(*idx)?)?;
-            Some(Decoder::new(spec, details.columns.start + idx as u32, *columns.get(idx)?, on_error))
+            Some(Decoder::new(
+                spec,
+                details.columns.start + idx as u32,
+                *columns.get(idx)?,
+                on_error,
+            ))
         });
         let (request, decoders) = (Arc::clone(&request), decoders.collect());
         let reader = SheetReader { sheet, request, on_error, decoders, row_count };

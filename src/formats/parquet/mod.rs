@@ -24,7 +24,7 @@ mod thrift;
 pub(crate) mod uuid;
 mod validate_metadata;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -245,13 +245,19 @@ pub struct Chunk {
     pub decoded_len_bytes: usize,
 }
 
-/// Bytes that a column takes in a file, its nested ones included.
-pub(crate) fn compressed_len(metadata: &ParquetMetaData, name: &str) -> u64 {
+/// The bytes that some columns take in a file, their nested ones included.
+pub(crate) fn compressed_len<'a>(
+    metadata: &ParquetMetaData,
+    names: impl IntoIterator<Item = &'a String>,
+) -> u64 {
+    let names: HashSet<String> = names.into_iter().map(|name| name.to_ascii_lowercase()).collect();
     let schema = metadata.file_metadata().schema_descr();
-    let chunks = metadata.row_groups().iter().flat_map(|group| group.columns().iter().enumerate());
-    chunks
-        .filter(|(leaf, _)| schema.get_column_root(*leaf).name().eq_ignore_ascii_case(name))
-        .map(|(_, chunk)| u64::try_from(chunk.compressed_size()).unwrap_or(0))
+    let is_named =
+        |leaf: &usize| names.contains(&schema.get_column_root(*leaf).name().to_ascii_lowercase());
+    let leaves = (0..schema.num_columns()).filter(is_named);
+    leaves
+        .flat_map(|leaf| metadata.row_groups().iter().filter_map(move |it| it.columns().get(leaf)))
+        .map(|chunk| u64::try_from(chunk.compressed_size()).unwrap_or(0))
         .sum()
 }
 

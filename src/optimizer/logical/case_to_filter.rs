@@ -9,8 +9,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, Result, ScalarValue};
-use datafusion::functions_aggregate::count::count;
+use datafusion::functions_aggregate::expr_fn::{count, max, min};
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{
     Aggregate, BinaryExpr, Expr, ExprFunctionExt, ExprSchemable, LogicalPlan, Operator, lit, when,
@@ -18,7 +19,7 @@ use datafusion::logical_expr::{
 
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::rule::AggregateRule;
-use crate::plan::builders::{add_column, column, projected};
+use crate::plan::builders::{add_column, all_rows, column, projected};
 use crate::plan::expr_properties::can_fail;
 use crate::plan::inspect::contains_subquery;
 
@@ -42,7 +43,8 @@ fn replacement(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
         return Ok(None);
     }
     let schema = aggregate.input.schema();
-    let mut found: Vec<_> = aggregate.aggr_expr.iter().map(|it| conditional(it, schema)).collect();
+    let searched: Vec<_> = aggregate.aggr_expr.iter().map(with_searched_case).collect();
+    let mut found: Vec<_> = searched.iter().map(|it| conditional(it, schema)).collect();
     let mut conditions: HashMap<&Expr, Vec<&Expr>> = HashMap::new();
     for own in found.iter().flatten() {
         conditions.entry(own.value).or_default().push(own.condition);
@@ -65,6 +67,12 @@ fn replacement(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
         computed.insert(value, add_column(&mut input, guarded)?);
     }
 
+    // Three aggregates of a key replace a count for each of its values.
+    let is_pivot_key = |key: &Expr| {
+        let keys = found.iter().flatten().filter_map(|own| equality(own.condition));
+        keys.filter(|(other, _)| *other == key).nth(CASES_MIN).is_some()
+            && key.get_type(schema).is_ok_and(|it| it.is_integer() || it.is_string())
+    };
     let mut calls: Vec<Expr> = Vec::new();
     let mut add = |call: Expr| {
         let idx = calls.iter().position(|known| *known == call).unwrap_or_else(|| {
@@ -84,8 +92,14 @@ fn replacement(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
         if let Some(own) = own.as_ref().filter(|own| own.has_zero) {
             // The sum is NULL only if no row takes the ELSE branch.
             let zero = ScalarValue::new_zero(&original.get_type(schema)?)?;
-            let matching = add(count(lit(1_i64)).filter(own.condition.clone()).build()?);
-            let has_others = matching.lt(add(count(lit(1_i64))));
+            let has_others = match equality(own.condition).filter(|it| is_pivot_key(it.0)) {
+                Some((key, value)) => {
+                    let has_no_nulls = add(count(key.clone())).eq(add(all_rows()));
+                    let [low, high] = [min, max].map(|it| add(it(key.clone())).eq(value.clone()));
+                    !has_no_nulls.and(low).and(high)
+                }
+                None => add(all_rows().filter(own.condition.clone()).build()?).lt(add(all_rows())),
+            };
             output = when(output.clone().is_null().and(has_others), lit(zero)).otherwise(output)?;
         }
         outputs.push(output.alias_qualified(result.relation.clone(), result.name.as_str()));
@@ -112,11 +126,27 @@ fn is_computed(value: &Expr) -> bool {
     !matches!(value, Expr::Column(_) | Expr::Literal(..))
 }
 
+/// A call without its alias, with `CASE WHEN x = 1` for an argument `CASE x WHEN 1`.
+fn with_searched_case(call: &Expr) -> Expr {
+    let mut call = call.clone().unalias();
+    if let Expr::AggregateFunction(call) = &mut call
+        && let [Expr::Case(case)] = &mut call.params.args[..]
+        && let [(value, _)] = &mut case.when_then_expr[..]
+        && is_exact_literal(value)
+        && let Some(operand) = case.expr.take()
+    {
+        **value = (*operand).eq(std::mem::take(value));
+    }
+    call
+}
+
+/// An IN list and a simple CASE compare the bits of floats.
+fn is_exact_literal(expr: &Expr) -> bool {
+    let is_exact = |it: DataType| !it.is_floating() && !it.is_nested();
+    expr.as_literal().is_some_and(|value| !value.is_null() && is_exact(value.data_type()))
+}
+
 fn conditional<'a>(call: &'a Expr, input: &DFSchema) -> Option<Conditional<'a>> {
-    let call = match call {
-        Expr::Alias(alias) => alias.expr.as_ref(),
-        call => call,
-    };
     let Expr::AggregateFunction(call) = call else { return None };
     let [argument @ Expr::Case(case)] = &call.params.args[..] else { return None };
     let ([(condition, value)], None) = (&case.when_then_expr[..], &case.expr) else { return None };
@@ -167,9 +197,7 @@ fn any_of(conditions: &[&Expr]) -> Expr {
 fn equality(condition: &Expr) -> Option<(&Expr, &Expr)> {
     match condition {
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right }) => {
-            // An IN list of floats compares their bits.
-            let is_exact = right.as_literal().is_some_and(|it| !it.data_type().is_floating());
-            is_exact.then_some((left, right))
+            is_exact_literal(right).then_some((left, right))
         }
         _ => None,
     }

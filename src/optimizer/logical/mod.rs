@@ -7,6 +7,7 @@
 //! | `case_to_filter` | yes | Many `sum(CASE WHEN k = 1 THEN x END)` use FILTER instead |
 //! | `common_subplan` | yes | An aggregate that is used twice is computed once |
 //! | `computed_structs` | yes | A struct is computed once for all fields that are read |
+//! | `constant_rows` | yes | Literals and their casts are evaluated straight to a batch |
 //! | `distinct_to_group_by` | yes | `count(DISTINCT x)` groups by `x` first |
 //! | `eager_aggregation` | yes | Rows are aggregated by their join keys before the join |
 //! | `eliminate_group_keys` | yes | Keys derived from other keys are computed per group |
@@ -24,8 +25,9 @@
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
 //!
-//! The planner calls some of them directly: `tie_break`, `shared_ctes` and `prune_columns` before all
-//! other rules; then, on the optimized plan, `common_subplan`, `grouping_sets`, `eager_aggregation`,
+//! The planner calls some of them directly: `tie_break`, `constant_rows`, `shared_ctes` and
+//! `prune_columns` before all other rules; then, on the optimized plan, `common_subplan`,
+//! `grouping_sets`, `eager_aggregation`,
 //! `aggregate_join_keys`, `not_in`, `computed_structs`, `regexp_groups` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
@@ -33,6 +35,7 @@ pub(crate) mod build_side;
 pub(crate) mod case_to_filter;
 pub(crate) mod common_subplan;
 pub(crate) mod computed_structs;
+pub(crate) mod constant_rows;
 pub(crate) mod distinct_to_group_by;
 pub(crate) mod eager_aggregation;
 pub(crate) mod eliminate_group_keys;

@@ -161,9 +161,9 @@ fn spares_decoding(chain: &Chain<'_>, deciding: &[usize], given: &[usize]) -> bo
     let (deciding, given) = (read(deciding), read(given));
     let Some(layout) = first_layout(chain.scan) else { return false };
     let file_count = chain.scan.file_groups.iter().map(FileGroup::len).sum::<usize>() as u64;
-    let len_of = |name: &String| compressed_len(&layout.metadata, name) * file_count;
-    let rest_len: u64 = given.iter().filter(|name| !deciding.contains(name)).map(len_of).sum();
-    let deciding_len: u64 = deciding.iter().map(len_of).sum();
+    let rest = given.iter().filter(|name| !deciding.contains(name));
+    let rest_len = compressed_len(&layout.metadata, rest) * file_count;
+    let deciding_len = compressed_len(&layout.metadata, &deciding) * file_count;
     rest_len >= REST_LEN_MIN_BYTES.max(deciding_len * REST_SHARE_MIN)
 }
 

@@ -105,7 +105,6 @@ fn spares_decoding(
     filter: &Arc<dyn PhysicalExpr>,
 ) -> bool {
     let Some(layout) = first_layout(config) else { return false };
-    let len_of = |name: &str| compressed_len(&layout.metadata, name) as f64;
     let of_filter: Vec<String> =
         collect_columns(filter).iter().map(|column| column.name().to_string()).collect();
     let read: Vec<String> = source
@@ -114,8 +113,6 @@ fn spares_decoding(
         .flat_map(|projection| projection.iter().flat_map(|expr| collect_columns(&expr.expr)))
         .map(|column| column.name().to_string())
         .collect();
-    let rest: f64 =
-        read.iter().filter(|name| !of_filter.contains(name)).map(|name| len_of(name)).sum();
-    let filtered: f64 = of_filter.iter().map(|name| len_of(name)).sum();
-    rest >= filtered * REST_SHARE_MIN
+    let rest = compressed_len(&layout.metadata, read.iter().filter(|it| !of_filter.contains(it)));
+    rest as f64 >= compressed_len(&layout.metadata, &of_filter) as f64 * REST_SHARE_MIN
 }

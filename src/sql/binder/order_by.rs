@@ -20,7 +20,7 @@ use super::plans::{
 use super::relation::{OrderKey, Relation, ResultColumn};
 use super::scope::{Scope, prefer};
 use super::select::Clauses;
-use super::select_list::{Item, Naming, find_item, result_names};
+use super::select_list::{Item, Naming, compute_long_aliases, find_item, result_names};
 use super::{Binder, Result, error_at};
 use crate::common::error::Error;
 use crate::common::normalized_key;
@@ -123,6 +123,9 @@ impl Binder<'_> {
         // As in DuckDB, each distinct row then sorts by the first of its keys.
         if is_distinct && has_other_keys(&clauses.order, &values, &plan)? {
             (is_distinct, clauses.distinct_on) = (false, values.clone());
+        }
+        if !is_distinct && clauses.distinct_on.is_empty() {
+            plan = compute_long_aliases(plan, &mut values, scope.items)?;
         }
         if is_distinct {
             plan = plan_distinct(plan, values, &names, &mut clauses)?;

@@ -15,6 +15,7 @@ use datafusion::logical_expr::{
 use super::Result;
 use crate::common::traverse::Traverse;
 use crate::common::units::HIDDEN;
+use crate::plan::builders::projected;
 use crate::plan::cte_marker;
 use crate::plan::expr_properties::is_volatile_call;
 use crate::plan::outer_refs::{outer_columns, subquery_of};
@@ -26,7 +27,7 @@ pub(super) fn one_row() -> LogicalPlan {
 }
 
 pub(super) fn project(input: LogicalPlan, exprs: Vec<Expr>) -> Result<LogicalPlan> {
-    Ok(LogicalPlan::Projection(Projection::try_new(exprs, Arc::new(input))?))
+    Ok(projected(input, exprs)?)
 }
 
 /// All columns of a plan, followed by new ones.

@@ -6,18 +6,21 @@ use datafusion::arrow::array::StringArray;
 use datafusion::arrow::compute::kernels::comparison::{ilike, nilike, nlike};
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Column, DataFusionError};
-use datafusion::logical_expr::{Expr, cast};
+use datafusion::logical_expr::{Expr, LogicalPlan, cast};
 use datafusion::sql::sqlparser::ast::{self, Ident};
 
 use super::expr::{Resolved, column_not_found, is_count_of_rows};
 use super::identifiers::{is_same_name, name_parts, normalize, written_name};
-use super::plans::{contains, helper_column, is_aggregate, is_subquery, replace_parts};
+use super::plans::{
+    HelperNames, add_columns, contains, helper_column, is_aggregate, is_subquery, replace_parts,
+};
 use super::relation::unique_name;
 use super::scope::{Input, Key, Scope, ScopeColumn, Visibility, prefer};
 use super::unnest::is_unnest_call;
 use super::{Binder, Result, error_at};
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::string::re2;
+use crate::plan::expr_properties::{may_need_guard, node_count};
 use crate::sql::ast::inspect::unparenthesized;
 use crate::sql::parser::markers::NameFilter;
 
@@ -427,4 +430,31 @@ fn has_grouping_sets(select: &ast::Select) -> bool {
     use ast::Expr::{Cube, GroupingSets, Rollup};
     let ast::GroupByExpr::Expressions(keys, _) = &select.group_by else { return false };
     keys.iter().any(|key| matches!(key, Cube(_) | GroupingSets(_) | Rollup(_)))
+}
+
+/// Computes every so many items of a chain of aliases in a projection of their own. Each item
+/// contains all those that it refers to, and planning takes quadratic time for a deep expression.
+pub(super) fn compute_long_aliases(
+    mut plan: LogicalPlan,
+    values: &mut [Expr],
+    items: &[Item<'_>],
+) -> Result<LogicalPlan> {
+    const CHAIN_LEN_MAX: usize = 16;
+    for (idx, item) in items.iter().enumerate() {
+        let value = &values[idx];
+        if item.alias_count < CHAIN_LEN_MAX
+            || node_count(value) < 2 * CHAIN_LEN_MAX
+            || value.is_volatile()
+            || contains(value, is_subquery)
+            || may_need_guard(value, plan.schema())
+        {
+            continue;
+        }
+        let (value, name) = (value.clone(), HelperNames::new(&plan, "alias").take());
+        for later in &mut values[idx..] {
+            replace_parts(later, &|part| (*part == value).then(|| helper_column(&name)))?;
+        }
+        plan = add_columns(plan, vec![value.alias(name)])?;
+    }
+    Ok(plan)
 }

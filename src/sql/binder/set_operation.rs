@@ -50,7 +50,16 @@ impl Binder<'_> {
         let (left, right) = self.unify_columns(left, operator, right)?;
         let columns = left.columns.clone();
         let plan = if is_union {
-            let inputs = vec![Arc::new(left.plan), Arc::new(right.plan)];
+            // In a chain of UNIONs, only the last one has to remove duplicates.
+            let first = match left.plan {
+                LogicalPlan::Distinct(Distinct::All(rows))
+                    if !is_all && matches!(*rows, LogicalPlan::Union(_)) =>
+                {
+                    rows
+                }
+                other => Arc::new(other),
+            };
+            let inputs = vec![first, Arc::new(right.plan)];
             let union = LogicalPlan::Union(Union::try_new_with_loose_types(inputs)?);
             if is_all { union } else { LogicalPlan::Distinct(Distinct::All(Arc::new(union))) }
         } else {

@@ -30,7 +30,7 @@ pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> O
                 Some(nested(equal(own, other)))
             });
             let matches: Vec<Expr> = matches.collect::<Option<_>>()?;
-            build::not_if(*negated, nested(build::disjunction(matches)))
+            build::not_if(*negated, any_of(matches))
         }
         Expr::InSubquery { expr, subquery, negated } if !functions.has_volatile_call(expr) => {
             any_row(row(expr, functions)?, &Eq, subquery, *negated)?
@@ -47,6 +47,16 @@ pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> O
         _ => return None,
     };
     Some(nested(condition))
+}
+
+/// The disjunction of conditions. Rules take quadratic time for a deep tree, so a long one is balanced.
+fn any_of(mut conditions: Vec<Expr>) -> Expr {
+    const CHAIN_LEN_MAX: usize = 16;
+    if conditions.len() > CHAIN_LEN_MAX {
+        let later = conditions.split_off(conditions.len() / 2);
+        conditions = vec![any_of(conditions), any_of(later)];
+    }
+    nested(build::disjunction(conditions))
 }
 
 fn compare_rows(left: &[Expr], op: &BinaryOperator, right: &[Expr]) -> Option<Expr> {

@@ -58,7 +58,10 @@ impl Quoting {
 
     fn has_quoted_word(self, row: &Record<'_>, text: &[u8]) -> bool {
         let line = &text[row.start..row.end];
-        let Some(delimiter) = self.delimiter.filter(|_| memchr::memchr(b'"', line).is_some()) else { return false };
+        let Some(delimiter) = self.delimiter.filter(|_| memchr::memchr(b'"', line).is_some())
+        else {
+            return false;
+        };
         row.values.iter().any(|value| {
             memchr::memmem::find(line, format!("\"{value}\"").as_bytes()).is_some()
                 && is_plain_word(value, delimiter)

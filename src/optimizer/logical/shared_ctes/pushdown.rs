@@ -1,7 +1,7 @@
 //! Pushdown into a shared CTE: it computes the columns that any scan reads, and the rows that any
 //! scan may keep. Each scan still has its own filter above it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use datafusion::common::{Column, DFSchema, Result};
 use datafusion::execution::SessionState;
@@ -42,9 +42,8 @@ pub(super) fn restrict(
 /// Whether the shared plan could fail on a row that the filters of every copy would have rejected:
 /// only filtered scans read some column, and the plan has an expression that may need those filters.
 pub(super) fn may_lose_guard(cte: &SharedCte, scans: &[&TableScan]) -> Result<bool> {
-    let is_in_all = |own: &Expr| scans.iter().all(|scan| scan.filters.contains(own));
-    let complete = scans.iter().copied().filter(|scan| scan.filters.iter().all(is_in_all));
-    let complete = Vec::from_iter(complete);
+    let is_complete = |scan: &&TableScan| scan.filters.iter().all(|own| is_in_all(own, scans));
+    let complete = Vec::from_iter(scans.iter().copied().filter(is_complete));
     if !complete.is_empty() && columns_read(cte, &complete) == columns_read(cte, scans) {
         return Ok(false);
     }
@@ -52,6 +51,10 @@ pub(super) fn may_lose_guard(cte: &SharedCte, scans: &[&TableScan]) -> Result<bo
         let schema = schema_within(node)?;
         Ok(node.expressions().iter().any(|expr| may_need_guard(expr, &schema)))
     })
+}
+
+fn is_in_all(filter: &Expr, scans: &[&TableScan]) -> bool {
+    scans.iter().all(|scan| scan.filters.contains(filter))
 }
 
 fn columns_read(cte: &SharedCte, scans: &[&TableScan]) -> BTreeSet<usize> {
@@ -83,13 +86,15 @@ pub(super) fn with_filters(
 /// has one column, so that it can pass the aggregates and joins that its column passes.
 pub(super) fn common_filters(scans: &[&TableScan]) -> Vec<Expr> {
     let Some(first) = scans.first() else { return Vec::new() };
-    let is_in_all = |own: &&Expr| scans.iter().all(|scan| scan.filters.contains(own));
-    let mut common: Vec<Expr> = first.filters.iter().filter(is_in_all).cloned().collect();
+    let mut common = first.filters.clone();
+    common.retain(|own| is_in_all(own, scans));
     let by_column: Vec<_> = scans.iter().map(|scan| filters_by_column(scan, &common)).collect();
     for column in by_column[0].keys() {
         let alternatives = by_column.iter().map(|own| conjunction(own.get(column)?.clone()));
         let Some(alternatives) = alternatives.collect::<Option<Vec<_>>>() else { continue };
-        common.extend(disjunction(alternatives));
+        // A repeated alternative would count twice in the estimate of the rows.
+        let mut seen = HashSet::new();
+        common.extend(disjunction(alternatives.iter().filter(|it| seen.insert(*it)).cloned()));
     }
     common
 }

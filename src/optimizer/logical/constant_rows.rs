@@ -1,0 +1,195 @@
+//! Constant rows: literals and their casts are evaluated straight to a batch.
+//!
+//! The rules visit every cell of a VALUES list, and have a fixed cost that exceeds the rest of a small
+//! statement. Here the cells of a column that have the same casts are converted together, by the
+//! expression that the analyzer makes of those casts. If anything fails, the plan stays as it is, so
+//! that errors are reported in the usual way.
+
+use std::collections::HashMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
+use datafusion::arrow::compute::interleave;
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Schema};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
+use datafusion::common::{DFSchema, DFSchemaRef, Result, ScalarValue, TableReference};
+use datafusion::datasource::MemTable;
+use datafusion::execution::SessionState;
+use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
+use datafusion::logical_expr::{Cast, EmptyRelation, Expr, LogicalPlan, Values};
+use datafusion::physical_expr::create_physical_expr;
+
+use super::common_subplan::scan_in_place_of;
+use crate::common::traverse::TraverseSubqueries;
+use crate::exec::shared_subplan::column_name;
+use crate::optimizer::trace;
+use crate::plan::builders::{column, projected};
+use crate::plan::inspect::any_node;
+
+/// Shorter lists stay in the plan of a query, where rules can use their values.
+const FOLDED_ROWS_MIN: usize = 100;
+
+/// The result of a bound plan that has nothing but literals and casts.
+pub(crate) fn evaluate(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch> {
+    let rows = is_constant(plan).then(|| evaluate_node(plan, state))??;
+    trace::record_rule("constant_rows");
+    Some(rows)
+}
+
+/// Replaces the long VALUES lists of a bound plan by scans of their rows.
+pub(crate) fn fold_values(plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
+    if !any_node(&plan, |node| Ok(is_long(node)))? {
+        return Ok(plan);
+    }
+    plan.transform_down_deep(|node| {
+        let Some(rows) = is_long(&node).then(|| evaluate(&node, state)).flatten() else {
+            return Ok(Transformed::no(node));
+        };
+        let fields = rows.schema_ref().fields().iter().enumerate();
+        let fields = fields.map(|(idx, field)| field.as_ref().clone().with_name(column_name(idx)));
+        let schema = Arc::new(Schema::new(Vec::from_iter(fields)));
+        let rows = RecordBatch::try_new(Arc::clone(&schema), rows.columns().to_vec())?;
+        let table = Arc::new(MemTable::try_new(schema, vec![vec![rows]])?);
+        scan_in_place_of(&node, &TableReference::bare("values"), table).map(Transformed::yes)
+    })
+    .data()
+}
+
+fn is_long(plan: &LogicalPlan) -> bool {
+    matches!(plan, LogicalPlan::Values(rows) if rows.values.len() >= FOLDED_ROWS_MIN)
+}
+
+fn is_constant(plan: &LogicalPlan) -> bool {
+    match plan {
+        LogicalPlan::EmptyRelation(empty) => empty.produce_one_row,
+        LogicalPlan::Values(rows) => rows.values.iter().flatten().all(is_conversion),
+        LogicalPlan::SubqueryAlias(alias) => is_constant(&alias.input),
+        LogicalPlan::Projection(projection) => {
+            projection.expr.iter().all(is_conversion) && is_constant(&projection.input)
+        }
+        _ => false,
+    }
+}
+
+/// Whether an expression is a literal or a column, with any casts.
+fn is_conversion(expr: &Expr) -> bool {
+    matches!(split_casts(expr, &mut |_| ()), Expr::Literal(..) | Expr::Column(_))
+}
+
+/// Visits the targets of the casts of an expression, outermost first, and returns their operand.
+fn split_casts<'a>(mut expr: &'a Expr, visit: &mut impl FnMut(&'a FieldRef)) -> &'a Expr {
+    loop {
+        expr = match expr {
+            Expr::Alias(alias) => &alias.expr,
+            Expr::Cast(cast) => {
+                visit(&cast.field);
+                &cast.expr
+            }
+            operand => return operand,
+        };
+    }
+}
+
+fn evaluate_node(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch> {
+    let (columns, row_count) = match plan {
+        LogicalPlan::EmptyRelation(_) => (Vec::new(), 1),
+        LogicalPlan::Values(rows) => (evaluate_values(rows, state)?, rows.values.len()),
+        LogicalPlan::SubqueryAlias(alias) => {
+            let input = evaluate_node(&alias.input, state)?;
+            (input.columns().to_vec(), input.num_rows())
+        }
+        LogicalPlan::Projection(projection) => {
+            let input = evaluate_node(&projection.input, state)?;
+            let operands = projection.expr.iter().map(|expr| {
+                let mut casts = Vec::new();
+                let values = match split_casts(expr, &mut |target| casts.push(target)) {
+                    Expr::Column(own) => Arc::clone(
+                        input.column(projection.input.schema().maybe_index_of_column(own)?),
+                    ),
+                    other => other.as_literal()?.to_array_of_size(input.num_rows()).ok()?,
+                };
+                Some((values, casts))
+            });
+            (convert(operands.collect::<Option<_>>()?, state)?, input.num_rows())
+        }
+        _ => return None,
+    };
+    let options = RecordBatchOptions::new().with_row_count(Some(row_count));
+    RecordBatch::try_new_with_options(Arc::clone(plan.schema().inner()), columns, &options).ok()
+}
+
+/// The targets of casts, outermost first.
+type Casts<'a> = Vec<&'a FieldRef>;
+
+fn evaluate_values(rows: &Values, state: &SessionState) -> Option<Vec<ArrayRef>> {
+    // The literals of one column that have the same type and casts.
+    let mut groups: Vec<(Vec<ScalarValue>, Casts<'_>)> = Vec::new();
+    // For each column: its first group, and the group and the position in it of each cell.
+    let mut columns = Vec::new();
+    for idx in 0..rows.schema.fields().len() {
+        let first = groups.len();
+        let mut known: HashMap<(DataType, Casts<'_>), usize> = HashMap::new();
+        let mut cells = Vec::with_capacity(rows.values.len());
+        for row in &rows.values {
+            let mut casts = Vec::new();
+            let value = split_casts(&row[idx], &mut |target| casts.push(target)).as_literal()?;
+            let group = *known.entry((value.data_type(), casts)).or_insert_with_key(|key| {
+                groups.push((Vec::new(), key.1.clone()));
+                groups.len() - 1
+            });
+            cells.push((group - first, groups[group].0.len()));
+            groups[group].0.push(value.clone());
+        }
+        columns.push((first..groups.len(), cells));
+    }
+    let operands = groups
+        .into_iter()
+        .map(|(values, casts)| Some((ScalarValue::iter_to_array(values).ok()?, casts)));
+    let converted = convert(operands.collect::<Option<_>>()?, state)?;
+    let merge = |(groups, cells): (Range<usize>, Vec<_>)| match &converted[groups] {
+        [only] => Some(Arc::clone(only)),
+        parts => {
+            let parts: Vec<&dyn Array> = parts.iter().map(AsRef::as_ref).collect();
+            interleave(&parts, &cells).ok()
+        }
+    };
+    columns.into_iter().map(merge).collect()
+}
+
+/// Applies casts to arrays of any lengths. The analyzer runs once for all of them.
+fn convert(operands: Vec<(ArrayRef, Casts<'_>)>, state: &SessionState) -> Option<Vec<ArrayRef>> {
+    let field =
+        |idx: usize| Field::new(column_name(idx), operands[idx].0.data_type().clone(), true);
+    let pending = Vec::from_iter((0..operands.len()).filter(|idx| !operands[*idx].1.is_empty()));
+    let mut results: Vec<_> = operands.iter().map(|(values, _)| Arc::clone(values)).collect();
+    if pending.is_empty() {
+        return Some(results);
+    }
+    let exprs = pending.iter().map(|idx| {
+        let name = column_name(*idx);
+        let cast = |value, target: &&FieldRef| {
+            Expr::Cast(Cast::new_from_field(Box::new(value), Arc::clone(target)))
+        };
+        operands[*idx].1.iter().rev().fold(column(&name), cast).alias(name)
+    });
+    let schema = schema_of(pending.iter().map(|idx| field(*idx)).collect())?;
+    let input = LogicalPlan::EmptyRelation(EmptyRelation { produce_one_row: false, schema });
+    let plan = projected(input, exprs.collect()).ok()?;
+    let analyzed = state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {});
+    let LogicalPlan::Projection(analyzed) = analyzed.ok()? else { return None };
+    let (props, context) = (state.execution_props(), PhysicalPlanningContext::default());
+    for (idx, expr) in pending.into_iter().zip(&analyzed.expr) {
+        let schema = schema_of(vec![field(idx)])?;
+        let input =
+            RecordBatch::try_new(Arc::clone(schema.inner()), vec![Arc::clone(&results[idx])]);
+        let (expr, input) =
+            (create_physical_expr(expr, &schema, props, &context).ok()?, input.ok()?);
+        results[idx] = expr.evaluate(&input).ok()?.into_array(input.num_rows()).ok()?;
+    }
+    Some(results)
+}
+
+fn schema_of(fields: Vec<Field>) -> Option<DFSchemaRef> {
+    DFSchema::try_from(Schema::new(fields)).ok().map(Arc::new)
+}
