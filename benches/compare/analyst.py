@@ -153,14 +153,6 @@ def reports() -> list[Question]:
 
     return [
         job(
-            "top-N by LATERAL",
-            "SELECT amount AS v FROM {stores} s, LATERAL"
-            " (SELECT amount FROM {sales} x WHERE x.store = s.store ORDER BY amount DESC LIMIT 3) best",
-            lambda pl, stores, sales: stores.join(
-                sales.group_by("store").agg(v=pl.col("amount").top_k(3)), on="store"
-            ).explode("v"),
-        ),
-        job(
             "monthly growth",
             "SELECT total / lag(total) OVER (PARTITION BY region ORDER BY period) AS v FROM"
             " (SELECT region, date_trunc('month', ts) AS period, sum(amount) AS total"

@@ -8,6 +8,7 @@ from using what it learned in an earlier run.
 import contextlib
 import csv
 import glob
+import importlib.util
 import io
 import multiprocessing
 import os
@@ -50,21 +51,18 @@ class Swath:
     def run(self, question, tables, mode, times=1):
         sql = question.sql.format(**{name: f"'{path}'" for name, path in tables.items()})
         threads = ["--threads", str(self.threads)] if self.threads else []
-        untimed = [] if mode == "process" else ["--no-cache", WARM_UP.sql]
-        statements = ";\n".join([sql] * times)
-        command = [self.program, "--timer", "--format", "csv", *self.flags, *threads, *untimed, statements]
-        seconds, out, err, peak = process(command, self.timeout, self.environment)
-        rows = list(csv.reader(io.StringIO(out)))
-        own = [float(text) for text in re.findall(r"Time: ([0-9.]+) s", err)]
-        if untimed:
-            # The warm-up prints a header, a row and a time.
-            rows, own = rows[2:], own[1:]
+        command = [self.program, "--format", "csv", *self.flags, *threads]
+        if mode == "process":
+            return [run_script(command, sql, self.timeout, self.environment)]
+        command += ["--timer", "--no-cache", WARM_UP.sql, ";\n".join([sql] * times)]
+        _, out, err, peak = process(command, self.timeout, self.environment)
+        # The warm-up prints a header, a row and a time.
+        rows = list(csv.reader(io.StringIO(out)))[2:]
+        own = [float(text) for text in re.findall(r"Time: ([0-9.]+) s", err)][1:]
         each = len(rows) // times
         # A query may come after statements that define its views; their time counts too.
         step = len(own) // times
         own = [sum(own[start : start + step]) for start in range(0, len(own), step)]
-        if mode == "process":
-            own = [seconds]
         return [Run(taken, rows[1:each], peak - self.idle, self.idle, err) for taken in own]
 
     def stop(self):
@@ -76,16 +74,31 @@ class DuckdbShell:
 
     name = "duckdb shell"
 
-    def __init__(self, program="duckdb"):
-        self.program = program
+    def __init__(self, threads=None, timeout=None):
+        self.threads, self.timeout = threads, timeout
 
     def run(self, question, tables, mode, times=1):
         sql = named(question, "duckdb", tables, lambda path: f"'{files(path)}'")
-        seconds, out, _, peak = process([self.program, "-csv", "-c", sql])
-        return [Run(seconds, list(csv.reader(io.StringIO(out)))[1:], peak)]
+        return [run_script(duckdb_command(self.threads), sql, self.timeout)]
 
     def stop(self):
         pass
+
+
+def duckdb_command(threads):
+    """DuckDB's shell, printing CSV. The `duckdb` command of duckdb-cli would add the start of Python."""
+    package = importlib.util.find_spec("duckdb_cli")
+    program = os.path.join(os.path.dirname(package.origin), "duckdb") if package else "duckdb"
+    setting = ["-cmd", f"SET threads = {threads}"] if threads else []
+    return [program, "-no-init", "-bail", "-csv", "-nullvalue", "", *setting]
+
+
+def run_script(command, sql, timeout=None, environment=None):
+    """Times a whole process. It reads the SQL from a file, because Linux limits an argument to 128 KiB."""
+    with tempfile.NamedTemporaryFile("w", suffix=".sql") as script:
+        print(f"{sql};", file=script, flush=True)
+        seconds, out, err, peak = process([*command, "-f", script.name], timeout, environment)
+    return Run(seconds, list(csv.reader(io.StringIO(out)))[1:], peak, notes=err)
 
 
 def process(command, timeout=None, environment=None):

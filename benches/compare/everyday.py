@@ -323,13 +323,6 @@ def files() -> list[Question]:
             lambda pl, path, events: events.sink_ndjson(path, lazy=True),
         ),
         export(
-            "CSV to Parquet",
-            "FROM {csv}",
-            "out.parquet",
-            "COMPRESSION zstd",
-            lambda pl, path, csv: csv.sink_parquet(path, compression="zstd", lazy=True),
-        ),
-        export(
             "write 100 partitions",
             flat,
             "out",

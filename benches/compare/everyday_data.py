@@ -61,7 +61,6 @@ def make(folder: str, rows: int, form: str) -> dict[str, str]:
         return path
 
     parts = make_events(folder, rows, form)["events"]
-    flat = f"SELECT * EXCLUDE (tags) FROM '{parts}'"
     nested = (
         "SELECT id, ts, user_id, kind, amount, struct_pack(url, country) AS request, tags"
         f" FROM '{parts}'"
@@ -81,7 +80,6 @@ def make(folder: str, rows: int, form: str) -> dict[str, str]:
     hive = write(f"{daily} ORDER BY day, store", "hive", "FORMAT parquet, PARTITION_BY (day, store)")
     return {
         "events": parts,
-        "csv": write(flat, "events.csv", "HEADER"),
         "ndjson": write(f"{nested} WHERE id % 5 < 2", "events.ndjson", "FORMAT json"),
         "gzipped": write(f"{nested} WHERE id % 10 = 0", "events.ndjson.gz", "FORMAT json"),
         "array": write(f"{nested} WHERE id % 10 = 1", "events.json", "FORMAT json, ARRAY true"),

@@ -6,7 +6,7 @@ from typing import Callable
 
 @dataclass
 class Question:
-    """A statement over tables in braces; other dialects only where they differ."""
+    """A statement over tables in braces; other dialects only where they differ, or None to skip a peer."""
 
     name: str
     sql: str
@@ -23,3 +23,6 @@ class Question:
 
     def in_dialect(self, dialect):
         return self.dialects.get(dialect, self.sql)
+
+    def runs_on(self, engine):
+        return (self.polars if engine == "polars" else self.in_dialect(engine)) is not None

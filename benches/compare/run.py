@@ -6,8 +6,8 @@
     /tmp/peers/bin/pip install fastexcel xlsxwriter
     PATH=/tmp/peers/bin:$PATH python3 benches/compare/run.py clickbench --form parquet --swath target/release/swath
 
-Suites: analyst, clickbench, everyday, h2o, 1brc, nested, tpcds, tpch, wide (16 columns), small (10,000 files).
-The suites analyst-held-out, everyday-held-out and nested-held-out have the queries written after tuning.
+Suites: analyst, bi, clickbench, everyday, h2o, 1brc, nested, statements, telemetry, tpcds, tpch,
+wide (16 columns), small (10,000 files), writing. Those named NAME-held-out have queries that are not tuned for.
 The suites memory, s3 and cluster run under a memory limit, on an S3 server and on two executors.
 The data is made once. Answers are compared before times are shown.
 
@@ -16,6 +16,7 @@ Modes:
   session  each engine has answered the statement once; times are of the statement
   cold     the files are not in the page cache, each engine is a fresh process; times are of the statement
   process  the whole command, start and all: swath, with what earlier runs kept, and DuckDB's shell
+           (the only mode of the statements suites)
   memory   the peak of a fresh process, in MB, beyond what it held before the statement
 """
 
@@ -147,7 +148,7 @@ def ask(engine, question, tables, mode, repeat):
 @contextlib.contextmanager
 def local_engines(arguments, questions, tables):
     if arguments.mode == "process":
-        peers = [engines.DuckdbShell()]
+        peers = [engines.DuckdbShell(arguments.threads, arguments.timeout)]
     else:
         peers = engines.peers(arguments, questions, engines.PEERS)
     yield engines.builds(arguments) + peers
@@ -192,7 +193,7 @@ def compare(arguments, title, questions, tables, running):
         for turn in range(1 if mode == "session" else repeat):
             warm(question.uses(tables))
             for engine in running[::-1] if (number + turn) % 2 else running:
-                if engine.name in failures:
+                if engine.name in failures or not question.runs_on(engine.name):
                     continue
                 try:
                     runs = ask(engine, question, tables, mode, repeat)
@@ -220,9 +221,8 @@ def compare(arguments, title, questions, tables, running):
         for name in peers:
             if name in sound and "swath" in sound:
                 ratios_of[name].append(medians["swath"] / medians[name])
-        shown = [
-            "failed" if engine.name in failures else f"{medians[engine.name]:.{digits}f}" for engine in running
-        ]
+        cells = {name: f"{value:.{digits}f}" for name, value in sound.items()} | dict.fromkeys(failures, "failed")
+        shown = [cells.get(engine.name, "-") for engine in running]
         print(f"| {question.name} | " + " | ".join(shown) + f" | {ratio:.2f} |", flush=True)
         for name, failure in failures.items():
             print(f"<!-- {name}: {failure[:300]} -->")
@@ -265,6 +265,8 @@ def main():
         if arguments.mode != "first":
             sys.exit(f"the {arguments.suite} suite supports only --mode first")
         arguments.timeout = arguments.timeout or 60
+    if arguments.suite.startswith("statements"):
+        arguments.mode = "process"
     title, questions, tables = load_suite(arguments)
     start_engines = deployments.ENGINES.get(arguments.suite, local_engines)
     with start_engines(arguments, questions, tables) as running:

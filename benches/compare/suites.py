@@ -6,6 +6,8 @@ import subprocess
 import analyst
 import analyst_data
 import analyst_held_out
+import bi
+import bi_held_out
 import clickbench
 import everyday
 import everyday_data
@@ -13,7 +15,13 @@ import everyday_held_out
 import nested
 import nested_data
 import nested_held_out
+import statements
+import statements_held_out
+import telemetry
+import telemetry_held_out
 import tpcds
+import writing
+import writing_held_out
 from question import Question
 
 
@@ -194,6 +202,8 @@ def make_small(folder, count, form):
 SUITES = {
     "analyst": (analyst.questions, analyst_data.make, 3_000_000),
     "analyst-held-out": (analyst_held_out.questions, analyst_data.make, 3_000_000),
+    "bi": (bi.questions, bi.make, 6_000_000),
+    "bi-held-out": (bi_held_out.questions, bi.make, 6_000_000),
     "clickbench": (clickbench.questions, clickbench.make, 10_000_000),
     "everyday": (everyday.questions, everyday_data.make, 5_000_000),
     "everyday-held-out": (everyday_held_out.questions, everyday_data.make, 5_000_000),
@@ -201,10 +211,16 @@ SUITES = {
     "1brc": (one_billion, make_one_billion, 100_000_000),
     "nested": (nested.questions, nested_data.make, 3_000_000),
     "nested-held-out": (nested_held_out.questions, nested_data.make, 3_000_000),
+    "statements": (statements.questions, statements.make, 1_000_000),
+    "statements-held-out": (statements_held_out.questions, statements.make, 1_000_000),
+    "telemetry": (telemetry.questions, telemetry.make, 5_000_000),
+    "telemetry-held-out": (telemetry_held_out.questions, telemetry.make, 5_000_000),
     "tpcds": (tpcds.questions, tpcds.make, 1),
     "tpch": (tpch, make_tpch, 1),
     "wide": (wide, make_wide, 1),
     "small": (small, make_small, 10_000),
+    "writing": (writing.questions, writing.make, 1_000_000),
+    "writing-held-out": (writing_held_out.questions, writing.make, 1_000_000),
 }
 
 GENERATORS = {name: make for name, (_, make, _) in SUITES.items()} | {"events": everyday_data.make_events}
