@@ -1,27 +1,24 @@
-//! Parallel map on scoped threads, for blocking work on many files.
-//!
-//! A panic affects only the item that caused it, so that the caller can name the file.
+//! Parallel map on scoped threads, for blocking work on many files or rows.
 
 use std::num::NonZeroUsize;
+use std::ops::Range;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Does work for each of `count` things on some threads, in no order; None where it panicked.
+use parking_lot::Mutex;
+
+/// Does work for each of `count` things on some threads, in no order. The result is `None` where it
+/// panicked, so that the caller can name the file.
 pub(crate) fn in_parallel<T: Send>(
     count: usize,
     thread_count: usize,
     work: impl Fn(usize) -> T + Sync,
 ) -> Vec<Option<T>> {
-    let next = AtomicUsize::new(0);
     let one = |idx| std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(idx))).ok();
+    let next = AtomicUsize::new(0);
     let some = || {
-        let mut own = Vec::new();
-        loop {
-            match next.fetch_add(1, Ordering::Relaxed) {
-                idx if idx < count => own.push((idx, one(idx))),
-                _ => return own,
-            }
-        }
+        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        Vec::from_iter(indices.take_while(|idx| *idx < count).map(|idx| (idx, one(idx))))
     };
     let mut done: Vec<(usize, Option<T>)> = match thread_count.min(count) {
         0 | 1 => some(),
@@ -32,6 +29,53 @@ pub(crate) fn in_parallel<T: Send>(
     };
     done.sort_by_key(|(idx, _)| *idx);
     done.into_iter().map(|(_, result)| result).collect()
+}
+
+/// Maps items on up to `thread_count` threads, including this one. A panic reaches the caller.
+pub(crate) fn map_in_parallel<T: Send, R: Send>(
+    items: Vec<T>,
+    thread_count: usize,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
+    let thread_count = thread_count.min(items.len());
+    if thread_count <= 1 {
+        return items.into_iter().map(work).collect();
+    }
+    let queue = Mutex::new(items.into_iter().enumerate());
+    let next = || queue.lock().next();
+    let drain = || Vec::from_iter(std::iter::from_fn(next).map(|(idx, item)| (idx, work(item))));
+    let mut done = std::thread::scope(|scope| {
+        let others = Vec::from_iter((1..thread_count).map(|_| scope.spawn(drain)));
+        let mut done = drain();
+        for other in others {
+            done.extend(other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+        }
+        done
+    });
+    done.sort_by_key(|(idx, _)| *idx);
+    done.into_iter().map(|(_, result)| result).collect()
+}
+
+/// Divides rows into at least one range and at most `thread_count`, each worth starting a thread for.
+pub(crate) fn split_rows(row_count: usize, thread_count: usize) -> Vec<Range<usize>> {
+    const ROWS_MIN: usize = 1 << 15;
+    let count = thread_count.min(row_count / ROWS_MIN).max(1);
+    (0..count).map(|idx| row_count * idx / count..row_count * (idx + 1) / count).collect()
+}
+
+/// Fills a vector on several threads. `fill` gets the range of the values that it is given.
+pub(crate) fn fill_in_parallel<T: Send, E: Send>(
+    mut values: &mut [T],
+    thread_count: usize,
+    fill: impl Fn(Range<usize>, &mut [T]) -> Result<(), E> + Sync,
+) -> Result<(), E> {
+    let mut parts = Vec::new();
+    for rows in split_rows(values.len(), thread_count) {
+        let (part, rest) = values.split_at_mut(rows.len());
+        parts.push((rows, part));
+        values = rest;
+    }
+    map_in_parallel(parts, thread_count, |(rows, part)| fill(rows, part)).into_iter().collect()
 }
 
 /// The number of cores that the process may use.

@@ -132,6 +132,17 @@ pub(crate) fn with_own_files(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn Ex
     Arc::clone(plan).transform_up(files_stay).data()
 }
 
+/// The rows of a plan in the order of its files, with all partitions running at once. `None` unless it
+/// only scans, filters and projects.
+///
+/// # Errors
+/// Those of putting the plan together.
+pub(crate) fn gather_in_file_order(
+    plan: &Arc<dyn ExecutionPlan>,
+) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    comes_from_files(plan).then(|| side_by_side(plan)).transpose()
+}
+
 /// If a plan only scans, filters and projects, its partitions in sequence have the order of its files.
 ///
 /// # Errors

@@ -22,7 +22,7 @@ use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
     grouping_sets, not_in, prune_columns, regexp_groups,
 };
-use super::physical::{hash_window, nested_pruning, parquet_scan, range_join};
+use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
 use super::workarounds::{
     aggregate_dynamic_filter, cast_statistics, join_key_names, unmet_distribution,
@@ -54,7 +54,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 7] = [
 ];
 
 /// Replace DataFusion's operators with swath's. They run last: optimizer rules match only DataFusion's.
-const OPERATOR_PASSES: [(&str, OperatorPass); 8] = [
+const OPERATOR_PASSES: [(&str, OperatorPass); 9] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
     ("loop_join", |plan, _| {
@@ -62,6 +62,11 @@ const OPERATOR_PASSES: [(&str, OperatorPass); 8] = [
     }),
     ("parquet_scan", |plan, _| parquet_scan::use_selective_scans(plan)),
     ("nested_pruning", |plan, _| nested_pruning::prune_unused_fields(plan)),
+    ("divide_row_groups", |plan, target| match target {
+        // An executor runs only some of the partitions of its plan.
+        PlanTarget::Cluster => Ok(plan),
+        _ => divide_row_groups::divide_for_expensive_calls(plan),
+    }),
     ("hash_join", |plan, target| {
         replace_operators(plan, |join| hash_join::replacement(join, target == PlanTarget::Local))
     }),

@@ -62,6 +62,12 @@ impl Marker {
     }
 }
 
+/// Whether a node of a bound plan does more than scan, filter and project.
+pub(crate) fn is_expensive(node: &LogicalPlan) -> bool {
+    use LogicalPlan::{Aggregate, Distinct, Join, Subquery, Window};
+    matches!(node, Aggregate(_) | Distinct(_) | Join(_) | Subquery(_) | Window(_))
+}
+
 pub(crate) fn is_volatile(plan: &LogicalPlan) -> bool {
     any_node(plan, |node| any_expr(node, |expr| Ok(is_volatile_call(expr)))).unwrap_or_default()
 }

@@ -12,7 +12,7 @@ use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
 
 use super::materialized_view::MaterializedViews;
-use super::preserve_order::comes_in_order;
+use super::preserve_order::{comes_in_order, is_expensive_scan};
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planned, Planner};
 use crate::common::error::{Error, Result};
@@ -21,7 +21,8 @@ use crate::engine::catalog::logical_types::with_embedded_json;
 use crate::engine::runtime::remote::Remote;
 use crate::exec::aggregate_cache::{self, AggregateCache};
 use crate::exec::ordered_coalesce::{
-    preserve_file_order, preserve_order_where_observable, preserve_partition_order,
+    gather_in_file_order, preserve_file_order, preserve_order_where_observable,
+    preserve_partition_order,
 };
 use crate::optimizer::logical::shared_ctes::{self, Optimizers, SharedCte};
 use crate::optimizer::logical::{constant_rows, tie_break};
@@ -56,7 +57,7 @@ impl Planner<'_> {
         logical: &LogicalPlan,
         keeps_order: bool,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
-        if self.may_fold_constants()
+        if self.may_rewrite_inputs()
             && let Some(rows) = constant_rows::evaluate(logical, &self.executor.borrow_state())
             && !self.executor.files.has_requests()
         {
@@ -66,6 +67,15 @@ impl Planner<'_> {
         let state = self.catalog.context().state();
         // A single partition reads the files in order.
         let in_order = keeps_order || comes_in_order(logical, self.ties);
+        if in_order
+            && !keeps_order
+            && self.may_rewrite_inputs()
+            && state.config().target_partitions() > 1
+            && is_expensive_scan(logical)
+            && let Some(rows) = gather_in_file_order(&self.physical(state.clone(), logical).await?)?
+        {
+            return Ok(rows);
+        }
         let state = if in_order { with_partitions(state, 1) } else { state };
         let mut physical = self.physical(state, logical).await?;
         if !self.executor.remote.is_set() {
@@ -85,7 +95,7 @@ impl Planner<'_> {
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         let (mut shared_count, mut logical) = (0, logical.clone());
-        if self.may_fold_constants() {
+        if self.may_rewrite_inputs() {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
         }
         if !shared_ctes::has_markers(&logical)? {
@@ -125,8 +135,8 @@ impl Planner<'_> {
         self.plan_optimized(&passes, state, optimized, &mut shared_count).await
     }
 
-    /// A cluster and a materialized view take a table in memory for an input that they cannot use.
-    fn may_fold_constants(&self) -> bool {
+    /// Plain plans, a cluster and the cache of a materialized view need the inputs as they are.
+    fn may_rewrite_inputs(&self) -> bool {
         !self.executor.remote.is_set()
             && !self.executor.runtime.engine().options.plain_plans
             && self.views.aggregate_cache().is_none()
@@ -147,6 +157,11 @@ impl Planner<'_> {
         };
         let passes = Passes { target, cache };
         passes.configure(&mut state);
+        if target != PlanTarget::Cluster {
+            let task_count =
+                self.executor.runtime.fit_task_count(state.config().target_partitions());
+            state = with_partitions(state, task_count);
+        }
         let paused = self.executor.timer.pause();
         let state = self.executor.remote.planning(state).await?;
         drop(paused);

@@ -11,11 +11,15 @@ use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::dataset::provider::file_bytes;
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
+use crate::plan::cte_marker::Marker;
+use crate::plan::inspect::contains_subquery;
 
 /// Up to so much is read by one task where that keeps the rows in their order ...
 const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
 /// ... and up to so many rows of a table in memory.
 const IN_ORDER_ROWS_MAX: usize = 1_000_000;
+/// Smaller files are read by one task, whatever is computed for their rows.
+const EXPENSIVE_LEN_MIN_BYTES: u64 = 128 * 1024;
 
 /// Whether rows are to come as they lie in files: those of a head whatever there is, for others it must cost
 /// no time that anyone notices, unless the user has asked for it.
@@ -23,6 +27,33 @@ pub(in crate::engine) fn comes_in_order(plan: &LogicalPlan, ties: Ties) -> bool 
     let share = share_in_order(plan, false, false);
     share.or_else(|| share_if_ordered(plan)).is_some_and(|share| share <= 1.0)
         || needs_single_task(plan, ties)
+}
+
+/// Whether a plan only filters and projects the rows of files, and takes long enough for that to use
+/// several tasks although their rows must then wait for their turn.
+pub(super) fn is_expensive_scan(mut plan: &LogicalPlan) -> bool {
+    let (mut is_expensive, mut is_plain) = (false, true);
+    loop {
+        let seen = plan.apply_expressions(|expr| {
+            is_plain &= !expr.is_volatile() && !contains_subquery(expr);
+            is_expensive |= expr.exists(|part| {
+                Ok(matches!(part, Expr::ScalarFunction(call) if has_property(call.name(), Property::Expensive)))
+            })?;
+            Ok(TreeNodeRecursion::Continue)
+        });
+        plan = match plan {
+            _ if seen.is_err() || !is_plain || Marker::of(plan).is_some() => return false,
+            LogicalPlan::Projection(projection) => &projection.input,
+            LogicalPlan::SubqueryAlias(alias) => &alias.input,
+            LogicalPlan::Filter(filter) => &filter.input,
+            LogicalPlan::TableScan(scan) => {
+                let len_bytes =
+                    source_as_provider(&scan.source).ok().and_then(|it| file_bytes(&*it));
+                return is_expensive && len_bytes >= Some(EXPENSIVE_LEN_MIN_BYTES);
+            }
+            _ => return false,
+        };
+    }
 }
 
 /// The share of all that a plan reads, if a function asks for rows in an order that the statement does not give.

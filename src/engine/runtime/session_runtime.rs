@@ -104,6 +104,13 @@ impl SessionRuntime {
         lowered.unwrap_or_else(|| self.options.memory_within(&self.engine))
     }
 
+    /// So many tasks, or as many as the memory limit has room for. Each needs some batches and
+    /// buffers that it cannot spill.
+    pub(in crate::engine) fn fit_task_count(&self, count: usize) -> usize {
+        const TASK_BYTES_MIN: usize = 32 << 20;
+        count.min((self.memory_limit_bytes() / TASK_BYTES_MIN).max(2))
+    }
+
     /// Lowers the memory limit of the session, or restores it. No statement can raise it.
     pub(in crate::engine) fn set_memory_limit(
         &self,
@@ -158,6 +165,8 @@ impl SessionRuntime {
             ),
         };
         config.options_mut().extensions.insert(bounds);
+        config.options_mut().execution.target_partitions =
+            self.fit_task_count(config.target_partitions());
         config.set_extension(scan_budget);
         if self.settings().frugal {
             config.set_extension(Arc::new(Frugal));

@@ -8,13 +8,15 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
+use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::{DataFusionError, Result};
 use futures::future::try_join_all;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 
 use super::Batches;
 use super::keys::{BoundComparator, KeyColumn, SortKeys, compare_last_rows};
-use super::run::{Run, working_bytes};
+use super::run::{BATCH_BYTES_MAX, Run, working_bytes};
+use crate::exec::shared_subplan::finished;
 use crate::exec::spill::MemoryBudget;
 
 /// With one batch, some input would always be near the end of its buffer, and rounds would be short.
@@ -29,13 +31,50 @@ pub(super) fn merge(
     batch_bytes: usize,
     memory: MemoryBudget,
 ) -> Batches {
-    let input = |batches| Input { unread: Some(batches), buffer: VecDeque::new() };
-    let inputs = inputs.into_iter().map(input).collect();
-    let merge = Merge { inputs, keys, remaining: limit, input_bytes: memory.size(), memory };
+    let merge = Merge::new(inputs, keys, limit, memory);
     let rounds = stream::try_unfold(merge, move |mut merge| async move {
-        let Some(run) = merge.next_round().await? else { return Ok(None) };
+        let Some(pieces) = merge.next_round().await? else { return Ok(None) };
+        let run = Run::sort(pieces, &merge.keys, merge.remaining)?;
+        merge.remaining -= run.row_count();
         let batches: Batches = stream::iter(run.read(batch_bytes)).boxed();
         Ok::<_, DataFusionError>(Some((batches, merge)))
+    });
+    rounds.try_flatten().boxed()
+}
+
+/// Like [`merge`] without a limit. Up to `task_count` rounds are sorted and copied at once, by tasks
+/// of their own, as far as memory allows.
+pub(super) fn merge_in_parallel(
+    inputs: Vec<Batches>,
+    keys: Arc<SortKeys>,
+    task_count: usize,
+    [memory, round_memory]: [MemoryBudget; 2],
+) -> Batches {
+    type Round = (SpawnedTask<Result<Vec<RecordBatch>>>, usize);
+    let start =
+        (Merge::new(inputs, keys, usize::MAX, memory), VecDeque::<Round>::new(), round_memory);
+    let rounds = stream::try_unfold(start, move |(mut merge, mut started, memory)| async move {
+        loop {
+            // A round holds its rows and their copies. The next one is about as large as the last.
+            let held_bytes = 2 * started.iter().map(|(_, len_bytes)| len_bytes).sum::<usize>();
+            memory.resize(held_bytes);
+            let is_full = started.back().is_some_and(|(_, len_bytes)| {
+                started.len() == task_count || !memory.try_resize(held_bytes + 2 * len_bytes)
+            });
+            if is_full {
+                break;
+            }
+            let Some(pieces) = merge.next_round().await? else { break };
+            let (keys, len_bytes) =
+                (Arc::clone(&merge.keys), pieces.iter().map(working_bytes).sum());
+            let sort = async move {
+                Run::sort(pieces, &keys, usize::MAX)?.read(BATCH_BYTES_MAX).collect()
+            };
+            started.push_back((SpawnedTask::spawn(sort), len_bytes));
+        }
+        let Some((first, _)) = started.pop_front() else { return Ok(None) };
+        let batches: Batches = stream::iter(finished(first).await?).map(Ok).boxed();
+        Ok::<_, DataFusionError>(Some((batches, (merge, started, memory))))
     });
     rounds.try_flatten().boxed()
 }
@@ -111,7 +150,14 @@ struct Merge {
 }
 
 impl Merge {
-    async fn next_round(&mut self) -> Result<Option<Run>> {
+    fn new(inputs: Vec<Batches>, keys: Arc<SortKeys>, limit: usize, memory: MemoryBudget) -> Self {
+        let input = |batches| Input { unread: Some(batches), buffer: VecDeque::new() };
+        let inputs = inputs.into_iter().map(input).collect();
+        Merge { inputs, keys, remaining: limit, input_bytes: memory.size(), memory }
+    }
+
+    /// Sorted pieces of the inputs, whose rows precede all that are left.
+    async fn next_round(&mut self) -> Result<Option<Vec<RecordBatch>>> {
         if self.remaining == 0 {
             return Ok(None);
         }
@@ -121,10 +167,10 @@ impl Merge {
             fills.push(input.fill());
         }
         try_join_all(fills).await?;
-        self.sort_buffered()
+        self.cut_buffers()
     }
 
-    fn sort_buffered(&mut self) -> Result<Option<Run>> {
+    fn cut_buffers(&mut self) -> Result<Option<Vec<RecordBatch>>> {
         let buffered = self.inputs.iter().flat_map(|input| &input.buffer);
         let buffered_bytes: usize = buffered.map(|(_, len_bytes)| *len_bytes).sum();
         self.memory.resize(self.input_bytes + buffered_bytes);
@@ -137,12 +183,7 @@ impl Merge {
                 _ => pieces.extend(input.buffer.drain(..).map(|(batch, _)| batch)),
             }
         }
-        if pieces.is_empty() {
-            return Ok(None);
-        }
-        let run = Run::sort(pieces, &self.keys, self.remaining)?;
-        self.remaining -= run.row_count();
-        Ok(Some(run))
+        Ok((!pieces.is_empty()).then_some(pieces))
     }
 
     /// The first of the unfinished inputs whose buffer ends with the smallest row, and its last batch.

@@ -17,11 +17,14 @@ use datafusion::physical_plan::{
 use futures::StreamExt;
 
 use super::keys::SortKeys;
-use super::merge::merge;
+use super::merge::{merge, merge_in_parallel};
 use super::run::BATCH_BYTES_MAX;
 use super::{Batches, Plan, downcast, output_stream};
 use crate::exec::Expr;
 use crate::exec::spill::MemoryBudget;
+
+/// A round has rows of every partition, so its size grows with their number.
+const MERGE_TASKS_MAX: usize = 8;
 
 /// Merges sorted partitions into one. Ties go to the earlier partition.
 #[derive(Debug)]
@@ -97,9 +100,14 @@ impl ExecutionPlan for SortedMergeExec {
             let keys = Arc::clone(&keys);
             inputs.push(batches.map(move |batch| keys.append_to(batch?)).boxed());
         }
-        let memory = MemoryBudget::shared(self.name(), &context);
-        let limit = self.merge.fetch().unwrap_or(usize::MAX);
-        let batches = merge(inputs, keys, limit, BATCH_BYTES_MAX, memory);
+        let memory = || MemoryBudget::shared(self.name(), &context);
+        let batches = match self.merge.fetch() {
+            Some(limit) => merge(inputs, keys, limit, BATCH_BYTES_MAX, memory()),
+            None => {
+                let task_count = partition_count.min(MERGE_TASKS_MAX);
+                merge_in_parallel(inputs, keys, task_count, [memory(), memory()])
+            }
+        };
         Ok(output_stream(batches, self.schema(), &context, metrics))
     }
 

@@ -50,6 +50,7 @@ mod input;
 mod large_group;
 mod partitioning;
 mod perfect_hash;
+mod sharded_count;
 mod single_phase;
 mod spill;
 mod table;

@@ -7,17 +7,19 @@ use datafusion::arrow::compute::filter_record_batch;
 use datafusion::common::Result;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::logical_expr::Accumulator;
+use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr_common::utils::evaluate_expressions_to_arrays;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 
+use super::sharded_count::ShardedCount;
 use super::spill::SpillContext;
 use super::{large_group, merges_states};
 use crate::exec::YieldTimer;
 use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
-use crate::functions::aggregate::grouped::one_group;
+use crate::functions::aggregate::grouped::{distinct_count_type, one_group};
 
 type Accumulators = Vec<Box<dyn Accumulator>>;
 
@@ -29,7 +31,9 @@ pub(super) async fn aggregate(
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
     let memory = MemoryBudget::for_task("HashAggregateExec", &context.task);
     let (mut writer, mut spilled) = (context.writer(), SpilledRows::default());
-    let (mut accumulators, mut pace) = (create(&phase)?, YieldTimer::new());
+    let thread_count = context.task.session_config().target_partitions();
+    let create = || create_accumulators(&phase, thread_count);
+    let (mut accumulators, mut pace) = (create()?, YieldTimer::new());
     while let Some(batch) = input.try_next().await? {
         pace.rest().await;
         if merges_states(&phase) && !spilled.is_empty() {
@@ -39,7 +43,7 @@ pub(super) async fn aggregate(
         update(&phase, &mut accumulators, &batch)?;
         let size: usize = accumulators.iter().map(|one| one.size()).sum();
         if !memory.try_resize(2 * size) || spilled.is_empty() && Frugal::is_on(&context.task) {
-            let full = std::mem::replace(&mut accumulators, create(&phase)?);
+            let full = std::mem::replace(&mut accumulators, create()?);
             writer.write(&states(full, &context)?, &mut spilled)?;
             memory.resize(0);
         }
@@ -48,7 +52,7 @@ pub(super) async fn aggregate(
         return Ok(stream::iter(spilled.read().chain([states(accumulators, &context)])).boxed());
     }
     if !spilled.is_empty() {
-        let last = std::mem::replace(&mut accumulators, create(&phase)?);
+        let last = std::mem::replace(&mut accumulators, create()?);
         writer.write(&states(last, &context)?, &mut spilled)?;
         memory.resize(0);
     }
@@ -72,8 +76,13 @@ pub(super) async fn aggregate(
     Ok(stream::iter([Ok(RecordBatch::try_new(phase.schema(), columns)?)]).boxed())
 }
 
-fn create(phase: &AggregateExec) -> Result<Accumulators> {
-    phase.aggr_expr().iter().map(|call| one_group::create_accumulator(call)).collect()
+fn create_accumulators(phase: &AggregateExec, thread_count: usize) -> Result<Accumulators> {
+    let is_parallel = *phase.mode() == AggregateMode::Final && thread_count > 1;
+    let create = |call: &Arc<AggregateFunctionExpr>| match distinct_count_type(call) {
+        Some(_) if is_parallel => Ok(Box::new(ShardedCount::new(call, thread_count)?) as _),
+        _ => one_group::create_accumulator(call),
+    };
+    phase.aggr_expr().iter().map(create).collect()
 }
 
 fn update(

@@ -21,6 +21,7 @@ use super::keys::KeyEncoder;
 use super::secondary::SecondaryIndexes;
 use super::spill::{SpilledBuild, partition_build};
 use super::{JoinContext, Spec};
+use crate::common::parallel::map_in_parallel;
 use crate::exec::parquet_scan;
 use crate::exec::shared_subplan::finished;
 use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
@@ -173,13 +174,20 @@ impl BuildSide {
                 .zip(batch.into_parts().1)
                 .for_each(|(parts, it)| parts.push(it));
         }
-        // One column at a time, so that few rows are in memory twice.
-        let columns = column_parts.into_iter().enumerate().map(|(idx, parts)| {
+        // Unless memory is ample, one column at a time, so that few rows are in memory twice.
+        let held_bytes = memory.size();
+        let is_parallel = row_count >= INLINE_ROWS_MAX && memory.try_resize(2 * held_bytes);
+        let (column_parts, merge_count) = (
+            column_parts.into_iter().enumerate().collect(),
+            if is_parallel { thread_count } else { 1 },
+        );
+        let columns = map_in_parallel(column_parts, merge_count, |(idx, parts)| {
             spec.uses_build_column(idx)
                 .then(|| merge(parts, schema.field(idx).data_type()))
                 .transpose()
         });
-        let columns = columns.collect::<Result<Vec<_>>>()?;
+        memory.resize(held_bytes);
+        let columns = columns.into_iter().collect::<Result<Vec<_>>>()?;
         let keys = spec.build_keys.iter().zip(key_parts).map(|(key, parts)| {
             match key.downcast_ref::<Column>().and_then(|column| columns[column.index()].clone()) {
                 Some(column) => Ok(normalize_float_zero(&column)),
@@ -192,7 +200,7 @@ impl BuildSide {
         }
         let key_nulls = keys[0].logical_nulls().filter(|_| join.null_aware);
         let encoder = KeyEncoder::new(&keys, join.null_equality());
-        let codes = encoder.encode(&keys)?;
+        let codes = encoder.encode_all(&keys, thread_count)?;
         let may_index_again =
             spec.alternatives.is_some() || !(spec.outputs_pairs() || spec.marks_by_key(&encoder));
         keys.retain(|_| !encoder.is_exact() || may_index_again);

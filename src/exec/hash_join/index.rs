@@ -6,11 +6,11 @@
 use std::hint::{black_box, select_unpredictable};
 use std::ops::Range;
 
-use datafusion::common::{Result, internal_datafusion_err};
+use datafusion::common::Result;
 
 use super::keys::{NO_CODE, scramble};
 use crate::common::cpu::with_best_instructions;
-use crate::common::parallel::in_parallel;
+use crate::common::parallel::{fill_in_parallel, map_in_parallel, split_rows};
 
 /// The id of a key that the build side does not have.
 pub(super) const NO_KEY: u32 = u32::MAX;
@@ -78,7 +78,7 @@ impl JoinIndex {
     ) -> Result<Self> {
         let keyed_count = codes.iter().filter(|code| **code != NO_CODE).count();
         let Some(bitmap) = Bitmap::new(&codes, code_count) else {
-            let (shards, repeats) = build_shards(&codes, thread_count)?;
+            let (shards, repeats) = build_shards(&codes, thread_count);
             let (mut starts, mut rows) = (Vec::new(), Vec::new());
             if !repeats.is_empty() {
                 let own = (0..)
@@ -98,7 +98,11 @@ impl JoinIndex {
         });
         let ids = KeyIds::Ranked { ranks: ranks.collect(), bitmap };
         let mut index = JoinIndex { ids, starts: Vec::new(), rows: Vec::new() };
-        let (row_ids, key_count) = (index.find(&codes), key_count as usize);
+        let (mut row_ids, key_count) = (vec![NO_KEY; codes.len()], key_count as usize);
+        fill_in_parallel(&mut row_ids, thread_count, |rows, ids| -> Result<()> {
+            index.find_into(&codes[rows], ids);
+            Ok(())
+        })?;
         drop(codes);
         if key_count < keyed_count {
             (index.starts, index.rows) = group_rows(&row_ids, key_count);
@@ -114,6 +118,12 @@ impl JoinIndex {
     /// The key id of each code, or [`NO_KEY`].
     pub(super) fn find(&self, wanted: &[u64]) -> Vec<u32> {
         let mut ids = vec![NO_KEY; wanted.len()];
+        self.find_into(wanted, &mut ids);
+        ids
+    }
+
+    /// `ids` must all be [`NO_KEY`].
+    fn find_into(&self, wanted: &[u64], ids: &mut [u32]) {
         match &self.ids {
             KeyIds::Ranked { bitmap, ranks } => with_best_instructions(
                 #[inline(always)]
@@ -132,7 +142,6 @@ impl JoinIndex {
                 }
             }
         }
-        ids
     }
 
     pub(super) fn has_unique_keys(&self) -> bool {
@@ -203,19 +212,23 @@ fn scale(half: u64, count: usize) -> usize {
 type Repeat = (u32, u32);
 
 /// Builds hash tables that each fit in the processor's cache.
-fn build_shards(codes: &[u64], thread_count: usize) -> Result<(Vec<Vec<u64>>, Vec<Repeat>)> {
+fn build_shards(codes: &[u64], thread_count: usize) -> (Vec<Vec<u64>>, Vec<Repeat>) {
     let shard_count = codes.len().div_ceil(SHARD_ROWS).clamp(1, 512);
-    let mut entries: Vec<Vec<u64>> =
-        (0..shard_count).map(|_| Vec::with_capacity(codes.len() / shard_count * 17 / 16)).collect();
-    for (row, code) in codes.iter().enumerate().filter(|(_, code)| **code != NO_CODE) {
-        let hash = scramble(*code);
-        entries[scale(hash, shard_count)].push(hash & TAG_BITS | (row as u64).wrapping_add(1));
-    }
+    // For each range of rows, the entries of each shard.
+    let parts = map_in_parallel(split_rows(codes.len(), thread_count), thread_count, |rows| {
+        let capacity = rows.len() / shard_count * 17 / 16;
+        let mut entries = Vec::from_iter((0..shard_count).map(|_| Vec::with_capacity(capacity)));
+        for (row, code) in rows.clone().zip(&codes[rows]).filter(|(_, code)| **code != NO_CODE) {
+            let hash = scramble(*code);
+            entries[scale(hash, shard_count)].push(hash & TAG_BITS | (row as u64).wrapping_add(1));
+        }
+        entries
+    });
     let build = |shard: usize| {
-        let entries = &entries[shard];
+        let entry_count: usize = parts.iter().map(|entries| entries[shard].len()).sum();
         let spare = if shard_count == 1 { 4 } else { 2 };
-        let (mut slots, mut repeats) = (vec![0; entries.len() * spare + 1], Vec::new());
-        for entry in entries {
+        let (mut slots, mut repeats) = (vec![0; entry_count * spare + 1], Vec::new());
+        for entry in parts.iter().flat_map(|entries| &entries[shard]) {
             let row = (*entry as u32).wrapping_sub(1);
             match search(&slots, *entry, |known| codes[known] == codes[row as usize]) {
                 Ok(first) => repeats.push((row, first)),
@@ -224,10 +237,9 @@ fn build_shards(codes: &[u64], thread_count: usize) -> Result<(Vec<Vec<u64>>, Ve
         }
         (slots, repeats)
     };
-    let built: Option<Vec<_>> = in_parallel(shard_count, thread_count, build).into_iter().collect();
-    let built = built.ok_or_else(|| internal_datafusion_err!("building a hash table failed"))?;
+    let built = map_in_parallel((0..shard_count).collect(), thread_count, build);
     let (shards, repeats): (Vec<_>, Vec<_>) = built.into_iter().unzip();
-    Ok((shards, repeats.concat()))
+    (shards, repeats.concat())
 }
 
 /// The row of a hash that `is_it` accepts, or else the empty slot where it belongs.

@@ -9,6 +9,7 @@ use datafusion::common::hash_utils::{RandomState, create_hashes};
 use datafusion::common::{NullEquality, Result, internal_err};
 
 use crate::common::cpu::with_best_instructions;
+use crate::common::parallel::fill_in_parallel;
 
 /// The code of a row that can match nothing.
 pub(super) const NO_CODE: u64 = u64::MAX;
@@ -85,7 +86,22 @@ impl KeyEncoder {
     }
 
     pub(super) fn encode(&self, columns: &[ArrayRef]) -> Result<Vec<u64>> {
-        let mut codes = vec![0_u64; columns.first().map_or(0, |column| column.len())];
+        let mut codes = vec![0; columns.first().map_or(0, |column| column.len())];
+        self.encode_into(columns, &mut codes).map(|()| codes)
+    }
+
+    /// Like [`Self::encode`], for all rows of a build side.
+    pub(super) fn encode_all(&self, columns: &[ArrayRef], thread_count: usize) -> Result<Vec<u64>> {
+        let mut codes = vec![0; columns.first().map_or(0, |column| column.len())];
+        fill_in_parallel(&mut codes, thread_count, |rows, codes| {
+            let parts = columns.iter().map(|column| column.slice(rows.start, rows.len()));
+            self.encode_into(&Vec::from_iter(parts), codes)
+        })?;
+        Ok(codes)
+    }
+
+    /// `codes` must be zeros.
+    fn encode_into(&self, columns: &[ArrayRef], codes: &mut [u64]) -> Result<()> {
         match self {
             KeyEncoder::Packed(ranges) => {
                 for (column, &(min, count)) in columns.iter().zip(ranges) {
@@ -102,17 +118,17 @@ impl KeyEncoder {
                 }
             }
             KeyEncoder::Hashed(nulls) => {
-                create_hashes(columns, &RandomState::default(), &mut codes)?;
+                create_hashes(columns, &RandomState::default(), codes)?;
                 codes.iter_mut().for_each(|code| *code >>= 1);
                 if *nulls == NullEquality::NullEqualsNull {
-                    return Ok(codes);
+                    return Ok(());
                 }
             }
         }
         for nulls in columns.iter().filter_map(|column| column.logical_nulls()) {
             (!nulls.inner()).set_indices().for_each(|row| codes[row] = NO_CODE);
         }
-        Ok(codes)
+        Ok(())
     }
 }
 

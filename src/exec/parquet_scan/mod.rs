@@ -49,6 +49,7 @@ use parking_lot::Mutex;
 
 pub(crate) use self::fallback::{FALLBACK_FILES, count_fallback_files};
 use self::filter::Filters;
+pub(crate) use self::morsels::divide_row_groups;
 use self::program::Program;
 use self::pruning::Pruner;
 use self::read_ahead::ReadAhead;

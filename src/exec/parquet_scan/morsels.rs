@@ -1,17 +1,77 @@
 //! Morsels: ranges of a few row groups, which the tasks of a scan take from a shared queue.
 //!
 //! A file is planned as one range for each task. If it is clustered by a join key, the dynamic
-//! filter may leave only row groups of one range, and all other tasks would be idle.
+//! filter may leave only row groups of one range, and all other tasks would be idle. So they would
+//! if there are few row groups, which can therefore be divided too.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::datasource::physical_plan::FileGroup;
+use datafusion::datasource::physical_plan::parquet::ParquetAccessPlan;
+use datafusion::datasource::physical_plan::{FileGroup, FileScanConfig};
 
 use super::file_plan;
+use super::reader::list_row_groups;
 
 /// Each morsel opens and prunes the file again.
 const MORSELS_PER_RANGE_MAX: usize = 8;
+
+/// A part of a row group has at least this many rows.
+const PART_ROWS_MIN: usize = 4096;
+
+/// An extension of a file: only these rows of one row group are read.
+///
+/// The byte range of the first part includes the start of the row group, and that of the others
+/// includes none. A reader that does not know this extension therefore returns the same rows.
+pub(super) struct RowGroupPart {
+    pub(super) row_group: usize,
+    pub(super) rows: Range<usize>,
+}
+
+/// One part of a row group for each task, in the same order, if a scan has few row groups.
+pub(crate) fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup>> {
+    let (task_count, mut row_groups) = (config.file_groups.len(), Vec::new());
+    // Otherwise the plan relies on which rows each task has.
+    if config.limit.is_some() || config.output_partitioning.is_some() || config.preserve_order {
+        return None;
+    }
+    for file in config.file_groups.iter().flat_map(FileGroup::iter) {
+        let (plan, _) = file_plan(file).filter(|(plan, _)| plan.file.as_object().is_none())?;
+        let layout = plan.layout.parquet()?;
+        let own = list_row_groups(layout, file, None).into_iter();
+        row_groups.extend(own.map(|(idx, _)| (file, &layout.metadata, idx)));
+        if 2 * row_groups.len() > task_count
+            || file.extension::<ParquetAccessPlan>().is_some()
+            || file.extension::<RowGroupPart>().is_some()
+        {
+            return None;
+        }
+    }
+    let (mut parts, count_max) = (Vec::new(), task_count.checked_div(row_groups.len())?);
+    for &(file, metadata, row_group) in &row_groups {
+        let start_of = |idx: usize| {
+            Some(metadata.row_groups().get(idx)?.columns().first()?.byte_range().0.cast_signed())
+        };
+        let (start, own) = (start_of(row_group)?, metadata.row_group(row_group));
+        let later = (0..metadata.num_row_groups()).filter(|idx| *idx != row_group);
+        let distances = later.filter_map(start_of).filter(|it| *it >= start).map(|it| it - start);
+        let len_bytes = usize::try_from(distances.fold(own.compressed_size(), i64::min)).ok()?;
+        let row_count = usize::try_from(own.num_rows()).ok()?;
+        let count = count_max.min(row_count / PART_ROWS_MIN).max(1);
+        let part_bytes = i64::try_from(len_bytes / count).ok().filter(|it| *it > 0)?;
+        for idx in 0..count {
+            let rows = row_count.checked_mul(idx)? / count..row_count.checked_mul(idx + 1)? / count;
+            let first = start.checked_add(part_bytes * idx as i64)?;
+            let part = file.clone().with_range(first, first.checked_add(part_bytes)?);
+            parts.push(FileGroup::new(vec![part.with_extension(RowGroupPart { row_group, rows })]));
+        }
+    }
+    (parts.len() > row_groups.len()).then(|| {
+        parts.resize(task_count, FileGroup::default());
+        parts
+    })
+}
 
 /// The same row groups in the same order, with the ranges of local files divided.
 pub(super) fn divide(group: &FileGroup) -> FileGroup {

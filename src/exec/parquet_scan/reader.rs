@@ -13,10 +13,10 @@ use datafusion::datasource::physical_plan::FileSource;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
 use futures::StreamExt;
 use parquet::arrow::arrow_reader::RowSelection;
-use parquet::file::metadata::RowGroupMetaData;
 
 use super::filter::Filters;
 use super::inputs::Input;
+use super::morsels::RowGroupPart;
 use super::program::Program;
 use super::pruning::{Survivors, required_values};
 use super::read_ahead::{FileCursor, chunk_ranges, has_bloom_filters};
@@ -43,6 +43,8 @@ pub(super) struct FileReader {
     access: Option<ParquetAccessPlan>,
     /// The row groups that are left, each with the number of its first row.
     groups: VecDeque<(usize, i64)>,
+    /// The only rows that are wanted, if the task has a part of one row group.
+    part: Option<Range<usize>>,
     /// Whether the bounds in the footer are of the types of the table.
     has_bounds: bool,
     survivors: Survivors,
@@ -112,6 +114,7 @@ impl FileReader {
             program,
             filters,
             groups: list_row_groups(layout, file, order),
+            part: file.extension::<RowGroupPart>().map(|part| part.rows.clone()),
             layout: layout.clone(),
             source: readers.open(task.partition, file, source.metrics())?,
             constants: file.partition_values.clone(),
@@ -192,7 +195,8 @@ impl FileReader {
         if let Some(cursor) = &self.cursor {
             cursor.advance(&self.task.source, idx);
         }
-        Ok(Some(Group { first_row, rows: 0..row_count, wanted, readers, widths, _blocks: blocks }))
+        let rows = self.part.clone().unwrap_or(0..row_count);
+        Ok(Some(Group { first_row, rows, wanted, readers, widths, _blocks: blocks }))
     }
 
     fn is_pruned(&mut self, group: usize) -> bool {
@@ -332,8 +336,11 @@ pub(super) fn list_row_groups(
     order: Option<&(String, bool)>,
 ) -> VecDeque<(usize, i64)> {
     let groups = layout.metadata.row_groups();
-    let is_own = |group: &RowGroupMetaData| {
-        let start = group.columns().first().map_or(0, |chunk| chunk.byte_range().0);
+    let is_own = |idx: usize| {
+        if let Some(part) = file.extension::<RowGroupPart>() {
+            return idx == part.row_group;
+        }
+        let start = groups[idx].columns().first().map_or(0, |chunk| chunk.byte_range().0);
         file.range.as_ref().is_none_or(|range| range.contains(start.cast_signed()))
     };
     let first_rows = groups.iter().scan(0_i64, |next, group| {
@@ -343,5 +350,5 @@ pub(super) fn list_row_groups(
     let ordered =
         order.and_then(|(column, is_descending)| layout.order_row_groups(column, *is_descending));
     let indices = ordered.unwrap_or_else(|| (0..groups.len()).collect()).into_iter();
-    indices.filter(|idx| is_own(&groups[*idx])).map(|idx| (idx, first_rows[idx])).collect()
+    indices.filter(|idx| is_own(*idx)).map(|idx| (idx, first_rows[idx])).collect()
 }

@@ -1,10 +1,15 @@
 //! The rule for how much an operator may keep in memory before it spills.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 
 /// Less is never refused, so that every operator makes progress whatever the others hold.
 const GRANTED_BYTES: usize = 1 << 20;
+
+/// A reservation grows by one part in so many more than is asked for.
+const SLACK_SHARE: usize = 16;
 
 /// An extension of the session configuration: `swath.frugal` is on, so operators spill their input
 /// without waiting for memory to run out.
@@ -19,24 +24,30 @@ impl Frugal {
 
 /// A reservation that leaves room for other operators. Dropping it frees the memory.
 pub(in crate::exec) struct MemoryBudget {
+    /// It may exceed `len_bytes` by [`SLACK_SHARE`], so that most batches need not lock the pool.
     reservation: MemoryReservation,
+    len_bytes: AtomicUsize,
 }
 
 impl MemoryBudget {
     /// For one task, which gets an equal share with the other tasks that can spill.
     pub(in crate::exec) fn for_task(operator: &str, context: &TaskContext) -> Self {
-        let consumer = MemoryConsumer::new(operator).with_can_spill(true);
-        MemoryBudget { reservation: consumer.register(context.memory_pool()) }
+        Self::new(MemoryConsumer::new(operator).with_can_spill(true), context)
     }
 
     /// For rows that all tasks of an operator use.
     pub(in crate::exec) fn shared(operator: &str, context: &TaskContext) -> Self {
-        MemoryBudget { reservation: MemoryConsumer::new(operator).register(context.memory_pool()) }
+        Self::new(MemoryConsumer::new(operator), context)
+    }
+
+    fn new(consumer: MemoryConsumer, context: &TaskContext) -> Self {
+        let reservation = consumer.register(context.memory_pool());
+        MemoryBudget { reservation, len_bytes: AtomicUsize::new(0) }
     }
 
     /// Reserves this much in total, if half as much again would be available. Otherwise nothing changes.
     pub(in crate::exec) fn try_resize(&self, len_bytes: usize) -> bool {
-        let fits = len_bytes <= self.size().max(GRANTED_BYTES)
+        let fits = len_bytes <= self.reservation.size().max(GRANTED_BYTES)
             || self.reservation.try_resize(len_bytes.saturating_add(len_bytes / 2)).is_ok();
         if fits {
             self.resize(len_bytes);
@@ -46,10 +57,14 @@ impl MemoryBudget {
 
     /// Accounts for memory that is already in use.
     pub(in crate::exec) fn resize(&self, len_bytes: usize) {
-        self.reservation.resize(len_bytes);
+        self.len_bytes.store(len_bytes, Ordering::Relaxed);
+        let with_slack = len_bytes.saturating_add(len_bytes / SLACK_SHARE);
+        if !(len_bytes..=with_slack).contains(&self.reservation.size()) {
+            self.reservation.resize(with_slack);
+        }
     }
 
     pub(in crate::exec) fn size(&self) -> usize {
-        self.reservation.size()
+        self.len_bytes.load(Ordering::Relaxed)
     }
 }

@@ -1,7 +1,7 @@
 //! Buffer pool for Parquet reads, shared by the whole process.
 //!
 //! Zeroing fresh memory for each read takes longer than the read itself, so large buffers are
-//! reused.
+//! reused. No thread waits for the pool: while it is locked, the allocator serves the others.
 
 use parking_lot::Mutex;
 
@@ -21,17 +21,12 @@ pub(super) struct Buffer {
 
 impl Buffer {
     pub(super) fn of(len: usize) -> Self {
-        let mut free = FREE.lock();
-        // The smallest that is large enough, and not much too large.
-        let fits = |bytes: &Vec<u8>| bytes.len() >= len && bytes.len() / 4 <= len;
-        let best = free
-            .iter()
-            .enumerate()
-            .filter(|(_, bytes)| fits(bytes))
-            .min_by_key(|(_, bytes)| bytes.len())
-            .map(|(idx, _)| idx);
-        let kept = best.map(|idx| free.swap_remove(idx));
-        drop(free);
+        let kept = FREE.try_lock().and_then(|mut free| {
+            // The smallest that is large enough, and not much too large.
+            let fits = |idx: &usize| free[*idx].len() >= len && free[*idx].len() / 4 <= len;
+            let best = (0..free.len()).filter(fits).min_by_key(|idx| free[*idx].len())?;
+            Some(free.swap_remove(best))
+        });
         let bytes = kept.unwrap_or_else(|| match len {
             POOLED_MIN_BYTES.. => vec![0; len.next_multiple_of(POOLED_MIN_BYTES)],
             _ => vec![0; len],
@@ -59,7 +54,7 @@ impl Drop for Buffer {
         if self.bytes.len() < POOLED_MIN_BYTES {
             return;
         }
-        let mut free = FREE.lock();
+        let Some(mut free) = FREE.try_lock() else { return };
         free.push(std::mem::take(&mut self.bytes));
         let mut total: usize = free.iter().map(Vec::len).sum();
         // The oldest go first.

@@ -48,6 +48,10 @@ impl PartitionBuffer {
         self.len_bytes
     }
 
+    pub(super) fn partition_count(&self) -> usize {
+        self.partitions.len()
+    }
+
     pub(super) fn push(&mut self, keys: &[ArrayRef], batch: RecordBatch) -> Result<(), ArrowError> {
         let encoded = self.converter.convert_columns(keys)?;
         for (row, key) in encoded.iter().enumerate() {

@@ -34,6 +34,8 @@ const OPEN_FILES_MAX: usize = 128;
 /// The approximate memory that the encoder of one Parquet column needs besides its row group.
 const COLUMN_ENCODER_BYTES: usize = 1 << 20;
 const BUFFER_LEN_MAX_BYTES: usize = 64 << 20;
+/// The size of the first buffer, if its partitions need too many files.
+const UNSPILLED_LEN_MAX_BYTES: usize = 512 << 20;
 /// A file can end only between two slices of a batch, of which it has at least this many.
 const SLICES_PER_FILE: u64 = 16;
 
@@ -110,6 +112,7 @@ pub(crate) struct PartitionedWriter {
     /// The columns that go into files.
     columns: Vec<usize>,
     buffer: PartitionBuffer,
+    open_files_max: usize,
     sorter: Option<PartitionSorter>,
     /// The partitions that may get more rows, by [`Partition::key`].
     open: BTreeMap<Box<[u8]>, OpenPartition>,
@@ -205,8 +208,20 @@ impl PartitionedWriter {
             file,
             options,
         };
+        let encoder_bytes = files.schema.flattened_fields().len() * COLUMN_ENCODER_BYTES;
+        let open_files_max = (files.options.memory_bytes / encoder_bytes).clamp(1, OPEN_FILES_MAX);
         let open = BTreeMap::new();
-        Ok(PartitionedWriter { files, schema, keys, existing: None, columns, buffer, sorter, open })
+        Ok(PartitionedWriter {
+            files,
+            schema,
+            keys,
+            existing: None,
+            columns,
+            buffer,
+            open_files_max,
+            sorter,
+            open,
+        })
     }
 
     /// # Errors
@@ -232,7 +247,17 @@ impl PartitionedWriter {
     fn buffer_rows(&mut self, batch: RecordBatch) -> Result<()> {
         let keys: Vec<_> = self.keys.iter().map(|key| Arc::clone(batch.column(*key))).collect();
         self.buffer.push(&keys, batch).map_err(data_error)?;
-        if self.buffer.len_bytes() >= self.files.options.buffer_len_bytes() {
+        let options = &self.files.options;
+        // Rows that a flush would spill are better kept for as long as memory allows.
+        let would_spill = !options.is_sorted
+            && self.open.is_empty()
+            && self.buffer.partition_count() > self.open_files_max
+            && self.sorter.as_ref().is_some_and(|sorter| !sorter.is_active());
+        let len_max = match would_spill {
+            true => options.memory_bytes.min(UNSPILLED_LEN_MAX_BYTES),
+            false => options.buffer_len_bytes(),
+        };
+        if self.buffer.len_bytes() >= len_max {
             self.flush(false)?;
         }
         Ok(())
@@ -245,7 +270,7 @@ impl PartitionedWriter {
         let is_sorted = self.files.options.is_sorted;
         let is_new = |partition: &&Partition| !self.open.contains_key(&partition.key);
         let count = self.open.len() + partitions.iter().filter(is_new).count();
-        let has_too_many = !is_last && !is_sorted && count > self.open_files_max();
+        let has_too_many = !is_last && !is_sorted && count > self.open_files_max;
         if let Some(sorter) = &mut self.sorter
             && (has_too_many || sorter.is_active())
         {
@@ -257,7 +282,7 @@ impl PartitionedWriter {
         let batches = batches.into_iter().map(project).collect::<Result<Vec<_>>>()?;
         let last_key = partitions.last().map(|partition| &partition.key);
         let stays_open = |key| !is_last && (!is_sorted || Some(key) == last_key);
-        for group in partitions.chunks(self.open_files_max()) {
+        for group in partitions.chunks(self.open_files_max) {
             let mut tasks = Vec::with_capacity(group.len());
             for partition in group {
                 let open = match self.open.remove(&partition.key) {
@@ -285,12 +310,6 @@ impl PartitionedWriter {
             |key: &[u8]| is_last || is_sorted && last_key.is_none_or(|last| **last != *key);
         let done = self.open.extract_if(.., |key, _| is_done(key)).collect();
         run(done, self.files.file.thread_count, |(_, open)| self.files.finish(open.file)).map(drop)
-    }
-
-    fn open_files_max(&self) -> usize {
-        let leaf_count = self.files.schema.flattened_fields().len();
-        let by_memory = self.files.options.memory_bytes / (leaf_count * COLUMN_ENCODER_BYTES);
-        by_memory.clamp(1, OPEN_FILES_MAX)
     }
 
     fn folder_of(&mut self, partition: &Partition) -> Result<String> {

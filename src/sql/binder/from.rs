@@ -92,18 +92,12 @@ impl<'a> Binder<'a> {
             }
             Factor::Derived { subquery, alias, .. } => {
                 let mut rows = self.bind_query(subquery, outer)?;
-                // The marker would rename columns that share a name.
-                if rows
-                    .plan
-                    .schema()
-                    .fields()
-                    .iter()
-                    .map(|field| field.name())
-                    .collect::<HashSet<_>>()
-                    .len()
-                    == rows.plan.schema().fields().len()
-                {
+                // A marker would rename columns that share a name.
+                let names: HashSet<_> =
+                    rows.plan.schema().fields().iter().map(|field| field.name()).collect();
+                if names.len() == rows.plan.schema().fields().len() {
                     rows.plan = self.mark_if_volatile(rows.plan)?;
+                    rows.plan = self.mark_if_repeated(subquery, rows.plan)?;
                 }
                 rows.into_table(unnamed(), alias.as_ref(), outer)?
             }

@@ -20,6 +20,7 @@ mod plans;
 mod query;
 pub(crate) mod references;
 mod relation;
+mod repeated_subqueries;
 mod row_count;
 mod sample;
 mod scope;
@@ -125,6 +126,8 @@ pub(crate) fn bind(
     let mut binder = Binder {
         state: environment.state,
         environment,
+        statement,
+        subqueries: None,
         mentioned: identifiers::mentioned(statement),
         expands_columns: has(statement, columns::is_columns),
         counts_table_rows: has(statement, row_count::has_table_argument),
@@ -177,6 +180,9 @@ type Result<T, E = Interrupt> = std::result::Result<T, E>;
 struct Binder<'a> {
     state: &'a SessionState,
     environment: Environment<'a>,
+    statement: &'a Statement,
+    /// They are counted when the first one is bound that could be worth sharing.
+    subqueries: Option<repeated_subqueries::Subqueries>,
     /// The lower-case names in the expressions of the statement.
     mentioned: HashSet<String>,
     /// Whether the statement contains `COLUMNS(..)`.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, DFSchemaRef, NullEquality, TableReference};
 use datafusion::logical_expr::{
-    EmptyRelation, Expr, Filter, Join, JoinConstraint, JoinType, Limit, LogicalPlan, Projection,
-    Sort, SortExpr, Subquery, SubqueryAlias,
+    EmptyRelation, Expr, Filter, Join, JoinConstraint, JoinType, Limit, LogicalPlan, Sort,
+    SortExpr, Subquery, SubqueryAlias,
 };
 
 use super::Result;

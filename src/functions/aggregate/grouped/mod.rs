@@ -80,14 +80,14 @@ pub(crate) fn create_accumulator(
 }
 
 /// The type of `x` in `count(DISTINCT x)`, if its values can be counted here.
-fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataType> {
+pub(crate) fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataType> {
     if !call.is_distinct() || !call.fun().inner().is::<Count>() || call.expressions().len() != 1 {
         return None;
     }
     let states = call.state_fields().ok()?;
     let DataType::List(item) = states.first()?.data_type() else { return None };
     let own = item.data_type();
-    (ValueCounts::supports(own) || has_equal_bytes(own)).then(|| own.clone())
+    has_equal_bytes(own).then(|| own.clone())
 }
 
 /// Whether values of a type are equal exactly if their encoded bytes are. The analyzer has replaced

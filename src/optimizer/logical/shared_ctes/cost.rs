@@ -13,7 +13,7 @@ use super::{SharedCte, pushdown};
 use crate::common::traverse::TraverseSubqueries;
 use crate::exec::shared_subplan::SharedTable;
 use crate::optimizer::cardinality::estimate;
-use crate::plan::cte_marker::Marker;
+use crate::plan::cte_marker::{self, Marker};
 use crate::plan::inspect::any_node;
 
 /// A join with more rows than this is usually cheaper to repeat than to keep.
@@ -21,11 +21,7 @@ const STREAMED_ROWS_MAX: f64 = 4e6;
 
 /// Whether a bound plan does more than scan, filter and project.
 pub(super) fn has_expensive_operator(plan: &LogicalPlan) -> Result<bool> {
-    use LogicalPlan::{Aggregate, Distinct, Join, Subquery, Window};
-    let is_expensive = |node: &LogicalPlan| {
-        Ok(matches!(node, Aggregate(_) | Distinct(_) | Join(_) | Subquery(_) | Window(_)))
-    };
-    Ok(any_node(plan, is_expensive)? || multiplies_copies(plan)?)
+    Ok(any_node(plan, |node| Ok(cte_marker::is_expensive(node)))? || multiplies_copies(plan)?)
 }
 
 /// Whether the rows of an optimized plan cost more to compute again than to keep.

@@ -1,0 +1,73 @@
+//! Subqueries that a statement has several times, as it has a view that it refers to twice.
+//!
+//! Their plans are marked like those of a CTE with several references, so that the optimizer can
+//! compute them once.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::ops::ControlFlow;
+
+use datafusion::logical_expr::LogicalPlan;
+use datafusion::sql::sqlparser::ast::{self, Visitor};
+
+use super::{Binder, Result};
+use crate::plan::cte_marker::{self, Marker, Sharing};
+use crate::plan::inspect::any_node;
+use crate::plan::outer_refs::outer_columns;
+use crate::sql::ast::visit::walk;
+
+/// The subqueries in the FROM clauses of a statement, by the hash of their syntax.
+#[derive(Default)]
+pub(super) struct Subqueries {
+    hasher: RandomState,
+    counts: HashMap<u64, usize>,
+    /// The same syntax may have several plans, because it may refer to different CTEs.
+    marked: Vec<(ast::Query, LogicalPlan, Marker)>,
+}
+
+impl Visitor for Subqueries {
+    type Break = ();
+
+    fn pre_visit_table_factor(&mut self, table: &ast::TableFactor) -> ControlFlow<()> {
+        if let ast::TableFactor::Derived { subquery, .. } = table {
+            *self.counts.entry(self.hasher.hash_one(subquery.as_ref())).or_default() += 1;
+        }
+        ControlFlow::Continue(())
+    }
+}
+
+impl Binder<'_> {
+    /// Marks the plan of a subquery in FROM if there is another with the same rows.
+    pub(super) fn mark_if_repeated(
+        &mut self,
+        syntax: &ast::Query,
+        plan: LogicalPlan,
+    ) -> Result<LogicalPlan> {
+        if !any_node(&plan, |node| Ok(cte_marker::is_expensive(node)))? {
+            return Ok(plan);
+        }
+        let statement = self.statement;
+        let known = self.subqueries.get_or_insert_with(|| {
+            let mut found = Subqueries::default();
+            let _ = walk(statement, &mut found);
+            found
+        });
+        // Unlike a CTE, a volatile view is evaluated for each reference.
+        if known.counts.get(&known.hasher.hash_one(syntax)).is_none_or(|count| *count < 2)
+            || cte_marker::may_vary(&plan)
+            || cte_marker::is_volatile(&plan)
+            || cte_marker::reads_work_table(&plan)
+            || !outer_columns(&plan)?.is_empty()
+        {
+            return Ok(plan);
+        }
+        let mut marked = known.marked.iter();
+        if let Some((.., marker)) = marked.find(|(own, rows, _)| own == syntax && *rows == plan) {
+            return Ok(marker.mark(plan)?);
+        }
+        let marker = Marker { id: self.next_id(), sharing: Sharing::Optional };
+        let known = self.subqueries.get_or_insert_default();
+        known.marked.push((syntax.clone(), plan.clone(), marker));
+        Ok(marker.mark(plan)?)
+    }
+}
