@@ -17,6 +17,7 @@ pub(crate) mod nested_types;
 pub(crate) mod nested_values;
 pub(crate) mod normalized_key;
 pub(crate) mod notes;
+pub(crate) mod overlay;
 pub(crate) mod parallel;
 pub(crate) mod platform;
 pub(crate) mod replaced;

@@ -70,7 +70,7 @@ use datafusion::prelude::SessionContext;
 use crate::values::canonical_nan;
 use aggregate::{
     compensated_sum, distribution, min_max, mode_histogram, percentile, quantile_cont,
-    quantile_disc, statistical, string_agg, sum, top_count,
+    quantile_disc, quantiles, statistical, string_agg, sum, top_count,
 };
 use array_function::array_udf;
 use cast::{from_string, json_uuid, lossless, nested_to_string};
@@ -106,6 +106,7 @@ pub(crate) fn register(context: &mut SessionContext) {
     context.register_udaf(distribution::distribution());
     context.register_udaf(string_agg::string_agg());
     context.register_udaf(percentile::percentile_cont());
+    context.register_udaf(quantiles::function());
     context.register_udwf(non_reversible::lag());
     to_timestamp::register(context);
     statistical::register(context);

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use super::analyzer::comparison_keys;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
-    grouping_sets, not_in, prune_columns, regexp_groups,
+    grouping_sets, not_in, prune_columns, regexp_groups, shared_quantiles,
 };
 use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
@@ -40,7 +40,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
 type OperatorPass = fn(Plan, PlanTarget) -> Result<Plan>;
 
-const LOGICAL_PASSES: [(&str, LogicalPass); 7] = [
+const LOGICAL_PASSES: [(&str, LogicalPass); 8] = [
     ("hash_window", |plan, _| hash_window::move_filters_into_arguments(plan)),
     ("eager_aggregation", |plan, goal| match goal {
         Goal::Incremental => Ok(plan),
@@ -50,6 +50,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 7] = [
     ("aggregate_join_keys", |plan, _| aggregate_join_keys::move_to_filters(plan)),
     ("not_in", |plan, _| not_in::use_plain_anti_joins(plan)),
     ("computed_structs", |plan, _| computed_structs::compute_once(plan)),
+    ("shared_quantiles", |plan, _| shared_quantiles::select_together(plan)),
     ("regexp_groups", |plan, _| regexp_groups::extract_together(plan)),
 ];
 

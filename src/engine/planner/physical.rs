@@ -18,6 +18,7 @@ use super::{Planned, Planner};
 use crate::common::error::{Error, Result};
 use crate::common::logical_type::LogicalType;
 use crate::engine::catalog::logical_types::with_embedded_json;
+use crate::engine::runtime::borrowed_state::truncate_start_time;
 use crate::engine::runtime::remote::Remote;
 use crate::exec::aggregate_cache::{self, AggregateCache};
 use crate::exec::ordered_coalesce::{
@@ -167,9 +168,7 @@ impl Planner<'_> {
         drop(paused);
         let mut state = trace::observe(self.executor.bounds.apply(state));
         self.executor.timer.watch(&mut state);
-        // As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
-        let start = &mut state.execution_props_mut().query_execution_start_time;
-        *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
+        truncate_start_time(&mut state);
         Ok((passes, state))
     }
 

@@ -36,8 +36,15 @@ impl SpareState {
             None => session.clone(),
         };
         state.mark_start_execution();
+        truncate_start_time(&mut state);
         BorrowedState { state: Some(bounds.apply(state)), spare: self }
     }
+}
+
+/// As in PostgreSQL and DuckDB, `now()` has microseconds, which every Parquet reader accepts.
+pub(in crate::engine) fn truncate_start_time(state: &mut SessionState) {
+    let start = &mut state.execution_props_mut().query_execution_start_time;
+    *start = start.map(|time| chrono::SubsecRound::trunc_subsecs(time, 6));
 }
 
 /// A copy of a map has the same order. Any other order only causes a new copy.

@@ -13,12 +13,12 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::logical_expr::ColumnarValue;
 use datafusion::logical_expr::sort_properties::ExprProperties;
-use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Column, lit};
+use datafusion::physical_expr::expressions::{BinaryExpr, CaseExpr, CastExpr, Column, lit};
 use datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 
 use super::memoize::MemoizedExpr;
-use super::{decimal, greatest_least, subscript, temporal};
+use super::{case, decimal, greatest_least, subscript, temporal};
 use crate::common::cpu::with_best_instructions;
 use crate::common::traverse::Traverse;
 use crate::exec::Expr;
@@ -95,11 +95,16 @@ pub(super) fn with_kernels(expr: Expr, schema: &Schema) -> Result<Expr> {
 
 impl KernelExpr {
     fn new(expr: &Expr, schema: &Schema) -> Option<Self> {
-        if !(expr.is::<BinaryExpr>() || expr.is::<CastExpr>() || expr.is::<ScalarFunctionExpr>()) {
+        if !(expr.is::<BinaryExpr>()
+            || expr.is::<CaseExpr>()
+            || expr.is::<CastExpr>()
+            || expr.is::<ScalarFunctionExpr>())
+        {
             return None;
         }
         let data_type = expr.data_type(schema).ok()?;
-        let kernel = decimal::find_kernel(expr, &data_type, schema)
+        let kernel = case::find_kernel(expr, &data_type, schema)
+            .or_else(|| decimal::find_kernel(expr, &data_type, schema))
             .or_else(|| greatest_least::find_kernel(expr, &data_type))
             .or_else(|| subscript::find_kernel(expr, schema))
             .or_else(|| temporal::find_kernel(expr, &data_type, schema))?;

@@ -2,6 +2,7 @@
 
 pub(crate) mod adaptive_filter;
 pub(crate) mod cancelable;
+mod case;
 mod compare;
 pub(crate) mod conjunction;
 mod decimal;
@@ -18,10 +19,12 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::common::Result;
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
+use datafusion::physical_expr::ScalarFunctionExpr;
 
 use self::substring_search::SubstringSearchExpr;
 use super::Expr;
 use crate::common::traverse::Traverse;
+use crate::functions::registry::{Property, has_property};
 
 /// Whether an expression always has the value of its only child, and hashes as that does.
 pub(crate) fn is_wrapper(expr: &Expr) -> bool {
@@ -54,4 +57,13 @@ fn with_fast_parts(expr: Expr, schema: &SchemaRef) -> Result<Expr> {
         })
     })?;
     kernel::with_kernels(searching.data, schema)
+}
+
+/// Whether an expression calls a function that takes much longer than decoding its arguments.
+pub(crate) fn has_expensive_call(expr: &Expr) -> bool {
+    let is_expensive = |part: &Expr| {
+        let call = part.downcast_ref::<ScalarFunctionExpr>();
+        Ok(call.is_some_and(|call| has_property(call.name(), Property::Expensive)))
+    };
+    expr.exists(is_expensive).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! Kernels for dates and timestamps: `date_part`, `date_trunc`, casts to DATE, and adding intervals.
+//! Kernels for dates and timestamps: `date_part`, `date_trunc`, `date_bin`, casts to DATE, and adding intervals.
 //!
 //! Arrow and DataFusion build a chrono value from each row. These kernels make a few passes of
 //! integer arithmetic instead: to seconds, to local time, to days, and through the calendar.
@@ -6,14 +6,17 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array};
+use datafusion::arrow::array::{
+    Array, ArrayRef, AsArray, Date32Array, Int32Array, Int64Array, TimestampNanosecondArray,
+};
 use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::TimeUnit::{Microsecond, Millisecond, Nanosecond, Second};
 use datafusion::arrow::datatypes::{
     DataType, Date32Type, Int64Type, IntervalMonthDayNano, IntervalMonthDayNanoType, IntervalUnit,
-    Schema,
+    Schema, TimestampNanosecondType,
 };
+use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ColumnarValue, Operator};
 use datafusion::physical_expr::ScalarFunctionExpr;
 use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr, Literal};
@@ -75,9 +78,47 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
     match function? {
         "date_part" => part_kernel(&part()?),
         "date_trunc" => trunc_kernel(&part()?, result.clone()),
+        "date_bin" if type_of(1)? == *result => bin_kernel(&operands, result.clone()),
         LATER => shift_kernel(1),
         _ => None,
     }
+}
+
+/// `date_bin` of nanoseconds, with a constant origin and a constant width without months.
+fn bin_kernel(operands: &[&Expr], result: DataType) -> Option<Kernel> {
+    /// From this width on, a quotient has at most 50 bits, so its estimate is off by one at most.
+    const WIDTH_MIN: i64 = 1 << 13;
+    let literal = |idx: usize| Some(operands.get(idx)?.downcast_ref::<Literal>()?.value());
+    let (
+        &ScalarValue::IntervalMonthDayNano(Some(IntervalMonthDayNano {
+            months: 0,
+            days,
+            nanoseconds,
+        })),
+        &ScalarValue::TimestampNanosecond(Some(origin), _),
+        DataType::Timestamp(Nanosecond, _),
+    ) = (literal(0)?, literal(2)?, &result)
+    else {
+        return None;
+    };
+    let width = i64::from(days).checked_mul(86_400_000_000_000)?.checked_add(nanoseconds)?;
+    let inverse = (width >= WIDTH_MIN).then(|| 1.0 / width as f64)?;
+    let start_of = move |time: i64| {
+        let distance = time.checked_sub(origin)?;
+        let count = (distance as f64 * inverse).floor() as i64;
+        let rest = match distance.checked_sub(count.checked_mul(width)?)? {
+            rest if rest < 0 => rest.wrapping_add(width),
+            rest if rest >= width => rest.wrapping_sub(width),
+            rest => rest,
+        };
+        time.checked_sub(rest).filter(|_| (0..width).contains(&rest))
+    };
+    Some(unary_kernel(1, move |times| {
+        let times = times.as_primitive_opt::<TimestampNanosecondType>()?;
+        let starts = try_map_values(times.values(), start_of)?;
+        let starts = TimestampNanosecondArray::new(starts.into(), times.nulls().cloned());
+        Some(starts.with_data_type(result.clone()))
+    }))
 }
 
 /// Dates or timestamps as whole seconds since 1970, all of which are in [`SECONDS`].

@@ -11,14 +11,14 @@ use datafusion::physical_plan::metrics::SpillMetrics;
 
 use crate::exec::YieldTimer;
 use crate::exec::spill::{Partitioner, SpilledRows};
-use crate::functions::aggregate::percentile_external;
+use crate::functions::aggregate::{percentile_external, quantiles};
 
 /// Whether [`evaluate`] supports a call. Its state must be a list of its input values.
 pub(super) fn supports(call: &AggregateFunctionExpr, input: &Schema) -> bool {
     let arguments = call.expressions();
     let is_known = match call.fun().name() {
         "count" => call.is_distinct() && arguments.len() == 1,
-        "median" | "percentile_cont" => !call.is_distinct(),
+        "median" | "percentile_cont" | quantiles::NAME => !call.is_distinct(),
         _ => false,
     };
     let states = call.state_fields().unwrap_or_default();
@@ -37,6 +37,14 @@ pub(super) async fn evaluate(
     metrics: &SpillMetrics,
 ) -> Result<ScalarValue> {
     let (mut pace, batch_rows) = (YieldTimer::new(), context.session_config().batch_size());
+    if call.fun().name() == quantiles::NAME {
+        let mut columns = Vec::new();
+        for own in quantiles::separate_calls(call, input)? {
+            let value = evaluate(&own, input, states.clone(), column, context, metrics);
+            columns.push(Box::pin(value).await?.to_array()?);
+        }
+        return Ok(ScalarValue::Struct(Arc::new(quantiles::combine(columns)?)));
+    }
     if !call.is_distinct() {
         let disk = Arc::clone(&context.runtime_env().disk_manager);
         let mut accumulator =

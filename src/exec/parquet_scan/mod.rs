@@ -58,6 +58,7 @@ use self::reader::FileReader;
 use super::expr::adaptive_filter::strip_adaptive_filters;
 use super::expr::conjunction::written;
 use super::expr::field_usage::field_access;
+use super::expr::has_expensive_call;
 use super::spill::Batches;
 use super::{Expr, substitute_columns};
 use crate::formats::file_source::FilePlan;
@@ -112,6 +113,7 @@ impl SelectiveParquetSource {
         }
         let pruning = fallback.filter().map(strip_adaptive_filters).transpose()?;
         let conjuncts = pruning.iter().flat_map(split_conjunction);
+        let is_repeatable = |filter: &&Expr| !is_volatile(filter) && !has_expensive_call(filter);
         let source = SelectiveParquetSource {
             fallback: Arc::clone(fallback),
             fallback_filter: None,
@@ -119,7 +121,7 @@ impl SelectiveParquetSource {
             projection: projection.clone(),
             usage: Vec::new(),
             required: Vec::new(),
-            optional: conjuncts.filter(|filter| !is_volatile(filter)).cloned().collect(),
+            optional: conjuncts.filter(is_repeatable).cloned().collect(),
             pruning,
             preferred_order: None,
             batch_rows: 1,

@@ -48,6 +48,15 @@ impl KeyGroups {
         let (mut table, mut first_rows) = (HashIndex::default(), Vec::<u32>::new());
         table.prepare();
         for row in valid.set_indices() {
+            // The build side of an ASOF join arrives grouped by its keys.
+            if let Some(last) = row.checked_sub(1)
+                && hashes[last] == hashes[row]
+                && groups[last] != NO_GROUP
+                && columns.iter().all(|column| column.holds(last, row))
+            {
+                groups[row] = groups[last];
+                continue;
+            }
             let is_equal = |group: usize| {
                 columns.iter().all(|column| column.holds(first_rows[group] as usize, row))
             };

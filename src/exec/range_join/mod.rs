@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::compute::concat_batches;
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::compute::{concat, concat_batches};
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::JoinSide;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -54,6 +54,7 @@ pub(crate) use condition::{JoinSpec, over_input};
 use super::YieldTimer;
 use super::shared_subplan::finished;
 use super::spill::{Batches, Frugal, MemoryBudget, SpilledRows, stream_source};
+use crate::common::parallel::{map_in_parallel, split_rows};
 use crate::common::string_view::compact_batch;
 use index::{BUILD_BYTES_PER_ROW, RangeIndex};
 use probe::{Probe, ProbeOptions, build_side_output};
@@ -198,13 +199,29 @@ async fn read_build_side(
     let thread_count = task_count.min(context.session_config().target_partitions());
     let index = finished(SpawnedTask::spawn_blocking(move || {
         let _timer = time.timer();
-        let batch = concat_batches(&spec.build_schema, &batches)?;
+        let batch = concat_in_parallel(&spec.build_schema, &batches, thread_count)?;
         drop(batches);
         RangeIndex::new(&spec, batch, thread_count)
     }));
     let index = Arc::new(index.await?);
     memory.resize(batch_bytes + index.size());
     Ok(BuildSide::Indexed { index, running: AtomicUsize::new(task_count), _memory: memory })
+}
+
+fn concat_in_parallel(
+    schema: &SchemaRef,
+    batches: &[RecordBatch],
+    thread_count: usize,
+) -> Result<RecordBatch> {
+    let row_count = batches.iter().map(RecordBatch::num_rows).sum();
+    let thread_count = split_rows(row_count, thread_count).len();
+    if thread_count == 1 || schema.fields().is_empty() {
+        return Ok(concat_batches(schema, batches)?);
+    }
+    let columns = map_in_parallel((0..schema.fields().len()).collect(), thread_count, |idx| {
+        concat(&Vec::from_iter(batches.iter().map(|batch| batch.column(idx).as_ref())))
+    });
+    Ok(RecordBatch::try_new(Arc::clone(schema), columns.into_iter().collect::<Result<_, _>>()?)?)
 }
 
 /// The size of the rows of a batch. A slice of a large batch counts only for its own part.

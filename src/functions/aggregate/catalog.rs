@@ -371,6 +371,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     unlisted("swath_first_mode").properties(&[PicksItem]),
     unlisted("swath_frame_quantile"),
+    unlisted("swath_quantiles").properties(&[Holistic]),
     unlisted("swath_list_head").properties(&[OrderSensitive]),
     unlisted("swath_narrow_total").properties(&[Property::HiddenInExplain]),
     unlisted("swath_quantile_disc").properties(&[PicksItem, SortsItems]),

@@ -27,6 +27,7 @@ pub(crate) mod percentile;
 pub(crate) mod percentile_external;
 pub(crate) mod quantile_cont;
 pub(crate) mod quantile_disc;
+pub(crate) mod quantiles;
 pub(crate) mod statistical;
 pub(crate) mod string_agg;
 pub(crate) mod string_interner;

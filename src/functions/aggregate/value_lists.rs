@@ -30,16 +30,19 @@ impl<T: ArrowPrimitiveType> ValueLists<T> {
         data_type: &DataType,
         summarize: impl Fn(&mut [T::Native]) -> Option<T::Native> + Send + Sync + 'static,
     ) -> Box<dyn GroupsAccumulator> {
-        let data_type = data_type.clone();
-        Box::new(Self {
-            data_type,
-            summarize: Box::new(summarize),
-            groups: Vec::new(),
-            capacity: 0,
-        })
+        Box::new(Self::new(data_type, summarize))
     }
 
-    fn emit(&mut self, emit_to: EmitTo) -> Vec<Vec<T::Native>> {
+    pub(super) fn new(
+        data_type: &DataType,
+        summarize: impl Fn(&mut [T::Native]) -> Option<T::Native> + Send + Sync + 'static,
+    ) -> Self {
+        let (data_type, summarize) = (data_type.clone(), Box::new(summarize));
+        Self { data_type, summarize, groups: Vec::new(), capacity: 0 }
+    }
+
+    /// Takes the values of some groups.
+    pub(super) fn emit(&mut self, emit_to: EmitTo) -> Vec<Vec<T::Native>> {
         let groups = emit_to.take_needed(&mut self.groups);
         self.capacity -= groups.iter().map(Vec::capacity).sum::<usize>();
         groups

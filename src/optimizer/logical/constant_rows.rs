@@ -17,7 +17,7 @@ use datafusion::common::{DFSchema, DFSchemaRef, Result, ScalarValue, TableRefere
 use datafusion::datasource::MemTable;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
-use datafusion::logical_expr::{Cast, EmptyRelation, Expr, LogicalPlan, Values};
+use datafusion::logical_expr::{Cast, EmptyRelation, Expr, ExprSchemable, LogicalPlan, Values};
 use datafusion::physical_expr::create_physical_expr;
 
 use super::common_subplan::scan_in_place_of;
@@ -25,14 +25,14 @@ use crate::common::traverse::TraverseSubqueries;
 use crate::exec::shared_subplan::column_name;
 use crate::optimizer::trace;
 use crate::plan::builders::{column, projected};
-use crate::plan::inspect::any_node;
+use crate::plan::inspect::{any_node, contains_subquery};
 
 /// Shorter lists stay in the plan of a query, where rules can use their values.
 const FOLDED_ROWS_MIN: usize = 100;
 
-/// The result of a bound plan that has nothing but literals and casts.
+/// The result of a bound plan that has nothing but literals and casts, or is a SELECT without FROM.
 pub(crate) fn evaluate(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch> {
-    let rows = is_constant(plan).then(|| evaluate_node(plan, state))??;
+    let rows = if is_constant(plan) { evaluate_node(plan, state)? } else { simplify(plan, state)? };
     trace::record_rule("constant_rows");
     Some(rows)
 }
@@ -54,6 +54,36 @@ pub(crate) fn fold_values(plan: LogicalPlan, state: &SessionState) -> Result<Log
         scan_in_place_of(&node, &TableReference::bare("values"), table).map(Transformed::yes)
     })
     .data()
+}
+
+/// The row of a SELECT without FROM, if constant folding alone computes it.
+fn simplify(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch> {
+    let LogicalPlan::Projection(projection) = plan else { return None };
+    if !matches!(
+        *projection.input,
+        LogicalPlan::EmptyRelation(EmptyRelation { produce_one_row: true, .. })
+    ) || projection.expr.iter().any(|expr| expr.is_volatile() || contains_subquery(expr))
+    {
+        return None;
+    }
+    let rule = state.optimizers().iter().find(|rule| rule.name() == "simplify_expressions")?;
+    let LogicalPlan::Projection(folded) =
+        rule.rewrite(analyze(plan.clone(), state)?, state).ok()?.data
+    else {
+        return None;
+    };
+    let column = |(expr, bound): (Expr, &FieldRef)| {
+        let field = expr.to_field(folded.input.schema()).ok()?.1.as_ref().clone();
+        Some((field.with_name(bound.name()), expr.unalias().as_literal()?.to_array().ok()?))
+    };
+    let columns = folded.expr.iter().cloned().zip(projection.schema.fields()).map(column);
+    let (fields, columns): (Vec<_>, Vec<_>) =
+        columns.collect::<Option<Vec<_>>>()?.into_iter().unzip();
+    RecordBatch::try_new(Arc::new(Schema::new(fields)), columns).ok()
+}
+
+fn analyze(plan: LogicalPlan, state: &SessionState) -> Option<LogicalPlan> {
+    state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {}).ok()
 }
 
 fn is_long(plan: &LogicalPlan) -> bool {
@@ -176,8 +206,7 @@ fn convert(operands: Vec<(ArrayRef, Casts<'_>)>, state: &SessionState) -> Option
     let schema = schema_of(pending.iter().map(|idx| field(*idx)).collect())?;
     let input = LogicalPlan::EmptyRelation(EmptyRelation { produce_one_row: false, schema });
     let plan = projected(input, exprs.collect()).ok()?;
-    let analyzed = state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {});
-    let LogicalPlan::Projection(analyzed) = analyzed.ok()? else { return None };
+    let LogicalPlan::Projection(analyzed) = analyze(plan, state)? else { return None };
     let (props, context) = (state.execution_props(), PhysicalPlanningContext::default());
     for (idx, expr) in pending.into_iter().zip(&analyzed.expr) {
         let schema = schema_of(vec![field(idx)])?;

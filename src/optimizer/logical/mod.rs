@@ -22,13 +22,14 @@
 //! | `recursive_nullability` | no | A recursive CTE accepts nullable columns from its terms |
 //! | `regexp_groups` | yes | Several groups of one pattern are extracted in one pass |
 //! | `shared_ctes` | no | A CTE with several references is computed once |
+//! | `shared_quantiles` | yes | Several quantiles of one value share one list of values |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
 //! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
 //!
 //! The planner calls some of them directly: `tie_break`, `constant_rows`, `shared_ctes` and
 //! `prune_columns` before all other rules; then, on the optimized plan, `common_subplan`,
-//! `grouping_sets`, `eager_aggregation`,
-//! `aggregate_join_keys`, `not_in`, `computed_structs`, `regexp_groups` and `build_side`.
+//! `grouping_sets`, `eager_aggregation`, `aggregate_join_keys`, `not_in`, `computed_structs`,
+//! `shared_quantiles`, `regexp_groups` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -50,5 +51,6 @@ pub(crate) mod prune_columns;
 pub(crate) mod recursive_nullability;
 pub(crate) mod regexp_groups;
 pub(crate) mod shared_ctes;
+pub(crate) mod shared_quantiles;
 pub(crate) mod tie_break;
 pub(crate) mod window_quantile;

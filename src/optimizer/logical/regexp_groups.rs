@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Both have one call for each group. A projection below the node computes a struct of the groups,
-//! and the calls become its fields.
+//! and the calls become its fields, also those of a filter just below.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -14,14 +14,15 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::functions::core::expr_fn::get_field;
-use datafusion::logical_expr::{Expr, LogicalPlan};
+use datafusion::logical_expr::utils::split_conjunction_owned;
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan};
 
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::functions::bounds::calls::bound_calls;
 use crate::functions::string::regexp_extract;
 use crate::optimizer::tree::with_expressions;
-use crate::plan::builders::add_column;
-use crate::plan::inspect::any_expr;
+use crate::plan::builders::{add_column, filter};
+use crate::plan::inspect::{any_expr, contains_subquery};
 
 /// The string and the pattern of a call.
 type Match = (Expr, Expr);
@@ -40,15 +41,21 @@ pub(crate) fn extract_together(plan: LogicalPlan) -> Result<LogicalPlan> {
 
 fn merge_calls(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let mut matches: Vec<(Match, BTreeSet<i64>)> = Vec::new();
-    any_expr(&node, |expr| {
+    let mut add = |expr: &Expr, is_new_allowed: bool| {
         if let Some((own, group)) = extraction(expr) {
             match matches.iter_mut().find(|(known, _)| *known == own) {
                 Some((_, groups)) => drop(groups.insert(group)),
-                None => matches.push((own, BTreeSet::from([group]))),
+                None if is_new_allowed => matches.push((own, BTreeSet::from([group]))),
+                None => {}
             }
         }
         Ok(false)
-    })?;
+    };
+    any_expr(&node, |expr| add(expr, true))?;
+    let below = filter_below(&node).cloned();
+    if let Some(below) = &below {
+        below.predicate.exists(|expr| add(expr, false))?;
+    }
     matches.retain(|((_, pattern), groups)| {
         let pattern = pattern.as_literal().and_then(ScalarValue::try_as_str).flatten();
         pattern.is_some_and(|pattern| regexp_extract::is_one_pass_faster(pattern, groups))
@@ -56,27 +63,50 @@ fn merge_calls(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     if matches.is_empty() {
         return Ok(Transformed::no(node));
     }
-    let mut fields: HashMap<(Match, i64), Expr> = HashMap::new();
-    let node = node.map_children(|input| {
-        let mut input = Arc::new(input);
-        for (own, groups) in &matches {
-            let call = regexp_extract::call_groups(own.0.clone(), own.1.clone(), groups);
-            let record = add_column(&mut input, bound_calls(call)?.data)?;
-            for (position, group) in groups.iter().enumerate() {
-                let field = get_field(record.clone(), regexp_extract::field_name(position));
-                fields.insert((own.clone(), *group), field);
-            }
+    let is_merged = |expr: &Expr| {
+        Ok(extraction(expr).is_some_and(|(own, _)| matches.iter().any(|(known, _)| *known == own)))
+    };
+    // The conditions from the first one that needs a group are evaluated above the struct.
+    let (mut input, mut later) = (node.inputs()[0].clone(), Vec::new());
+    if let Some(below) = below {
+        let mut earlier = split_conjunction_owned(below.predicate);
+        if let Some(idx) = earlier.iter().position(|own| own.exists(is_merged).unwrap_or(false)) {
+            later = earlier.split_off(idx);
+            input = filter(Arc::unwrap_or_clone(below.input), earlier)?;
         }
-        Ok(Transformed::yes(Arc::unwrap_or_clone(input)))
-    })?;
-    node.transform_data(|node| {
-        with_expressions(node, |expr| {
-            Ok(match extraction(&expr).and_then(|key| fields.get(&key)) {
-                Some(field) => Transformed::yes(field.clone()),
-                None => Transformed::no(expr),
-            })
+    }
+    let (mut input, mut fields) = (Arc::new(input), HashMap::new());
+    for (own, groups) in &matches {
+        let call = regexp_extract::call_groups(own.0.clone(), own.1.clone(), groups);
+        let record = add_column(&mut input, bound_calls(call)?.data)?;
+        for (position, group) in groups.iter().enumerate() {
+            let field = get_field(record.clone(), regexp_extract::field_name(position));
+            fields.insert((own.clone(), *group), field);
+        }
+    }
+    let use_fields = |expr: Expr| {
+        Ok(match extraction(&expr).and_then(|key| fields.get(&key)) {
+            Some(field) => Transformed::yes(field.clone()),
+            None => Transformed::no(expr),
         })
-    })
+    };
+    let later = later.into_iter().map(|own| own.transform_up(use_fields).data());
+    let mut input = Some(filter(Arc::unwrap_or_clone(input), later.collect::<Result<_>>()?)?);
+    let node = node.map_children(|old| Ok(Transformed::yes(input.take().unwrap_or(old))))?;
+    node.transform_data(|node| with_expressions(node, use_fields))
+}
+
+/// The filter that is the input of a node, apart from a choice of columns.
+fn filter_below(node: &LogicalPlan) -> Option<&Filter> {
+    match node.inputs().first()? {
+        LogicalPlan::Filter(own) => Some(own).filter(|own| !contains_subquery(&own.predicate)),
+        input @ LogicalPlan::Projection(own)
+            if own.expr.iter().all(|it| it.try_as_col().is_some()) =>
+        {
+            filter_below(input)
+        }
+        _ => None,
+    }
 }
 
 /// A call for a constant group. Its string is a column, which can be matched in every row, even if

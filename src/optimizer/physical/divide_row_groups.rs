@@ -9,16 +9,14 @@ use datafusion::common::Result;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::physical_plan::{FileScanConfig, FileScanConfigBuilder};
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::physical_expr::ScalarFunctionExpr;
 use datafusion::physical_plan::coop::CooperativeExec;
 use datafusion::physical_plan::execution_plan::replace_children_if_necessary;
 use datafusion::physical_plan::filter::FilterExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 
-use crate::common::traverse::Traverse;
+use crate::exec::expr::has_expensive_call;
 use crate::exec::parquet_scan::{SelectiveParquetSource, divide_row_groups};
 use crate::exec::property_barrier::PropertyBarrierExec;
-use crate::functions::registry::{Property, has_property};
 use crate::optimizer::tree::{Plan, replace_operators};
 
 /// Divides the row groups of the scans whose tasks call expensive functions.
@@ -26,19 +24,16 @@ use crate::optimizer::tree::{Plan, replace_operators};
 /// # Errors
 /// Those of putting the plan together.
 pub(crate) fn divide_for_expensive_calls(plan: Plan) -> Result<Plan> {
-    replace_operators(plan, |node| match has_expensive_call(node)? {
+    replace_operators(plan, |node| match is_expensive(node)? {
         true => divide(node),
         false => Ok(None),
     })
 }
 
-fn has_expensive_call(node: &Plan) -> Result<bool> {
+fn is_expensive(node: &Plan) -> Result<bool> {
     let mut is_found = false;
     node.apply_expressions(&mut |expr| {
-        is_found |= expr.exists(|part| {
-            let call = part.downcast_ref::<ScalarFunctionExpr>();
-            Ok(call.is_some_and(|call| has_property(call.name(), Property::Expensive)))
-        })?;
+        is_found |= has_expensive_call(expr);
         Ok(TreeNodeRecursion::Continue)
     })?;
     Ok(is_found)

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use datafusion::arrow::array::{ArrayRef, new_empty_array};
+use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
@@ -23,10 +24,18 @@ pub(crate) fn create_accumulator(call: &AggregateFunctionExpr) -> Result<Box<dyn
     if !is_faster(call) {
         return call.create_accumulator();
     }
-    let mut accumulator = OneGroup(Mutex::new(call.create_groups_accumulator()?));
-    // The group exists even without rows.
     let fields = call.state_fields()?;
-    let states: Vec<_> = fields.iter().map(|field| new_empty_array(field.data_type())).collect();
+    wrap(call.create_groups_accumulator()?, fields.iter().map(|field| field.data_type()))
+}
+
+/// A grouped accumulator, whose states have these types, as that of one group.
+pub(in crate::functions::aggregate) fn wrap<'a>(
+    grouped: Box<dyn GroupsAccumulator>,
+    state_types: impl IntoIterator<Item = &'a DataType>,
+) -> Result<Box<dyn Accumulator>> {
+    let mut accumulator = OneGroup(Mutex::new(grouped));
+    // The group exists even without rows.
+    let states: Vec<_> = state_types.into_iter().map(new_empty_array).collect();
     accumulator.merge_batch(&states)?;
     Ok(Box::new(accumulator))
 }

@@ -1,0 +1,113 @@
+//! A kernel for a CASE whose conditions and values are cheap and cannot fail.
+//!
+//! DataFusion filters the batch for each branch and then merges the parts. Here every branch is
+//! evaluated for all rows, and overwrites the results of the later ones where its condition holds.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray};
+use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
+use datafusion::arrow::datatypes::{
+    DataType, Date32Type, Decimal128Type, Float64Type, Int32Type, Int64Type, Schema,
+};
+use datafusion::logical_expr::ColumnarValue;
+use datafusion::physical_expr::expressions::{CaseExpr, Literal};
+
+use super::conjunction::{Cost, cost};
+use super::kernel::Kernel;
+use crate::common::overlay::{overlay_strings, overwrite};
+use crate::exec::Expr;
+
+/// With more branches, it pays that each sees only the rows that are left.
+const BRANCHES_MAX: usize = 6;
+
+/// The kernel for an expression, if there is one.
+pub(super) fn find_kernel(expr: &Expr, data_type: &DataType, schema: &Schema) -> Option<Kernel> {
+    let case = expr.downcast_ref::<CaseExpr>().filter(|case| case.expr().is_none())?;
+    // DataFusion has kernels of its own for these.
+    let is_simple = match (case.when_then_expr(), case.else_expr()) {
+        ([_], None) => true,
+        ([(_, value)], Some(other)) => value.is::<Literal>() && other.is::<Literal>(),
+        _ => false,
+    };
+    if is_simple
+        || case.when_then_expr().len() > BRANCHES_MAX
+        || expr.children().iter().any(|operand| cost(operand, schema) > Cost::List)
+    {
+        return None;
+    }
+    let select: fn(&Branches) -> Option<ArrayRef> = match data_type {
+        DataType::Int32 => select_numbers::<Int32Type>,
+        DataType::Int64 => select_numbers::<Int64Type>,
+        DataType::Float64 => select_numbers::<Float64Type>,
+        DataType::Date32 => select_numbers::<Date32Type>,
+        DataType::Decimal128(..) => select_numbers::<Decimal128Type>,
+        DataType::Utf8View => select_strings,
+        _ => return None,
+    };
+    let data_type = data_type.clone();
+    Some(Box::new(move |operands: &[ColumnarValue]| select(&Branches::new(operands, &data_type)?)))
+}
+
+/// The branches from the last to the first, starting with ELSE.
+struct Branches {
+    data_type: DataType,
+    row_count: usize,
+    /// The rows that a branch sets, and its values. A constant has only one.
+    all: Vec<(BooleanBuffer, ArrayRef)>,
+}
+
+impl Branches {
+    fn new(operands: &[ColumnarValue], data_type: &DataType) -> Option<Self> {
+        let row_count = operands.iter().find_map(|operand| match operand {
+            ColumnarValue::Array(array) => Some(array.len()),
+            ColumnarValue::Scalar(_) => None,
+        })?;
+        let branch = |operands: &[ColumnarValue]| {
+            let (rows, values) = match operands {
+                [condition, values] => {
+                    let condition = condition.to_array(row_count).ok()?;
+                    let condition = condition.as_boolean_opt()?;
+                    let (holds, nulls) = (condition.values(), condition.nulls());
+                    (nulls.map_or_else(|| holds.clone(), |it| holds & it.inner()), values)
+                }
+                _ => (BooleanBuffer::new_set(row_count), operands.first()?),
+            };
+            let values = match values {
+                ColumnarValue::Array(array) => Arc::clone(array),
+                ColumnarValue::Scalar(value) => value.to_array().ok()?,
+            };
+            (values.data_type() == data_type).then_some((rows, values))
+        };
+        let all = operands.chunks(2).rev().map(branch).collect::<Option<_>>()?;
+        Some(Branches { data_type: data_type.clone(), row_count, all })
+    }
+
+    fn nulls(&self) -> Option<NullBuffer> {
+        let mut valid = BooleanBuffer::new_unset(self.row_count);
+        for (rows, values) in &self.all {
+            valid = match values.nulls().filter(|nulls| nulls.null_count() > 0) {
+                None => &valid | rows,
+                Some(nulls) if nulls.len() == 1 => &valid & &!rows,
+                Some(nulls) => &(&valid & &!rows) | &(rows & nulls.inner()),
+            };
+        }
+        Some(NullBuffer::new(valid)).filter(|nulls| nulls.null_count() > 0)
+    }
+}
+
+fn select_numbers<T: ArrowPrimitiveType>(branches: &Branches) -> Option<ArrayRef> {
+    let mut results = vec![T::Native::default(); branches.row_count];
+    for (rows, values) in &branches.all {
+        overwrite(&mut results, rows, values.as_primitive_opt::<T>()?.values(), |value| value);
+    }
+    let results = PrimitiveArray::<T>::new(results.into(), branches.nulls());
+    Some(Arc::new(results.with_data_type(branches.data_type.clone())))
+}
+
+fn select_strings(branches: &Branches) -> Option<ArrayRef> {
+    let layers =
+        branches.all.iter().map(|(rows, values)| Some((rows, values.as_string_view_opt()?)));
+    let layers: Vec<_> = layers.collect::<Option<_>>()?;
+    Some(Arc::new(overlay_strings(branches.row_count, &layers, branches.nulls())?))
+}
