@@ -31,6 +31,7 @@ mod compact;
 mod comparisons;
 /// Titles, details, units and totals around a table, as CSV and as sheets.
 mod composed_reports;
+mod constant_rows;
 /// COPY FROM loads files into tables.
 mod copy_from;
 /// Random CSV tables keep every row.
@@ -66,6 +67,7 @@ mod library;
 mod loading;
 /// JSON, UUID and ENUM values from every source, through every construct, and in JSON output.
 mod logical_types;
+mod many_threads;
 /// Materialized views equal their queries, and read only what has changed.
 mod materialized_views;
 mod mock_store;

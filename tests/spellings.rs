@@ -11,6 +11,8 @@ const SETUP: [&str; 3] = [
     "SET swath.trace = on",
 ];
 
+const SUMS: &str = "SELECT k, sum(a) AS v FROM t GROUP BY k";
+
 fn session() -> Session {
     let session = Engine::builder().threads(2).build().expect("an engine").session();
     for statement in SETUP {
@@ -56,8 +58,15 @@ fn the_latest_row_of_each_key() {
 #[test]
 fn conditional_sums() {
     // The last value overflows in every row that meets none of the conditions.
-    for value in ["a", "price", "a * id", "price * 2", "(k // 5) * 9223372036854775807 + a"] {
-        for (rest, group) in [("", "GROUP BY ALL"), ("ELSE 0", "GROUP BY a % 2"), ("ELSE 0", "")] {
+    for value in
+        ["a", "nullif(a, a)", "price", "a * id", "price * 2", "(k // 5) * 9223372036854775807 + a"]
+    {
+        for (rest, group) in [
+            ("", "GROUP BY ALL"),
+            ("ELSE 0", "GROUP BY a % 2"),
+            ("ELSE 0", "GROUP BY k"),
+            ("ELSE 0", ""),
+        ] {
             let sums = |format: &dyn Fn(usize) -> String| {
                 let sums: Vec<_> = (0..5).map(format).collect();
                 format!("SELECT {} FROM t {group}", sums.join(", "))
@@ -69,6 +78,7 @@ fn conditional_sums() {
                 }),
                 &[
                     &sums(&|k| format!("sum(CASE WHEN k = {k} THEN {value} {rest} END)")),
+                    &sums(&|k| format!("sum(CASE k WHEN {k} THEN {value} {rest} END)")),
                     &sums(&|k| {
                         format!("sum(CASE WHEN {k} = k AND a >= 0 THEN {value} {rest} END)")
                     }),
@@ -108,9 +118,57 @@ fn the_groups_of_a_pattern() {
 }
 
 #[test]
+fn the_groups_of_a_pattern_above_a_filter() {
+    let group = |n| format!("regexp_extract(line, '^user=(.*?) path=(.*?)0?$', {n})");
+    let (user, path) = (group(1), group(2));
+    check(
+        "regexp_groups",
+        "SELECT regexp_replace('/' || id, '0$', '') FROM t WHERE id > 5 AND id % 5 = 2 AND a > 9",
+        &[&format!("SELECT {path} FROM t WHERE id > 5 AND {user} = 'u2' AND a > 9")],
+    );
+}
+
+#[test]
+fn several_quantiles_of_one_value() {
+    const VALUES: &str = "(SELECT k, CASE WHEN k > 0 THEN a END AS x FROM t)";
+    check(
+        "shared_quantiles",
+        &format!("SELECT median(x), quantile_cont(x + 0 * k, 0.9) FROM {VALUES} GROUP BY k"),
+        &[
+            &format!("SELECT median(x), quantile_cont(x, 0.9) FROM {VALUES} GROUP BY k"),
+            &format!(
+                "SELECT q[1], q[2] FROM (SELECT quantile_cont(x, [0.5, 0.9]) AS q FROM {VALUES} GROUP BY k)"
+            ),
+            &format!(
+                "SELECT median(x), percentile_cont(0.9) WITHIN GROUP (ORDER BY x) FROM {VALUES} GROUP BY k"
+            ),
+        ],
+    );
+}
+
+#[test]
+fn a_view_or_subquery_with_several_references() {
+    const USES: &str = "SELECT v FROM # WHERE k = 1 UNION ALL SELECT max(v) FROM #";
+    let session = session();
+    let run = |sql: &str| run(&session, sql, "shared_ctes");
+    run(&format!("CREATE VIEW c AS {SUMS}"));
+    run("CREATE VIEW drawn AS SELECT k, random() AS v FROM t GROUP BY k");
+    let (expected, _) =
+        run(&format!("WITH c AS NOT MATERIALIZED ({SUMS}) {}", USES.replace('#', "c")));
+    for table in ["c", &format!("({SUMS})")] {
+        assert_eq!(run(&USES.replace('#', table)), (expected.clone(), true), "{table}");
+    }
+    // The same text has other rows where its names mean something else, or if it is volatile.
+    let (other, is_shared) =
+        run(&format!("FROM ({SUMS}) EXCEPT (WITH t AS (SELECT k, k AS a FROM d) FROM ({SUMS}))"));
+    assert_eq!((other.len(), is_shared), (7, false));
+    assert_eq!(run("FROM drawn EXCEPT FROM drawn").0.len(), 7);
+}
+
+#[test]
 fn a_cte_with_several_references() {
     for body in [
-        "SELECT k, sum(a) AS v FROM t GROUP BY k",
+        SUMS,
         "SELECT k, a - lag(a) OVER (ORDER BY id) AS v FROM t",
         "SELECT k, v FROM (VALUES (1, 5), (4, 6), (4, 7)) x(k, v) JOIN (VALUES (1), (4)) y(k) USING (k)",
         "SELECT DISTINCT k, a % 3 AS v FROM t",
@@ -167,5 +225,36 @@ fn chains_have_small_plans() {
         assert_eq!(run(&session, &sql, "").0.len(), expected, "{sql}");
         let plan = run(&session, &format!("EXPLAIN {sql}"), "").0.concat().concat();
         assert!(plan.len() < 200_000, "{} bytes for {sql}", plan.len());
+    }
+}
+
+#[test]
+fn long_lists_and_chains_equal_their_short_forms() {
+    let list = |count: usize, item: &str, separator: &str| {
+        let item = |n: usize| item.replace('#', &n.to_string()).replace('@', &(n + 1).to_string());
+        Vec::from_iter((0..count).map(item)).join(separator)
+    };
+    let session = session();
+    for (long, short) in [
+        (
+            format!(
+                "SELECT x20, x60 FROM (SELECT a AS x0, {} FROM t)",
+                list(60, "x# + k AS x@", ", ")
+            ),
+            "SELECT a + 20 * k, a + 60 * k FROM t",
+        ),
+        (
+            format!(
+                "SELECT id FROM t WHERE (nullif(k, 3), a) NOT IN ({})",
+                list(50, "(2, #)", ", ")
+            ),
+            "SELECT id FROM t WHERE NOT (nullif(k, 3) = 2 AND a < 50)",
+        ),
+        (
+            list(40, "SELECT # % 7", " UNION ") + " UNION ALL SELECT 1",
+            "FROM range(7) UNION ALL SELECT 1",
+        ),
+    ] {
+        assert_eq!(run(&session, &long, "").0, run(&session, short, "").0, "{long}");
     }
 }

@@ -34,6 +34,7 @@ LOCAL = [
     Setting("threads-1", 2, "--threads 1 --no-cache"),
     Setting("threads-3", 3, "--threads 3 --no-cache"),
     Setting("threads-8", 1, "--threads 8 --no-cache"),
+    Setting("threads-64", 1, "--threads 64 --no-cache"),
     Setting("small-batches", 2, "--threads 2 --no-cache", ("SET datafusion.execution.batch_size = 1000",)),
 ]
 # and under one of these, which add to that plan.

@@ -168,3 +168,16 @@ fn dates_with_two_readings_are_not_rejected_one_by_one() {
         Fails("COPY INTO '@/lake' FROM '@/raw' (ON_ERROR 'reject')", "b.csv"),
     ]);
 }
+
+#[test]
+fn a_period_is_null_unless_bad_rows_are_rejected() {
+    check(&[
+        Write("raw/a.csv", "id,x\n1,5\n"),
+        Run(LOAD),
+        Write("raw/b.csv", "id,x\n2,.\n"),
+        Run(LOAD),
+        Write("raw/c.csv", "id,x\n3,.\n4,NA\n"),
+        Run("COPY INTO '@/lake' FROM '@/raw' (ON_ERROR 'reject')"),
+        Gives("SELECT sum(id) FROM '@/lake' WHERE x IS NULL", "6"),
+    ]);
+}

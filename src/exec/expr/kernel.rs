@@ -258,6 +258,53 @@ mod tests {
     }
 
     #[test]
+    fn the_kernel_of_date_bin_runs_and_agrees_with_the_original() {
+        use datafusion::functions::datetime::date_bin;
+
+        for (width, runs) in [(3_600_000_000_000, true), (8_193, true), (1 << 55, true), (7, false)]
+        {
+            let edges =
+                (-9..9_i64).flat_map(|n| [-1, 0, 1].map(|step| (n << 58) / width * width + step));
+            let nanos: Int64Array = edges.map(Some).chain([None]).collect();
+            let times =
+                cast(&nanos, &DataType::Timestamp(TimeUnit::Nanosecond, None)).expect("times");
+            for origin in [0, 946_857_600_000_000_001] {
+                let width = logical::lit(ScalarValue::new_interval_mdn(0, 0, width));
+                let origin = logical::lit(ScalarValue::TimestampNanosecond(Some(origin), None));
+                assert_eq!(compare(&date_bin().call(vec![width, col("x"), origin]), &times), runs);
+            }
+        }
+    }
+
+    #[test]
+    fn the_kernel_of_case_runs_and_agrees_with_the_original() {
+        let numbers: Int64Array =
+            (0..200).map(|n| (n % 7 > 0).then_some(10_i64.pow(n % 17))).collect();
+        for data_type in
+            [DataType::Int64, DataType::Float64, DataType::Decimal128(20, 1), DataType::Utf8View]
+        {
+            let column = cast(&numbers, &data_type).expect("values");
+            let value =
+                |row| logical::lit(ScalarValue::try_from_array(&column, row).expect("a row"));
+            let (null, short, long) = (value(0), value(1), value(16));
+            for other in [None, Some(null.clone()), Some(long.clone()), Some(col("x"))] {
+                for first in [&null, &long, &col("x")] {
+                    let branches = [
+                        (col("x").gt(value(15)), first),
+                        (col("x").is_null(), &long),
+                        (col("x").gt(value(3)), &short),
+                    ];
+                    let branches =
+                        branches.map(|(when, then)| (Box::new(when), Box::new(then.clone())));
+                    let case =
+                        logical::Case::new(None, branches.into(), other.clone().map(Box::new));
+                    assert!(compare(&logical::Expr::Case(case), &column));
+                }
+            }
+        }
+    }
+
+    #[test]
     fn subscript_kernels_run_and_agree_with_the_original() {
         use datafusion::arrow::array::{Int64Builder, ListArray, MapBuilder, StringBuilder};
         use datafusion::functions::core::get_field;

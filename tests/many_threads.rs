@@ -1,0 +1,73 @@
+//! The phases that run on several threads give the rows of one thread, in the same order, and many
+//! threads need no more memory than two.
+
+use swath::{Engine, EngineBuilder, NoteKind, Session};
+
+use crate::slt::rows;
+
+/// Enough rows that every phase is divided. `k` is unique, and `few` has ties and NULLs.
+const INPUT: &str =
+    "(SELECT i * 7919 % 200003 AS k, nullif(i % 1009, 5) AS few, 'value ' || i * 31 % 150001 AS s
+    FROM range(200000) r(i))";
+
+fn open(builder: EngineBuilder) -> Session {
+    builder.build().expect("an engine").session()
+}
+
+fn query(session: &Session, sql: &str) -> Vec<Vec<String>> {
+    rows(&session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")))
+}
+
+#[test]
+fn parallel_phases_agree_with_the_plain_plan() {
+    let plain = open(Engine::builder().threads(1).plain_plans(true));
+    let sessions = [3, 64].map(|count| open(Engine::builder().threads(count)));
+    for sql in [
+        "SELECT count(DISTINCT k), count(DISTINCT s), count(DISTINCT few), count(DISTINCT (few, k % 3)) FROM t",
+        "SELECT count(*), sum(a.few * b.k) FROM t a JOIN t b ON a.k = b.k + 1",
+        "SELECT count(*), sum(a.few * b.k) FROM t a JOIN t b USING (s)",
+        "SELECT count(*), sum(b.k) FROM t a ASOF JOIN t b ON a.few = b.few AND a.k > b.k",
+        "SELECT sum(n * (k % 97)) FROM (SELECT k, row_number() OVER (ORDER BY few DESC, k) AS n FROM t)",
+    ] {
+        let sql = format!("WITH t AS NOT MATERIALIZED {INPUT} {sql}");
+        let expected = query(&plain, &sql);
+        for session in &sessions {
+            assert_eq!(query(session, &sql), expected, "{sql}");
+        }
+    }
+}
+
+#[test]
+fn one_row_group_is_divided_for_expensive_functions() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = format!("'{}'", directory.path().join("t.parquet").display());
+    let [one, many] = [1, 7].map(|count| open(Engine::builder().threads(count)));
+    query(&one, &format!("COPY (FROM {INPUT} LIMIT 50000) TO {file}"));
+    query(&many, "SET swath.trace = on");
+    for (sql, is_divided) in [
+        ("SELECT k, file_row_number FROM # WHERE md5(s) LIKE '0%'", true),
+        ("SELECT few, regexp_replace(s, '1+', '') FROM #", true),
+        ("SELECT count(*), max(md5(s)) FROM # WHERE few > 9", true),
+        ("SELECT k FROM # WHERE s LIKE '%77%'", false),
+    ] {
+        let sql = sql.replace('#', &file);
+        let answer = many.query(&sql).expect(&sql);
+        assert!(rows(&answer) == query(&one, &sql), "{sql}");
+        let mut traces = answer.notes().iter().filter(|note| note.kind == NoteKind::Trace);
+        assert_eq!(
+            traces.any(|note| note.message.contains("divide_row_groups")),
+            is_divided,
+            "{sql}"
+        );
+    }
+}
+
+#[test]
+fn the_tasks_are_fitted_to_the_memory_limit() {
+    let sql = format!("EXPLAIN SELECT few, count(*) FROM {INPUT} GROUP BY few");
+    for (memory, expected) in [("20MB", "2 tasks"), ("200MB", "5 tasks"), ("4GB", "64 tasks")] {
+        let session = open(Engine::builder().threads(64).memory(memory).expect("a size"));
+        let plan = query(&session, &sql).concat().concat();
+        assert!(plan.contains(expected), "{memory}: {plan}");
+    }
+}
