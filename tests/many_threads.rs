@@ -42,7 +42,7 @@ fn one_row_group_is_divided_for_expensive_functions() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = format!("'{}'", directory.path().join("t.parquet").display());
     let [one, many] = [1, 7].map(|count| open(Engine::builder().threads(count)));
-    query(&one, &format!("COPY (FROM {INPUT} LIMIT 50000) TO {file}"));
+    query(&one, &format!("COPY (SELECT *, sha1(s) FROM {INPUT} LIMIT 60000) TO {file}"));
     query(&many, "SET swath.trace = on");
     for (sql, is_divided) in [
         ("SELECT k, file_row_number FROM # WHERE md5(s) LIKE '0%'", true),

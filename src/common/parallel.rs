@@ -65,17 +65,28 @@ pub(crate) fn split_rows(row_count: usize, thread_count: usize) -> Vec<Range<usi
 
 /// Fills a vector on several threads. `fill` gets the range of the values that it is given.
 pub(crate) fn fill_in_parallel<T: Send, E: Send>(
-    mut values: &mut [T],
+    values: &mut [T],
     thread_count: usize,
     fill: impl Fn(Range<usize>, &mut [T]) -> Result<(), E> + Sync,
 ) -> Result<(), E> {
-    let mut parts = Vec::new();
-    for rows in split_rows(values.len(), thread_count) {
-        let (part, rest) = values.split_at_mut(rows.len());
-        parts.push((rows, part));
+    let ranges = split_rows(values.len(), thread_count);
+    let parts = ranges.iter().zip(split_into(values, ranges.iter().map(Range::len))).collect();
+    map_in_parallel(parts, thread_count, |(rows, part)| fill(rows.clone(), part))
+        .into_iter()
+        .collect()
+}
+
+/// Consecutive parts of a slice with these lengths.
+pub(crate) fn split_into<T>(
+    mut values: &mut [T],
+    lens: impl Iterator<Item = usize>,
+) -> Vec<&mut [T]> {
+    let take = |len| {
+        let (part, rest) = std::mem::take(&mut values).split_at_mut(len);
         values = rest;
-    }
-    map_in_parallel(parts, thread_count, |(rows, part)| fill(rows, part)).into_iter().collect()
+        part
+    };
+    lens.map(take).collect()
 }
 
 /// The number of cores that the process may use.

@@ -5,13 +5,19 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions,
+    StringViewArray,
 };
-use datafusion::arrow::buffer::{Buffer, NullBuffer, ScalarBuffer};
+use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer};
 use datafusion::arrow::datatypes::{BinaryViewType, ByteViewType, DataType, StringViewType};
 use datafusion::arrow::error::ArrowError;
 
+use super::overlay::overwrite;
+
 /// The longest value that a view holds itself.
 pub(crate) const INLINE_LEN_MAX: usize = 12;
+
+/// The view of a long string has the index of its buffer at this bit.
+const BUFFER_INDEX_SHIFT: u32 = 64;
 
 /// Builds an array without validating each value. Debug builds do validate.
 ///
@@ -27,6 +33,41 @@ pub(crate) unsafe fn array_from_valid_views<T: ByteViewType>(
     debug_assert!(nulls.as_ref().is_none_or(|nulls| nulls.len() == views.len()));
     // SAFETY: by the promise of the caller.
     unsafe { GenericByteViewArray::new_unchecked(views, buffers, nulls) }
+}
+
+/// The strings of some layers, which share their buffers. Rows that no layer sets are empty.
+#[expect(
+    unsafe_code,
+    reason = "validating the strings again would take longer than selecting them"
+)]
+pub(crate) fn overlay_strings(
+    row_count: usize,
+    layers: &[(&BooleanBuffer, &StringViewArray)],
+    nulls: Option<NullBuffer>,
+) -> Option<StringViewArray> {
+    let (mut views, mut buffers) = (vec![0; row_count], Vec::<Buffer>::new());
+    // Each array so far, and the index of its first buffer.
+    let mut known: Vec<(&StringViewArray, usize)> = Vec::new();
+    for &(rows, values) in layers {
+        let earlier = known.iter().find(|(other, _)| std::ptr::eq(*other, values));
+        let first = earlier.map_or(buffers.len(), |(_, first)| *first);
+        if earlier.is_none() {
+            buffers.extend_from_slice(values.data_buffers());
+            known.push((values, first));
+        }
+        let shift = u128::from(u32::try_from(first).ok()?) << BUFFER_INDEX_SHIFT;
+        overwrite(&mut views, rows, values.views(), |view| {
+            if view as u32 as usize > INLINE_LEN_MAX { view.wrapping_add(shift) } else { view }
+        });
+    }
+    if nulls.as_ref().is_some_and(|nulls| nulls.len() != row_count)
+        || u32::try_from(buffers.len()).is_err()
+    {
+        return None;
+    }
+    // SAFETY: each view is empty or that of a valid array, whose buffers start at the index that was
+    // added to it.
+    Some(unsafe { array_from_valid_views(views.into(), buffers.into(), nulls) })
 }
 
 /// The same values. Texts or bytes are copied into buffers of their own if those that they point into hold more than

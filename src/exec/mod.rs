@@ -27,6 +27,7 @@ macro_rules! as_wrapped {
 
 pub(crate) mod aggregate_cache;
 pub(crate) mod array_bounds;
+mod concat;
 mod counting_sort;
 pub(crate) mod expr;
 pub(crate) mod external_sort;

@@ -119,10 +119,20 @@ impl Passes {
 
     /// Runs the analyzer and the logical rules on a bound plan.
     pub(crate) fn optimize(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
-        state.optimize(&match self.target {
-            PlanTarget::Plain => bound,
-            _ => trace::logical("prune_columns", bound, prune_columns::prune)?,
-        })
+        state.optimize(&self.prune_columns(bound)?)
+    }
+
+    /// Like [`Passes::optimize`], without the logical rules.
+    pub(crate) fn analyze(&self, state: &SessionState, bound: LogicalPlan) -> Result<LogicalPlan> {
+        let plan = self.prune_columns(bound)?;
+        state.analyzer().execute_and_check(plan, state.config_options(), |_, _| {})
+    }
+
+    fn prune_columns(&self, bound: LogicalPlan) -> Result<LogicalPlan> {
+        match self.target {
+            PlanTarget::Plain => Ok(bound),
+            _ => trace::logical("prune_columns", bound, prune_columns::prune),
+        }
     }
 
     /// `shared_count` numbers the shared subplans of the statement.

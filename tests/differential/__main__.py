@@ -22,7 +22,8 @@ from .workspace import Workspace
 
 # The results of a batch are in memory together, and its queries share one process for each setting.
 BATCH_QUERIES_MAX = 500
-DEFAULT_QUERIES, DEFAULT_SEED = 1000, 1
+# Enough that every shape has a turn.
+DEFAULT_QUERIES, DEFAULT_SEED = 1200, 1
 OVERLOAD_ATTEMPTS_MAX = 30
 
 

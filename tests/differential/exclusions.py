@@ -37,6 +37,7 @@ DIFFERENCES = [
     # Several results are right.
     ("arg_?m(in|ax).*", "row_number() OVER (PARTITION BY $2 ORDER BY id) > 1"),
     ("lttb", "row_number() OVER (PARTITION BY $1 ORDER BY id) > 1 OR $1 = $2"),
+    ("(list_)?grade_up", "list_unique($1) < list_count($1) OR len($1) > list_count($1) + 1"),
     ("list_mode", "list_mode($1) IS DISTINCT FROM list_mode(list_sort($1))"),
     ("min|max|greatest|least|median|quantile_disc|histogram|entropy|set operation", "has_equal_interval($*)"),
     ("case|if|nvl2", "has_type($2, 'STRUCT') AND typeof($2) <> typeof($3)"),

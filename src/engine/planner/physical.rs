@@ -59,6 +59,7 @@ impl Planner<'_> {
         keeps_order: bool,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         if self.may_rewrite_inputs()
+            && constant_rows::reads_nothing(logical)
             && let Some(rows) = constant_rows::evaluate(logical, &self.executor.borrow_state())
             && !self.executor.files.has_requests()
         {
@@ -96,7 +97,7 @@ impl Planner<'_> {
         logical: &LogicalPlan,
     ) -> Planning<Arc<dyn ExecutionPlan>> {
         let (mut shared_count, mut logical) = (0, logical.clone());
-        if self.may_rewrite_inputs() {
+        if self.may_rewrite_inputs() && constant_rows::has_long_values(&logical)? {
             logical = constant_rows::fold_values(logical, &self.executor.borrow_state())?;
         }
         if !shared_ctes::has_markers(&logical)? {
@@ -115,7 +116,7 @@ impl Planner<'_> {
         let (optimized, ctes) = {
             let optimizers = Optimizers {
                 statement: &|plan| passes.optimize(&state, plan),
-                cte: &|plan| cte_passes.optimize(&cte_state, plan),
+                analyze_cte: &|plan| cte_passes.analyze(&cte_state, plan),
                 cte_state: &cte_state,
                 shares_for_speed,
             };

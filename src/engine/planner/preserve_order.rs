@@ -19,7 +19,7 @@ const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
 /// ... and up to so many rows of a table in memory.
 const IN_ORDER_ROWS_MAX: usize = 1_000_000;
 /// Smaller files are read by one task, whatever is computed for their rows.
-const EXPENSIVE_LEN_MIN_BYTES: u64 = 128 * 1024;
+const EXPENSIVE_LEN_MIN_BYTES: u64 = 1024 * 1024;
 
 /// Whether rows are to come as they lie in files: those of a head whatever there is, for others it must cost
 /// no time that anyone notices, unless the user has asked for it.

@@ -72,76 +72,88 @@ pub(super) async fn dispatch(
     if let Some(refresh) = &statement.refresh {
         return Box::pin(plan_refresh(planner, refresh, request)).await;
     }
-    let planned = Box::pin(run_handler(planner, request)).await?;
+    let planned = run_handler(planner, request).await?;
     if let Some(outcome) = outcome::describe_outcome(&statement.parsed, &planned) {
         planner.executor.notes.set_outcome(outcome);
     }
     Ok(planned)
 }
 
+/// The handlers are boxed, so that a statement does not allocate and copy the largest of their futures.
 async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<Planned> {
     let (catalog, statement) = (planner.catalog, &request.statement.parsed);
     match statement {
         SqlStatement::Query(_) | SqlStatement::Describe(_) | SqlStatement::Delegated(_) => {
-            query::plan_query(planner, statement, request).await
+            Box::pin(query::plan_query(planner, statement, request)).await
         }
-        SqlStatement::Summarize(query) => summarize::plan_summarize(planner, query, request).await,
-        SqlStatement::Explain(explain) => explain::plan_explain(planner, explain, request).await,
+        SqlStatement::Summarize(query) => {
+            Box::pin(summarize::plan_summarize(planner, query, request)).await
+        }
+        SqlStatement::Explain(explain) => {
+            Box::pin(explain::plan_explain(planner, explain, request)).await
+        }
         SqlStatement::Change(change) => match &change.kind {
             ChangeKind::Insert(insert) => {
-                insert::run_insert(planner, change, insert, request).await
+                Box::pin(insert::run_insert(planner, change, insert, request)).await
             }
-            _ => change::run_change(planner, change, request).await,
+            _ => Box::pin(change::run_change(planner, change, request)).await,
         },
-        SqlStatement::CopyTo(copy) => copy::run_copy(planner, copy, request).await,
-        SqlStatement::CopyInto(copy) => load::run_load(planner, copy, request).await,
+        SqlStatement::CopyTo(copy) => Box::pin(copy::run_copy(planner, copy, request)).await,
+        SqlStatement::CopyInto(copy) => Box::pin(load::run_load(planner, copy, request)).await,
         SqlStatement::CreateTable(table) => {
-            create_table::create_table(planner, table, request).await
+            Box::pin(create_table::create_table(planner, table, request)).await
         }
         SqlStatement::CreateExternalTable(table) => {
-            view::create_view(planner, &external_table::as_view(table)?, request).await
+            Box::pin(view::create_view(planner, &external_table::as_view(table)?, request)).await
         }
-        SqlStatement::CreateView(view) => view::create_view(planner, view, request).await,
+        SqlStatement::CreateView(view) => Box::pin(view::create_view(planner, view, request)).await,
         SqlStatement::CreateMacro(create) => macros::create_macro(planner, create, request),
-        SqlStatement::CreateType(create) => macros::create_type(planner, create, request).await,
-        SqlStatement::CreateSequence(create) => sequences::create_sequence(planner, create).await,
-        SqlStatement::CreateIndex(index) => alter::create_index(planner, index).await,
+        SqlStatement::CreateType(create) => {
+            Box::pin(macros::create_type(planner, create, request)).await
+        }
+        SqlStatement::CreateSequence(create) => {
+            Box::pin(sequences::create_sequence(planner, create)).await
+        }
+        SqlStatement::CreateIndex(index) => Box::pin(alter::create_index(planner, index)).await,
         SqlStatement::CreateSchema { name, if_not_exists } if catalog.is_foreign_schema(name) => {
-            query::plan_query(
+            Box::pin(query::plan_query(
                 planner,
                 &Delegated::create_schema(name.clone(), *if_not_exists),
                 request,
-            )
+            ))
             .await
         }
         SqlStatement::CreateSchema { name, if_not_exists } => {
             schemas::create_schema(catalog, &planner.executor, name, *if_not_exists)
         }
-        SqlStatement::AlterTable(_) => alter::alter_table(planner, request).await,
+        SqlStatement::AlterTable(_) => Box::pin(alter::alter_table(planner, request)).await,
         SqlStatement::Rename(rename) => alter::rename(planner, rename),
-        SqlStatement::Comment(comment) => alter::set_comment(planner, comment).await,
-        SqlStatement::Drop(drop) => drop_objects(planner, drop, request).await,
+        SqlStatement::Comment(comment) => Box::pin(alter::set_comment(planner, comment)).await,
+        SqlStatement::Drop(drop) => Box::pin(drop_objects(planner, drop, request)).await,
         SqlStatement::Set(setting, value) => {
-            set::change_setting(catalog, &planner.executor, *setting, value.as_deref()).await
+            Box::pin(set::change_setting(catalog, &planner.executor, *setting, value.as_deref()))
+                .await
         }
         SqlStatement::SetVariable(name, value) => {
-            macros::set_variable(planner, name, value, request).await
+            Box::pin(macros::set_variable(planner, name, value, request)).await
         }
         SqlStatement::ResetVariable(name) => macros::reset_variable(planner, name),
-        SqlStatement::Show(name) => show::show(planner, name, request).await,
-        SqlStatement::ShowCreate(name) => show::show_create(planner, name, request).await,
+        SqlStatement::Show(name) => Box::pin(show::show(planner, name, request)).await,
+        SqlStatement::ShowCreate(name) => Box::pin(show::show_create(planner, name, request)).await,
         SqlStatement::ShowTables => show::show_tables(catalog),
         SqlStatement::Prepared(action) => Box::pin(plan_prepared(planner, action, request)).await,
         // Statistics are read when a query is planned, so this only checks the names.
         SqlStatement::Analyze(query) => {
             if let Some(query) = query {
-                view::check_query(planner, Query::clone(query)).await?;
+                Box::pin(view::check_query(planner, Query::clone(query))).await?;
             }
             Ok(Planned::done())
         }
-        SqlStatement::RefreshView(name) => refresh_view(planner, &catalog.resolve_key(name)).await,
+        SqlStatement::RefreshView(name) => {
+            Box::pin(refresh_view(planner, &catalog.resolve_key(name))).await
+        }
         SqlStatement::Maintenance(maintenance) => {
-            maintain::plan_maintenance(planner, maintenance, request).await
+            Box::pin(maintain::plan_maintenance(planner, maintenance, request)).await
         }
         SqlStatement::NoEffect(note) => {
             planner.executor.notes.add(NoteKind::NoEffect, note.clone());

@@ -15,7 +15,8 @@ use datafusion::physical_expr::expressions::{CaseExpr, Literal};
 
 use super::conjunction::{Cost, cost};
 use super::kernel::Kernel;
-use crate::common::overlay::{overlay_strings, overwrite};
+use crate::common::overlay::overwrite;
+use crate::common::string_view::overlay_strings;
 use crate::exec::Expr;
 
 /// With more branches, it pays that each sees only the rows that are left.

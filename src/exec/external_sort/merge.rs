@@ -5,12 +5,13 @@
 //! sort finds their runs. Ties go to the earlier input.
 
 use std::collections::VecDeque;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::{DataFusionError, Result};
-use futures::future::try_join_all;
+use futures::future::{BoxFuture, MaybeDone, maybe_done, try_join_all};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 
 use super::Batches;
@@ -50,7 +51,7 @@ pub(super) fn merge_in_parallel(
     task_count: usize,
     [memory, round_memory]: [MemoryBudget; 2],
 ) -> Batches {
-    type Round = (SpawnedTask<Result<Vec<RecordBatch>>>, usize);
+    type Round = (MaybeDone<BoxFuture<'static, Result<Vec<RecordBatch>>>>, usize);
     let start =
         (Merge::new(inputs, keys, usize::MAX, memory), VecDeque::<Round>::new(), round_memory);
     let rounds = stream::try_unfold(start, move |(mut merge, mut started, memory)| async move {
@@ -64,16 +65,27 @@ pub(super) fn merge_in_parallel(
             if is_full {
                 break;
             }
-            let Some(pieces) = merge.next_round().await? else { break };
+            // Finished rows must not wait for the inputs, because a LIMIT above may need no others.
+            let next = match started.front_mut() {
+                Some((first, _)) => tokio::select! {
+                    biased;
+                    next = merge.next_round() => next,
+                    () = first => break,
+                },
+                None => merge.next_round().await,
+            };
+            let Some(pieces) = next? else { break };
             let (keys, len_bytes) =
                 (Arc::clone(&merge.keys), pieces.iter().map(working_bytes).sum());
             let sort = async move {
                 Run::sort(pieces, &keys, usize::MAX)?.read(BATCH_BYTES_MAX).collect()
             };
-            started.push_back((SpawnedTask::spawn(sort), len_bytes));
+            started.push_back((maybe_done(finished(SpawnedTask::spawn(sort)).boxed()), len_bytes));
         }
-        let Some((first, _)) = started.pop_front() else { return Ok(None) };
-        let batches: Batches = stream::iter(finished(first).await?).map(Ok).boxed();
+        let Some((mut first, _)) = started.pop_front() else { return Ok(None) };
+        (&mut first).await;
+        let batches = Pin::new(&mut first).take_output().transpose()?.unwrap_or_default();
+        let batches: Batches = stream::iter(batches).map(Ok).boxed();
         Ok::<_, DataFusionError>(Some((batches, (merge, started, memory))))
     });
     rounds.try_flatten().boxed()

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use datafusion::arrow::array::{Array, ArrayRef, RecordBatch, new_empty_array};
 use datafusion::arrow::buffer::NullBuffer;
-use datafusion::arrow::compute::concat;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
@@ -22,6 +21,7 @@ use super::secondary::SecondaryIndexes;
 use super::spill::{SpilledBuild, partition_build};
 use super::{JoinContext, Spec};
 use crate::common::parallel::map_in_parallel;
+use crate::exec::concat::concat_in_parallel;
 use crate::exec::parquet_scan;
 use crate::exec::shared_subplan::finished;
 use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
@@ -183,7 +183,7 @@ impl BuildSide {
         );
         let columns = map_in_parallel(column_parts, merge_count, |(idx, parts)| {
             spec.uses_build_column(idx)
-                .then(|| merge(parts, schema.field(idx).data_type()))
+                .then(|| merge(parts, schema.field(idx).data_type(), thread_count))
                 .transpose()
         });
         memory.resize(held_bytes);
@@ -191,7 +191,7 @@ impl BuildSide {
         let keys = spec.build_keys.iter().zip(key_parts).map(|(key, parts)| {
             match key.downcast_ref::<Column>().and_then(|column| columns[column.index()].clone()) {
                 Some(column) => Ok(normalize_float_zero(&column)),
-                None => merge(parts, &key.data_type(&schema)?),
+                None => merge(parts, &key.data_type(&schema)?, thread_count),
             }
         });
         let mut keys = keys.collect::<Result<Vec<_>>>()?;
@@ -232,9 +232,9 @@ impl BuildSide {
 
 /// Concatenates the parts of a column, and frees them.
 #[expect(clippy::needless_pass_by_value, reason = "the parts must not outlive the call")]
-fn merge(parts: Vec<ArrayRef>, data_type: &DataType) -> Result<ArrayRef> {
+fn merge(parts: Vec<ArrayRef>, data_type: &DataType, thread_count: usize) -> Result<ArrayRef> {
     Ok(match &parts[..] {
         [] => new_empty_array(data_type),
-        _ => concat(&parts.iter().map(AsRef::as_ref).collect::<Vec<&dyn Array>>())?,
+        _ => concat_in_parallel(&Vec::from_iter(parts.iter().map(AsRef::as_ref)), thread_count)?,
     })
 }

@@ -15,9 +15,10 @@ use datafusion::arrow::buffer::BooleanBuffer;
 use datafusion::common::{JoinSide, JoinType, Result, resources_err};
 
 use super::condition::JoinSpec;
-use super::key_groups::{KeyGroups, NO_GROUP};
+use super::key_groups::{KeyGroups, NO_GROUP, Shard};
 use super::min_tree::MinTree;
 use super::order_keys::Encoding;
+use crate::common::parallel::{map_in_parallel, split_into};
 
 /// What building an index takes for each row, at most, apart from encoded strings.
 pub(super) const BUILD_BYTES_PER_ROW: usize = 64;
@@ -93,21 +94,23 @@ impl RangeIndex {
             encodings.push(encoding);
             keys.push(side.keys);
         }
-        let (groups, row_groups) =
-            KeyGroups::new(&spec.keys(JoinSide::Left, &batch)?, valid, spec.null_equality)?;
-        let (mut entries, group_starts) = group_entries(row_groups, groups.count(), keys);
-        sort_groups(&mut entries, thread_count);
-
-        let mut running_minimums = Vec::with_capacity(entries.len());
-        let mut is_monotonic = true;
-        for group in entries.chunk_by(|a, b| a.group == b.group) {
-            let mut minimum = u64::MAX;
-            for entry in group {
-                is_monotonic &= entry.second <= minimum;
-                minimum = minimum.min(entry.second);
-                running_minimums.push(minimum);
-            }
+        let equal_keys = spec.keys(JoinSide::Left, &batch)?;
+        let (groups, shards) =
+            KeyGroups::new(&equal_keys, valid, spec.null_equality, thread_count)?;
+        let sort_count = thread_count / shards.len();
+        let sorted = map_in_parallel(shards, thread_count, |shard| {
+            let (mut entries, ends) = group_entries(shard, &keys);
+            sort_groups(&mut entries, sort_count);
+            (entries, ends)
+        });
+        drop(keys);
+        let (mut group_starts, mut shards) = (vec![0], Vec::new());
+        for (entries, ends) in sorted {
+            let first = group_starts[group_starts.len() - 1];
+            group_starts.extend(ends.into_iter().map(|end| first + end));
+            shards.push(entries);
         }
+        let Columns { rows, first_keys, running_minimums, is_monotonic } = Columns::new(&shards);
         let removes_matches =
             matches!(spec.join_type, JoinType::LeftSemi | JoinType::LeftAnti | JoinType::LeftMark);
         let tracks_matches =
@@ -115,15 +118,15 @@ impl RangeIndex {
         let tracked_count = if tracks_matches { row_count } else { 0 };
         Ok(RangeIndex {
             batch,
-            rows: entries.iter().map(|entry| entry.row).collect(),
+            rows,
             matched: (0..tracked_count).map(|_| AtomicBool::new(false)).collect(),
             groups,
             group_starts,
             encodings,
-            first_keys: entries.iter().map(|entry| entry.first).collect(),
+            first_keys,
             running_minimums,
             second_keys: (!is_monotonic || removes_matches)
-                .then(|| MinTree::new(entries.iter().map(|entry| entry.second))),
+                .then(|| MinTree::new(shards.iter().flatten().map(|entry| entry.second))),
             removes_matches,
             is_exact,
         })
@@ -249,24 +252,57 @@ impl RangeIndex {
     }
 }
 
-/// Orders the rows that can match by group (a counting sort), and returns where each group starts.
-fn group_entries(groups: Vec<u32>, count: usize, keys: Vec<Vec<u64>>) -> (Vec<Entry>, Vec<u32>) {
-    let mut starts = vec![0_u32; count + 1];
-    for group in groups.iter().filter(|group| **group != NO_GROUP) {
-        starts[*group as usize + 1] += 1;
+/// Orders the rows of a shard by group (a counting sort), and returns where each group ends.
+fn group_entries(shard: Shard, keys: &[Vec<u64>]) -> (Vec<Entry>, Vec<u32>) {
+    let (mut next, mut start) = (vec![0_u32; shard.group_count], 0);
+    shard.rows.iter().for_each(|(_, group)| next[*group as usize] += 1);
+    for count in &mut next {
+        start += std::mem::replace(count, start);
     }
-    for group in 0..count {
-        starts[group + 1] += starts[group];
-    }
-    let mut entries = vec![Entry::default(); starts[count] as usize];
-    let mut next = starts.clone();
-    for (row, group) in groups.into_iter().enumerate().filter(|(_, group)| *group != NO_GROUP) {
-        let (first, second) = (keys[0][row], keys.get(1).map_or(0, |second| second[row]));
+    let mut entries = vec![Entry::default(); shard.rows.len()];
+    for (row, group) in shard.rows {
+        let key = |idx: usize| keys.get(idx).map_or(0, |keys| keys[row as usize]);
         let position = &mut next[group as usize];
-        entries[*position as usize] = Entry { group, row: row as u32, first, second };
+        entries[*position as usize] = Entry { group, row, first: key(0), second: key(1) };
         *position += 1;
     }
-    (entries, starts)
+    (entries, next)
+}
+
+/// The sorted entries of all shards, as the fields of a [`RangeIndex`].
+struct Columns {
+    rows: Vec<u32>,
+    first_keys: Vec<u64>,
+    running_minimums: Vec<u64>,
+    /// Whether the second keys never rise within a group.
+    is_monotonic: bool,
+}
+
+impl Columns {
+    fn new(shards: &[Vec<Entry>]) -> Self {
+        let lens = || shards.iter().map(Vec::len);
+        let len = lens().sum();
+        let (mut rows, mut first_keys, mut running_minimums) =
+            (vec![0; len], vec![0; len], vec![0; len]);
+        let keys = split_into(&mut first_keys, lens())
+            .into_iter()
+            .zip(split_into(&mut running_minimums, lens()));
+        let parts = shards.iter().zip(split_into(&mut rows, lens())).zip(keys).collect();
+        let monotonic =
+            map_in_parallel(parts, shards.len(), |((entries, rows), (firsts, minimums))| {
+                let (mut group, mut minimum, mut is_monotonic) = (NO_GROUP, u64::MAX, true);
+                for (idx, entry) in entries.iter().enumerate() {
+                    if std::mem::replace(&mut group, entry.group) != entry.group {
+                        minimum = u64::MAX;
+                    }
+                    is_monotonic &= entry.second <= minimum;
+                    minimum = minimum.min(entry.second);
+                    (rows[idx], firsts[idx], minimums[idx]) = (entry.row, entry.first, minimum);
+                }
+                is_monotonic
+            });
+        Columns { rows, first_keys, running_minimums, is_monotonic: !monotonic.contains(&false) }
+    }
 }
 
 /// Sorts the entries within each group.

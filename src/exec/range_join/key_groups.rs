@@ -13,6 +13,7 @@ use datafusion::common::{JoinSide, NullEquality, Result};
 
 use super::condition::JoinSpec;
 use crate::common::hash_index::HashIndex;
+use crate::common::parallel::{map_in_parallel, split_rows};
 
 /// The group of a row that cannot match.
 pub(super) const NO_GROUP: u32 = u32::MAX;
@@ -24,56 +25,68 @@ const INLINE_LEN_BYTES: u32 = 12;
 /// The distinct keys of the build side. Without keys, all rows are in group 0.
 #[derive(Default)]
 pub(super) struct KeyGroups {
-    table: HashIndex,
+    /// For each shard, its table and the number of its first group.
+    tables: Vec<(HashIndex, u32)>,
     distinct: Vec<ArrayRef>,
 }
 
+/// The rows whose keys have some of the hashes. Its groups follow those of the previous shard.
+pub(super) struct Shard {
+    /// Each row and its group, counted from the first of the shard.
+    pub(super) rows: Vec<(u32, u32)>,
+    pub(super) group_count: usize,
+}
+
+/// The tables use the bits of a hash as they are, so the shard depends on a mix of them.
+#[inline]
+fn shard_of(hash: u64, count: usize) -> usize {
+    ((hash.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32).wrapping_mul(count as u64) >> 32) as usize
+}
+
 impl KeyGroups {
-    /// Numbers the keys of the `valid` rows, and returns the group of every row.
+    /// Numbers the keys of the `valid` rows, in a shard for each thread.
     pub(super) fn new(
         keys: &[ArrayRef],
         mut valid: BooleanBuffer,
         null_equality: NullEquality,
-    ) -> Result<(Self, Vec<u32>)> {
+        thread_count: usize,
+    ) -> Result<(Self, Vec<Shard>)> {
         if keys.is_empty() {
-            return Ok((KeyGroups::default(), single_group(&valid)));
+            let rows = valid.set_indices_u32().map(|row| (row, 0)).collect();
+            return Ok((KeyGroups::default(), vec![Shard { rows, group_count: 1 }]));
         }
         if null_equality == NullEquality::NullEqualsNothing {
             for nulls in keys.iter().filter_map(|key| key.logical_nulls()) {
                 valid = &valid & nulls.inner();
             }
         }
-        let (hashes, columns) = (hash_keys(keys, valid.len())?, KeyEquality::all(keys, keys)?);
-        let mut groups = vec![NO_GROUP; valid.len()];
-        let (mut table, mut first_rows) = (HashIndex::default(), Vec::<u32>::new());
-        table.prepare();
-        for row in valid.set_indices() {
-            // The build side of an ASOF join arrives grouped by its keys.
-            if let Some(last) = row.checked_sub(1)
-                && hashes[last] == hashes[row]
-                && groups[last] != NO_GROUP
-                && columns.iter().all(|column| column.holds(last, row))
-            {
-                groups[row] = groups[last];
-                continue;
+        let ranges = split_rows(valid.len(), thread_count);
+        let (count, columns) = (ranges.len(), KeyEquality::all(keys, keys)?);
+        // For each range of rows, the rows of each shard with their hashes.
+        let parts = map_in_parallel(ranges, count, |rows| {
+            let own = Vec::from_iter(keys.iter().map(|key| key.slice(rows.start, rows.len())));
+            let (hashes, mut shards) = (hash_keys(&own, rows.len())?, vec![Vec::new(); count]);
+            for idx in valid.slice(rows.start, rows.len()).set_indices() {
+                shards[shard_of(hashes[idx], count)].push(((rows.start + idx) as u32, hashes[idx]));
             }
-            let is_equal = |group: usize| {
-                columns.iter().all(|column| column.holds(first_rows[group] as usize, row))
-            };
-            groups[row] = match table.find(hashes[row], is_equal) {
-                Some(group) => group,
-                None => {
-                    table.add(hashes[row], first_rows.len())?;
-                    first_rows.push(row as u32);
-                    first_rows.len() as u32 - 1
-                }
-            };
+            Ok(shards)
+        });
+        let parts = parts.into_iter().collect::<Result<Vec<_>>>()?;
+        let numbered = map_in_parallel((0..count).collect(), count, |shard| {
+            number_keys(parts.iter().flat_map(|part| &part[shard]), &columns)
+        });
+        let (mut tables, mut shards, mut first_rows) = (Vec::new(), Vec::new(), Vec::new());
+        for own in numbered {
+            let (table, rows, firsts) = own?;
+            tables.push((table, first_rows.len() as u32));
+            shards.push(Shard { rows, group_count: firsts.len() });
+            first_rows.extend(firsts);
         }
         let distinct = take_arrays(keys, &UInt32Array::from(first_rows), None)?;
-        Ok((KeyGroups { table, distinct }, groups))
+        Ok((KeyGroups { tables, distinct }, shards))
     }
 
-    pub(super) fn count(&self) -> usize {
+    fn count(&self) -> usize {
         self.distinct.first().map_or(1, |key| key.len())
     }
 
@@ -86,16 +99,46 @@ impl KeyGroups {
         let columns = KeyEquality::all(&self.distinct, keys)?;
         let mut groups = vec![NO_GROUP; valid.len()];
         for row in valid.set_indices() {
-            let is_equal = |group: usize| columns.iter().all(|column| column.holds(group, row));
-            groups[row] = self.table.find(hashes[row], is_equal).unwrap_or(NO_GROUP);
+            let (table, first) = &self.tables[shard_of(hashes[row], self.tables.len())];
+            let is_equal =
+                |own: usize| columns.iter().all(|column| column.holds(*first as usize + own, row));
+            groups[row] = table.find(hashes[row], is_equal).map_or(NO_GROUP, |own| first + own);
         }
         Ok(groups)
     }
 
     /// Bytes that are held, apart from string data, which is shared with the build side.
     pub(super) fn size(&self) -> usize {
-        self.table.size() + self.count() * self.distinct.len() * size_of::<u128>()
+        self.tables.iter().map(|(table, _)| table.size()).sum::<usize>()
+            + self.count() * self.distinct.len() * size_of::<u128>()
     }
+}
+
+/// A table of the keys of some rows, each row with its group, and the first row of each group.
+type Numbered = (HashIndex, Vec<(u32, u32)>, Vec<u32>);
+
+fn number_keys<'a>(
+    rows: impl Iterator<Item = &'a (u32, u64)>,
+    columns: &[KeyEquality<'_>],
+) -> Result<Numbered> {
+    let (mut table, mut groups, mut first_rows) =
+        (HashIndex::default(), Vec::new(), Vec::<u32>::new());
+    table.prepare();
+    for &(row, hash) in rows {
+        let is_equal = |group: usize| {
+            columns.iter().all(|column| column.holds(first_rows[group] as usize, row as usize))
+        };
+        let group = match table.find(hash, is_equal) {
+            Some(group) => group,
+            None => {
+                table.add(hash, first_rows.len())?;
+                first_rows.push(row);
+                first_rows.len() as u32 - 1
+            }
+        };
+        groups.push((row, group));
+    }
+    Ok((table, groups, first_rows))
 }
 
 fn single_group(valid: &BooleanBuffer) -> Vec<u32> {

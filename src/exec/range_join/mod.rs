@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::arrow::compute::{concat, concat_batches};
+use datafusion::arrow::compute::concat_batches;
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::JoinSide;
 use datafusion::common::runtime::SpawnedTask;
@@ -56,6 +56,7 @@ use super::shared_subplan::finished;
 use super::spill::{Batches, Frugal, MemoryBudget, SpilledRows, stream_source};
 use crate::common::parallel::{map_in_parallel, split_rows};
 use crate::common::string_view::compact_batch;
+use crate::exec::concat::concat_in_parallel;
 use index::{BUILD_BYTES_PER_ROW, RangeIndex};
 use probe::{Probe, ProbeOptions, build_side_output};
 
@@ -199,7 +200,7 @@ async fn read_build_side(
     let thread_count = task_count.min(context.session_config().target_partitions());
     let index = finished(SpawnedTask::spawn_blocking(move || {
         let _timer = time.timer();
-        let batch = concat_in_parallel(&spec.build_schema, &batches, thread_count)?;
+        let batch = concat_columns(&spec.build_schema, &batches, thread_count)?;
         drop(batches);
         RangeIndex::new(&spec, batch, thread_count)
     }));
@@ -208,7 +209,7 @@ async fn read_build_side(
     Ok(BuildSide::Indexed { index, running: AtomicUsize::new(task_count), _memory: memory })
 }
 
-fn concat_in_parallel(
+fn concat_columns(
     schema: &SchemaRef,
     batches: &[RecordBatch],
     thread_count: usize,
@@ -219,7 +220,10 @@ fn concat_in_parallel(
         return Ok(concat_batches(schema, batches)?);
     }
     let columns = map_in_parallel((0..schema.fields().len()).collect(), thread_count, |idx| {
-        concat(&Vec::from_iter(batches.iter().map(|batch| batch.column(idx).as_ref())))
+        concat_in_parallel(
+            &Vec::from_iter(batches.iter().map(|batch| batch.column(idx).as_ref())),
+            thread_count,
+        )
     });
     Ok(RecordBatch::try_new(Arc::clone(schema), columns.into_iter().collect::<Result<_, _>>()?)?)
 }

@@ -18,7 +18,7 @@ use super::aggregate::Aggregate;
 use super::function::Function;
 use super::input::{Input, concat, gather};
 use super::output::{Output, Permutation, ResultColumn};
-use super::sort::{Chunk, KeyPart, group_by_id, range_buckets};
+use super::sort::{Chunk, KeyPart, group_by_id, group_by_range};
 use super::{OutputOrder, Window, kernels};
 use crate::common::string_view;
 use crate::exec::YieldTimer;
@@ -97,7 +97,7 @@ pub(super) async fn evaluate(
     }
     let permutation = match is_presorted {
         true => Permutation::Identity,
-        false => Permutation::new(&sorted_rows, is_sorted),
+        false => Permutation::new(&sorted_rows, is_sorted, window.thread_count()),
     };
     Ok(Some(Output::new(window.schema(), Arc::clone(input), columns, ids, permutation)))
 }
@@ -190,8 +190,7 @@ async fn sort(
     let is_partitioned = !window.partition_by().is_empty();
     let (rows, starts) = match order {
         _ if !is_partitioned => {
-            let (buckets, count) = range_buckets(&key[0], input.row_count(), CHUNK_ROWS);
-            group_by_id(&buckets, count)
+            group_by_range(&key[0], input.row_count(), CHUNK_ROWS, window.thread_count())
         }
         OutputOrder::Sorted(keys) if !keys.is_empty() => {
             let ranks = partitions.ranks(keys, input).await?;

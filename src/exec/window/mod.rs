@@ -181,6 +181,11 @@ impl Window {
         })
     }
 
+    /// The threads that one task may use. A window without partitions has only one task.
+    fn thread_count(&self) -> usize {
+        if self.partition_by().is_empty() { crate::common::parallel::thread_count() } else { 1 }
+    }
+
     /// The partition keys.
     pub(crate) fn partition_by(&self) -> &[Arc<dyn PhysicalExpr>] {
         self.exprs[0].partition_by()

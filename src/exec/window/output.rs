@@ -1,6 +1,7 @@
 //! Builds the output batches: the input batches with their results, or the rows in sorted order.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch, UInt32Array};
 use datafusion::arrow::compute::take;
@@ -8,6 +9,7 @@ use datafusion::arrow::datatypes::{SchemaRef, UInt32Type};
 use datafusion::common::Result;
 
 use super::input::{Input, concat, gather};
+use crate::common::parallel::{map_in_parallel, split_rows};
 use crate::common::string_view;
 use crate::functions::bounds::Bounds;
 
@@ -35,21 +37,29 @@ pub(super) enum Permutation {
 
 impl Permutation {
     /// `sorted_rows` has the rows of each chunk; it is empty if there was no need to sort.
-    pub(super) fn new(sorted_rows: &[UInt32Array], is_sorted: bool) -> Permutation {
+    pub(super) fn new(
+        sorted_rows: &[UInt32Array],
+        is_sorted: bool,
+        thread_count: usize,
+    ) -> Permutation {
         let chunks: Vec<&[u32]> = sorted_rows.iter().map(|rows| &rows.values()[..]).collect();
         if is_sorted {
             return Permutation::Rows(chunks.concat());
         } else if chunks.is_empty() {
             return Permutation::Identity;
         }
-        let mut positions = vec![0_u32; chunks.iter().map(|rows| rows.len()).sum()];
-        let mut position = 0_u32;
+        let row_count = chunks.iter().map(|rows| rows.len()).sum();
+        let positions = Vec::from_iter((0..row_count).map(|_| AtomicU32::new(0)));
+        let mut start = 0;
         for rows in chunks {
-            for row in rows {
-                positions[*row as usize] = position;
-                position = position.wrapping_add(1);
-            }
+            map_in_parallel(split_rows(rows.len(), thread_count), thread_count, |own| {
+                for (position, row) in (start + own.start..).zip(&rows[own]) {
+                    positions[*row as usize].store(position as u32, Ordering::Relaxed);
+                }
+            });
+            start += rows.len();
         }
+        let positions = Vec::from_iter(positions.into_iter().map(AtomicU32::into_inner));
         Permutation::Positions(positions.into())
     }
 }

@@ -12,6 +12,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::Result;
 
 use crate::common::normalized_key::{self, normalize, null_word};
+use crate::common::parallel::{map_in_parallel, split_rows};
 use crate::common::window::frames::Partition;
 
 const INSERTION_SORT_ROWS_MAX: usize = 16;
@@ -256,13 +257,14 @@ pub(super) fn group_by_id(ids: &[u32], id_count: usize) -> (Vec<u32>, Vec<u32>) 
     (rows, starts)
 }
 
-/// Sample sort: assigns rows to key ranges of about `bucket_rows` rows, which can be sorted
-/// independently. Returns the bucket of each row and the number of buckets.
-pub(super) fn range_buckets(
+/// Sample sort: like [`group_by_id`] for key ranges of about `bucket_rows` rows, which can be sorted
+/// independently.
+pub(super) fn group_by_range(
     part: &KeyPart,
     row_count: usize,
     bucket_rows: usize,
-) -> (Vec<u32>, usize) {
+    thread_count: usize,
+) -> (Vec<u32>, Vec<u32>) {
     let sample_count = (row_count / bucket_rows).min(BUCKETS_MAX) * SAMPLES_PER_BUCKET;
     let mut sample: Vec<u64> =
         (0..sample_count).map(|index| part.word(index * row_count / sample_count, 0)).collect();
@@ -271,15 +273,26 @@ pub(super) fn range_buckets(
     let mut lows = vec![0];
     lows.extend(sample.into_iter().step_by(SAMPLES_PER_BUCKET).skip(1));
     lows.dedup();
-    let (mut bucket, mut low, mut high) = (0, u64::MAX, 0);
-    let buckets = (0..row_count).map(|row| {
-        let word = part.word(row, 0);
-        // Input is often nearly sorted, so the previous bucket is tried first.
-        if !(low..high).contains(&word) {
-            bucket = lows.partition_point(|first| *first <= word) - 1;
-            (low, high) = (lows[bucket], lows.get(bucket + 1).copied().unwrap_or(u64::MAX));
+    // For each range of rows, the rows of each bucket.
+    let parts = map_in_parallel(split_rows(row_count, thread_count), thread_count, |rows| {
+        let (mut buckets, mut bucket) = (vec![Vec::new(); lows.len()], 0);
+        let (mut low, mut high) = (u64::MAX, 0);
+        for row in rows {
+            let word = part.word(row, 0);
+            // Input is often nearly sorted, so the previous bucket is tried first.
+            if !(low..high).contains(&word) {
+                bucket = lows.partition_point(|first| *first <= word) - 1;
+                (low, high) = (lows[bucket], lows.get(bucket + 1).copied().unwrap_or(u64::MAX));
+            }
+            buckets[bucket].push(row as u32);
         }
-        bucket as u32
+        buckets
     });
-    (buckets.collect(), lows.len())
+    let (mut rows, mut starts) = (Vec::with_capacity(row_count), vec![0]);
+    for bucket in 0..lows.len() {
+        parts.iter().for_each(|buckets| rows.extend_from_slice(&buckets[bucket]));
+        starts.push(rows.len() as u32);
+    }
+    starts.dedup();
+    (rows, starts)
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
+use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::common::{DataFusionError, Result};
 use datafusion::execution::TaskContext;
@@ -16,6 +17,7 @@ use super::{
     single_partition, spill, streaming,
 };
 use crate::exec::YieldTimer;
+use crate::exec::shared_subplan::finished;
 use crate::exec::spill::{Frugal, MemoryBudget};
 use crate::functions::bounds::Bounds;
 
@@ -23,6 +25,8 @@ use crate::functions::bounds::Bounds;
 const BYTES_PER_ROW: usize = 24;
 /// ... and each sort key, and the argument and result of each function.
 const BYTES_PER_COLUMN: usize = 24;
+/// At most this many output batches are built at once.
+const GATHER_TASKS_MAX: usize = 8;
 /// Row numbers have 32 bits.
 const ROWS_MAX: usize = 1 << 31;
 
@@ -128,11 +132,21 @@ impl Task {
         let batch_size = self.context.session_config().batch_size().max(1);
         let compute_time = self.compute_time.clone();
         let bounds = self.bounds().clone();
-        let batches = (0..output.batch_count(batch_size)).map(move |index| {
+        let indices = stream::iter(0..output.batch_count(batch_size));
+        let gather = Arc::new(move |index| {
             let _timer = compute_time.timer();
             output.batch(index, batch_size, &bounds)
         });
-        Ok(Outcome::Evaluated(stream::iter(batches).boxed()))
+        Ok(Outcome::Evaluated(match self.plan.window.thread_count().min(GATHER_TASKS_MAX) {
+            ..=2 => indices.map(move |index| gather(index)).boxed(),
+            task_count => {
+                let spawn = move |index| {
+                    let gather = Arc::clone(&gather);
+                    finished(SpawnedTask::spawn(async move { gather(index) }))
+                };
+                indices.map(spawn).buffered(task_count).boxed()
+            }
+        }))
     }
 
     pub(super) fn bounds(&self) -> &Bounds {

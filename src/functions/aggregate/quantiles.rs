@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, BooleanArray, Float64Array, StructArray};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Fields, Float64Type, SchemaRef};
-use datafusion::common::{Result, ScalarValue, internal_datafusion_err};
+use datafusion::common::{Result, ScalarValue, plan_datafusion_err, plan_err};
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::{
     Accumulator, AggregateUDF, AggregateUDFImpl, EmitTo, GroupsAccumulator, Signature, Volatility,
@@ -20,7 +20,7 @@ use super::value_lists::ValueLists;
 pub(crate) const NAME: &str = "swath_quantiles";
 
 pub(crate) fn function() -> AggregateUDF {
-    let signature = Signature::variadic(vec![DataType::Float64], Volatility::Immutable);
+    let signature = Signature::variadic_any(Volatility::Immutable);
     AggregateUDF::new_from_impl(Quantiles { signature })
 }
 
@@ -96,6 +96,9 @@ impl AggregateUDFImpl for Quantiles {
         &self,
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
+        if args.expr_fields.iter().any(|field| *field.data_type() != DataType::Float64) {
+            return plan_err!("{NAME} requires DOUBLE arguments");
+        }
         let fractions =
             args.exprs[1..].iter().map(|expr| match expr.downcast_ref::<Literal>()?.value() {
                 ScalarValue::Float64(fraction) => fraction.filter(|it| (0.0..=1.0).contains(it)),
@@ -103,7 +106,8 @@ impl AggregateUDFImpl for Quantiles {
             });
         let fractions = fractions.collect::<Option<_>>();
         Ok(Box::new(QuantileLists {
-            fractions: fractions.ok_or_else(|| internal_datafusion_err!("invalid fraction"))?,
+            fractions: fractions
+                .ok_or_else(|| plan_datafusion_err!("{NAME} requires constant fractions"))?,
             lists: ValueLists::new(&DataType::Float64, |_| None),
         }))
     }

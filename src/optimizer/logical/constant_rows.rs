@@ -37,11 +37,22 @@ pub(crate) fn evaluate(plan: &LogicalPlan, state: &SessionState) -> Option<Recor
     Some(rows)
 }
 
+/// Whether [`evaluate`] may have a result, because a plan reads no table.
+pub(crate) fn reads_nothing(plan: &LogicalPlan) -> bool {
+    match plan {
+        LogicalPlan::SubqueryAlias(alias) => reads_nothing(&alias.input),
+        LogicalPlan::Projection(projection) => reads_nothing(&projection.input),
+        other => matches!(other, LogicalPlan::EmptyRelation(_) | LogicalPlan::Values(_)),
+    }
+}
+
+/// Whether [`fold_values`] may change a plan.
+pub(crate) fn has_long_values(plan: &LogicalPlan) -> Result<bool> {
+    any_node(plan, |node| Ok(is_long(node)))
+}
+
 /// Replaces the long VALUES lists of a bound plan by scans of their rows.
 pub(crate) fn fold_values(plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
-    if !any_node(&plan, |node| Ok(is_long(node)))? {
-        return Ok(plan);
-    }
     plan.transform_down_deep(|node| {
         let Some(rows) = is_long(&node).then(|| evaluate(&node, state)).flatten() else {
             return Ok(Transformed::no(node));

@@ -32,11 +32,37 @@ type Match = (Expr, Expr);
 /// # Errors
 /// Those of building a plan.
 pub(crate) fn extract_together(plan: LogicalPlan) -> Result<LogicalPlan> {
-    plan.transform_up_deep(|node| match node {
-        LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) => merge_calls(node),
-        other => Ok(Transformed::no(other)),
-    })
-    .data()
+    plan.transform_down_deep(use_columns)
+        .data()?
+        .transform_up_deep(|node| match node {
+            LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) => merge_calls(node),
+            other => Ok(Transformed::no(other)),
+        })
+        .data()
+}
+
+/// Makes a filter use the groups that the projection below it has extracted.
+fn use_columns(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let LogicalPlan::Filter(Filter { input, .. }) = &node else { return Ok(Transformed::no(node)) };
+    let LogicalPlan::Projection(below) = input.as_ref() else { return Ok(Transformed::no(node)) };
+    let known = below.expr.iter().enumerate().filter_map(|(idx, expr)| {
+        let Expr::Alias(alias) = expr else { return None };
+        // The string must be the same column above the projection.
+        let key = extraction(&alias.expr).filter(|((string, _), _)| below.expr.contains(string))?;
+        Some((key, Expr::from(below.schema.qualified_field(idx))))
+    });
+    let known: HashMap<_, _> = known.collect();
+    match known.is_empty() {
+        true => Ok(Transformed::no(node)),
+        false => with_expressions(node, |expr| Ok(replace_extraction(expr, &known))),
+    }
+}
+
+fn replace_extraction(expr: Expr, values: &HashMap<(Match, i64), Expr>) -> Transformed<Expr> {
+    match extraction(&expr).and_then(|key| values.get(&key)) {
+        Some(value) => Transformed::yes(value.clone()),
+        None => Transformed::no(expr),
+    }
 }
 
 fn merge_calls(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
@@ -84,12 +110,7 @@ fn merge_calls(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
             fields.insert((own.clone(), *group), field);
         }
     }
-    let use_fields = |expr: Expr| {
-        Ok(match extraction(&expr).and_then(|key| fields.get(&key)) {
-            Some(field) => Transformed::yes(field.clone()),
-            None => Transformed::no(expr),
-        })
-    };
+    let use_fields = |expr: Expr| Ok(replace_extraction(expr, &fields));
     let later = later.into_iter().map(|own| own.transform_up(use_fields).data());
     let mut input = Some(filter(Arc::unwrap_or_clone(input), later.collect::<Result<_>>()?)?);
     let node = node.map_children(|old| Ok(Transformed::yes(input.take().unwrap_or(old))))?;

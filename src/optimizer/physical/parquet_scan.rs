@@ -18,6 +18,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 
 use crate::common::traverse::Traverse;
+use crate::exec::expr::has_expensive_call;
 use crate::exec::parquet_scan::SelectiveParquetSource;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::optimizer::tree::{Plan, replace_operators};
@@ -71,7 +72,9 @@ fn absorb_filter(filter: &FilterExec, input: &Plan) -> Result<Option<Plan>> {
     if let Some(exchange) = input.downcast_ref::<RepartitionExec>() {
         let is_plain = matches!(exchange.partitioning(), Partitioning::RoundRobinBatch(_))
             && !exchange.preserve_order()
-            && filter.fetch().is_none();
+            && filter.fetch().is_none()
+            // Above the exchange, all tasks evaluate it.
+            && !has_expensive_call(filter.predicate());
         let Some(scan) = absorb_filter(filter, exchange.input())?.filter(|_| is_plain) else {
             return Ok(None);
         };

@@ -180,20 +180,22 @@ impl Sample<'_> {
 
     fn find_totals(&self, rows: &[&Record<'_>], table: Table<'_>, formulas: &[u64]) -> Totals {
         let ends_with_count = rows.last().is_some_and(|row| row.cell(0).starts_with('('));
-        let has_label = || rows.iter().any(|row| find_label(row).is_some());
-        let has_sums = || {
-            let count = (SEARCHED_CELLS_MAX / table.width.max(1)).max(SEARCHED_ROWS_MIN);
-            let mut search = SumSearch::default();
-            search.add_rows(&rows[..count.min(rows.len())], self.excerpt);
-            let data = &rows[..rows.len() - footer::count_candidates(rows, table.width)];
-            let ends_with_total = || {
-                let Some((last, others)) = data.split_last() else { return false };
-                may_be_sum(last, others.iter().rev().copied())
-            };
-            !search.finish().is_empty()
-                || rows.len() > count && !self.cut && (starts_with_sum(rows) || ends_with_total())
+        let count = (SEARCHED_CELLS_MAX / table.width.max(1)).max(SEARCHED_ROWS_MIN);
+        let mut search = SumSearch::default();
+        search.add_rows(&rows[..count.min(rows.len())], self.excerpt);
+        // The search has already looked for labels in its rows.
+        let unsearched = rows.iter().skip(if search.may_have_label() { 0 } else { count });
+        let data = || &rows[..rows.len() - footer::count_candidates(rows, table.width)];
+        let ends_with_total = || {
+            let Some((last, others)) = data().split_last() else { return false };
+            may_be_sum(last, others.iter().rev().copied())
         };
-        if !ends_with_count && formulas.is_empty() && !has_label() && !has_sums() {
+        let may_have_totals = ends_with_count
+            || !formulas.is_empty()
+            || unsearched.copied().any(|row| find_label(row).is_some())
+            || !search.finish().is_empty()
+            || rows.len() > count && !self.cut && (starts_with_sum(rows) || ends_with_total());
+        if !may_have_totals {
             return Totals::default();
         }
         let mut scan = TotalScan::new(table.quoting, formulas);

@@ -111,7 +111,11 @@ impl RowFilter {
         text: &[u8],
     ) -> Vec<&'r Record<'t>> {
         let mut rows = Vec::with_capacity(records.len());
-        rows.extend(records.iter().filter(|row| self.keeps(row, text)));
+        for row in records {
+            if self.keeps(row, text) {
+                rows.push(row);
+            }
+        }
         rows
     }
 

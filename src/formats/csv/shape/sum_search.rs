@@ -132,6 +132,8 @@ pub(super) struct SumSearch {
     last: Option<Candidate>,
     matches: Vec<Match>,
     record_count: usize,
+    /// Whether a row with numbers has a label of any kind.
+    has_label: bool,
     /// The offset at which the last row with a number ends.
     end: u64,
 }
@@ -165,6 +167,11 @@ impl SumSearch {
         });
     }
 
+    /// Whether a row so far has a label, or was not searched for one because it has no number.
+    pub(super) fn may_have_label(&self) -> bool {
+        self.has_label || self.rows.row_count < self.record_count
+    }
+
     fn add_break(&mut self) {
         self.starts[0].clone_from(&self.rows);
         if let Some(last) = self.matches.last_mut().filter(|it| it.end == self.rows.row_count) {
@@ -181,7 +188,10 @@ impl SumSearch {
         mut locate: impl FnMut() -> Candidate,
     ) -> bool {
         self.magnitudes.resize(self.magnitudes.len().max(amounts.len()), 0.0);
-        let has_label = find_wide_label(&row.values).is_some();
+        let is_labeled =
+            row.values.iter().any(|cell| is_all(cell) || total_label(cell.trim_ascii()).is_some());
+        let has_label = is_labeled && find_wide_label(&row.values).is_some();
+        self.has_label |= is_labeled;
         if let Some((level, evidence)) = self.compare_with_rows_above(row, amounts, has_label) {
             self.add_subtotal(locate(), level, evidence);
             return false;
@@ -387,12 +397,18 @@ fn is_sum(readings: &[Amount; 2], column: &Column, noise: f64, may_be_rounded: b
     matches(readings[0], column.sums[0]) || matches(readings[1], column.sums[1])
 }
 
-/// The position of a word for a total in any cell. `All` is what pandas calls its margins.
+/// `All` is what pandas calls its margins.
+#[inline]
+fn is_all(cell: &str) -> bool {
+    cell.eq_ignore_ascii_case("all")
+}
+
+/// The position of a word for a total in any cell.
 fn find_wide_label(cells: &[impl AsRef<str>]) -> Option<usize> {
-    cells.iter().map(AsRef::as_ref).position(|cell| {
-        cell.eq_ignore_ascii_case("all")
-            || total_label(cell).is_some_and(|it| it != Label::Statistic)
-    })
+    cells
+        .iter()
+        .map(AsRef::as_ref)
+        .position(|cell| is_all(cell) || total_label(cell).is_some_and(|it| it != Label::Statistic))
 }
 
 /// Whether a row at one end of a table may be the sum of its nearest `others`, or of these and

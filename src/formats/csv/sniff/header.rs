@@ -43,6 +43,11 @@ fn are_distinct_names(first: &Record<'_>, records: &[Record<'_>]) -> bool {
     // Names that come again as values in their own columns are none; one of many may be (`from,to`
     // over `Rome,to`), and a whole header that comes again (files put together) is still one.
     let width = first.values.len();
+    let has_name =
+        |row: &Record<'_>| first.values.iter().zip(&row.values).any(|(name, it)| name == it);
+    if !records[1..].iter().any(has_name) {
+        return short && (are_different || width == 1);
+    }
     let is_header_again = |record: &&Record<'_>| {
         let pairs = first.values.iter().zip(&record.values);
         pairs.filter(|(name, value)| name == value).count() * 2 > width.max(2)
@@ -346,6 +351,11 @@ fn is_alike(records: &[Record<'_>]) -> bool {
 
 /// Whether a text is a value wherever it stands: an address, or a line that begins with a time.
 pub(super) fn is_no_name(text: &str) -> bool {
+    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b' ' | b'_'))
+        && !text.starts_with(|c: char| c == ' ' || c.is_ascii_digit())
+    {
+        return false;
+    }
     let text = text.trim_start_matches(['[', ' ']);
     let first = text.split(' ').next().unwrap_or_default();
     let begins_with_date = text.get(..10).is_some_and(|date| {

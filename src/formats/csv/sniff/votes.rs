@@ -21,6 +21,13 @@ const KEY_VOTES: usize = 3;
 /// Fewer consecutive integers occur in data by chance.
 const SERIES_LEN_MIN: usize = 3;
 
+/// The kinds of typed cells that may be names: years, percentiles, and dates or times.
+const KINDS: [fn(&str) -> bool; 3] = [is_year, |it| it.ends_with('%'), |it| !is_amount(it)];
+
+fn value_votes(column: usize) -> usize {
+    if column == 0 { KEY_VOTES } else { 1 }
+}
+
 /// What the cells of a record suggest. A string above other strings suggests nothing.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Votes {
@@ -50,19 +57,27 @@ impl Votes {
         let (mut words, mut column) = (BTreeSet::new(), Vec::with_capacity(VALUES_MAX));
         for (idx, cell) in row.filled().filter(|(_, cell)| !is_missing(cell)) {
             let values = below.iter().map(|other| other.cell(idx));
+            let mut values = values.filter(|it| !is_missing(it)).take(VALUES_MAX);
+            let is_typed = is_typed_value(cell);
+            let is_in_series = series.as_ref().is_some_and(|it| it.contains(&idx));
+            // Most cells of rows are plain numbers, which one value below them decides.
+            if is_typed && !is_in_series && !KINDS.iter().any(|is_of_kind| is_of_kind(cell)) {
+                votes.values += usize::from(values.any(is_typed_value)) * value_votes(idx);
+                continue;
+            }
             column.clear();
-            column.extend(values.filter(|it| !is_missing(it)).take(VALUES_MAX));
-            if !is_typed_value(cell) {
+            column.extend(values);
+            if !is_typed {
                 if column.contains(&cell) || is_no_name(cell) {
                     votes.values += 1;
                 } else if is_typed_column(&column) && words.insert(cell) {
                     votes.names += 1;
                 }
             } else if column.iter().any(|value| is_typed_value(value)) {
-                if series.as_ref().is_some_and(|it| it.contains(&idx)) || is_unlike(cell, &column) {
+                if is_in_series || is_unlike(cell, &column) {
                     votes.numeric_names += 1;
                 } else {
-                    votes.values += if idx == 0 { KEY_VOTES } else { 1 };
+                    votes.values += value_votes(idx);
                 }
             }
         }
@@ -127,8 +142,7 @@ fn is_typed_column(column: &[&str]) -> bool {
 
 /// Whether a typed cell is of another kind than most values of its column.
 fn is_unlike(cell: &str, column: &[&str]) -> bool {
-    let kinds: [fn(&str) -> bool; 3] = [is_year, |it| it.ends_with('%'), |it| !is_amount(it)];
-    kinds.into_iter().any(|is_of_kind| {
+    KINDS.into_iter().any(|is_of_kind| {
         is_of_kind(cell) && column.iter().filter(|it| is_of_kind(it)).count() * 2 < column.len()
     })
 }

@@ -33,8 +33,8 @@ type Optimize<'a> = &'a dyn Fn(LogicalPlan) -> Result<LogicalPlan>;
 /// How the parts of a statement are optimized.
 pub(crate) struct Optimizers<'a> {
     pub(crate) statement: Optimize<'a>,
-    /// A shared CTE runs in this process, even if the statement does not.
-    pub(crate) cte: Optimize<'a>,
+    /// Only analyzes. A shared CTE runs in this process, even if the statement does not.
+    pub(crate) analyze_cte: Optimize<'a>,
     pub(crate) cte_state: &'a SessionState,
     /// Otherwise only the CTEs whose rows could vary are shared.
     pub(crate) shares_for_speed: bool,
@@ -43,6 +43,8 @@ pub(crate) struct Optimizers<'a> {
 /// A CTE that is computed once.
 pub(crate) struct SharedCte {
     marker: Marker,
+    /// The plan before the optimizer, whose join order depends on the filters that are added to it.
+    analyzed: LogicalPlan,
     /// The name of its scans.
     name: TableReference,
     /// It still needs the physical form of `plan`.
@@ -195,7 +197,9 @@ impl Extractor<'_> {
         if !is_candidate {
             return Ok(plan);
         }
-        let optimized = (self.optimizers.cte)(plan.clone())?;
+        let (analyzed, state) =
+            ((self.optimizers.analyze_cte)(plan.clone())?, self.optimizers.cte_state);
+        let optimized = state.optimizer().optimize(analyzed.clone(), state, |_, _| {})?;
         let is_shared = match marker.sharing {
             Sharing::Required => true,
             Sharing::Requested => !cost::may_be_endless(&optimized)?,
@@ -209,7 +213,7 @@ impl Extractor<'_> {
         let name = TableReference::bare(format!("shared_cte_{}", marker.id));
         let scan = scan_in_place_of(&plan, &name, Arc::clone(&table) as _)?;
         let columns = (0..optimized.schema().fields().len()).collect();
-        self.shared.push(SharedCte { marker, name, table, plan: optimized, columns });
+        self.shared.push(SharedCte { marker, analyzed, name, table, plan: optimized, columns });
         Ok(scan)
     }
 }

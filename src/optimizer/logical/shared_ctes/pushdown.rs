@@ -72,9 +72,9 @@ pub(super) fn with_filters(
     columns: &[usize],
     state: &SessionState,
 ) -> Result<LogicalPlan> {
-    let numbered = columns_of(cte.plan.schema()).into_iter().enumerate();
+    let numbered = columns_of(cte.analyzed.schema()).into_iter().enumerate();
     let numbered = numbered.map(|(idx, own)| own.alias(column_name(idx))).collect();
-    let rows = LogicalPlanBuilder::from(projected(cte.plan.clone(), numbered)?);
+    let rows = LogicalPlanBuilder::from(projected(cte.analyzed.clone(), numbered)?);
     let rows = filter(rows.alias(cte.name.clone())?.build()?, filters)?;
     let column = |idx: &usize| Column::new(Some(cte.name.clone()), column_name(*idx));
     let plan = projected(rows, columns.iter().map(column).map(Expr::Column).collect())?;
