@@ -440,7 +440,8 @@ fn grouped(aggregate: &Aggregate) -> Option<Estimate> {
 fn conjunction_share<'a>(conditions: impl IntoIterator<Item = &'a Expr>, input: &Estimate) -> f64 {
     let (mut product, mut ranges) = (1.0, Vec::<(&Column, [f64; 2])>::new());
     let mut least = Vec::<(&Column, f64)>::new();
-    for condition in conditions {
+    // A filter on a constant column is pushed to every scan below it, and keeps all rows or none.
+    for condition in conditions.into_iter().filter(|it| it.any_column_refs() || it.is_volatile()) {
         let bound = match condition {
             Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_order(*op) => column_of(left)
                 .filter(|column| input.domains.get(*column).is_some_and(|it| it.bounds.is_some()))
