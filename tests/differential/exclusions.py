@@ -121,6 +121,7 @@ DIFFERENCES = [
     ("struct_(contains|position)", "has_type($3, 'STRUCT') AND typeof($*) <> typeof($3)"),
     ("median|mad", "has_type($1, 'DECIMAL') AND abs(number($1)) > 1e12"),
     ("reservoir_quantile", "isnan($1)"),
+    ("fmod", "abs(number($1)) > 2 ** 53"),
     ("favg|fsum|kahan_sum|sumkahan", "isinf(number($1))"),
     ("(list_)?(quantile|percentile)_cont", "has_type($1, 'FLOAT') AND isinf(number($1))"),
     ("bar", "$2 >= $3 OR NOT isfinite(number($*))"),
