@@ -100,8 +100,7 @@ def value(draw: Draw, source: Relation, kinds: Sequence[str] = COMPARABLE) -> Co
 
 def comparison(draw: Draw, source: Relation) -> str:
     left = column(draw, source)
-    # DuckDB moves a negation to the other side of a comparison, which is wrong for NaN.
-    known = [it for it in literals(left) if not (left.sql.startswith("(-") and "nan" in it)]
+    known = literals(left)
     low, high = sorted(draw.rng.sample(range(len(known)), 2))
     other = draw.pick(*of_kinds(source.columns, [left.kind]))
     forms = [
