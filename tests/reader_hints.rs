@@ -129,6 +129,23 @@ fn hints_give_the_true_table() {
         ("k,n,360/a,1,2/b,3,4", "header", "k,n,360/a,1,2/b,3,4"),
         ("k,1,2,3/a,7,9,14/b,5,8,16", "header", "k,1,2,3/a,7,9,14/b,5,8,16"),
         ("a,b/c,d/k,x,y/e,f,g/h,i,j/l,m,n", "skip => 2", "k,x,y/e,f,g/h,i,j/l,m,n"),
+        ("k,n/a,1210/b,3425/c,987/d,2011//k,n,m/e,1,2/f,3,4", "skip_footer => 3", rows),
+        (
+            "k,n/a,1/b,2/c,3/d,4/e,5//By year/k,n/x,5/y,6//Source: a shop",
+            "skip => 8",
+            "k,n/x,5/y,6",
+        ),
+        (
+            "k,n,m/a,1,2/b,3,4//Notes:/1,\"a \"b\", and c, or d\"",
+            "skip_footer",
+            "k,n,m/a,1,2/b,3,4",
+        ),
+        ("k,n,m/a,1,2/b,3,4//合计金额,9/", "skip_footer => 1", "k,n,m/a,1,2/b,3,4"),
+        (
+            "A station high up/ y  m/ 2001  1/ 2002  2/ 2003  3/ 2004  4  x",
+            "delim",
+            "y,m,column3/2001,1,NULL/2002,2,NULL/2003,3,NULL/2004,4,x",
+        ),
     ] {
         let path = dir.path().join("t.csv");
         std::fs::write(&path, text.replace('/', "\n")).expect("written");
@@ -183,5 +200,36 @@ fn the_hint_for_a_long_file_excludes_all_its_totals() {
         let [note] = kept[..] else { panic!("{messages:?}") };
         let table = Reading::default().follow(note)[0].run(&engine, &path).table;
         assert_eq!(table.len() - 1, row_count, "{note}");
+    }
+}
+
+/// Sectors with divisions and their items. Each figure is rounded on its own.
+#[test]
+fn nested_totals_of_rounded_values_get_a_filter() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut random = crate::oracle::Random(7);
+    let (mut lines, mut items) = (Vec::new(), Vec::new());
+    for sector in 0..3 {
+        let (at, mut sector_sum) = (lines.len(), 0.0);
+        for division in 0..3 {
+            let (at, mut sum) = (lines.len(), 0.0);
+            for item in 0..4 + division {
+                let value = random.below(90_000) as f64 / 10.0;
+                items.push(format!("item {sector}{division}{item},{value:.0}"));
+                lines.extend(items.last().cloned());
+                sum += value;
+            }
+            lines.insert(at, format!("division {sector}{division},{sum:.0}"));
+            sector_sum += sum;
+        }
+        lines.insert(at, format!("sector {sector},{sector_sum:.0}"));
+    }
+    // The totals come before their groups, and then after them.
+    for _ in 0..2 {
+        let path = dir.path().join("t.csv");
+        std::fs::write(&path, format!("k,n\n{}\n", lines.join("\n"))).expect("written");
+        check(&path, "WHERE", &format!("k,n/{}", items.join("/")));
+        lines.reverse();
+        items.reverse();
     }
 }

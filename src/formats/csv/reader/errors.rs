@@ -4,6 +4,7 @@
 //! only when an error or a note needs it.
 
 use super::CsvReader;
+use super::table_end::Rest;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, TypeMismatch};
 use crate::common::units::{format_bytes, format_counted, quote_literal, show_count};
 use crate::formats::csv::decode::{ColumnSpec, Misread};
@@ -87,6 +88,15 @@ impl CsvReader {
             let error = error.hint(format!("if the table starts in line {}: {call}", count + 1));
             return if found > width && count == 1 { error.hint(quoting) } else { error };
         }
+        let rest = self.find_table_end();
+        let skip_rest = |count: usize| call(&format!("skip_footer => {count}"));
+        if let Some(Rest { line_count, header_line: Some(header) }) = rest {
+            // Padding its rows would mix the two tables.
+            let first = skip_rest(line_count);
+            return error
+                .hint(format!("another table starts in line {header}; to read the first: {first}"))
+                .hint(format!("to read the other: {}", call(&format!("skip => {}", header - 1))));
+        }
         let hint = if is_comment && self.has_hash_rows() {
             format!("to skip the lines that are not rows: {}", call("ragged => 'reject'"))
         } else if is_comment {
@@ -96,11 +106,10 @@ impl CsvReader {
         } else {
             format!("{quoting}; to skip such rows: {}", call("ragged => 'reject'"))
         };
-        let outside = if line == 1 || found > width && line == 2 {
+        let outside = if line == 1 || line == 2 && (found > width || found == 1) {
             Some(format!("if line 1 is a title: {}", call("skip => 1")))
         } else {
-            let call = self.count_footer_lines().map(|it| call(&format!("skip_footer => {it}")));
-            call.map(|call| format!("if this is a footer: {call}"))
+            rest.map(|rest| format!("if this is a footer: {}", skip_rest(rest.line_count)))
         };
         outside.into_iter().chain([hint]).fold(error, Error::hint)
     }
@@ -117,8 +126,16 @@ impl CsvReader {
                 Error::data("unterminated quoted field").at(self.place(self.position, at))
             }
             Malformed::TextAfterQuote(at) => {
-                Error::data("unexpected character after a closing quote")
-                    .at(self.place(self.position, at))
+                let error = Error::data("unexpected character after a closing quote")
+                    .at(self.place(self.position, at));
+                match self.buffer[self.position + at..self.filled] {
+                    [delimiter @ (b',' | b';' | b'|'), b'"', ..] => error.hint(format!(
+                        "if this is the delimiter: read_csv({}, delim => '{}')",
+                        quote_literal(file),
+                        char::from(delimiter)
+                    )),
+                    _ => error,
+                }
             }
         }
         .with_code(ErrorCode::BadFileFormat)

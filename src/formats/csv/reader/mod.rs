@@ -13,6 +13,7 @@
 mod errors;
 mod rejects;
 mod skipped;
+mod table_end;
 
 use std::cell::LazyCell;
 use std::io::Read;

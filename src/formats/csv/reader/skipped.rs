@@ -6,14 +6,11 @@
 use super::CsvReader;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
+use crate::formats::csv::shape::Excerpt;
 use crate::formats::csv::shape::tail::Tail;
-use crate::formats::csv::shape::{Excerpt, trim_line_ending};
 use crate::formats::csv::sniff::comments::count_delimiters;
 use crate::formats::csv::sniff::directives::field_list;
 use crate::formats::csv::whole_file::Replay;
-
-/// A malformed row may be a footer if at most this many lines are left.
-const FOOTER_LINES_MAX: usize = 100;
 
 /// A footer that the reader finds when it reaches the end of the file.
 pub(crate) struct PendingFooter {
@@ -94,28 +91,6 @@ impl CsvReader {
         let mut lines =
             self.buffer[..self.filled].split(|byte| *byte == self.input.dialect.newline);
         lines.any(|line| line.starts_with(b"#") && self.fits(line))
-    }
-
-    /// The value of `skip_footer` that skips the record at `position`, if it looks like a footer.
-    pub(super) fn count_footer_lines(&self) -> Option<usize> {
-        let rest = trim_line_ending(&self.buffer[self.position..self.filled]);
-        let first = self.fields.first().and_then(|field| rest.get(field.start..field.end))?;
-        let is_near_end = self.at_end || self.filled < self.buffer.len();
-        let count = memchr::memchr_iter(self.input.dialect.newline, rest).count() + 1;
-        let has_words = first.iter().any(u8::is_ascii_alphabetic)
-            && (self.fields.len() == 1 || first.contains(&b' '));
-        let skipped_count = self.input.shape.footer.line_count()?;
-        let is_footer =
-            is_near_end && has_words && count <= FOOTER_LINES_MAX && !self.has_later_row(rest);
-        is_footer.then_some(count + skipped_count)
-    }
-
-    /// Whether a line after the first has enough fields for a row, which `skip_footer` would lose.
-    fn has_later_row(&self, text: &[u8]) -> bool {
-        let dialect = &self.input.dialect;
-        let Some(delimiter) = dialect.delimiter else { return false };
-        let mut later = text.split(|byte| *byte == dialect.newline).skip(1);
-        later.any(|line| count_delimiters(line, delimiter) + 1 >= self.input.width)
     }
 
     /// Refuses a `#Fields:` comment that changes the columns in the middle of a log.

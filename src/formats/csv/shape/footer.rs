@@ -15,7 +15,7 @@ use super::totals::find_label;
 use super::{Excerpt, Shape, Verdict, trim_line_ending};
 use crate::common::notes::{FileNote, RowsNote};
 use crate::common::table_words::{
-    Label, is_dashes, is_row_count, is_sentence, starts_like_remark, total_label,
+    Label, is_dashes, is_description, is_row_count, is_sentence, starts_like_remark, total_label,
 };
 use crate::common::units::format_counted;
 use crate::formats::csv::dialect::Dialect;
@@ -198,7 +198,8 @@ pub(in crate::formats::csv) fn strip_likely_footer(
 }
 
 /// The position and text of a row that has only one cell with words. A line of prose counts as one
-/// cell even if it contains delimiters, and so does a label with its value: `Source:,shop`.
+/// cell even if it contains delimiters, and so does a label with its value, as in `Source:,shop`, and
+/// a numbered footnote.
 fn lone_cell<'r>(row: &'r Record<'_>, width: usize) -> Option<(usize, Cow<'r, str>)> {
     let (idx, first) = row.filled().next()?;
     let joined = || row.filled().map(|(_, cell)| cell).collect::<Vec<_>>().join(" ");
@@ -207,6 +208,7 @@ fn lone_cell<'r>(row: &'r Record<'_>, width: usize) -> Option<(usize, Cow<'r, st
     if row.filled().count() == 1 {
         (!is_typed_value(first)).then_some((idx, first.into()))
     } else if row.filled().count() == 2 && first.ends_with(':') && find_label(row).is_none()
+        || row.values.len() == 2 && width > 3 && first.len() <= 2 && is_description(row.cell(1))
         || starts_like_remark(first) && (is_ragged || is_prose())
         || is_ragged && is_prose() && is_sentence(first)
         // Where spaces are delimiters, a row count has several fields.

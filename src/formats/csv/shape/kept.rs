@@ -21,6 +21,7 @@ const QUOTED_ROWS_MAX: usize = 3;
 const QUOTED_LEN_MAX_BYTES: usize = 256;
 /// A filter lists at most this many values.
 const LISTED_VALUES_MAX: usize = 30;
+const LISTED_ROW_NUMBERS_MAX: usize = 100;
 
 /// A row that may be a total.
 #[derive(Debug, Clone)]
@@ -138,7 +139,7 @@ impl Kept<'_> {
                 let skipped_count = self.skipped.partition_point(|it| *it < total.offset);
                 total.index.saturating_sub(skipped_count).to_string()
             });
-            (self.totals.len() <= LISTED_VALUES_MAX).then(|| {
+            (self.totals.len() <= LISTED_ROW_NUMBERS_MAX).then(|| {
                 format!("file_row_number NOT IN ({})", numbers.collect::<Vec<_>>().join(", "))
             })
         })

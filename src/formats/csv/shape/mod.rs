@@ -16,6 +16,7 @@ pub(super) mod body;
 mod columns;
 mod details;
 pub(super) mod footer;
+mod hierarchy;
 mod kept;
 pub(super) mod quoting;
 pub(crate) mod row_filter;

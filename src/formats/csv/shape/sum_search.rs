@@ -8,6 +8,7 @@
 
 use super::Excerpt;
 use super::columns::is_vacant;
+use super::hierarchy::{self, Cell};
 use super::kept::{Locator, TOTALS_MAX, Total};
 use super::sums::{
     Amount, EPSILON, ROUNDING_SHARE, Sums, count_significant_digits, is_amount, parse_readings,
@@ -24,9 +25,6 @@ const HEADINGS_MAX: usize = 4;
 const OUTLIERS_MAX: usize = 64;
 /// The number of neighbors that rule out most rows as a total of the whole file.
 pub(super) const NEIGHBOR_COUNT: usize = 8;
-
-/// For each cell of a row, its value with a decimal point and with a decimal comma.
-type Amounts = Vec<Option<[Amount; 2]>>;
 
 /// What a run of rows has in one column.
 #[derive(Clone, Copy, Default)]
@@ -48,7 +46,7 @@ struct Prefix {
 }
 
 impl Prefix {
-    fn add(&mut self, cells: &[impl AsRef<str>], amounts: &Amounts) {
+    fn add(&mut self, cells: &[impl AsRef<str>], amounts: &[Cell]) {
         self.row_count += 1;
         self.columns.resize(self.columns.len().max(cells.len()), Column::default());
         for (idx, amount) in amounts.iter().enumerate() {
@@ -92,7 +90,7 @@ struct Evidence {
 #[derive(Clone)]
 struct Candidate {
     total: Total,
-    amounts: Amounts,
+    amounts: Vec<Cell>,
 }
 
 /// A row that may be the sum of the rows directly below it.
@@ -131,6 +129,8 @@ pub(super) struct SumSearch {
     outliers: Vec<Candidate>,
     last: Option<Candidate>,
     matches: Vec<Match>,
+    /// What [`hierarchy`] has found in each piece of the file.
+    nested: Vec<Total>,
     record_count: usize,
     /// Whether a row with numbers has a label of any kind.
     has_label: bool,
@@ -141,30 +141,39 @@ pub(super) struct SumSearch {
 impl SumSearch {
     /// Adds the next rows of the file, whose offsets refer to the excerpt.
     pub(super) fn add_rows(&mut self, rows: &[&Record<'_>], excerpt: &Excerpt<'_>) {
-        let (mut locator, mut amounts, mut last) = (Locator::new(excerpt), Amounts::new(), None);
+        let (mut locator, mut last) = (Locator::new(excerpt), None);
+        let mut cells = Vec::with_capacity(rows.iter().map(|row| row.values.len()).sum());
+        // The cells of each row that has a number, and its position.
+        let (mut ranges, mut positions) = (Vec::new(), Vec::new());
+        let first_index = self.record_count;
         for &row in rows {
             let index = self.record_count;
             self.record_count += 1;
-            amounts.clear();
-            for value in &row.values {
-                amounts.push(parse_readings(value.trim_ascii()));
-            }
+            let start = cells.len();
+            cells.extend(row.values.iter().map(|value| parse_readings(value.trim_ascii())));
+            let amounts = &cells[start..];
             if amounts.iter().all(Option::is_none) {
                 continue;
             }
+            ranges.push(start..cells.len());
+            positions.push(index);
             let follows_break = excerpt.offset + row.start as u64 > self.end;
             self.end = excerpt.offset + row.end as u64;
             if follows_break {
                 self.add_break();
             }
             let locate =
-                || Candidate { total: locator.locate(row, index), amounts: amounts.clone() };
-            last = self.add_row(row, &amounts, follows_break, locate).then_some((row, index));
+                || Candidate { total: locator.locate(row, index), amounts: amounts.to_vec() };
+            last = self.add_row(row, amounts, follows_break, locate).then_some((row, index));
         }
         self.last = last.map(|(row, index)| Candidate {
             total: locator.locate(row, index),
             amounts: (0..row.values.len()).map(|idx| parse_readings(row.cell(idx))).collect(),
         });
+        let mut locator = Locator::new(excerpt);
+        let found = hierarchy::find_totals(&cells, &ranges).into_iter().map(|idx| positions[idx]);
+        let found = found.take(TOTALS_MAX.saturating_sub(self.nested.len()));
+        self.nested.extend(found.map(|index| locator.locate(rows[index - first_index], index)));
     }
 
     /// Whether a row so far has a label, or was not searched for one because it has no number.
@@ -183,7 +192,7 @@ impl SumSearch {
     fn add_row(
         &mut self,
         row: &Record<'_>,
-        amounts: &Amounts,
+        amounts: &[Cell],
         follows_break: bool,
         mut locate: impl FnMut() -> Candidate,
     ) -> bool {
@@ -229,7 +238,7 @@ impl SumSearch {
     fn compare_with_rows_above(
         &self,
         row: &Record<'_>,
-        amounts: &Amounts,
+        amounts: &[Cell],
         has_label: bool,
     ) -> Option<(usize, Evidence)> {
         let may_be_rounded = has_label || row.cell(0).is_empty();
@@ -282,7 +291,7 @@ impl SumSearch {
     fn compare(
         &self,
         cells: &[impl AsRef<str>],
-        amounts: &Amounts,
+        amounts: &[Cell],
         start: &Prefix,
         may_be_rounded: bool,
     ) -> Option<Evidence> {
@@ -302,7 +311,7 @@ impl SumSearch {
     fn weigh(
         &self,
         cells: &[impl AsRef<str>],
-        amounts: &Amounts,
+        amounts: &[Cell],
         start: &Prefix,
         equal: &[usize],
     ) -> Option<Evidence> {
@@ -346,7 +355,7 @@ impl SumSearch {
             .then_some(Evidence { is_trivial: false, is_convincing, digit_count })
     }
 
-    /// The rows that may be totals, in no particular order.
+    /// The rows that may be totals, in no particular order. Some occur twice.
     pub(super) fn finish(mut self) -> Vec<Total> {
         // A chain needs one convincing match, or two others.
         let mut weights = vec![0; self.matches.len()];
@@ -375,7 +384,8 @@ impl SumSearch {
                 .is_some_and(|it| it.is_convincing || it.digit_count >= DISTINCTIVE_DIGITS_MIN)
         });
         let grand_total = grand_total.map(|row| row.total.clone());
-        self.matches.into_iter().map(|it| it.row.total).chain(grand_total).collect()
+        let matches = self.matches.into_iter().map(|it| it.row.total);
+        matches.chain(grand_total).chain(self.nested).collect()
     }
 }
 

@@ -6,8 +6,10 @@
 use super::dialect::{DELIMITERS, Score, score};
 use super::header::{begins_with_names, is_no_name};
 use super::sample::{Record, is_text_value, read_records, walk_records};
+use crate::common::notes::{FileNote, NoteKind};
+use crate::common::units::quote_literal;
 use crate::formats::csv::dialect::{Dialect, Padding};
-use crate::formats::csv::shape::{is_dash_row, is_mostly_typed};
+use crate::formats::csv::shape::{is_dash_row, is_mostly_typed, is_typed_value};
 use crate::formats::csv::tokenizer::Field;
 
 /// A candidate comes before those that it contains.
@@ -163,6 +165,42 @@ impl Usual<'_> {
         let padding = if records.iter().all(is_plain) { Padding::None } else { dialect.padding };
         is_table.then_some(Dialect { padding, ..dialect })
     }
+}
+
+/// Reports lines that are read as one column, although most are numbers that spaces align. Their
+/// titles or their uneven lengths have kept them from being split.
+pub(super) fn report_aligned_rows(
+    dialect: &Dialect,
+    body: &[u8],
+    cut: bool,
+    file_name: &str,
+) -> Option<FileNote> {
+    memchr::memmem::find(body, b"  ")?;
+    let runs = Dialect { quote: None, ..dialect.with_delimiter(b" ", Padding::Around) };
+    let records = read_records(&runs, body, cut, usize::MAX);
+    let is_row = |row: &Record<'_>| {
+        let typed_count = row.filled().filter(|(_, cell)| is_typed_value(cell)).count();
+        typed_count > 1 && typed_count * 2 > row.values.len()
+    };
+    let (above, rows) = records.split_at(records.iter().position(is_row)?);
+    let row_count = rows.iter().filter(|row| is_row(row)).count();
+    if row_count <= above.len().max(2) || row_count * 10 < rows.len() * 9 {
+        return None;
+    }
+    let header = above.iter().rev().take(3).find(|it| it.values.len() == rows[0].values.len());
+    let names = (0..rows.iter().map(|row| row.values.len()).max()?).map(|idx| {
+        let own = header.map(|header| header.cell(idx)).filter(|name| !name.is_empty());
+        quote_literal(&own.map_or_else(|| format!("column{}", idx + 1), String::from))
+    });
+    let skipped = memchr::memchr_iter(dialect.newline, &body[..rows[0].start]).count();
+    let message = format!(
+        "{file_name}: read as one column, although most lines have numbers between spaces; to split \
+         them: delim => {}, skip => {}, header => false, ragged => 'pad', names => [{}]",
+        quote_literal(&runs.delimiter_option()?),
+        dialect.skip_lines + skipped,
+        Vec::from_iter(names).join(", ")
+    );
+    Some(FileNote::new(NoteKind::Dialect, message))
 }
 
 /// Detects spaces that belong to the delimiter, as in `a, b` or in the output of psql.

@@ -5,7 +5,7 @@
 //! score about the same, a note says so.
 
 use super::comments::sniff_comment;
-use super::delimiter::{Usual, detect_padding};
+use super::delimiter::{Usual, detect_padding, report_aligned_rows};
 use super::directives::Directives;
 use super::header::begins_with_names;
 use super::header_search::PREAMBLE_RECORDS_MAX;
@@ -111,6 +111,7 @@ pub(super) fn sniff_dialect(
     report_dialect(&dialect, rival.as_ref(), directives, notes, file_name);
     if score.width == 1 && options.delimiter.is_none() && !is_unusual {
         single_column(&mut dialect, &body[start..], cut, notes, file_name);
+        notes.extend(report_aligned_rows(&dialect, &body[start..], cut, file_name));
     }
     (dialect, Some(score.preamble))
 }
