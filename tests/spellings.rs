@@ -51,6 +51,8 @@ fn the_latest_row_of_each_key() {
             "SELECT DISTINCT ON (k) k, a FROM t ORDER BY id DESC",
             "SELECT k, a FROM t QUALIFY row_number() OVER (PARTITION BY k ORDER BY id DESC) = 1",
             "SELECT k, a FROM t ORDER BY k, id DESC LIMIT 1 BY k",
+            "SELECT n, a FROM range(7) r(n), LATERAL (FROM t WHERE k = n ORDER BY id DESC LIMIT 1)",
+            "SELECT n, (SELECT a FROM t WHERE k = n ORDER BY id DESC LIMIT 1) FROM range(7) r(n)",
         ],
     );
 }
@@ -249,6 +251,13 @@ fn long_lists_and_chains_equal_their_short_forms() {
                 list(50, "(2, #)", ", ")
             ),
             "SELECT id FROM t WHERE NOT (nullif(k, 3) = 2 AND a < 50)",
+        ),
+        (
+            format!(
+                "SELECT x40 FROM (SELECT CASE WHEN a <> 3 THEN a END AS x0, {} FROM t)",
+                list(40, "coalesce(x#, 0) + 1 AS x@", ", ")
+            ),
+            "SELECT coalesce(nullif(a, 3), 0) + 40 FROM t",
         ),
         (
             list(40, "SELECT # % 7", " UNION ") + " UNION ALL SELECT 1",

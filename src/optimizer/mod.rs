@@ -202,7 +202,9 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         rules.push(Arc::new(memoize_expr::RULE));
     }
     let position = rules.iter().position(|rule| rule.name() == "SanityCheckPlan");
-    rules.insert(position.unwrap_or(rules.len()), Arc::new(workarounds::unmet_distribution::RULE));
+    let position = position.unwrap_or(rules.len());
+    rules.insert(position, Arc::new(workarounds::unmet_distribution::RULE));
+    rules.insert(position, Arc::new(workarounds::unmet_ordering::RULE));
     rules
 }
 

@@ -36,6 +36,27 @@ pub(crate) fn node_count(expr: &Expr) -> usize {
     count
 }
 
+/// Like [`node_count`] after the optimizer has written `coalesce` as a CASE, which repeats operands.
+pub(crate) fn expanded_node_count(expr: &Expr) -> usize {
+    let mut count = 0_usize;
+    // The closure does not fail.
+    let _ = expr.apply(|node| {
+        let Some([tested @ .., last]) = coalesce_arguments(node) else {
+            count = count.saturating_add(1);
+            return Ok(TreeNodeRecursion::Continue);
+        };
+        let copies = tested.iter().map(|it| expanded_node_count(it).saturating_mul(2));
+        count = copies.chain([expanded_node_count(last)]).fold(count, usize::saturating_add);
+        Ok(TreeNodeRecursion::Jump)
+    });
+    count
+}
+
+fn coalesce_arguments(expr: &Expr) -> Option<&[Expr]> {
+    let Expr::ScalarFunction(call) = expr else { return None };
+    matches!(call.name(), "coalesce" | "nvl").then_some(&call.args)
+}
+
 /// Whether an expression may raise an error for some row. If not, it is also deterministic, and can
 /// be evaluated for rows that the statement would not have evaluated it for.
 pub(crate) fn can_fail(expr: &Expr, schema: &DFSchema) -> bool {
@@ -55,6 +76,7 @@ pub(crate) fn may_need_guard(expr: &Expr, schema: &DFSchema) -> bool {
         Expr::Cast(cast) => is_number(&cast.expr) && cast.field.data_type().is_numeric(),
         Expr::ScalarFunction(call) => {
             checked_arithmetic::is_chain(node)
+                || coalesce_arguments(node).is_some()
                 || has_property(call.name(), Property::HiddenInExplain)
                     && call.args.iter().all(is_number)
         }

@@ -14,8 +14,8 @@ from typing import Any
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src"
 # The keys of `--notes json` that show that a cache was used.
 CACHES = {"files_reused": "aggregate cache", "bytes_in_memory": "column cache"}
-# These only inspect a plan, so the trace never names them. Unit tests cover them.
-CHECKS = {"unmet_distribution"}
+# These inspect a plan for rare defects of DataFusion. Other tests cover them.
+CHECKS = {"unmet_distribution", "unmet_ordering"}
 # Only statements that change rows use these; tests/changes compares those with DuckDB.
 CHANGE_OPERATORS = {"SpoolScanExec"}
 

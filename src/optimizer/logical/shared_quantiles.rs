@@ -15,6 +15,7 @@ use datafusion::functions::core::expr_fn::get_field;
 use datafusion::logical_expr::{Aggregate, Expr, ExprSchemable, LogicalPlan, lit};
 
 use crate::common::traverse::TraverseSubqueries;
+use crate::common::units::HIDDEN;
 use crate::functions::aggregate::quantiles;
 use crate::plan::builders::{column, projected};
 
@@ -68,7 +69,7 @@ fn merge_calls(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
 }
 
 fn call_name(idx: usize) -> String {
-    format!("quantiles {idx}")
+    format!("{HIDDEN}quantiles{idx}")
 }
 
 fn unaliased(expr: &Expr) -> &Expr {

@@ -34,6 +34,7 @@ pub(crate) mod sort_pushdown;
 pub(crate) mod spanning_join_keys;
 pub(crate) mod stale_schemas;
 pub(crate) mod unmet_distribution;
+pub(crate) mod unmet_ordering;
 pub(crate) mod unwrap_lossy_cast;
 pub(crate) mod volatile_predicates;
 pub(crate) mod window_key_aliases;

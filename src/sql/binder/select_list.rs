@@ -20,7 +20,7 @@ use super::unnest::is_unnest_call;
 use super::{Binder, Result, error_at};
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::string::re2;
-use crate::plan::expr_properties::{may_need_guard, node_count};
+use crate::plan::expr_properties::{expanded_node_count, may_need_guard, node_count};
 use crate::sql::ast::inspect::unparenthesized;
 use crate::sql::parser::markers::NameFilter;
 
@@ -440,10 +440,13 @@ pub(super) fn compute_long_aliases(
     items: &[Item<'_>],
 ) -> Result<LogicalPlan> {
     const CHAIN_LEN_MAX: usize = 16;
+    const COPIED_NODES_MAX: usize = 64;
     for (idx, item) in items.iter().enumerate() {
         let value = &values[idx];
-        if item.alias_count < CHAIN_LEN_MAX
-            || node_count(value) < 2 * CHAIN_LEN_MAX
+        let (count, expanded_count) = (node_count(value), expanded_node_count(value));
+        let is_long = item.alias_count >= CHAIN_LEN_MAX && count >= 2 * CHAIN_LEN_MAX
+            || item.alias_count > 1 && expanded_count > count + COPIED_NODES_MAX;
+        if !is_long
             || value.is_volatile()
             || contains(value, is_subquery)
             || may_need_guard(value, plan.schema())

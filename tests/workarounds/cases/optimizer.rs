@@ -756,6 +756,20 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "unmet_ordering",
+        files: &["src/optimizer/workarounds/unmet_ordering.rs"],
+        defect: "A sort key that a filter makes constant is dropped, and then missed by the sanity \
+                 check, if a join has a projection.",
+        setup: &[
+            "COPY (SELECT value AS i, value AS j, 'a' AS s FROM range(100)) TO '{dir}/x.parquet'",
+        ],
+        sql: "SELECT max(k) OVER (PARTITION BY n ORDER BY k) FROM (SELECT lower(t.s) k, sum(t.i) n \
+              FROM '{dir}/x.parquet' t JOIN '{dir}/x.parquet' u USING (j) GROUP BY 1) WHERE k = 'a'",
+        plain: ByHand { version: "55.2.0", how: "remove the rule and run this statement" },
+        right: Rows("a"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "aggregate_schema_check",
         files: &["src/engine/runtime/config.rs"],
         defect: "The logical and physical plans disagree on nullability above an outer join, and \
