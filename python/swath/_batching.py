@@ -7,11 +7,13 @@ import re
 from collections.abc import Generator, Iterable, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ._connection import Connection
 from ._params import Params, encode
 from ._swath import Table
+
+if TYPE_CHECKING:
+    from ._connection import Connection
 
 _PLAIN_INSERT = re.compile(
     r'(\s*INSERT\s+INTO\s+(?:"[^"]*"|[\w.])+\s*(?:\((?:"[^"]*"|[\w\s,])+\)\s*)?)\bVALUES\s*(\(\s*\?(?:\s*,\s*\?)*\s*\))[\s;]*',

@@ -3,30 +3,36 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import os
 import re
 import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Literal
 
-from . import _frames, _functions, _params, _sql, _values
-from ._cursor import Cursor
-from ._errors import InterfaceError, NotSupportedError, OperationalError, ProgrammingError, caller
+from . import _config, _frames, _functions, _params, _sql, _values
+from ._cursor import Cursor, CursorState, Description
+from ._errors import InterfaceError, IOException, NotSupportedError, OperationalError, ProgrammingError, caller
 from ._execution import Execution, Executions, with_sql
 from ._params import Params
 from ._relation import Input, Relation, with_inputs
 from ._result import ROWS_READ_AT_ONCE, Result
+from ._rows import Exports
 from ._spool import Path
 from ._swath import Session, Statement, Table
+from ._values import Row
 
 _READ_KEYWORD = r"SELECT|WITH|FROM|VALUES|TABLE|(UN)?PIVOT|\(|DESC|EXPLAIN|SHOW|SUMMARIZE|(RE)?SET|PREPARE|DEALLOCATE"
+_SETTING_KEYWORD = r"((RE)?SET|PRAGMA|USE|INSTALL|LOAD)\b"
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
+# Held while a named database in memory is looked up and started.
+_named_lock = threading.Lock()
 
 
-class Connection:
+class Connection(Exports):
     """A DB-API 2.0 connection with its own engine, tables and settings. Use `connect` to open one."""
 
     __module__ = "swath"
@@ -45,6 +51,10 @@ class Connection:
         self._functions: dict[str, tuple[list[str], bool, _functions.Function]] = {}
         self._executions = Executions()
         self._has_written = False
+        # Its `state` is the result of each thread's last `execute`.
+        self._last = threading.local()
+        # The name and the options of a database in memory that other connections can open.
+        self._shared_as: tuple[str, object] | None = None
         # Held while frames and functions are registered or removed.
         self._lock = threading.RLock()
         _connections.add(self)
@@ -55,14 +65,25 @@ class Connection:
         `params` is a sequence for `?` and `$1`, or a mapping for `$name`. A write has taken effect
         when this returns; a large query continues as its rows are read.
         """
+        last = self._last_cursor()._state.execution
+        if last and not last.has_ended:
+            # Unless the caller has its cursor, this cancels it and frees its memory.
+            del self._last.state
+        del last
         execution, table, _ = self._run(query, params)
         return Result(self, execution, table)
 
     def query(self, query: str, params: Params | None = None) -> Relation:
-        """A lazy relation, which later SQL can name by its variable. Nothing runs until it is read."""
+        """A lazy relation, which later SQL can name by its variable. Nothing runs until it is read.
+
+        A statement that only changes a setting runs at once, and gives a relation without rows.
+        """
         session = self._open_session()
         with with_sql(query):
             statements = session.parse(query)
+        if statements and all(_is_setting(session, statement) for statement in statements):
+            self._run(query, params)
+            return self.query("SELECT true AS success WHERE false")
         if len(statements) != 1 or not session.only_reads(statements[0]):
             raise ProgrammingError("a relation must be a single query", ["run other statements with sql()"])
         statement, registered = statements[0], self._registered.copy()
@@ -92,12 +113,25 @@ class Connection:
         return Cursor(self)
 
     def execute(self, operation: str, parameters: Params | None = None) -> Cursor:
-        """`Cursor.execute` on a new cursor."""
-        return self.cursor().execute(operation, parameters)
+        """`Cursor.execute` on a new cursor, whose rows this thread can also fetch from the connection."""
+        return self._new_last_cursor().execute(operation, parameters)
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
         """`Cursor.executemany` on a new cursor."""
-        return self.cursor().executemany(operation, seq_of_parameters)
+        return self._new_last_cursor().executemany(operation, seq_of_parameters)
+
+    @property
+    def description(self) -> Description | None:
+        """`Cursor.description` of this thread's last `execute`."""
+        return self._last_cursor().description
+
+    def fetchone(self) -> Row | None:
+        """The next row of this thread's last `execute`, or None after the last row."""
+        return self._last_cursor().fetchone()
+
+    def fetchmany(self, size: int = 1) -> list[Row]:
+        """The next `size` rows of this thread's last `execute`."""
+        return self._last_cursor().fetchmany(size)
 
     def register(self, name: str, frame: object) -> None:
         """Makes a data frame or a relation a read-only table of this connection, replacing an earlier one."""
@@ -184,6 +218,7 @@ class Connection:
             for execution in self._executions.live():
                 execution.close()
         self._session = None
+        self._last = threading.local()
         self._registered.clear()
         self._functions.clear()
 
@@ -200,11 +235,29 @@ class Connection:
             raise OperationalError("a connection cannot be used after a fork", ["call swath.connect() in the child"])
         return self._session
 
+    def _new_last_cursor(self) -> Cursor:
+        cursor = self.cursor()
+        self._last.state = cursor._state
+        return cursor
+
+    def _last_cursor(self) -> Cursor:
+        cursor = Cursor(self)
+        cursor._state = getattr(self._last, "state", None) or CursorState()
+        return cursor
+
+    def _read_all(self, large_strings: bool = False) -> Table:
+        return self._last_cursor()._read_all(large_strings)
+
+    def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:
+        return self._last_cursor()._read_in_batches(rows)
+
     def _declare_function(self, name: str, types: list[str], is_volatile: bool, call: _functions.Function) -> None:
         session, labels = self._open_session(), [types[0], *map(str, range(len(types)))]
         casts = (f"CAST(NULL AS {each}) AS {_sql.identifier(label)}" for each, label in zip(types, labels))
         with self._lock:
-            session.create_function(name, self._run_internal(session, f"SELECT {', '.join(casts)}"), is_volatile, call)
+            header = self._run_internal(session, f"SELECT {', '.join(casts)}")
+            call.declare(header)
+            session.create_function(name, header, is_volatile, call)
             self._functions[name] = (types, is_volatile, call)
 
     def _run_internal(self, session: Session, sql: str) -> Table:
@@ -275,7 +328,10 @@ class Connection:
 
 def connect(
     catalog: Path | None = None,
+    read_only: bool = False,
+    config: Mapping[str, Any] | None = None,
     *,
+    database: Path | None = None,
     memory: str | int | None = None,
     threads: int | None = None,
     cluster: str | None = None,
@@ -292,6 +348,10 @@ def connect(
 
     Args:
         catalog: The directory that stores tables, views and macros. By default they are in memory.
+            The open connections to ":memory:name" share one database in memory.
+        read_only: Whether to refuse statements that write to tables or files.
+        config: Settings by name, and DuckDB's names for `threads`, `memory` and `spill_dir`.
+        database: Another name for `catalog`.
         memory: The memory limit, such as "4GB", or a number of bytes.
         threads: The number of threads; by default one per core.
         cluster: The address of a scheduler, such as "df://host:50050".
@@ -304,6 +364,12 @@ def connect(
         progress: Whether long statements show progress; by default only in a terminal or notebook.
         variables: Whether statements can read the caller's data frames by variable name.
     """
+    if catalog is not None and database is not None:
+        raise ProgrammingError("`catalog` and `database` are the same argument", ["pass only one of them"])
+    catalog = database if catalog is None else catalog
+    arguments: dict[str, Any] = dict(threads=threads, memory=memory, spill_dir=spill_dir, read_only=read_only or None)
+    config = _config.merge(config or {}, arguments)
+    threads, memory, spill_dir, read_only = arguments.values()
     for name, number in (("threads", threads), ("timeout", timeout)):
         if number is not None and not number > 0:
             raise ProgrammingError(f"{name} must be positive, not {number}")
@@ -312,8 +378,13 @@ def connect(
     if allow_dirs is not None and not allow_dirs:
         raise ProgrammingError("allow_dirs must name at least one directory")
     home = os.path.expanduser("~")
+    location = os.path.expanduser(catalog or ":memory:")
+    is_named = isinstance(catalog, str) and bool(re.match(":memory:.", catalog)) and not os.path.isdir(catalog)
+    is_in_memory = is_named or catalog in (None, "", ":memory:")
+    if read_only and not is_in_memory and "://" not in location and not os.path.exists(location):
+        raise IOException(f"the catalog {location} does not exist", ["to create it, connect without read_only"])
     settings = {
-        "catalog": None if catalog in (None, "", ":memory:") else os.path.expanduser(catalog or ""),
+        "catalog": None if is_in_memory else location,
         "memory": None if memory is None else str(memory),
         "threads": threads,
         "timeout_ms": None if timeout is None else max(1, round(min(timeout, 1e9) * 1000)),
@@ -325,7 +396,31 @@ def connect(
         "allow_dirs": None if allow_dirs is None else list(allow_dirs),
         "storage_options": {name.lower(): value for name, value in (storage_options or {}).items()},
     }
-    return Connection(Session(settings), progress, variables, spill_dir)
+    shared_as = (location, (settings, config, bool(read_only))) if is_named else None
+    with _named_lock if is_named else contextlib.nullcontext():
+        session = _find_shared_session(*shared_as) if shared_as else None
+        connection = Connection(session or Session(settings), progress, variables, spill_dir)
+        if not session:
+            for name, value in config.items():
+                connection.sql(f"SET {'.'.join(map(_sql.identifier, name.split('.')))} = {_sql.literal(value)}")
+            if read_only:
+                raise NotSupportedError("read_only is not supported")
+        connection._shared_as = shared_as
+    return connection
+
+
+def _find_shared_session(name: str, options: object) -> Session | None:
+    for connection in list(_connections):
+        session, shared_as = connection._session, connection._shared_as
+        if session and shared_as and shared_as[0] == name and connection._process_id == os.getpid():
+            if shared_as[1] != options:
+                raise InterfaceError(f"`{name}` is open with other options", ["pass the same options each time"])
+            return session
+    return None
+
+
+def _is_setting(session: Session, statement: Statement) -> bool:
+    return bool(re.match(_SETTING_KEYWORD, statement.text().upper())) and not session.only_reads(statement)
 
 
 def _may_write(statement: Statement) -> bool:

@@ -6,25 +6,37 @@ import itertools
 import sys
 from collections import deque
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from typing import TYPE_CHECKING
 
-from . import _export, _values
+from . import _batching, _to_sql, _values
 from ._errors import InterfaceError, ProgrammingError
 from ._execution import Execution
 from ._params import Params
+from ._result import Result
 from ._rows import Exports
 from ._swath import Table
 from ._types import sql_type
 from ._values import Row
 
 if TYPE_CHECKING:
-    import pandas
-    import polars
-    import pyarrow
-
     from ._connection import Connection
 
 _ROWS_CONVERTED_AT_ONCE = 2048
+
+Description = list[tuple[str, str, None, None, None, None, None]]
+
+
+class CursorState:
+    """The result of a cursor. A connection can keep it without a reference cycle."""
+
+    def __init__(self) -> None:
+        self.description: Description | None = None
+        self.execution: Execution | None = None
+        # The rows that were read but not fetched; `rows` holds the first of them as tuples.
+        self.pending: Table | None = None
+        self.rows: deque[Row] = deque()
+        self.converted_count = 0
 
 
 class Cursor(Exports):
@@ -35,59 +47,56 @@ class Cursor(Exports):
     def __init__(self, connection: Connection) -> None:
         self.connection = self._native = connection
         self.arraysize = 1
-        #: The name and SQL type of each column, or None if the statement has no rows.
-        self.description: list[tuple[str, str, None, None, None, None, None]] | None = None
         #: The number of rows that were written or changed, or -1.
         self.rowcount = -1
         self.lastrowid = None
         self._is_closed = False
-        self._execution: Execution | None = None
-        # The rows that were read but not fetched; `_rows` holds the first of them as tuples.
-        self._pending: Table | None = None
-        self._rows: deque[Row] = deque()
-        self._converted_count = 0
+        self._state = CursorState()
+
+    @property
+    def description(self) -> Description | None:
+        """The name and SQL type of each column, or None if the statement has no rows."""
+        return self._state.description
+
+    @description.setter
+    def description(self, description: Description | None) -> None:
+        self._state.description = description
 
     def execute(self, operation: str, parameters: Params | None = None) -> Cursor:
         """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
         self._reset()
+        operation = _to_sql.translate(operation) if _to_sql.is_caller() else operation
         execution, table, self.rowcount = self._native._run(operation, parameters)
         if execution.kind != "done":
-            self._execution, self._pending = execution, table
+            self._state.execution, self._state.pending = execution, table
             self.description = [(name, sql_type(kind), None, None, None, None, None) for name, kind in table.fields()]
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
         """Runs a statement once for each set of parameters. Each run takes effect on its own."""
-        self._execute_all((operation, parameters) for parameters in seq_of_parameters)
+        if _to_sql.is_caller():
+            self._execute_in_batches(operation, seq_of_parameters)
+        else:
+            self._execute_all((operation, parameters) for parameters in seq_of_parameters)
         return self
 
     def fetchone(self) -> Row | None:
         """The next row, or None after the last."""
-        if not self._rows:
+        state = self._state
+        if not state.rows:
             table = self._peek(1).slice(0, _ROWS_CONVERTED_AT_ONCE)
-            self._rows.extend(_values.rows(table))
-            self._converted_count = len(table)
-        return self._rows.popleft() if self._rows else None
+            state.rows.extend(_values.rows(table))
+            state.converted_count = len(table)
+        return state.rows.popleft() if state.rows else None
 
     def fetchmany(self, size: int | None = None) -> list[Row]:
         """The next `size` rows, by default `arraysize`."""
         return list(itertools.islice(self, self.arraysize if size is None else size))
 
-    def fetchall(self) -> list[Row]:
-        """The remaining rows."""
-        return _values.rows(self._take_rest())
-
-    def df(self) -> pandas.DataFrame:
-        """The remaining rows as a pandas DataFrame."""
-        return _export.to_pandas(self._take_rest())
-
-    def pl(self) -> polars.DataFrame:
-        """The remaining rows as a Polars DataFrame."""
-        return _export.to_polars(self._take_rest())
-
-    def arrow(self) -> pyarrow.Table:
-        """The remaining rows as a pyarrow Table."""
-        return _export.to_arrow(self._take_rest())
+    def sql(self, query: str, params: Params | None = None) -> Result:
+        """`Connection.sql`. It does not affect the rows of this cursor."""
+        self._check_open()
+        return self._native.sql(query, params)
 
     def close(self) -> None:
         """Closes the cursor and cancels its statement if that is still running."""
@@ -120,6 +129,10 @@ class Cursor(Exports):
         counts = [self.execute(*statement).rowcount for statement in statements]
         self.rowcount = -1 if -1 in counts else sum(counts)
 
+    def _execute_in_batches(self, operation: str, seq_of_parameters: Iterable[Params]) -> None:
+        with closing(_batching.batch_statements(self._native, operation, seq_of_parameters)) as statements:
+            self._execute_all(statements)
+
     def _check_open(self) -> None:
         if self._is_closed:
             raise InterfaceError("the cursor is closed")
@@ -131,23 +144,43 @@ class Cursor(Exports):
         self.description, self.rowcount = None, -1
 
     def _discard_result(self) -> None:
-        self._execution, self._pending, self._converted_count = None, None, 0
-        self._rows.clear()
+        state = self._state
+        state.execution, state.pending, state.converted_count = None, None, 0
+        state.rows.clear()
 
     def _peek(self, count: int) -> Table:
         """The rows that were not fetched yet, which are at least `count` unless fewer are left."""
         self._check_open()
-        if self._execution is None or self._pending is None:
+        state = self._state
+        if state.execution is None or state.pending is None:
             raise ProgrammingError("there are no rows to fetch", ["execute a query first"])
-        self._pending = self._pending.slice(self._converted_count - len(self._rows), sys.maxsize)
-        self._converted_count = 0
-        self._rows.clear()
-        if len(self._pending) < count:
-            self._pending = self._pending.concat([self._execution.read(count - len(self._pending))])
-            self._execution.warn()
-        return self._pending
+        state.pending = state.pending.slice(state.converted_count - len(state.rows), sys.maxsize)
+        state.converted_count = 0
+        state.rows.clear()
+        if len(state.pending) < count:
+            state.pending = state.pending.concat([state.execution.read(count - len(state.pending))])
+            state.execution.warn()
+        return state.pending
 
-    def _take_rest(self) -> Table:
-        table = self._peek(sys.maxsize)
-        self._pending = table.slice(0, 0)
-        return table
+    def _take(self, count: int) -> Table:
+        table = self._peek(count)
+        self._state.pending = table.slice(count, sys.maxsize)
+        return table.slice(0, count)
+
+    def _read_all(self, large_strings: bool = False) -> Table:
+        first, execution = self._peek(0), self._state.execution
+        if not large_strings or not execution or execution.is_finished:
+            return self._take(sys.maxsize)
+        table = execution.read_with_large_strings(first)
+        self._state.pending = table
+        # If a note is raised as an error, the rows can still be fetched.
+        execution.warn()
+        return self._take(sys.maxsize)
+
+    def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:
+        header, execution = self._peek(0), self._state.execution
+        # The reader takes over the statement, so that the next one of this cursor does not end it.
+        reader = Cursor(self._native)
+        reader._state.execution, reader._state.pending = execution, header
+        self._discard_result()
+        return header, itertools.takewhile(len, map(reader._take, itertools.repeat(rows)))

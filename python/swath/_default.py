@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from ._connection import Connection, connect
+from ._cursor import Cursor
 from ._params import Params
 from ._relation import Relation
 from ._result import Result
@@ -29,6 +30,16 @@ def default_connection() -> Connection:
 def sql(query: str, params: Params | None = None) -> Result:
     """`Connection.sql` on the default connection."""
     return default_connection().sql(query, params)
+
+
+def execute(operation: str, parameters: Params | None = None) -> Cursor:
+    """`Connection.execute` on the default connection."""
+    return default_connection().execute(operation, parameters)
+
+
+def executemany(operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
+    """`Connection.executemany` on the default connection."""
+    return default_connection().executemany(operation, seq_of_parameters)
 
 
 def register(name: str, frame: object) -> None:

@@ -1,4 +1,4 @@
-"""The exceptions of DB-API 2.0, and notes as warnings."""
+"""The exceptions of DB-API 2.0 and of DuckDB, and notes as warnings."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import warnings
 from collections.abc import Sequence
 from types import FrameType
 
+from . import _hints
 from ._text import printable
 
 
@@ -117,19 +118,103 @@ class NotSupportedError(DatabaseError):
     __module__ = "swath"
 
 
+# The names of DuckDB.
+ConnectionException = InterfaceError
+ConstraintException = IntegrityError
+InternalException = InternalError
+NotImplementedException = NotSupportedError
+
+
+class ParserException(ProgrammingError):
+    """The statement cannot be parsed."""
+
+    __module__ = "swath"
+
+
+class CatalogException(ProgrammingError):
+    """A table or another object does not exist, or exists already."""
+
+    __module__ = "swath"
+
+
+class BinderException(ProgrammingError):
+    """A column, a type or a clause of the statement is invalid."""
+
+    __module__ = "swath"
+
+
+class UndefinedFunctionException(CatalogException, BinderException):
+    """No function has this name, or none takes these arguments."""
+
+    __module__ = "swath"
+
+
+class InvalidInputException(ProgrammingError):
+    """A parameter, an option or a setting is invalid."""
+
+    __module__ = "swath"
+
+
+class PermissionException(ProgrammingError):
+    """The sandbox, the file system or an object store denied access."""
+
+    __module__ = "swath"
+
+
+class ConversionException(DataError):
+    """A value cannot be converted to a type."""
+
+    __module__ = "swath"
+
+
+class OutOfRangeException(ConversionException):
+    """A number or a date does not fit its type."""
+
+    __module__ = "swath"
+
+
+class IOException(OperationalError):
+    """A file does not exist, or cannot be read or written."""
+
+    __module__ = "swath"
+
+
+class OutOfMemoryException(OperationalError):
+    """The memory limit was reached."""
+
+    __module__ = "swath"
+
+
+class InterruptException(OperationalError):
+    """The statement was canceled or timed out."""
+
+    __module__ = "swath"
+
+
 # By SQLSTATE, or else by its class, which is the first two characters.
 _EXCEPTIONS: dict[str, type[DatabaseError]] = {
     "0A": NotSupportedError,
     "21": DataError,
     "22": DataError,
-    "22023": ProgrammingError,
+    "22003": OutOfRangeException,
+    "22007": ConversionException,
+    "22008": OutOfRangeException,
+    "22023": InvalidInputException,
+    "22P02": ConversionException,
     "23": IntegrityError,
-    "42": ProgrammingError,
+    "42": BinderException,
+    "42501": PermissionException,
+    "42601": ParserException,
+    "42704": CatalogException,
+    "42710": CatalogException,
+    "42883": UndefinedFunctionException,
+    "42P01": CatalogException,
+    "42P02": InvalidInputException,
+    "53200": OutOfMemoryException,
+    "57014": InterruptException,
+    "58": IOException,
     "XX": InternalError,
 }
-
-# By code, where the hints of the engine are about the command line.
-_HINTS = {"undefined_parameter": ["pass a list with one value for each ?, or a dictionary for $name"]}
 
 # The modules that run statements for the user. `sql` is JupySQL.
 _CLIENTS = ("sqlalchemy.", "sql.connection.connection.")
@@ -141,7 +226,7 @@ def from_engine(
     message: str, code: str, sqlstate: str, hints: list[str], path: str | None, line: int | None, column: int | None
 ) -> Error:
     """Builds the exception for an error of the engine. The native module calls this."""
-    hints = _HINTS.get(code, hints)
+    hints = _hints.for_python(code, hints)
     error = (_EXCEPTIONS.get(sqlstate) or _EXCEPTIONS.get(sqlstate[:2], OperationalError))(message, hints)
     error.code, error.sqlstate, error.path, error.line, error.column = code, sqlstate, path, line, column
     return error

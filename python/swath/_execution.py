@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from ._errors import Error, InterfaceError, Note, OperationalError, warn
 from ._functions import explain_failure
 from ._progress import Progress
 from ._swath import Handle, Session, Statement, Stream, Table
+
+_ROWS_CONVERTED_AT_ONCE = 65_536
 
 
 class Execution:
@@ -61,6 +66,23 @@ class Execution:
                 self._end(None)
             return table
 
+    def read_with_large_strings(self, first: Table) -> Table:
+        """`first` and all other rows, with string views converted while the statement still runs."""
+        with self._lock:
+            stream = self._stream
+            if not stream or not any(arrow_type == "Utf8View" for _, arrow_type in first.fields()):
+                return first.concat([self.read(sys.maxsize)]).convert(strings=True)
+            with self._waiting() as on_tick, ThreadPoolExecutor(os.cpu_count()) as pool:
+                parts, is_last = [_start_conversion(pool, first)], False
+                while not is_last:
+                    table = stream.read(_ROWS_CONVERTED_AT_ONCE, on_tick)
+                    parts.append(_start_conversion(pool, table))
+                    is_last = len(table) < _ROWS_CONVERTED_AT_ONCE
+                    on_tick()
+                head, *others = (wait() for wait in parts)
+            self._end(None)
+            return head.concat(others)
+
     def warn(self) -> None:
         """Issues the notes that were not issued before."""
         while self._warned_count < len(self.notes):
@@ -95,6 +117,15 @@ class Execution:
         if stream and not isinstance(failure, OperationalError):
             self.notes = [Note(message, kind) for kind, message in stream.notes()]
         self._sources = None
+
+
+def _start_conversion(pool: ThreadPoolExecutor, table: Table) -> Callable[[], Table]:
+    """Returns a function that waits for the table with large strings."""
+    try:
+        return pool.submit(table.convert, strings=True).result
+    except RuntimeError:
+        # No thread can start, as in an exit handler.
+        return lambda: table.convert(strings=True)
 
 
 class Executions:

@@ -1,9 +1,10 @@
-"""Results as pyarrow, pandas and Polars objects. Each library is imported when it is first used."""
+"""Results as pyarrow, NumPy, pandas and Polars objects. Each library is imported when it is first used."""
 
 from __future__ import annotations
 
 import importlib.util
 import itertools
+from collections.abc import Iterable
 from typing import Any
 
 from . import _values
@@ -32,7 +33,35 @@ def to_arrow(table: Table) -> Any:
     return pyarrow.RecordBatchReader.from_stream(table.convert(strings=True)).read_all()
 
 
-def to_polars(table: Table) -> Any:
+def to_arrow_reader(header: Table, tables: Iterable[Table]) -> Any:
+    pyarrow = require("pyarrow", ".to_arrow_reader()")
+    batches = (batch for table in tables for batch in to_arrow(table).combine_chunks().to_batches())
+    return pyarrow.RecordBatchReader.from_batches(to_arrow(header.slice(0, 0)).schema, batches)
+
+
+def to_numpy(table: Table) -> dict[str, Any]:
+    numpy, pyarrow = require("numpy", ".fetchnumpy()"), require("pyarrow", ".fetchnumpy()")
+    table = table.convert(strings=True, decimals=True, intervals=True)
+    arrays = []
+    for index, (_, arrow_type) in enumerate(table.fields()):
+        column = to_arrow(table.select([index])).column(0)
+        if _holds_objects(arrow_type):
+            array = numpy.fromiter(_values.column(table, index), object, len(table))
+        elif _nullable_dtype(arrow_type):
+            array = column.fill_null(pyarrow.scalar(0).cast(column.type)).to_numpy()
+        else:
+            array = column.to_numpy()
+        array = numpy.require(array, requirements="W")
+        arrays.append(numpy.ma.array(array, mask=column.is_null().to_numpy()) if column.null_count else array)
+    return dict(zip(unique_names([name for name, _ in table.fields()]), arrays))
+
+
+def to_polars(table: Table, lazy: bool) -> Any:
+    frame = _to_polars(table)
+    return frame.lazy() if lazy else frame
+
+
+def _to_polars(table: Table) -> Any:
     polars = require("polars", ".pl()")
     table = table.convert(intervals=True)
     for name, arrow_type in table.fields():
@@ -62,13 +91,17 @@ def to_pandas(table: Table) -> Any:
     fields = table.fields()
     columns = {}
     for index, (_, arrow_type) in enumerate(fields):
-        if sql_type(arrow_type) in _OBJECT_TYPES or arrow_type.startswith(("Interval", "Decimal")):
+        if _holds_objects(arrow_type):
             columns[index] = pandas.Series(_values.column(table, index), dtype=object)
         else:
             columns[index] = convert(pandas, table.select([index]), arrow_type)
     frame = pandas.DataFrame(columns, index=pandas.RangeIndex(len(table)), copy=False)
     frame.columns = [name for name, _ in fields]
     return frame
+
+
+def _holds_objects(arrow_type: str) -> bool:
+    return sql_type(arrow_type) in _OBJECT_TYPES or arrow_type.startswith(("Interval", "Decimal"))
 
 
 def _nullable_dtype(arrow_type: str) -> str | None:

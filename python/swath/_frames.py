@@ -11,8 +11,9 @@ import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from . import _objects
+from ._arrow import decode_extensions, import_arrow, import_header
 from ._errors import DataError, ProgrammingError
-from ._params import encode_list
 from ._spool import MEMORY_BYTES_MAX, Path, Spool
 from ._swath import Table
 
@@ -142,7 +143,7 @@ def _from_dataset(dataset: Any) -> Source:
         for batch in dataset.to_batches(columns=columns, **options):
             yield import_arrow(batch) if indexes else _without_columns(batch.num_rows)
 
-    return _from_scan(_arrow_header(dataset.schema), scan)
+    return _from_scan(import_header(dataset.schema), scan)
 
 
 def _has_keys(options: Any) -> bool:
@@ -151,10 +152,6 @@ def _has_keys(options: Any) -> bool:
         return any(getattr(options, name, None) for name in ("parquet_decryption_config", "decryption_properties"))
     except NotImplementedError:
         return False
-
-
-def _arrow_header(schema: Any) -> Table:
-    return Table.from_arrow(sys.modules["pyarrow"].RecordBatchReader.from_batches(schema, []))
 
 
 def _without_columns(row_count: int) -> Table:
@@ -173,24 +170,12 @@ def _read_stream(name: str, frame: Any, spill_dir: Path | None) -> Spool:
     spool = Spool(spill_dir)
     if _is_instance(frame, "pyarrow", "RecordBatchReader"):
         _consumed[id(frame)] = frame
-        spool.append(_arrow_header(frame.schema))
+        spool.append(import_header(frame.schema))
         for batch in frame:
             spool.append(import_arrow(batch))
     else:
-        Table.read_arrow(frame, spool.append)
+        Table.read_arrow(frame, lambda table: spool.append(decode_extensions(table)))
     return spool
-
-
-def import_arrow(frame: Any) -> Table:
-    """Reads a table or a batch of pyarrow."""
-    pyarrow = sys.modules["pyarrow"]
-    frame = pyarrow.table(frame) if isinstance(frame, pyarrow.RecordBatch) else frame
-    # arrow-rs applies the offset of a sliced struct twice to the structs within it.
-    for index, field in enumerate(frame.schema):
-        if str(field.type).count("struct<") > 1:
-            copies = [pyarrow.concat_arrays([chunk]) for chunk in frame.column(index).chunks]
-            frame = frame.set_column(index, field, pyarrow.chunked_array(copies, field.type))
-    return Table.from_arrow(frame)
 
 
 def _from_polars(name: str, frame: Any) -> Source:
@@ -249,9 +234,8 @@ def _from_pandas(name: str, frame: Any) -> Source:
     def convert(index: int) -> Any:
         if index not in arrays:
             try:
-                column = columns[index].astype("string") if _is_label(columns[index]) else columns[index]
-                arrays[index] = pyarrow.array(column, from_pandas=True)
-            except (pyarrow.ArrowException, TypeError, ValueError, OverflowError) as error:
+                arrays[index] = _to_array(pyarrow, columns[index])
+            except (pyarrow.ArrowException, TypeError, ValueError, ArithmeticError) as error:
                 raise DataError(
                     f"cannot convert column `{names[index]}` of `{name}`: {error}",
                     [f"convert it to strings: {name}.astype({{{names[index]!r}: 'string'}})"],
@@ -261,14 +245,12 @@ def _from_pandas(name: str, frame: Any) -> Source:
     def arrow_type(index: int) -> Any:
         column = columns[index]
         try:
-            if _is_label(column):
-                return pyarrow.string()
             if column.dtype != object:
-                return pyarrow.array(column.iloc[:0], from_pandas=True).type
-            # The type of other objects can depend on all of their values.
+                return _to_array(pyarrow, column.iloc[:0]).type
+            # A column with a string has strings or fails. Other types depend on all values.
             is_text = len(column) and isinstance(column.iloc[0], str)
             return pyarrow.string() if is_text else convert(index).type
-        except (DataError, pyarrow.ArrowException, TypeError, ValueError):
+        except (DataError, pyarrow.ArrowException, TypeError, ValueError, ArithmeticError):
             # Only a statement that reads the column fails.
             return pyarrow.string()
 
@@ -278,7 +260,7 @@ def _from_pandas(name: str, frame: Any) -> Source:
         return import_arrow(pyarrow.table([convert(index) for index in indexes], [names[i] for i in indexes]))
 
     schema = pyarrow.schema([(column, arrow_type(index)) for index, column in enumerate(names)])
-    return Source(_arrow_header(schema), load, labels)
+    return Source(import_header(schema), load, labels)
 
 
 def _enum_labels(column: Any) -> list[str] | None:
@@ -287,21 +269,27 @@ def _enum_labels(column: Any) -> list[str] | None:
     return labels if labels and all(isinstance(label, str) for label in labels) else None
 
 
-def _is_label(column: Any) -> bool:
-    """Whether a column holds periods or UUIDs, which Arrow would store as numbers and bytes."""
-    if column.dtype != object:
-        return _is_instance(column.dtype, "pandas", "PeriodDtype")
-    first = next((value for value in column if value is not None), None)
-    return _is_instance(first, "uuid", "UUID")
+def _to_array(pyarrow: Any, column: Any) -> Any:
+    """Converts a pandas column. Periods and UUIDs become strings, not numbers and bytes."""
+    pandas = sys.modules["pandas"]
+    if isinstance(column.dtype, pandas.CategoricalDtype):
+        codes = column.cat.codes.to_numpy()
+        categories = _to_array(pyarrow, pandas.Series(column.cat.categories))
+        categories = categories.combine_chunks() if isinstance(categories, pyarrow.ChunkedArray) else categories
+        indexes = pyarrow.array(codes, mask=codes < 0)
+        is_text = pyarrow.types.is_string(categories.type) or pyarrow.types.is_large_string(categories.type)
+        return pyarrow.DictionaryArray.from_arrays(indexes, categories) if is_text else categories.take(indexes)
+    if column.dtype == object and pandas.api.types.infer_dtype(column, skipna=True) != "string":
+        return _objects.to_array(pyarrow, column.tolist(), nan_is_null=True)
+    return pyarrow.array(column, from_pandas=True)
 
 
 def _convert_by_value(name: str, names: list[str], columns: list[Any]) -> Table:
     """Converts pandas columns without pyarrow, which is much slower."""
     lists = {}
     for label, column in zip(names, columns):
-        values = (None if is_null else value for value, is_null in zip(column.tolist(), column.isna().tolist()))
         try:
-            lists[label] = encode_list(values)
-        except (TypeError, ValueError) as error:
+            lists[label] = _objects.encode(column.tolist(), nan_is_null=True)
+        except (TypeError, ValueError, ArithmeticError) as error:
             raise DataError(f"cannot convert column `{label}` of `{name}`: {error}") from None
     return Table.from_lists(lists)

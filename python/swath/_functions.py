@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import importlib.util
 import inspect
 import threading
 import types
@@ -12,7 +13,8 @@ from collections.abc import Callable, Sequence
 from datetime import date, datetime, time, timedelta
 from typing import Any
 
-from . import _export, _frames, _params, _values
+from . import _export, _nested, _objects, _values
+from ._arrow import import_arrow
 from ._errors import Error, ProgrammingError, from_engine
 from ._swath import Handle, Table
 
@@ -45,6 +47,17 @@ class Function:
     ) -> None:
         self._function, self._takes_nulls, self._running = function, takes_nulls, running
         self._pyarrow = _export.require("pyarrow", 'type="arrow"') if takes_arrays else None
+        # The pyarrow type of the result, if that contains a STRUCT or a MAP.
+        self._nested_type: Any = None
+        self._rounds = False
+
+    def declare(self, header: Table) -> None:
+        """Takes the type of the result from the first column."""
+        arrow_type = header.fields()[0][1]
+        self._rounds = "Float" in arrow_type
+        if "Map(" in arrow_type or ("Struct(" in arrow_type and importlib.util.find_spec("pyarrow")):
+            pyarrow = _export.require("pyarrow", "a function that returns a MAP")
+            self._nested_type = pyarrow.table(header.select([0])).schema.types[0]
 
     def __call__(self, arguments: Table) -> Table:
         _thread.running = self._running
@@ -66,7 +79,11 @@ class Function:
             if not handles:
                 raise _Canceled("stopped")
             results.append(self._function(*row) if self._takes_nulls or None not in row else None)
-        return Table.from_lists({"result": _params.encode_list(results)})
+        if self._nested_type is None:
+            return Table.from_lists({"result": _objects.encode(results, rounds=self._rounds)})
+        import pyarrow
+
+        return import_arrow(pyarrow.table({"result": _nested.to_array(pyarrow, results, self._nested_type)}))
 
     def _call_with_arrays(self, pyarrow: Any, arguments: Table) -> Table:
         from pyarrow import compute
@@ -80,14 +97,31 @@ class Function:
         result = self._function(*arrays) if count else []
         if isinstance(result, (str, bytes, pyarrow.Scalar)):
             raise TypeError("it returned a single value instead of an array")
-        if not isinstance(result, (pyarrow.Array, pyarrow.ChunkedArray)):
-            result = pyarrow.array(result)
+        result = self._to_array(pyarrow, result)
         if len(result) != count:
             raise ValueError(f"it returned {len(result)} values for {count} rows")
         if is_valid is not None:
             positions = compute.cumulative_sum(is_valid.cast("int64"), start=-1)
             result = result.take(compute.if_else(is_valid, positions, None))
-        return _frames.import_arrow(pyarrow.table({"result": result}))
+        return import_arrow(pyarrow.table({"result": result}))
+
+    def _to_array(self, pyarrow: Any, result: Any) -> Any:
+        declared = self._nested_type
+        if isinstance(result, (pyarrow.Array, pyarrow.ChunkedArray)):
+            if declared is None or _field_names(result.type) == _field_names(declared):
+                return result
+            result = result.to_pylist()
+        elif str(getattr(result, "dtype", "object")) != "object" or hasattr(result, "__arrow_c_array__"):
+            return pyarrow.array(result)
+        if declared is not None:
+            return _nested.to_array(pyarrow, list(result), declared)
+        return _objects.to_array(pyarrow, result, nan_is_null=hasattr(result, "isna"))
+
+
+def _field_names(arrow_type: Any) -> list[Any]:
+    """The names of the fields of the structs in a type, in their order."""
+    fields = [arrow_type.field(index) for index in range(arrow_type.num_fields)]
+    return [(str(arrow_type).startswith("struct") and field.name, _field_names(field.type)) for field in fields]
 
 
 def check_not_called_by(running: Callable[[], list[Handle]]) -> None:

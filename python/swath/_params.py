@@ -13,7 +13,7 @@ from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any
 
-from ._errors import ProgrammingError
+from ._errors import InvalidInputException
 from ._types import Interval
 from ._values import EPOCH, EPOCH_UTC
 
@@ -34,20 +34,20 @@ def bind(params: Params | None, placeholders: Iterable[str]) -> dict[str, Any]:
     elif isinstance(params, Sequence) and not isinstance(params, (str, bytes, bytearray)):
         expected = max((int(name) for name in names if name.isdecimal()), default=0)
         if len(params) != expected:
-            raise ProgrammingError(
+            raise InvalidInputException(
                 f"wrong number of positional parameters: expected {expected}, got {len(params)}",
                 ["pass a list with one value for each ?, or a dictionary for $name"],
             )
         values = {str(position): value for position, value in enumerate(params, 1)}
     else:
         message = f"parameters must be a sequence or a mapping, not {type(params).__name__}"
-        raise ProgrammingError(message, ["pass a single value as [value]"])
+        raise InvalidInputException(message, ["pass a single value as [value]"])
     encoded = {}
     for name, value in values.items():
         try:
             encoded[name] = encode(value)
         except (TypeError, ValueError) as error:
-            raise ProgrammingError(f"cannot bind parameter ${name}: {error}") from None
+            raise InvalidInputException(f"cannot bind parameter ${name}: {error}") from None
     return encoded
 
 

@@ -13,10 +13,6 @@ from ._swath import Session, Statement, Table
 from ._values import Row
 
 if TYPE_CHECKING:
-    import pandas
-    import polars
-    import pyarrow
-
     from ._connection import Connection
 
 Input = Union[_frames.Source, "Relation"]
@@ -44,22 +40,6 @@ class Relation(Rows):
             table = execution.read(ROWS_READ_AT_ONCE)
         execution.warn()
         return Result(self._connection, execution, table)
-
-    def df(self) -> pandas.DataFrame:
-        """All rows as a pandas DataFrame."""
-        return self.execute().df()
-
-    def pl(self) -> polars.DataFrame:
-        """All rows as a Polars DataFrame."""
-        return self.execute().pl()
-
-    def arrow(self) -> pyarrow.Table:
-        """All rows as a pyarrow Table."""
-        return self.execute().arrow()
-
-    def fetchall(self) -> list[Row]:
-        """All rows as tuples of Python values."""
-        return self.execute().fetchall()
 
     def fetchone(self) -> Row | None:
         """The next row of the run that the first call has started, or None after the last."""
@@ -90,6 +70,12 @@ class Relation(Rows):
 
         with self.execute() as result:
             display(result)
+
+    def _read_all(self, large_strings: bool = False) -> Table:
+        return self.execute()._read_all(large_strings)
+
+    def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:
+        return self.execute()._read_in_batches(rows)
 
     def _header(self) -> Table:
         with with_sql(self._sql):

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from . import _display, _export, _values
+from . import _display, _values
 from ._errors import InterfaceError, Note, ProgrammingError
 from ._execution import Execution
 from ._rows import Rows
@@ -16,10 +16,6 @@ from ._swath import Table
 from ._values import Row
 
 if TYPE_CHECKING:
-    import pandas
-    import polars
-    import pyarrow
-
     from ._connection import Connection
 
 # A result with fewer rows is complete, with its notes and errors, when the statement returns.
@@ -48,6 +44,8 @@ class Result(Rows):
         self._table = table
         self._spool: Spool | None = None
         self._is_streamed = False
+        # A stream was promised the types of `_table`, so they cannot change.
+        self._has_fixed_types = False
         self._position = 0
         self._lock = threading.RLock()
 
@@ -55,22 +53,6 @@ class Result(Rows):
     def notes(self) -> list[Note]:
         """What was inferred, skipped or converted. Notes are known once all rows were read."""
         return list(self._execution.notes) if self._execution else []
-
-    def df(self) -> pandas.DataFrame:
-        """All rows as a pandas DataFrame."""
-        return _export.to_pandas(self._read_all())
-
-    def pl(self) -> polars.DataFrame:
-        """All rows as a Polars DataFrame."""
-        return _export.to_polars(self._read_all())
-
-    def arrow(self) -> pyarrow.Table:
-        """All rows as a pyarrow Table."""
-        return _export.to_arrow(self._read_all())
-
-    def fetchall(self) -> list[Row]:
-        """All rows as tuples of Python values."""
-        return _values.rows(self._read_all())
 
     def fetchone(self) -> Row | None:
         """The next row, or None after the last. Use iteration or a cursor for many rows."""
@@ -98,8 +80,8 @@ class Result(Rows):
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Exports the rows through the Arrow PyCapsule interface."""
-        self._check_readable()
-        return self._table.export_lazily(self._stream(BATCH_ROWS))
+        header, tables = self._read_in_batches(BATCH_ROWS)
+        return header.export_lazily(tables)
 
     def __enter__(self) -> Result:
         return self
@@ -149,8 +131,19 @@ class Result(Rows):
                 self._execution.warn()
             return self._spool
 
-    def _read_all(self) -> Table:
-        return self._read_first(sys.maxsize)
+    def _read_all(self, large_strings: bool = False) -> Table:
+        with self._lock:
+            self._check_readable()
+            execution, can_convert = self._execution, not self._spool and not self._has_fixed_types
+            if large_strings and can_convert and execution and not execution.is_finished:
+                self._table = execution.read_with_large_strings(self._table)
+            return self._read_first(sys.maxsize)
+
+    def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:
+        with self._lock:
+            self._check_readable()
+            self._has_fixed_types = True
+            return self._table, self._stream(rows)
 
     def _read_first(self, count: int) -> Table:
         """The rows that are kept, which are at least `count` unless the result has fewer."""

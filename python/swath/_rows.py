@@ -1,12 +1,14 @@
-"""The methods that results and relations share, under the names that DuckDB gives them."""
+"""The methods that results, relations and cursors share, under the names that DuckDB gives them."""
 
 from __future__ import annotations
 
 import abc
 import itertools
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, Literal, overload
 
-from . import _export, _sql
+from . import _export, _sql, _values
+from ._errors import ProgrammingError
 from ._spool import Path
 from ._swath import Table
 from ._types import sql_type
@@ -14,19 +16,54 @@ from ._values import Row
 
 if TYPE_CHECKING:
     import pandas
+    import polars
     import pyarrow
 
     from ._connection import Connection
 
 
 class Exports(abc.ABC):
-    """Other names for `df` and `arrow`."""
+    """The rows as the objects of other libraries. A cursor gives those that were not fetched yet."""
 
     @abc.abstractmethod
-    def df(self) -> pandas.DataFrame: ...
+    def _read_all(self, large_strings: bool = False) -> Table:
+        """With `large_strings`, string views may be converted while the statement still runs."""
 
     @abc.abstractmethod
-    def arrow(self) -> pyarrow.Table: ...
+    def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:
+        """The columns, and tables of `rows` rows."""
+
+    def df(self) -> pandas.DataFrame:
+        """The rows as a pandas DataFrame."""
+        return _export.to_pandas(self._read_all(large_strings=True))
+
+    @overload
+    def pl(self, *, lazy: Literal[False] = False) -> polars.DataFrame: ...
+
+    @overload
+    def pl(self, *, lazy: Literal[True]) -> polars.LazyFrame: ...
+
+    def pl(self, *, lazy: bool = False) -> Any:
+        """The rows as a Polars DataFrame, or as a LazyFrame over one."""
+        return _export.to_polars(self._read_all(), lazy)
+
+    def arrow(self) -> pyarrow.Table:
+        """The rows as a pyarrow Table."""
+        return _export.to_arrow(self._read_all(large_strings=True))
+
+    def fetchall(self) -> list[Row]:
+        """The rows as tuples of Python values."""
+        return _values.rows(self._read_all())
+
+    def fetchnumpy(self) -> dict[str, Any]:
+        """A NumPy array for each column name. A column with a NULL is a masked array."""
+        return _export.to_numpy(self._read_all(large_strings=True))
+
+    def to_arrow_reader(self, batch_size: int = 1_000_000) -> pyarrow.RecordBatchReader:
+        """The rows as a pyarrow reader, in bounded memory."""
+        if batch_size < 1:
+            raise ProgrammingError(f"a batch must have at least one row, not {batch_size}")
+        return _export.to_arrow_reader(*self._read_in_batches(batch_size))
 
     def fetchdf(self) -> pandas.DataFrame:
         """Like `df`, but repeated column names are numbered: `id`, `id_1`."""
@@ -40,6 +77,7 @@ class Exports(abc.ABC):
 
     fetch_df = to_df = fetchdf
     fetch_arrow_table = to_arrow_table
+    fetch_record_batch = to_arrow_reader
 
 
 class Rows(Exports):
@@ -69,6 +107,11 @@ class Rows(Exports):
     def types(self) -> list[str]:
         """The SQL types of the columns."""
         return [sql_type(arrow_type) for _, arrow_type in self._header().fields()]
+
+    @property
+    def shape(self) -> tuple[int, int]:
+        """The numbers of rows and columns."""
+        return len(self), len(self.columns)
 
     def fetchmany(self, size: int = 1) -> list[Row]:
         """The next `size` rows, as `fetchone` gives them."""

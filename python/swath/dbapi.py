@@ -7,7 +7,6 @@ and `executemany` inserts rows in batches.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import closing
 from typing import Any
 
 from . import (  # noqa: F401 (PEP 249 requires these of the module)
@@ -37,7 +36,7 @@ from . import (  # noqa: F401 (PEP 249 requires these of the module)
     paramstyle,
     threadsafety,
 )
-from . import _batching, _connection, _cursor
+from . import _connection, _cursor, _to_sql
 from ._params import Params
 
 
@@ -108,6 +107,7 @@ class Cursor(_cursor.Cursor):
     def execute(self, operation: str, parameters: Params | None = None) -> Cursor:
         """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
         self._reset()
+        operation = _to_sql.translate(operation) if _to_sql.is_caller() else operation
         try:
             writes = [_connection._may_write(each) for each in self._native._open_session().parse(operation)]
         except Error as error:
@@ -125,14 +125,13 @@ class Cursor(_cursor.Cursor):
         if self.rowcount >= 0:
             self._discard_result()
             self.description = None
-        elif writes[-1] and self._pending is not None:
-            self.rowcount = len(self._pending)
+        elif writes[-1] and self._state.pending is not None:
+            self.rowcount = len(self._state.pending)
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
         """Runs a statement for each set of parameters. Each batch of a plain INSERT takes effect on its own."""
-        with closing(_batching.batch_statements(self._native, operation, seq_of_parameters)) as statements:
-            self._execute_all(statements)
+        self._execute_in_batches(operation, seq_of_parameters)
         return self
 
     def _record_write(self, is_write: bool) -> None:
