@@ -93,7 +93,10 @@ class _Unifier:
     def unify(self, values: list[Any], depth: int = 0) -> list[Any]:
         if depth > 64:
             raise ValueError("the value is nested too deeply")
-        values = self._mark_missing(values)
+        classes = set(map(type, values)) - {type(None)}
+        if len(classes) == 1 and classes <= {bool, int, str, bytes, date}:
+            return values
+        values = self._mark_missing(values, classes)
         classes = set(map(type, values)) - {type(None)}
         if any(issubclass(cls, _class("numpy", "generic")) for cls in classes):
             # NumPy values of one type keep that type.
@@ -104,14 +107,13 @@ class _Unifier:
         kinds = sorted(set(map(_kind, classes)))
         if len(kinds) > 1:
             raise TypeError(f"{kinds[0]} are mixed with {kinds[1]}")
-        if classes <= {bool, int, str, bytes}:
+        if len(classes) <= 1 and classes <= {bool, int, float, Decimal, str, bytes, date}:
             return values
         present = self._unify_kind(kinds[0], [value for value in values if value is not None], classes, depth)
         unified = iter(present)
         return present if len(present) == len(values) else [None if v is None else next(unified) for v in values]
 
-    def _mark_missing(self, values: list[Any]) -> list[Any]:
-        classes = set(map(type, values))
+    def _mark_missing(self, values: list[Any], classes: set[type]) -> list[Any]:
         missing = {type(_class("pandas", name)) for name in ("NA", "NaT")} - {tuple}
         numbers = (float, Decimal, _class("numpy", "floating")) if self._nan_is_null else ()
         checked = {cls for cls in classes if issubclass(cls, numbers)}
