@@ -71,7 +71,7 @@ pub use engine::{
     Param, Params, Session, Statement, Watch,
 };
 pub use engine::{AnswerReader, ColumnIndex, FromSql, Row, ValueRef, WriteReport};
-pub use engine::{Description, Effect, Parameter, SessionOptions};
+pub use engine::{Description, Effect, Parameter, SessionOptions, TransactionStatus};
 pub use exec::progress::Progress;
 pub use exec::stage_graph::StageGraph;
 pub use functions::closure::aggregate::{AggregateState, AggregateUpdate};

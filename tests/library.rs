@@ -304,7 +304,7 @@ fn errors_have_codes_that_map_to_sqlstate() {
         ("CREATE VIEW v AS SELECT 2", "42710"),
         ("SELECT a, count(*) FROM v", "42803"),
         ("SELECT sum(region) FROM 'testdata/sales'", "42804"),
-        ("BEGIN", "0A000"),
+        ("COMMIT", "25P01"),
         ("SELECT 'abc'::INTEGER", "22P02"),
         ("SELECT 'soon'::TIMESTAMP", "22007"),
         ("SELECT 9223372036854775807 + a FROM v", "22003"),

@@ -146,6 +146,7 @@ mod text_fields;
 mod time_zones;
 /// Files that change, break or are truncated while they are read.
 mod tpch_plans;
+mod transactions;
 mod trust;
 /// Functions that a program registers.
 mod udfs;

@@ -14,7 +14,9 @@ use swath::arrow::compute::{CastOptions, cast_with_options, concat};
 use swath::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, Schema, SchemaRef};
 use swath::datafusion::catalog::{MemTable, Session, TableProvider};
 use swath::datafusion::common::Result;
-use swath::datafusion::logical_expr::{ColumnarValue, Expr, TableType, Volatility, create_udf};
+use swath::datafusion::logical_expr::{
+    ColumnarValue, Expr, TableProviderFilterPushDown, TableType, Volatility, create_udf,
+};
 use swath::datafusion::physical_expr::expressions::Column;
 use swath::datafusion::physical_expr::{PhysicalExpr, ScalarFunctionExpr};
 use swath::datafusion::physical_plan::ExecutionPlan;
@@ -24,6 +26,7 @@ use swath::parts::one_nan;
 
 use crate::error::call_python;
 use crate::frame_stream::FrameStream;
+use crate::pruning::find_alternatives;
 use crate::table::Table;
 
 /// Larger batches are sliced, so that the optimizer can distribute them over partitions.
@@ -36,12 +39,14 @@ pub(crate) struct Frame {
     schema: SchemaRef,
     /// Takes a list of column indexes and returns a `Table`, or the function of a `FrameStream`.
     load: Py<PyAny>,
+    /// Takes filters, and returns a function like `load` that may skip rows which they exclude.
+    prune: Option<Py<PyAny>>,
 }
 
 impl Frame {
-    pub(crate) fn new(source: &Schema, load: Py<PyAny>) -> Self {
+    pub(crate) fn new(source: &Schema, load: Py<PyAny>, prune: Option<Py<PyAny>>) -> Self {
         let fields: Vec<FieldRef> = source.fields().iter().map(engine_field).collect();
-        Frame { schema: Arc::new(Schema::new(fields)), load }
+        Frame { schema: Arc::new(Schema::new(fields)), load, prune }
     }
 }
 
@@ -55,18 +60,37 @@ impl TableProvider for Frame {
         TableType::Temporary
     }
 
+    fn supports_filters_pushdown(
+        &self,
+        filters: &[&Expr],
+    ) -> Result<Vec<TableProviderFilterPushDown>> {
+        let support = if self.prune.is_some() {
+            TableProviderFilterPushDown::Inexact
+        } else {
+            TableProviderFilterPushDown::Unsupported
+        };
+        Ok(vec![support; filters.len()])
+    }
+
     async fn scan(
         &self,
         state: &dyn Session,
         projection: Option<&Vec<usize>>,
-        _filters: &[Expr],
+        filters: &[Expr],
         _limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let all = || (0..self.schema.fields().len()).collect::<Vec<_>>();
         let indexes = projection.cloned().unwrap_or_else(all);
         let schema = Arc::new(self.schema.project(&indexes)?);
         let loaded = call_python(|py| {
-            let loaded = self.load.bind(py).call1((indexes,))?;
+            let load = match &self.prune {
+                Some(prune) => {
+                    let filters: Vec<_> = filters.iter().filter_map(find_alternatives).collect();
+                    prune.bind(py).call1((filters,))?
+                }
+                None => self.load.bind(py).clone(),
+            };
+            let loaded = load.call1((indexes,))?;
             Ok(Table::from_object(&loaded).map_err(|_| Arc::new(loaded.unbind())))
         });
         let table = match loaded.map_err(Error::data)? {

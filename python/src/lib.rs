@@ -9,6 +9,7 @@ mod frame_stream;
 mod function;
 mod params;
 mod process;
+mod pruning;
 mod session;
 mod table;
 mod values;

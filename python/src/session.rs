@@ -9,7 +9,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use swath::arrow::array::ArrayRef;
 use swath::datafusion::catalog::TableProvider;
-use swath::{AnswerKind, AnswerStream, Effect, Engine, EngineBuilder};
+use swath::{AnswerKind, AnswerStream, Effect, Engine, EngineBuilder, TransactionStatus};
 
 use crate::error::exception;
 use crate::frame::Frame;
@@ -79,6 +79,21 @@ impl Session {
     fn new(py: Python<'_>, settings: Settings) -> PyResult<Self> {
         let engine = py.detach(|| settings.build()).map_err(exception)?;
         Ok(Session(ProcessLocal::new(engine.default_session().clone())))
+    }
+
+    /// Makes the session read-only.
+    fn refuse_writes(&self) -> PyResult<()> {
+        self.0.get()?.set_read_only(true);
+        Ok(())
+    }
+
+    fn transaction_status(&self, py: Python<'_>) -> PyResult<&'static str> {
+        let session = self.0.get()?;
+        Ok(match py.detach(|| session.transaction_status()) {
+            TransactionStatus::Idle => "idle",
+            TransactionStatus::Changed => "changed",
+            _ => "open",
+        })
     }
 
     fn parse(&self, py: Python<'_>, sql: &str) -> PyResult<Vec<Statement>> {
@@ -190,9 +205,11 @@ fn to_frame(
     source: &Bound<'_, PyAny>,
 ) -> PyResult<Arc<dyn TableProvider>> {
     let header = Table::from_object(&source.getattr("header")?)?;
-    let frame: Arc<dyn TableProvider> =
-        Arc::new(Frame::new(&header.schema, source.getattr("load")?.unbind()));
-    session.declare_enums(&frame, source.getattr("labels")?.extract()?);
+    let (load, prune) = (source.getattr("load")?, source.getattr("prune")?);
+    let prune = (!prune.is_none()).then(|| prune.unbind());
+    let frame: Arc<dyn TableProvider> = Arc::new(Frame::new(&header.schema, load.unbind(), prune));
+    let types: Vec<Option<String>> = source.getattr("logical_types")?.extract()?;
+    session.declare_logical_types(&frame, &types).map_err(exception)?;
     Ok(frame)
 }
 
@@ -252,6 +269,11 @@ impl Stream {
     /// The columns, as a table without rows.
     fn header(&self) -> PyResult<Table> {
         Ok(Table { schema: Arc::clone(self.0.get()?.schema()), batches: Vec::new() })
+    }
+
+    /// The encoded logical type of each column. Trailing columns that have none may be missing.
+    fn logical_types(&self) -> PyResult<Vec<Option<String>>> {
+        Ok(self.0.get()?.logical_types())
     }
 
     fn kind(&self) -> PyResult<&'static str> {

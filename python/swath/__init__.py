@@ -48,6 +48,7 @@ from ._errors import (
     ParserException,
     PermissionException,
     ProgrammingError,
+    TransactionException,
     UndefinedFunctionException,
     Warning,
 )
@@ -122,6 +123,7 @@ __all__ = [
     "TimeFromTicks",
     "Timestamp",
     "TimestampFromTicks",
+    "TransactionException",
     "UndefinedFunctionException",
     "Warning",
     "apilevel",

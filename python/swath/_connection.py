@@ -12,10 +12,11 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, Literal
 
-from . import _config, _frames, _functions, _params, _sql, _values
+from . import _config, _frames, _functions, _params, _sql, _transactions, _values
 from ._cursor import Cursor, CursorState, Description
-from ._errors import InterfaceError, IOException, NotSupportedError, OperationalError, ProgrammingError, caller
+from ._errors import InterfaceError, IOException, Note, OperationalError, ProgrammingError, caller, warn
 from ._execution import Execution, Executions, with_sql
+from ._logical import LogicalTypes
 from ._params import Params
 from ._relation import Input, Relation, with_inputs
 from ._result import ROWS_READ_AT_ONCE, Result
@@ -201,26 +202,36 @@ class Connection(Exports):
         for execution in self._executions.live():
             execution.handle.cancel()
 
+    def begin(self) -> None:
+        """Starts a transaction. Without one, each statement is committed when it ends."""
+        self._run("BEGIN", None)
+
     def commit(self) -> None:
-        """Does nothing to the data: each statement is committed when it ends."""
-        self._open_session()
+        """Commits the transaction, if there is one."""
+        if self._is_in_transaction():
+            self._run("COMMIT", None)
         self._has_written = False
 
     def rollback(self) -> None:
-        """Raises NotSupportedError if a statement has written since the last `commit`."""
-        self._open_session()
-        if self._has_written:
-            raise NotSupportedError("cannot roll back: each statement is committed when it ends")
+        """Undoes the transaction. Without one, fails if a statement has written since the last `commit`."""
+        if self._is_in_transaction():
+            self._run("ROLLBACK", None)
+        elif self._has_written:
+            raise _transactions.already_committed()
 
     def close(self) -> None:
-        """Cancels the running statements and stops the engine."""
+        """Cancels the running statements, discards an open transaction and stops the engine."""
+        loses_changes = False
         if self._process_id == os.getpid():
+            loses_changes = self._session is not None and self._session.transaction_status() == "changed"
             for execution in self._executions.live():
                 execution.close()
         self._session = None
         self._last = threading.local()
         self._registered.clear()
         self._functions.clear()
+        if loses_changes:
+            warn(Note("the open transaction was rolled back: call commit() before close()", "rolled_back"))
 
     def __enter__(self) -> Connection:
         return self
@@ -235,6 +246,9 @@ class Connection(Exports):
             raise OperationalError("a connection cannot be used after a fork", ["call swath.connect() in the child"])
         return self._session
 
+    def _is_in_transaction(self) -> bool:
+        return self._open_session().transaction_status() != "idle"
+
     def _new_last_cursor(self) -> Cursor:
         cursor = self.cursor()
         self._last.state = cursor._state
@@ -244,6 +258,9 @@ class Connection(Exports):
         cursor = Cursor(self)
         cursor._state = getattr(self._last, "state", None) or CursorState()
         return cursor
+
+    def _logical_types(self) -> LogicalTypes:
+        return self._last_cursor()._logical_types()
 
     def _read_all(self, large_strings: bool = False) -> Table:
         return self._last_cursor()._read_all(large_strings)
@@ -278,9 +295,11 @@ class Connection(Exports):
                 raise ProgrammingError("no statement given")
             values = _params.bind(params, (name for statement in statements for name in statement.parameters()))
             for statement in statements:
+                if self._shared_as:
+                    _transactions.refuse(statement, f"the connections to `{self._shared_as[0]}`")
                 is_write = _may_write(statement)
                 execution = self._start(statement, values, inputs or self._find_variables(session, statement))
-                self._has_written |= is_write
+                self._has_written |= is_write and not self._is_in_transaction()
                 table = execution.read(sys.maxsize if is_write else ROWS_READ_AT_ONCE)
                 while statement is not statements[-1] and not execution.is_finished:
                     execution.read(ROWS_READ_AT_ONCE)
@@ -291,7 +310,7 @@ class Connection(Exports):
     def _start(self, statement: Statement, values: dict[str, Any], inputs: dict[str, Input]) -> Execution:
         execution = self._new_execution(inputs)
         execution.start(with_inputs(self, inputs), statement, values)
-        if self._functions and re.match(r"(RE)?SET [^']*TIME.?ZONE", statement.text().upper()):
+        if self._functions and re.match(r"(RE)?SET [^']*TIME.?ZONE", _words(statement)):
             # The Arrow type of a TIMESTAMPTZ includes the session time zone.
             for name, declaration in list(self._functions.items()):
                 self._declare_function(name, *declaration)
@@ -316,7 +335,7 @@ class Connection(Exports):
         found = {name: variable for name in names if (variable := _frames.find_variable(name, scopes))}
         taken = {name.lower() for name in session.table_names()} if found else set()
         found = {name: value for name, value in found.items() if name.lower() not in taken}
-        if found and re.match(r"CREATE (OR REPLACE )?(TEMP\w* )?(MATERIALIZED )?VIEW ", statement.text()):
+        if found and re.match(r"CREATE (OR REPLACE )?(TEMP\w* )?(MATERIALIZED )?VIEW ", _words(statement)):
             name, _ = next(iter(found.values()))
             hint = f"call register({name!r}, {name}) first, or copy the rows with CREATE TABLE"
             raise ProgrammingError(f"a view cannot refer to the variable `{name}`", [hint])
@@ -404,7 +423,7 @@ def connect(
             for name, value in config.items():
                 connection.sql(f"SET {'.'.join(map(_sql.identifier, name.split('.')))} = {_sql.literal(value)}")
             if read_only:
-                raise NotSupportedError("read_only is not supported")
+                connection._open_session().refuse_writes()
         connection._shared_as = shared_as
     return connection
 
@@ -419,13 +438,20 @@ def _find_shared_session(name: str, options: object) -> Session | None:
     return None
 
 
+def _words(statement: Statement) -> str:
+    """The text in upper case, with one space between words."""
+    return " ".join(statement.text().upper().split())
+
+
 def _is_setting(session: Session, statement: Statement) -> bool:
-    return bool(re.match(_SETTING_KEYWORD, statement.text().upper())) and not session.only_reads(statement)
+    return bool(re.match(_SETTING_KEYWORD, _words(statement))) and not session.only_reads(statement)
 
 
 def _may_write(statement: Statement) -> bool:
     """Whether a statement can change data, as `WITH ... INSERT` and `SELECT ... INTO` also do."""
-    text = re.sub("'[^']*'|\"[^\"]*\"", "", statement.text().upper())
+    text = re.sub("'[^']*'|\"[^\"]*\"", "", _words(statement))
+    if _transactions.is_control(statement):
+        return False
     return not re.match(_READ_KEYWORD, text) or bool(re.search(r"\b(INTO|DELETE FROM|UPDATE .* SET)\b", text))
 
 

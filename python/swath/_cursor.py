@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from . import _batching, _to_sql, _values
 from ._errors import InterfaceError, ProgrammingError
 from ._execution import Execution
+from ._logical import LogicalTypes
 from ._params import Params
 from ._result import Result
 from ._rows import Exports
@@ -166,6 +167,9 @@ class Cursor(Exports):
         table = self._peek(count)
         self._state.pending = table.slice(count, sys.maxsize)
         return table.slice(0, count)
+
+    def _logical_types(self) -> LogicalTypes:
+        return self._state.execution.logical_types if self._state.execution else ()
 
     def _read_all(self, large_strings: bool = False) -> Table:
         first, execution = self._peek(0), self._state.execution

@@ -191,6 +191,12 @@ class InterruptException(OperationalError):
     __module__ = "swath"
 
 
+class TransactionException(OperationalError):
+    """A transaction conflicts with another one, or is not in the state that the statement requires."""
+
+    __module__ = "swath"
+
+
 # By SQLSTATE, or else by its class, which is the first two characters.
 _EXCEPTIONS: dict[str, type[DatabaseError]] = {
     "0A": NotSupportedError,
@@ -202,6 +208,11 @@ _EXCEPTIONS: dict[str, type[DatabaseError]] = {
     "22023": InvalidInputException,
     "22P02": ConversionException,
     "23": IntegrityError,
+    "25001": TransactionException,
+    "25P01": TransactionException,
+    "25P02": TransactionException,
+    "3B": TransactionException,
+    "40": TransactionException,
     "42": BinderException,
     "42501": PermissionException,
     "42601": ParserException,

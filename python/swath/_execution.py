@@ -24,6 +24,7 @@ class Execution:
 
     header: Table
     kind: str
+    logical_types: list[str | None]
 
     def __init__(self, shows_progress: bool | None, sources: object) -> None:
         self.handle = Handle()
@@ -47,6 +48,7 @@ class Execution:
         with self._waiting() as on_tick:
             self._stream = stream = session.start(statement, params, self.handle, on_tick)
         self.header, self.kind = stream.header(), stream.kind()
+        self.logical_types = stream.logical_types()
 
     def describe(self, session: Session, statement: Statement, params: dict[str, Any]) -> Table:
         """Only plans the statement, and returns its columns."""

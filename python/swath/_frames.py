@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from . import _objects
+from . import _logical, _objects, _pruning
 from ._arrow import decode_extensions, import_arrow, import_header
 from ._errors import DataError, ProgrammingError
 from ._spool import MEMORY_BYTES_MAX, Path, Spool
@@ -30,8 +30,9 @@ class Source(NamedTuple):
     header: Table
     # For rows that are not in memory, it returns a function that starts a scan.
     load: Callable[[list[int]], Table | Callable[[], Iterator[Table]]]
-    # The labels of each column that is an ENUM.
-    labels: Sequence[list[str] | None] = ()
+    logical_types: _logical.LogicalTypes = ()
+    # Takes the filters of a scan, and returns a `load` that may skip rows which they exclude.
+    prune: Callable[[list[list[_pruning.Comparison]]], Callable[[list[int]], Any]] | None = None
 
 
 def find_variable(name: str, scopes: Sequence[Mapping[str, Any]]) -> tuple[str, Any] | None:
@@ -72,12 +73,16 @@ def to_source(name: str, frame: Any, spill_dir: Path | None) -> Source:
     elif _is_instance(frame, "polars", "LazyFrame"):
         source = _from_lazy_frame(name, frame)
     elif _is_instance(frame, "pyarrow.dataset", "Dataset"):
-        source = _from_dataset(frame)
+        source = _from_dataset(frame)._replace(prune=lambda filters: _from_dataset(_pruning.prune(frame, filters)).load)
     elif _is_instance(frame, "pyarrow", "Table") or _is_instance(frame, "pyarrow", "RecordBatch"):
         source = _from_table(import_arrow(frame))
     else:
         spool = _read_stream(name, frame, spill_dir)
         source = _from_scan(spool.header, spool.scan)
+    if _is_instance(frame, "swath", "Result"):
+        source = source._replace(logical_types=frame._logical_types())
+    elif type(frame).__module__.startswith("pyarrow.") and hasattr(frame, "schema"):
+        source = source._replace(logical_types=list(map(_logical.from_arrow, frame.schema.types)))
     _check_unique(name, [column for column, _ in source.header.fields()])
     return source
 
@@ -122,12 +127,12 @@ def _from_lazy_frame(name: str, frame: Any) -> Source:
 
     def scan(indexes: list[int]) -> Iterator[Any]:
         # A frame without columns has no rows to count.
-        selected = frame.select(polars.nth(indexes or [0])) if empty.labels else frame
+        selected = frame.select(polars.nth(indexes or [0])) if empty.logical_types else frame
         can_stream = hasattr(selected, "collect_batches")
         for batch in selected.collect_batches(chunk_size=_SCAN_ROWS) if can_stream else [selected.collect()]:
             yield _from_polars(name, batch).load(list(range(len(indexes))))
 
-    return _from_scan(empty.header, scan)._replace(labels=empty.labels)
+    return _from_scan(empty.header, scan)._replace(logical_types=empty.logical_types)
 
 
 def _from_dataset(dataset: Any) -> Source:
@@ -212,8 +217,8 @@ def _from_polars(name: str, frame: Any) -> Source:
         return first.concat(others)
 
     schema = {column: exportable(dtype) for column, dtype in frame.schema.items()}
-    labels = [list(dtype.categories) or None if isinstance(dtype, polars.Enum) else None for dtype in frame.dtypes]
-    return Source(Table.from_arrow(polars.DataFrame(schema=schema)), load, labels)
+    labels = (list(dtype.categories) if isinstance(dtype, polars.Enum) else [] for dtype in frame.dtypes)
+    return Source(Table.from_arrow(polars.DataFrame(schema=schema)), load, list(map(_logical.from_labels, labels)))
 
 
 def _from_pandas(name: str, frame: Any) -> Source:
@@ -223,11 +228,11 @@ def _from_pandas(name: str, frame: Any) -> Source:
     names = [str(label) for label in frame.columns]
     _check_unique(name, names)
     columns = [column for _, column in frame.items()]
-    labels = [_enum_labels(column) for column in columns]
+    logical_types = list(map(_logical_type, columns))
     try:
         import pyarrow
     except ImportError:
-        return _from_table(_convert_by_value(name, names, columns))._replace(labels=labels)
+        return _from_table(_convert_by_value(name, names, columns))._replace(logical_types=logical_types)
 
     arrays: dict[int, Any] = {}
 
@@ -260,13 +265,14 @@ def _from_pandas(name: str, frame: Any) -> Source:
         return import_arrow(pyarrow.table([convert(index) for index in indexes], [names[i] for i in indexes]))
 
     schema = pyarrow.schema([(column, arrow_type(index)) for index, column in enumerate(names)])
-    return Source(import_header(schema), load, labels)
+    return Source(import_header(schema), load, logical_types)
 
 
-def _enum_labels(column: Any) -> list[str] | None:
-    """The categories of a pandas column, if they are strings with an order."""
-    labels = list(column.dtype.categories) if getattr(column.dtype, "ordered", False) else []
-    return labels if labels and all(isinstance(label, str) for label in labels) else None
+def _logical_type(column: Any) -> str | None:
+    """Categories of strings with an order are an ENUM."""
+    if getattr(column.dtype, "ordered", False):
+        return _logical.from_labels(list(column.dtype.categories))
+    return _logical.from_arrow(getattr(column.dtype, "pyarrow_dtype", None))
 
 
 def _to_array(pyarrow: Any, column: Any) -> Any:

@@ -13,6 +13,8 @@ from ._swath import Session, Statement, Table
 from ._values import Row
 
 if TYPE_CHECKING:
+    import pandas
+
     from ._connection import Connection
 
 Input = Union[_frames.Source, "Relation"]
@@ -40,6 +42,10 @@ class Relation(Rows):
             table = execution.read(ROWS_READ_AT_ONCE)
         execution.warn()
         return Result(self._connection, execution, table)
+
+    def df(self, *, categories: bool = False) -> pandas.DataFrame:
+        """`Result.df` of a new run."""
+        return self.execute().df(categories=categories)
 
     def fetchone(self) -> Row | None:
         """The next row of the run that the first call has started, or None after the last."""

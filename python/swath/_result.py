@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from . import _display, _values
 from ._errors import InterfaceError, Note, ProgrammingError
 from ._execution import Execution
+from ._logical import LogicalTypes
 from ._rows import Rows
 from ._spool import Spool
 from ._swath import Table
@@ -40,6 +41,7 @@ class Result(Rows):
         self._connection = connection
         self._execution = execution
         self._kind = execution.kind if execution else "rows"
+        self._types: LogicalTypes = execution.logical_types if execution else ()
         # The first rows. The others come from the spool if there is one, or else from the statement.
         self._table = table
         self._spool: Spool | None = None
@@ -65,7 +67,7 @@ class Result(Rows):
         """Yields results of `rows` rows each, except for the last, in bounded memory."""
         if rows < 1:
             raise ProgrammingError(f"a batch must have at least one row, not {rows}")
-        return (Result(self._connection, None, table) for table in self._stream(rows))
+        return map(self._to_batch, self._stream(rows))
 
     def close(self) -> None:
         """Cancels the statement if it is still running."""
@@ -115,6 +117,14 @@ class Result(Rows):
                 "the result was streamed and cannot be read again",
                 ["run the statement again, or call .arrow() first to keep the rows in memory"],
             )
+
+    def _to_batch(self, table: Table) -> Result:
+        batch = Result(self._connection, None, table)
+        batch._types = self._types
+        return batch
+
+    def _logical_types(self) -> LogicalTypes:
+        return self._types
 
     def _header(self) -> Table:
         return self._table

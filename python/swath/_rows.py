@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal, overload
 
 from . import _export, _sql, _values
 from ._errors import ProgrammingError
+from ._logical import LogicalTypes
 from ._spool import Path
 from ._swath import Table
 from ._types import sql_type
@@ -33,9 +34,12 @@ class Exports(abc.ABC):
     def _read_in_batches(self, rows: int) -> tuple[Table, Iterator[Table]]:
         """The columns, and tables of `rows` rows."""
 
-    def df(self) -> pandas.DataFrame:
-        """The rows as a pandas DataFrame."""
-        return _export.to_pandas(self._read_all(large_strings=True))
+    def _logical_types(self) -> LogicalTypes:
+        return ()
+
+    def df(self, *, categories: bool = False) -> pandas.DataFrame:
+        """The rows as a pandas DataFrame. With `categories`, an ENUM has ordered categories, not strings."""
+        return _export.to_pandas(self._read_all(large_strings=True), self._logical_types() if categories else ())
 
     @overload
     def pl(self, *, lazy: Literal[False] = False) -> polars.DataFrame: ...

@@ -36,7 +36,7 @@ from . import (  # noqa: F401 (PEP 249 requires these of the module)
     paramstyle,
     threadsafety,
 )
-from . import _connection, _cursor, _to_sql
+from . import _connection, _cursor, _to_sql, _transactions
 from ._params import Params
 
 
@@ -68,15 +68,19 @@ class Connection:
         return Cursor(self)
 
     def commit(self) -> None:
-        """Does nothing to the data: each statement is committed when it ends."""
+        """Commits the transaction that `BEGIN` has started, if there is one."""
         self._check_open()
+        if self._is_in_transaction():
+            self.native.commit()
         self._has_written = False
 
     def rollback(self) -> None:
-        """Raises NotSupportedError if a cursor of this handle has written since the last `commit`."""
+        """Undoes the transaction. Without one, fails if this handle has written since the last `commit`."""
         self._check_open()
-        if self._has_written:
-            raise NotSupportedError("cannot roll back: each statement is committed when it ends")
+        if self._is_in_transaction():
+            self.native.rollback()
+        elif self._has_written:
+            raise _transactions.already_committed()
 
     def close(self) -> None:
         """Closes the handle, and stops the engine if `connect` started it."""
@@ -91,6 +95,9 @@ class Connection:
     def __exit__(self, *_: object) -> None:
         if not self._is_closed:
             self.close()
+
+    def _is_in_transaction(self) -> bool:
+        return self._closes_native and self.native._is_in_transaction()
 
     def _check_open(self) -> None:
         if self._is_closed:
@@ -109,10 +116,13 @@ class Cursor(_cursor.Cursor):
         self._reset()
         operation = _to_sql.translate(operation) if _to_sql.is_caller() else operation
         try:
-            writes = [_connection._may_write(each) for each in self._native._open_session().parse(operation)]
+            statements = self._native._open_session().parse(operation)
+            for statement in [] if self.connection._closes_native else statements:
+                _transactions.refuse(statement, "the handles of this connection")
         except Error as error:
             error.sql = operation
             raise
+        writes = [_connection._may_write(each) for each in statements]
         # The first statements of a script stay in effect if a later one fails.
         self._record_write(any(writes[:-1]))
         try:
@@ -135,7 +145,8 @@ class Cursor(_cursor.Cursor):
         return self
 
     def _record_write(self, is_write: bool) -> None:
-        self.connection._has_written |= is_write and not self.connection.autocommit
+        handle = self.connection
+        handle._has_written |= is_write and not handle.autocommit and not handle._is_in_transaction()
 
     def _check_open(self) -> None:
         self.connection._check_open()

@@ -10,6 +10,7 @@ import pyarrow as pa
 import pytest
 
 import swath
+from swath import dbapi
 
 ENDLESS = "SELECT sum(x % 7) FROM range(1000000000000) t(x)"
 
@@ -46,6 +47,34 @@ def test_rollback_does_not_pretend(con, write):
     con.execute(write)
     with pytest.raises(swath.NotSupportedError):
         con.rollback()
+
+
+@pytest.mark.parametrize("connect", [swath.connect, dbapi.connect])
+def test_transactions(connect, tmp_path):
+    con, other = connect(tmp_path), swath.connect(tmp_path)
+    cursor = con.cursor()
+    cursor.execute("CREATE TABLE t AS SELECT 1 AS a")
+    con.commit()
+    cursor.execute("begin; DELETE FROM t")
+    con.rollback()
+    con.rollback()
+    cursor.execute("BEGIN; UPDATE t SET a = a + 1")
+    assert other.sql("FROM t").fetchall() == [(1,)]
+    other.begin()
+    other.execute("UPDATE t SET a = a + 10")
+    con.commit()
+    with pytest.raises(swath.TransactionException):
+        other.commit()
+    cursor.execute("BEGIN; DELETE FROM t")
+    with pytest.warns(swath.Note, match="rolled back"):
+        con.close()
+    assert other.sql("FROM t").fetchall() == [(2,)]
+
+
+def test_a_shared_session_has_no_transactions(con):
+    for shared in (swath.connect(":memory:shared"), dbapi.Connection(con)):
+        with pytest.raises(swath.NotSupportedError, match="share one session"):
+            shared.cursor().execute("-- comment\nstart transaction")
 
 
 def test_error_has_position_and_hint(con):

@@ -36,6 +36,20 @@ def test_database_and_config(tmp_path):
         swath.connect(":memory:", database=":memory:")
 
 
+@pytest.mark.parametrize("options", [{"read_only": True}, {"config": {"access_mode": "READ_ONLY"}}])
+def test_read_only(tmp_path, options):
+    with pytest.raises(swath.IOException):
+        swath.connect(tmp_path / "shop", **options)
+    with swath.connect(tmp_path / "shop") as con:
+        con.sql("CREATE TABLE t AS SELECT 1 AS a")
+    with swath.connect(tmp_path / "shop", **options) as con:
+        for write in ("DELETE FROM t", "DROP TABLE t", f"COPY t TO '{tmp_path}/t.csv'"):
+            with pytest.raises(swath.Error, match="read-only"):
+                con.sql(write)
+        con.register("r", con.query("FROM t"))
+        assert con.sql("FROM r").fetchall() == [(1,)]
+
+
 def test_a_named_database_lasts_while_it_is_open(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     with swath.connect(":memory:a") as first, swath.connect(":memory:b") as other:

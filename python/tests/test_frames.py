@@ -175,3 +175,37 @@ def test_ordered_categories_are_enums(con, frame, largest):
 def test_a_negative_nan_is_the_greatest_value():
     frame = pa.table({"x": pa.array([-float("nan"), float("nan"), 1.0], from_pandas=False)})
     assert swath.sql("SELECT count(*) FILTER (x > 0), count(DISTINCT x) FROM frame").fetchall() == [(3, 2)]
+
+
+@pytest.mark.parametrize("keys", [[1, 2, None], ["1", "2", None]])
+def test_filters_skip_the_partitions_of_a_dataset(con, tmp_path, keys):
+    table = pa.table({"k": keys, "v": [10, 20, 30]})
+    layout = pyarrow.dataset.partitioning(table.select(["k"]).schema, flavor="hive")
+    pyarrow.dataset.write_dataset(table, tmp_path / "d", format="parquet", partitioning=layout)
+    frame = pyarrow.dataset.dataset(tmp_path / "d", partitioning=layout)
+    narrowed = frame.filter(pyarrow.dataset.field("v") > 10)
+    skipping = ["k = '1'", "k < '2' AND v > 0", "k <> '2'", "k IN ('1', '3', '4', '5')", "k = '1' OR k > '2'"]
+    skipping += ["k = '9'"]
+    others = ["k = '1' OR v = 20", "k IS NULL", "k IS DISTINCT FROM '1'", "k NOT IN ('1', '3', '4', '5')"]
+
+    def values(name, condition):
+        return f"SELECT v FROM {name} WHERE {condition} ORDER BY v"
+
+    assert con.sql(values("narrowed", "k >= '1'")).fetchall() == [(20,)]
+    for conditions in (others, skipping):
+        for condition in conditions:
+            assert con.sql(values("frame", condition)).fetchall() == con.sql(values('"table"', condition)).fetchall()
+        (tmp_path / "d/k=2/part-0.parquet").write_text("This partition must not be opened.")
+
+
+@pytest.mark.parametrize("method", ["sql", "query"])
+def test_results_keep_logical_types(con, method):
+    level = "x::ENUM('lo', 'mid', 'hi')"
+    columns = f"{level} AS e, [{level}] AS l, '[1]'::JSON AS j, '{uuid.UUID(int=10)}'::UUID AS u"
+    rows = getattr(con, method)(f"SELECT {columns} FROM (VALUES ('hi'), ('mid')) t(x)")
+    batch = next(rows.batches())
+    uses = f"max(e), max(l[1]), max(json_array(j)::VARCHAR), bool_and(u = '{str(uuid.UUID(int=10)).upper()}')"
+    for name in ("rows", "batch"):
+        assert con.sql(f'SELECT {uses} FROM "{name}"').fetchall() == [("hi", "hi", "[[1]]", True)]
+    assert rows.df(categories=True)["e"].dtype == pd.CategoricalDtype(["lo", "mid", "hi"], ordered=True)
+    assert not isinstance(rows.df()["e"].dtype, pd.CategoricalDtype)

@@ -62,6 +62,10 @@ pub(super) struct Args {
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(super) notes: NotesForm,
 
+    /// Run all statements in one transaction, which commits only if none fails
+    #[arg(long)]
+    pub(super) single_transaction: bool,
+
     /// Fail a statement that has a warning note, before it commits anything
     #[arg(long)]
     pub(super) fatal_notes: bool,

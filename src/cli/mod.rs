@@ -120,6 +120,10 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     }
     let task = subcommands::parse_task(&args.sql, args.format.as_deref()).map_err(shown)?;
     compact::check_flags(args, matches!(task, Some(Task::Compact(_)))).map_err(shown)?;
+    if args.single_transaction && matches!(task, Some(Task::Compact(_) | Task::Watch(_))) {
+        let message = "--single-transaction does not apply to `swath compact` and `swath watch`";
+        return Err(shown(Error::usage(message)));
+    }
     match &task {
         Some(Task::MetadataCache(what)) => return run_cache_command(what).map_err(shown),
         Some(Task::Completions(shell)) => {
@@ -154,6 +158,10 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     }
     if args.has_statement() || sql_from_stdin {
         return one_shot::run(args, task, &engine, settings, &interrupt);
+    }
+    if args.single_transaction {
+        let error = Error::usage("--single-transaction requires statements to run");
+        return Err(shown(error.hint("in the shell, use BEGIN and COMMIT")));
     }
     let files = Files { history: history_path(), rc: rc_path().filter(|_| !args.no_rc) };
     crate::shell::run(&engine, settings.clone(), &interrupt, &files).map_err(shown)

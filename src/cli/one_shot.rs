@@ -10,7 +10,9 @@ use super::subcommands::{self, Task};
 use crate::common::error::Detail;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::units::BOM;
-use crate::console::{Destination, Failure, Interrupt, Report, Script, Settings, StatementRunner};
+use crate::console::{
+    Destination, Failure, Interrupt, OpenTransaction, Report, Script, Settings, StatementRunner,
+};
 use crate::engine::{Engine, Session, Statement};
 use crate::formats::database_error;
 use crate::output::OutputFormat;
@@ -49,6 +51,10 @@ pub(super) fn run(
             let error = Error::sql("-o cannot be combined with dot-commands");
             return Err(failed(&error.hint("use .output FILE in the script"), None));
         }
+        if args.single_transaction {
+            let error = Error::usage("--single-transaction cannot be combined with dot-commands");
+            return Err(failed(&error.hint("use BEGIN and COMMIT in the script"), None));
+        }
         return shell::run_scripts(engine, settings.clone(), interrupt, &scripts);
     }
     let session = engine.default_session();
@@ -64,6 +70,12 @@ pub(super) fn run(
     let has_data = is_verb && !std::io::stdout().is_terminal()
         || settings.format.is_some_and(OutputFormat::is_data)
             && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
+    let control = |sql: &str| match args.single_transaction {
+        true => session.query(sql).map(drop).map_err(|error| failed(&error, None)),
+        false => Ok(()),
+    };
+    control("BEGIN")?;
+    let _end = OpenTransaction { session, report: &settings.report };
     let mut found_any = false;
     for (idx, (statement, script)) in statements.iter().enumerate() {
         let job = StatementRunner {
@@ -92,6 +104,7 @@ pub(super) fn run(
             Err(Failure::Error(error)) => return Err(failed(&error, Some(script))),
         }
     }
+    control("COMMIT")?;
     // `swath check` is for scripts: whatever it finds makes it fail.
     if found_any { Err(ErrorKind::Data) } else { Ok(()) }
 }

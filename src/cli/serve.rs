@@ -53,6 +53,9 @@ pub(super) struct Args {
     /// Let the user swath and users with write access change files and the catalog
     #[arg(long)]
     allow_writes: bool,
+    /// Commit each statement when it ends, even between BEGIN and COMMIT
+    #[arg(long)]
+    autocommit: bool,
     /// File with one user per line: name, read or write, password verifier
     #[arg(long, value_name = "FILE")]
     users: Option<PathBuf>,
@@ -188,6 +191,7 @@ fn serve(args: &Args) -> Result<()> {
     let mut builder = Server::builder(engine.clone(), users)
         .listen(args.listen)
         .allow_writes(args.allow_writes)
+        .autocommit(args.autocommit)
         .allow_plaintext(args.allow_plaintext)
         .limits(limits);
     for user in &args.administrators {

@@ -49,7 +49,8 @@ fn is_idempotent_statement(statement: &Statement, has_catalog: bool) -> bool {
         | Statement::ResetVariable(_)
         | Statement::Set(..)
         | Statement::SetVariable(..)
-        | Statement::Summarize(_) => true,
+        | Statement::Summarize(_)
+        | Statement::Transaction(_) => true,
         Statement::Delegated(delegated) => delegated.kind != DelegatedKind::Other,
         // No INSERT is idempotent: a table name may stand for a directory.
         other => other.only_inspects(),

@@ -8,6 +8,7 @@ mod explain_html;
 pub(crate) mod inspect_queries;
 mod interrupt;
 mod last_result;
+mod open_transaction;
 mod pager;
 mod pipe;
 pub(crate) mod platform;
@@ -19,6 +20,7 @@ mod terminal_writer;
 mod watch;
 
 pub(crate) use self::interrupt::{Interrupt, next_stop};
+pub(crate) use self::open_transaction::OpenTransaction;
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
 pub(crate) use self::pipe::{Pipe, external_command};
 #[cfg(feature = "server")]

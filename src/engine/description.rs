@@ -16,6 +16,7 @@ use crate::sql::params::Params;
 #[derive(Debug, Clone)]
 pub struct Description {
     schema: SchemaRef,
+    logical_types: Vec<Option<String>>,
     kind: AnswerKind,
     parameters: Vec<Parameter>,
 }
@@ -35,6 +36,11 @@ impl Description {
     /// unknown type has the type `Null`.
     pub fn schema(&self) -> &SchemaRef {
         &self.schema
+    }
+
+    /// As [`AnswerStream::logical_types`](crate::AnswerStream::logical_types).
+    pub fn logical_types(&self) -> &[Option<String>] {
+        &self.logical_types
     }
 
     /// The kind of the result.
@@ -94,6 +100,7 @@ impl Session {
         let fields = fields.map(|field| field.as_ref().clone().with_nullable(true));
         Ok(Description {
             schema: Arc::new(Schema::new(fields.collect::<Vec<_>>())),
+            logical_types: stream.logical_types(),
             kind: stream.kind(),
             parameters: statement.parameters().into_iter().map(parameter).collect(),
         })

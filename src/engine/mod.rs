@@ -32,6 +32,7 @@ mod udfs;
 mod watch;
 pub(crate) mod write;
 
+pub use self::catalog::transaction::TransactionStatus;
 pub use self::client_input::adapt_type_names;
 pub use self::compact::{CompactOptions, CompactReport};
 pub use self::description::{Description, Parameter};

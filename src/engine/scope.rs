@@ -62,6 +62,26 @@ impl Session {
         self.catalog.default_schema().logical_types.set(table, types.collect());
     }
 
+    /// Declares the logical types of a table's columns, whose values must be valid for them. Each is
+    /// JSON text: `"Json"`, `"Uuid"`, `{"Enum": [labels]}`, or an item of
+    /// [`AnswerStream::logical_types`](crate::AnswerStream::logical_types).
+    ///
+    /// # Errors
+    /// When a text is not such a type.
+    pub fn declare_logical_types(
+        &self,
+        table: &Arc<dyn TableProvider>,
+        types: &[Option<String>],
+    ) -> Result<()> {
+        let decode = |text: &str| {
+            serde_json::from_str(text)
+                .map_err(|error| Error::usage(format!("invalid logical type {text}: {error}")))
+        };
+        let types = types.iter().map(|text| text.as_deref().map(decode).transpose());
+        self.catalog.default_schema().logical_types.set(table, types.collect::<Result<_>>()?);
+        Ok(())
+    }
+
     fn with_entry(&self, name: &str, entry: Entry) -> Session {
         let mut session = self.clone();
         session.scope.insert(name.to_string(), Arc::new(entry));

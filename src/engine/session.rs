@@ -11,6 +11,7 @@ use datafusion::arrow::datatypes::FieldRef;
 
 use super::catalog::session_catalog::SessionCatalog;
 use super::catalog::stored::Catalog;
+use super::catalog::transaction::TransactionStatus;
 use super::planner::opener::DatasetOpener;
 use super::planner::resolve::Resolver;
 use super::planner::scope::{Scope, apply_scope};
@@ -339,6 +340,12 @@ impl Session {
     /// Limits how long a write waits for each lock on a local table. By default there is no limit.
     pub fn set_lock_timeout(&self, timeout: Option<std::time::Duration>) {
         *self.runtime.lock_timeout.lock() = timeout;
+    }
+
+    /// Whether `BEGIN` has started a transaction. The clones of a session share it, and it is rolled
+    /// back when the last of them is dropped.
+    pub fn transaction_status(&self) -> TransactionStatus {
+        self.catalog.transaction_status()
     }
 
     /// What a statement would change if it ran now.

@@ -131,6 +131,7 @@ impl Session {
     pub fn open_catalog(&self, directory: impl AsRef<Path>) -> Result<()> {
         let roots = &self.runtime.places().roots;
         roots.check(directory.as_ref())?;
+        self.catalog.check_no_transaction("open a catalog")?;
         self.catalog.use_catalog(&Catalog::open(directory.as_ref(), roots.is_confined())?);
         Ok(())
     }

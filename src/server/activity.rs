@@ -30,6 +30,8 @@ pub(super) struct Backend {
     /// Whether a statement is running or queued.
     pub is_active: bool,
     pub is_queued: bool,
+    /// What `pg_stat_activity` calls it between statements.
+    pub idle_state: &'static str,
 }
 
 /// What an execution shows to others. It is listed until it is dropped.
@@ -51,6 +53,10 @@ pub(super) struct Entry {
 impl Entry {
     pub(super) fn set_application_name(&self, name: &str) {
         self.backend.lock().application_name = shorten(name);
+    }
+
+    pub(super) fn set_idle_state(&self, state: &'static str) {
+        self.backend.lock().idle_state = state;
     }
 
     pub(super) fn set_query(&self, sql: &str) {
@@ -93,6 +99,7 @@ impl Activity {
             query_started_at: None,
             is_active: false,
             is_queued: false,
+            idle_state: "idle",
         };
         register(&self.0, Entry { backend: Mutex::new(backend), statements: Mutex::default() })
     }

@@ -11,12 +11,13 @@ use tokio_util::task::TaskTracker;
 use super::activity::{Activity, ActivityView, Entry};
 use super::error::{ClientError, Result, sqlstate};
 use super::execution::Execution;
+use super::limits::RESERVED_CONNECTIONS;
 use super::log::{Log, LogEntry};
 use super::queue::Queue;
 use super::throttle::Throttle;
 use super::tls::Tls;
 use super::{Access, Limits, ServerBuilder, Users};
-use crate::{Effect, Engine, Session, SessionOptions, Statement};
+use crate::{Effect, Engine, Session, SessionOptions, Statement, TransactionStatus};
 
 /// Parsing a longer text takes enough time and memory to count as a running statement.
 const LONG_TEXT_BYTES: usize = 32 << 10;
@@ -25,7 +26,10 @@ const LONG_TEXT_BYTES: usize = 32 << 10;
 pub(super) struct Shared {
     engine: Engine,
     allows_writes: bool,
+    pub autocommits: bool,
     connections: Arc<Semaphore>,
+    /// For administrators, when the others are taken.
+    reserved_connections: Arc<Semaphore>,
     last_id: AtomicI32,
     activity: Activity,
     administrators: Vec<String>,
@@ -46,12 +50,22 @@ pub(super) struct Shared {
 impl Shared {
     pub(super) fn new(options: ServerBuilder) -> Self {
         let ServerBuilder {
-            engine, users, administrators, allows_writes, tls, limits, log, ..
+            engine,
+            users,
+            administrators,
+            allows_writes,
+            autocommits,
+            tls,
+            limits,
+            log,
+            ..
         } = options;
         Shared {
             engine,
             allows_writes,
             connections: Arc::new(Semaphore::new(limits.connections.min(Semaphore::MAX_PERMITS))),
+            reserved_connections: Arc::new(Semaphore::new(RESERVED_CONNECTIONS)),
+            autocommits,
             last_id: AtomicI32::new(0),
             activity: Activity::default(),
             administrators,
@@ -67,8 +81,11 @@ impl Shared {
         }
     }
 
-    pub(super) fn admit_connection(&self) -> Result<OwnedSemaphorePermit> {
-        Arc::clone(&self.connections).try_acquire_owned().map_err(|_| {
+    pub(super) fn admit_connection(&self, user: &str) -> Result<OwnedSemaphorePermit> {
+        let take = |permits: &Arc<Semaphore>| Arc::clone(permits).try_acquire_owned().ok();
+        let is_administrator = self.administrators.iter().any(|name| name == user);
+        let reserved = || is_administrator.then(|| take(&self.reserved_connections)).flatten();
+        take(&self.connections).or_else(reserved).ok_or_else(|| {
             let message = format!("too many connections (limit: {})", self.limits.connections);
             ClientError::new(sqlstate::TOO_MANY_CONNECTIONS, message)
                 .hint("close a connection, or restart the server with a higher --max-connections")
@@ -125,7 +142,7 @@ impl Client {
             let message = format!("password authentication failed for user \"{user}\"");
             refuse(ClientError::new(sqlstate::INVALID_PASSWORD, message))
         })?;
-        let connection = server.admit_connection().map_err(refuse)?;
+        let connection = server.admit_connection(user).map_err(refuse)?;
         let may_write = server.allows_writes && access == Access::Write;
         let id = server.last_id.fetch_add(1, Ordering::Relaxed).wrapping_add(1) & i32::MAX;
         Ok(Client {
@@ -142,6 +159,15 @@ impl Client {
 
     pub(super) fn activity(&self) -> ActivityView {
         self.server.activity.view(&self.user, self.server.administrators.contains(&self.user))
+    }
+
+    /// Logs that the client leaves changes that it has not committed, if it does.
+    pub(super) fn log_lost_changes(&self) {
+        if self.session.transaction_status() == TransactionStatus::Changed {
+            let label = &self.label;
+            let warning = "rolled back a transaction that was never committed";
+            self.server.log.write(format_args!("{label} warning={warning:?}"));
+        }
     }
 
     /// Records the start of a statement.

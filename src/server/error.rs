@@ -19,8 +19,10 @@ pub(super) mod sqlstate {
     pub(crate) const INVALID_BINARY: &str = "22P03";
     pub(crate) const BAD_COPY_FORMAT: &str = "22P04";
     pub(crate) const UNTRANSLATABLE: &str = "22P05";
+    pub(crate) const ACTIVE_TRANSACTION: &str = "25001";
     pub(crate) const READ_ONLY: &str = "25006";
     pub(crate) const NO_TRANSACTION: &str = "25P01";
+    pub(crate) const FAILED_TRANSACTION: &str = "25P02";
     pub(crate) const IDLE_IN_TRANSACTION: &str = "25P03";
     pub(crate) const UNDEFINED_STATEMENT: &str = "26000";
     pub(crate) const INVALID_AUTHORIZATION: &str = "28000";

@@ -11,6 +11,9 @@ pub(super) const CURSORS_MAX: usize = 32;
 /// The longest name of a prepared statement, a cursor or a savepoint.
 pub(super) const NAME_BYTES_MAX: usize = 1024;
 
+/// The connections that administrators may have beyond [`Limits::connections`].
+pub(super) const RESERVED_CONNECTIONS: usize = 3;
+
 /// The most connections of one protocol that have not logged in yet.
 pub(super) const PENDING_LOGINS_MAX: usize = 256;
 

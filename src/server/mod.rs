@@ -65,6 +65,7 @@ pub struct ServerBuilder {
     address: SocketAddr,
     flight_address: Option<SocketAddr>,
     allows_writes: bool,
+    autocommits: bool,
     allows_plaintext: bool,
     tls: Option<Tls>,
     limits: Limits,
@@ -93,7 +94,16 @@ impl ServerBuilder {
         self
     }
 
-    /// Lets a user see and cancel the statements of all users. It gives no other rights.
+    /// Commits each statement when it ends, even between `BEGIN` and `COMMIT`. An error then does not
+    /// end the block, and a `ROLLBACK` after a write fails.
+    #[must_use]
+    pub fn autocommit(mut self, is_on: bool) -> Self {
+        self.autocommits = is_on;
+        self
+    }
+
+    /// Lets a user see and cancel the statements of all users, and connect to a full server. It gives
+    /// no other rights.
     #[must_use]
     pub fn administrator(mut self, user: &str) -> Self {
         self.administrators.push(user.to_string());
@@ -194,6 +204,7 @@ impl Server {
             address: ([127, 0, 0, 1], DEFAULT_PORT).into(),
             flight_address: None,
             allows_writes: false,
+            autocommits: false,
             allows_plaintext: false,
             tls: None,
             limits: Limits::default(),

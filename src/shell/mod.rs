@@ -30,8 +30,8 @@ use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::Note;
 use crate::common::terminal::is_control;
 use crate::console::{
-    Destination, Failure, Interrupt, LastResult, Pipe, Screen, Script, Settings, StatementRunner,
-    is_dumb, terminal_width,
+    Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, Screen, Script, Settings,
+    StatementRunner, is_dumb, terminal_width,
 };
 use crate::engine::{Engine, Session};
 use crate::output::{OutputFormat, TableOptions};
@@ -63,6 +63,8 @@ pub(crate) fn run(
     files: &Files,
 ) -> Result<()> {
     let mut shell = Shell::new(engine.session(), settings, interrupt);
+    let (session, report) = (shell.session.clone(), shell.settings.report.clone());
+    let _end = OpenTransaction { session: &session, report: &report };
     interrupt.stay();
     let terminal = |error: ReadlineError| {
         Error::new(ErrorKind::Usage, format!("cannot use the terminal: {error}"))
@@ -166,6 +168,8 @@ pub(crate) fn run_scripts(
     scripts: &[Script],
 ) -> Result<(), ErrorKind> {
     let mut shell = Shell::new(engine.session(), settings, interrupt);
+    let (session, report) = (shell.session.clone(), shell.settings.report.clone());
+    let _end = OpenTransaction { session: &session, report: &report };
     shell.has_pager = false;
     let items = scripts.iter().flat_map(|one| std::iter::repeat(one).zip(script::items(&one.text)));
     for (source, (line, item)) in items {

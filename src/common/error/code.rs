@@ -69,7 +69,7 @@ error_codes! {
     BadFileFormat "22P04" "bad_file_format" "A file is malformed or is not in the expected format.",
     CardinalityViolation "21000" "cardinality_violation" "A scalar subquery returned more than one row.",
     NotNullViolation "23502" "not_null_violation" "NULL was written to a NOT NULL column.",
-    SerializationFailure "40001" "serialization_failure" "A file changed while the statement ran; running it again may succeed.",
+    SerializationFailure "40001" "serialization_failure" "A file or table changed while the statement or transaction ran; running it again may succeed.",
     UndefinedFile "58P01" "undefined_file" "A file does not exist, or a location matches no file.",
     DuplicateFile "58P02" "duplicate_file" "The target of a write already exists.",
     IoError "58030" "io_error" "Reading or writing failed.",
@@ -86,6 +86,10 @@ error_codes! {
     CheckViolation "23514" "check_violation" "A row does not meet a CHECK constraint.",
     SequenceExhausted "2200H" "sequence_generator_limit_exceeded" "A sequence has no values left.",
     LockNotAvailable "55P03" "lock_not_available" "The wait for a lock exceeded the lock timeout.",
+    ActiveTransaction "25001" "active_sql_transaction" "The statement cannot run inside a transaction.",
+    NoActiveTransaction "25P01" "no_active_sql_transaction" "The statement requires a transaction.",
+    FailedTransaction "25P02" "in_failed_sql_transaction" "An earlier write of the transaction failed.",
+    InvalidSavepoint "3B001" "invalid_savepoint_specification" "A savepoint does not exist.",
 }
 
 impl ErrorCode {

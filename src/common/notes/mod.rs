@@ -70,6 +70,8 @@ pub enum NoteKind {
     Cast,
     /// A statement such as `LOAD json` was accepted, and had nothing to do.
     NoEffect,
+    /// A write in a transaction took effect at once, so a rollback cannot undo it.
+    Committed,
 }
 
 impl NoteKind {
@@ -98,6 +100,7 @@ impl NoteKind {
             NoteKind::Replaced => "replaced",
             NoteKind::Cast => "cast",
             NoteKind::NoEffect => "no_effect",
+            NoteKind::Committed => "committed",
         }
     }
 

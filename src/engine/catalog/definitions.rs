@@ -117,6 +117,10 @@ impl Definitions {
         self.broken_macros.push(entry);
     }
 
+    pub(super) fn entry(&self, file: &FileId) -> Option<&Entry> {
+        self.entries.get(file)
+    }
+
     /// The files that define an object, or all overloads of a macro, by lower-case name.
     pub(super) fn files_of(&self, key: &str, is_macro: bool) -> impl Iterator<Item = &FileId> {
         let is_wanted = move |entry: &&Entry| {

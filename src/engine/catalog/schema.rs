@@ -132,15 +132,21 @@ impl SessionSchema {
         self.snapshot.lock().clone()
     }
 
+    /// Returns the previous snapshot. Unless it `may_switch`, it does nothing and returns `None` if the
+    /// session now uses another catalog.
     pub(super) fn set_snapshot(
         &self,
         catalog: &Arc<Catalog>,
         definitions: Arc<Definitions>,
-        time_zone: String,
-    ) {
-        let (catalog, opened) = (Arc::clone(catalog), Mutex::default());
-        *self.snapshot.lock() =
-            Some(Arc::new(Snapshot { catalog, definitions, time_zone, opened }));
+        may_switch: bool,
+    ) -> Option<Option<Arc<Snapshot>>> {
+        let (catalog, opened, time_zone) =
+            (Arc::clone(catalog), Mutex::default(), self.time_zone());
+        let mut snapshot = self.snapshot.lock();
+        (may_switch || snapshot.as_ref().is_some_and(|now| Arc::ptr_eq(&now.catalog, &catalog)))
+            .then(|| {
+                snapshot.replace(Arc::new(Snapshot { catalog, definitions, time_zone, opened }))
+            })
     }
 
     /// Makes a table available under a new name until it is dropped.

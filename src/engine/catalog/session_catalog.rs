@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use super::names::{DATAFUSION_CATALOG, DEFAULT_SCHEMA};
 use super::schema::SessionSchema;
 use super::stored::Catalog;
+use super::transaction::Transaction;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 use crate::engine::runtime::session_runtime::SessionRuntime;
@@ -26,7 +27,7 @@ use crate::sql::statement::prepare::{Prepared, PreparedAction};
 use crate::storage::sandbox::Sandbox;
 
 const DEFINITIONS_MAX: usize = 1000;
-const DEFINITION_BYTES_MAX: usize = 8_000_000;
+pub(super) const DEFINITION_BYTES_MAX: usize = 8_000_000;
 
 pub(in crate::engine) struct SessionCatalog {
     context: SessionContext,
@@ -37,10 +38,11 @@ pub(in crate::engine) struct SessionCatalog {
     /// The schemas that USE or `SET search_path` has selected.
     search_path: Mutex<Vec<String>>,
     /// Views by lower-case name: their locations are opened anew by each statement.
-    views: Mutex<BTreeMap<String, View>>,
+    pub(super) views: Mutex<BTreeMap<String, View>>,
     macros: Mutex<Macros>,
     /// Prepared statements by lower-case name.
     prepared: Mutex<HashMap<String, Prepared>>,
+    pub(super) transaction: Mutex<Option<Transaction>>,
     has_udfs: AtomicBool,
     table_directory: Option<PathBuf>,
     sandbox: Sandbox,
@@ -80,6 +82,7 @@ impl SessionCatalog {
             views: Mutex::default(),
             macros: Mutex::default(),
             prepared: Mutex::default(),
+            transaction: Mutex::default(),
             has_udfs: AtomicBool::new(false),
             table_directory: engine.options.table_directory.clone(),
             sandbox: engine.options.places.roots.clone(),
@@ -157,7 +160,7 @@ impl SessionCatalog {
     }
 
     /// The text length of each temporary view, macro, variable and prepared statement.
-    fn definition_sizes(&self) -> Vec<usize> {
+    pub(super) fn definition_sizes(&self) -> Vec<usize> {
         let mut sizes: Vec<usize> = Vec::new();
         sizes.extend(self.views.lock().values().map(|view| view.query.to_string().len()));
         sizes.extend(self.macros.lock().values().map(Macro::text_len));

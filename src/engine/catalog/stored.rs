@@ -4,6 +4,7 @@
 //! files until it ends. The objects of the session itself hide stored ones of the same name.
 //! `storage::catalog` has the files and the commit protocol.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use parking_lot::Mutex;
 use super::ddl::needs_version_2;
 use super::definitions::{Definitions, Object};
 use super::names::relation_key;
+use super::pending::Pending;
 use super::schema::Snapshot;
 use super::session_catalog::SessionCatalog;
 use super::table::StoredTable;
@@ -36,23 +38,43 @@ use crate::storage::catalog::{Change, Files, Kind, Lease, StagedFile, Store};
 /// How often a writer checks whether the one before it has finished.
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// An open catalog. The sessions of an engine share it.
+/// An open catalog. The sessions of an engine share it, and each transaction has a copy.
 #[derive(Debug)]
 pub(in crate::engine) struct Catalog {
-    pub(in crate::engine) store: Store,
+    pub(in crate::engine) store: Arc<Store>,
     latest: Mutex<Arc<Definitions>>,
-    layouts: LayoutCache,
+    layouts: Arc<LayoutCache>,
+    pub(super) pending: Option<Pending>,
 }
 
 impl Catalog {
     pub(in crate::engine) fn open(directory: &Path, is_confined: bool) -> Result<Arc<Self>> {
-        let store = Store::open(directory, is_confined)?;
-        let catalog = Catalog { store, latest: Mutex::default(), layouts: LayoutCache::default() };
+        let store = Arc::new(Store::open(directory, is_confined)?);
+        let catalog =
+            Catalog { store, latest: Mutex::default(), layouts: Arc::default(), pending: None };
         catalog.store.read(|files| drop(catalog.definitions(files)))?;
         Ok(Arc::new(catalog))
     }
 
-    pub(in crate::engine) fn definitions(&self, files: &Files) -> Arc<Definitions> {
+    /// The catalog of a transaction that reads the latest version.
+    pub(super) fn begin(self: &Arc<Self>) -> Result<Arc<Self>> {
+        let mut base = Arc::default();
+        let lease = self.store.read(|files| base = self.definitions(files))?;
+        Ok(Arc::new(Catalog {
+            store: Arc::clone(&self.store),
+            latest: Mutex::new(Arc::clone(&base)),
+            layouts: Arc::clone(&self.layouts),
+            pending: Some(Pending::new(Arc::clone(self), base, lease)),
+        }))
+    }
+
+    /// Whether a write may merge this data file with others. If a transaction did that to committed
+    /// files, its appends would conflict with those of others.
+    pub(in crate::engine) fn may_merge(&self, name: &str) -> bool {
+        self.pending.as_ref().is_none_or(|pending| pending.has_staged(name))
+    }
+
+    fn definitions(&self, files: &Files) -> Arc<Definitions> {
         let mut latest = self.latest.lock();
         if latest.files != *files {
             *latest = Arc::new(latest.updated(files, &self.store));
@@ -97,7 +119,20 @@ impl Catalog {
         executor: &Executor,
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
+        self.commit_files(staged.into_iter().map(Arc::new).collect(), executor, decide)
+    }
+
+    pub(super) fn commit_files(
+        &self,
+        staged: Vec<Arc<StagedFile>>,
+        executor: &Executor,
+        decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
+    ) -> Result<()> {
         executor.files.check_confirmed()?;
+        if let Some(pending) = &self.pending {
+            return pending
+                .apply(staged, |now| decide(now).and_then(|it| executor.commit().map(|()| it)));
+        }
         if let Some(lease) = &executor.catalog_lease {
             lease.release();
         }
@@ -109,6 +144,22 @@ impl Catalog {
             }
             Ok(changes)
         })
+    }
+
+    /// Commits the position of a sequence, also in a transaction, unless only that has the sequence.
+    pub(super) fn commit_position(
+        &self,
+        key: &str,
+        decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
+    ) -> Result<()> {
+        let committed = match &self.pending {
+            Some(pending) if pending.has_sequence(key)? => {
+                return pending.apply(Vec::new(), decide);
+            }
+            Some(pending) => &pending.committed,
+            None => self,
+        };
+        committed.store.commit(Vec::new(), |files| decide(&committed.definitions(files)))
     }
 }
 
@@ -123,13 +174,15 @@ impl SessionCatalog {
 
     pub(in crate::engine) fn use_catalog(&self, catalog: &Arc<Catalog>) {
         let definitions = Arc::clone(&catalog.latest.lock());
-        self.use_definitions(catalog, definitions);
+        self.use_definitions(catalog, definitions, true);
     }
 
-    fn use_definitions(&self, catalog: &Arc<Catalog>, definitions: Arc<Definitions>) {
-        let before = self.snapshot();
-        self.default_schema().set_snapshot(catalog, Arc::clone(&definitions), self.time_zone());
-        self.sync_schemas(before.as_ref().map(|before| &*before.definitions), &definitions);
+    fn use_definitions(&self, catalog: &Arc<Catalog>, now: Arc<Definitions>, may_switch: bool) {
+        if let Some(before) =
+            self.default_schema().set_snapshot(catalog, Arc::clone(&now), may_switch)
+        {
+            self.sync_schemas(before.as_ref().map(|before| &*before.definitions), &now);
+        }
     }
 
     pub(in crate::engine) fn snapshot(&self) -> Option<Arc<Snapshot>> {
@@ -140,11 +193,16 @@ impl SessionCatalog {
         self.snapshot().is_some()
     }
 
-    /// Reads the latest committed definitions.
+    /// Reads the latest committed definitions, or those of the transaction.
     pub(in crate::engine) fn refresh_catalog(&self) -> Result<Option<Lease>> {
         let Some(snapshot) = self.snapshot() else { return Ok(None) };
         let catalog = &snapshot.catalog;
-        let load = |files: &Files| self.use_definitions(catalog, catalog.definitions(files));
+        if let Some(pending) = &catalog.pending {
+            let version = pending.version()?;
+            self.use_definitions(catalog, Arc::clone(&version.definitions), false);
+            return Ok(Some(version.into_lease()));
+        }
+        let load = |files: &Files| self.use_definitions(catalog, catalog.definitions(files), false);
         catalog.store.read(load).map(Some)
     }
 
@@ -271,5 +329,23 @@ pub(in crate::engine) async fn lock_table(
         }
         executor.cancellation.gate.check_lock_wait(started)?;
         tokio::time::sleep(LOCK_POLL_INTERVAL).await;
+    }
+}
+
+/// Takes the locks of several tables, and blocks until then. It holds none while it waits, so that
+/// two writers cannot wait for each other.
+pub(in crate::engine) fn lock_tables(
+    catalog: &Catalog,
+    executor: &Executor,
+    keys: &BTreeSet<String>,
+) -> Result<Vec<File>> {
+    let _paused = executor.timer.pause();
+    let started = std::time::Instant::now();
+    loop {
+        if let Some(locks) = catalog.store.try_lock_tables(keys)? {
+            return Ok(locks);
+        }
+        executor.cancellation.gate.check_lock_wait(started)?;
+        std::thread::sleep(LOCK_POLL_INTERVAL);
     }
 }

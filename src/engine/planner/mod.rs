@@ -58,6 +58,7 @@ use super::catalog::session_catalog::SessionCatalog;
 use super::results::answer::AnswerKind;
 use super::runtime::executor::Executor;
 use crate::common::error::{Error, Result};
+use crate::common::logical_type::LogicalTypes;
 use crate::optimizer::logical::tie_break::Ties;
 use crate::sql::ast::{ObjectName, build};
 use crate::sql::binder::HiddenColumns;
@@ -95,6 +96,7 @@ pub(crate) struct Planned {
     pub(super) ready: Vec<RecordBatch>,
     /// Whether the result only reports on a write to files.
     pub(super) is_written: bool,
+    pub(super) types: LogicalTypes,
 }
 
 impl Bound<'_> {
@@ -114,7 +116,8 @@ impl Planned {
 
     pub(super) fn from_batch(batch: RecordBatch) -> Self {
         let (schema, ready) = (batch.schema(), vec![batch]);
-        Planned { kind: AnswerKind::Rows, schema, plan: None, ready, is_written: false }
+        let (kind, types) = (AnswerKind::Rows, Vec::new());
+        Planned { kind, schema, plan: None, ready, is_written: false, types }
     }
 
     /// A result of VARCHAR columns.
@@ -138,6 +141,7 @@ impl Planned {
             plan: Some(plan),
             ready: Vec::new(),
             is_written: false,
+            types: Vec::new(),
         }
     }
 }

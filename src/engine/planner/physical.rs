@@ -42,14 +42,15 @@ impl Planner<'_> {
         Ok(Planned::from_plan(self.runnable(&logical, keeps_order).await?, None))
     }
 
-    /// Marks the JSON in a result with these types for the JSON writer, if the session asks for that.
-    pub(in crate::engine) fn embed_json(
+    /// Gives a result its logical types, and marks its JSON for the JSON writer if the session asks for that.
+    pub(in crate::engine) fn with_types(
         &self,
         planned: Planned,
         types: &[Option<LogicalType>],
     ) -> Planned {
-        let types = if self.executor.runtime.settings().embed_json { types } else { &[] };
-        Planned { schema: with_embedded_json(&planned.schema, types), ..planned }
+        let embedded = if self.executor.runtime.settings().embed_json { types } else { &[] };
+        let schema = with_embedded_json(&planned.schema, embedded);
+        Planned { schema, types: types.to_vec(), ..planned }
     }
 
     /// The physical plan of a query, with as many partitions as its row order allows.

@@ -10,6 +10,7 @@ use futures::Stream;
 use tokio::sync::mpsc;
 
 use crate::common::error::Result;
+use crate::common::logical_type::LogicalTypes;
 use crate::common::notes::{Note, Notes};
 use crate::engine::runtime::batches::Message;
 use crate::engine::runtime::executor::Executor;
@@ -32,6 +33,7 @@ pub enum AnswerKind {
 /// [`AnswerStream::into_stream`]. It ends after the first error. Dropping it cancels the statement.
 pub struct AnswerStream {
     schema: SchemaRef,
+    types: LogicalTypes,
     kind: AnswerKind,
     notes: Notes,
     cancel: Handle,
@@ -67,6 +69,7 @@ impl AnswerStream {
         let (notes, cancel) = (executor.notes.clone(), executor.cancellation.handle.clone());
         AnswerStream {
             schema,
+            types: Vec::new(),
             kind,
             notes,
             cancel,
@@ -79,6 +82,11 @@ impl AnswerStream {
 
     pub(in crate::engine) fn with_origin(mut self, origin: Origin) -> Self {
         self.origin = origin;
+        self
+    }
+
+    pub(in crate::engine) fn with_types(mut self, types: LogicalTypes) -> Self {
+        self.types = types;
         self
     }
 
@@ -100,6 +108,13 @@ impl AnswerStream {
     /// The schema of all batches.
     pub fn schema(&self) -> &SchemaRef {
         &self.schema
+    }
+
+    /// For each column that is or contains JSON, a UUID or an ENUM, its type in the encoding of
+    /// [`Session::declare_logical_types`](crate::Session::declare_logical_types). Trailing columns
+    /// of other types may be missing.
+    pub fn logical_types(&self) -> Vec<Option<String>> {
+        self.types.iter().map(|own| serde_json::to_string(own.as_ref()?).ok()).collect()
     }
 
     /// What the result consists of.

@@ -30,6 +30,7 @@ use super::runtime::shared::done;
 use super::runtime::watchdog::{memory_exceeded, run_watchdog};
 use super::runtime::workers::Lease;
 use super::statements::dispatch;
+use super::statements::transaction::enter_transaction;
 use crate::common::error::{Error, Result};
 use crate::engine::results::answer::Origin;
 use crate::optimizer::trace;
@@ -116,6 +117,8 @@ impl Runner {
     ) -> Result<AnswerStream> {
         let (text, index) = (Arc::clone(&statement.text), statement.index);
         let origin = self.describe_origin(&statement.parsed);
+        let is_transaction_write =
+            self.depth == 0 && enter_transaction(&self.session.catalog, &statement)?;
         let timer = PlanningTimer::after_parsing(
             statement.parsed_in,
             self.session.runtime.settings().planning_limit,
@@ -150,6 +153,9 @@ impl Runner {
         };
         let started = done(self.session.runtime.engine().workers.wait(work)).await?;
         started.and_then(|started| Ok(started?.with_origin(origin))).map_err(|error| {
+            if is_transaction_write {
+                self.session.catalog.record_failed_write();
+            }
             error_span::locate(with_name_hints(&self.session.catalog, error), &text, index)
         })
     }
@@ -209,10 +215,11 @@ impl Runner {
                 planned = conform_result(planned, schema)?;
             }
         }
-        let Planned { kind, schema, plan, ready, .. } = planned;
+        let Planned { kind, schema, plan, ready, types, .. } = planned;
         let Some(plan) = plan else {
             planner.executor.files.check_confirmed()?;
-            return Ok(AnswerStream::finished(schema, kind, ready, &planner.executor));
+            let finished = AnswerStream::finished(schema, kind, ready, &planner.executor);
+            return Ok(finished.with_types(types));
         };
         let batches = planner.executor.execute(plan, Arc::clone(&schema)).await?;
         let mut batches = hold_until_confirmed(batches, planner.executor.files.clone());
@@ -228,6 +235,6 @@ impl Runner {
         let forward =
             forward_batches(first, batches, sender, running, executor, inputs, Arc::clone(&lease));
         drop(lease.spawn(forward));
-        Ok(AnswerStream::new(schema, kind, receiver, &planner.executor))
+        Ok(AnswerStream::new(schema, kind, receiver, &planner.executor).with_types(types))
     }
 }

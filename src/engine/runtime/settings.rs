@@ -34,6 +34,8 @@ pub(in crate::engine) struct Settings {
     pub(in crate::engine) trace: bool,
     /// Whether JSON output embeds JSON values instead of quoting them.
     pub(in crate::engine) embed_json: bool,
+    /// Whether a transaction may change directories and Delta tables, which it cannot roll back.
+    pub(in crate::engine) immediate_file_writes: bool,
 }
 
 impl Default for Settings {
@@ -49,11 +51,12 @@ impl Default for Settings {
             default_order: DefaultOrder::default(),
             trace: false,
             embed_json: false,
+            immediate_file_writes: false,
         }
     }
 }
 
-const NAMES: [&str; 10] = [
+const NAMES: [&str; 11] = [
     "swath.reuse",
     "swath.column_cache",
     "swath.frugal",
@@ -64,6 +67,7 @@ const NAMES: [&str; 10] = [
     "swath.default_null_order",
     "swath.trace",
     "swath.embed_json",
+    "swath.immediate_file_writes",
 ];
 
 impl Settings {
@@ -106,7 +110,16 @@ impl ExtensionOptions for Settings {
     fn set(&mut self, key: &str, value: &str) -> Result<()> {
         let fail = |error: Error| Err(DataFusionError::from(error));
         match (key, value.to_lowercase().as_str()) {
-            ("reuse" | "column_cache" | "frugal" | "repeatable" | "trace" | "embed_json", text) => {
+            (
+                "reuse"
+                | "column_cache"
+                | "frugal"
+                | "repeatable"
+                | "trace"
+                | "embed_json"
+                | "immediate_file_writes",
+                text,
+            ) => {
                 let Some(is_on) = parse_switch(text) else {
                     return fail(
                         Error::sql(format!("swath.{key} must be on or off, got {value}"))
@@ -120,6 +133,7 @@ impl ExtensionOptions for Settings {
                     "repeatable" => self.repeatable = is_on,
                     "trace" => self.trace = is_on,
                     "embed_json" => self.embed_json = is_on,
+                    "immediate_file_writes" => self.immediate_file_writes = is_on,
                     _ => self.column_cache = is_on,
                 }
             }
@@ -179,6 +193,7 @@ impl ExtensionOptions for Settings {
             "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
             "Add notes that name the optimizer rules that changed a plan, and its operators",
             "In JSON output and exports, write values of type JSON as they are, not as strings",
+            "In a transaction, commit a change of a directory or a Delta table at once instead of refusing it",
         ];
         let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
         let direction = if self.default_order.is_descending { "desc" } else { "asc" };
@@ -186,7 +201,9 @@ impl ExtensionOptions for Settings {
         let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);
         let entries = NAMES
             .into_iter()
-            .zip(values.chain([self.trace, self.embed_json].map(switch)))
+            .zip(
+                values.chain([self.trace, self.embed_json, self.immediate_file_writes].map(switch)),
+            )
             .zip(descriptions);
         entries
             .map(|((key, value), description)| ConfigEntry {

@@ -150,5 +150,5 @@ async fn evaluate(
     let columns = (0..schema.fields().len()).collect();
     let rows: Arc<dyn ExecutionPlan> =
         spool.to_table(&schema).scan(&state, Some(&columns), &[], None).await?;
-    Ok(planner.embed_json(Planned::from_plan(rows, headers), &types))
+    Ok(planner.with_types(Planned::from_plan(rows, headers), &types))
 }

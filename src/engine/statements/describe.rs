@@ -132,9 +132,9 @@ async fn plan_schema(
         planner.catalog.resolve_table_case(&mut query);
         rows = planner
             .plan_with(&query, request, async |planner, bound| {
-                let logical = planner.logical(&bound.statement).await?;
+                let (logical, types) = planner.logical_with_types(&bound.statement).await?;
                 let physical = planner.runnable(&logical, bound.keeps_order).await?;
-                Ok(Some(Planned::from_plan(physical, bound.headers.clone())))
+                Ok(Some(Planned { types, ..Planned::from_plan(physical, bound.headers.clone()) }))
             })
             .await?;
     }

@@ -17,7 +17,7 @@ use crate::sql::statement::{ObjectKind, Statement as SqlStatement};
 pub enum Effect {
     /// Nothing, apart from caches.
     Read,
-    /// A setting, a variable or a prepared statement of the session.
+    /// A setting, a variable, a prepared statement or the transaction of the session.
     Setting,
     /// A temporary view or macro.
     Temporary,
@@ -45,7 +45,8 @@ pub(in crate::engine) fn effect_of(catalog: &SessionCatalog, statement: &SqlStat
         SqlStatement::Prepared(_)
         | SqlStatement::ResetVariable(_)
         | SqlStatement::Set(..)
-        | SqlStatement::SetVariable(..) => Effect::Setting,
+        | SqlStatement::SetVariable(..)
+        | SqlStatement::Transaction(_) => Effect::Setting,
         SqlStatement::Delegated(delegated) if delegated.kind == DelegatedKind::Set => {
             Effect::Setting
         }

@@ -22,6 +22,7 @@ pub(super) mod set;
 mod show;
 mod stored_definitions;
 mod summarize;
+pub(super) mod transaction;
 mod view;
 
 use std::sync::Arc;
@@ -56,6 +57,9 @@ pub(super) async fn dispatch(
     if let SqlStatement::Prepared(action) = &statement.parsed {
         return Box::pin(plan_prepared(planner, action, request)).await;
     }
+    if let SqlStatement::Transaction(control) = &statement.parsed {
+        return Box::pin(transaction::run_control(planner, control)).await;
+    }
     enter_catalog(planner.catalog, &mut planner.executor)?;
     let mut statement = Box::new(statement.clone());
     planner.resolver().bind_locations(&mut statement.parsed, params)?;
@@ -72,7 +76,11 @@ pub(super) async fn dispatch(
     if let Some(refresh) = &statement.refresh {
         return Box::pin(plan_refresh(planner, refresh, request)).await;
     }
+    let is_immediate = transaction::is_immediate_write(planner, &statement.parsed).await?;
     let planned = run_handler(planner, request).await?;
+    if is_immediate {
+        transaction::report_immediate_write(planner);
+    }
     if let Some(outcome) = outcome::describe_outcome(&statement.parsed, &planned) {
         planner.executor.notes.set_outcome(outcome);
     }
@@ -154,6 +162,9 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         }
         SqlStatement::Maintenance(maintenance) => {
             Box::pin(maintain::plan_maintenance(planner, maintenance, request)).await
+        }
+        SqlStatement::Transaction(control) => {
+            Box::pin(transaction::run_control(planner, control)).await
         }
         SqlStatement::NoEffect(note) => {
             planner.executor.notes.add(NoteKind::NoEffect, note.clone());

@@ -50,7 +50,7 @@ pub(super) async fn plan_query(
             {
                 planned = conform_result(planned, schema)?;
             }
-            Ok(Action::Return(planner.embed_json(planned, &types)))
+            Ok(Action::Return(planner.with_types(planned, &types)))
         })
         .await?;
     match action {

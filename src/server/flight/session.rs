@@ -188,7 +188,7 @@ impl FlightSession {
     /// Adds a socket. A session counts as one connection, and so does each further socket that uses
     /// it, whose permit is returned.
     fn attach(&self) -> Result<Option<OwnedSemaphorePermit>> {
-        let admit = || self.client.server.admit_connection();
+        let admit = || self.client.server.admit_connection(&self.client.user);
         let mut state = self.state.lock();
         if state.permit.is_none() {
             state.permit = Some(admit()?);

@@ -109,18 +109,17 @@ fn parse_transaction(tokens: &mut Tokens<'_>) -> Result<Option<Command>> {
 
 fn parse_modes(tokens: &mut Tokens<'_>) -> TransactionModes {
     const STRICT: [&str; 2] = ["isolation level serializable", "isolation level repeatable read"];
-    const HARMLESS: [&str; 4] = [
-        "isolation level read committed",
-        "isolation level read uncommitted",
-        "deferrable",
-        "not deferrable",
-    ];
+    const WEAK: [&str; 2] = ["isolation level read committed", "isolation level read uncommitted"];
+    const HARMLESS: [&str; 2] = ["deferrable", "not deferrable"];
     let mut modes = TransactionModes::default();
     loop {
         if let Some(mode) = tokens.one_of(&["read only", "read write"]) {
             modes.is_read_only = Some(mode == "read only");
-        } else if tokens.one_of(&STRICT).is_some() {
+        } else if let Some(level) = tokens.one_of(&STRICT) {
             modes.asks_for_snapshot = true;
+            modes.is_serializable = Some(level == STRICT[0]);
+        } else if tokens.one_of(&WEAK).is_some() {
+            modes.is_serializable = Some(false);
         } else if tokens.one_of(&HARMLESS).is_none() && !tokens.consume(&Token::Comma) {
             return modes;
         }

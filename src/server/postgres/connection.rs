@@ -33,7 +33,10 @@ pub(super) struct Connection {
     pub session_search_path: Vec<String>,
     pub catalog: Catalog,
     pub transaction: Option<Transaction>,
-    /// The number of statements that have changed something.
+    pub is_serializable_by_default: bool,
+    /// Whether the session of the engine lets a transaction write to files.
+    pub allows_file_writes: bool,
+    /// The number of statements that have committed a change by themselves.
     pub write_count: u64,
     pub write_count_when_ready: u64,
     pub statements: HashMap<String, Arc<Prepared>>,
@@ -64,6 +67,8 @@ impl Connection {
             session_time_zone: "UTC".to_string(),
             session_search_path: Vec::new(),
             transaction: None,
+            is_serializable_by_default: false,
+            allows_file_writes: false,
             write_count: 0,
             write_count_when_ready: 0,
             statements: HashMap::new(),
@@ -73,6 +78,7 @@ impl Connection {
             is_ready: false,
         };
         let cause = connection.handle_messages().await.err();
+        connection.client.log_lost_changes();
         // Its statements and its place among the connections are freed before the socket closes.
         let wire = { connection }.wire;
         wire.close(cause).await;
@@ -115,6 +121,7 @@ impl Connection {
                 Err(error) if error.is_fatal => return Err(error),
                 Err(error) => {
                     self.wire.send_error(&self.with_committed_writes(error));
+                    self.fail_transaction();
                     skips_until_sync = true;
                 }
                 Ok(()) => {}
@@ -171,13 +178,17 @@ impl Connection {
     }
 
     async fn send_ready(&mut self) -> Result<()> {
-        let status = match self.transaction {
-            Some(_) => TransactionStatus::Transaction,
+        let (status, state) = match &self.transaction {
+            Some(open) if open.is_failed => {
+                (TransactionStatus::Error, "idle in transaction (aborted)")
+            }
+            Some(_) => (TransactionStatus::Transaction, "idle in transaction"),
             None => {
                 self.end_transaction();
-                TransactionStatus::Idle
+                (TransactionStatus::Idle, "idle")
             }
         };
+        self.client.entry.set_idle_state(state);
         for name in REPORTED {
             let value = self.settings.lock().get(name).to_string();
             if self.reported_settings.insert(name, value.clone()).as_ref() != Some(&value) {

@@ -98,6 +98,7 @@ impl Connection {
     /// Returns the command tag, or `None` if rows may remain.
     async fn run_command(&mut self, portal: &mut Portal, limit: u64) -> Result<Option<String>> {
         let prepared = Arc::clone(&portal.prepared);
+        self.check_allowed_in_transaction(&prepared.command)?;
         let tag = match &prepared.command {
             Command::Empty => "",
             Command::Query(query) => return self.run_query(query, portal, limit).await,
@@ -105,7 +106,7 @@ impl Connection {
             Command::CopyOut(query, format) => {
                 return self.copy_out(query, format, portal).await.map(Some);
             }
-            Command::Transaction(command) => self.run_transaction_command(command)?,
+            Command::Transaction(command) => self.run_transaction_command(command).await?,
             Command::Set { name, value, is_local } => {
                 self.settings.lock().set(name, value.as_deref(), *is_local)?;
                 if value.is_some() { "SET" } else { "RESET" }
@@ -317,6 +318,7 @@ impl Connection {
         self.client.session = self.client.server.new_session(!self.client.may_write);
         self.session_time_zone = "UTC".to_string();
         self.session_search_path.clear();
+        (self.is_serializable_by_default, self.allows_file_writes) = (false, false);
         self.settings.lock().reset_all();
         self.statements.clear();
         self.portals.clear();

@@ -89,6 +89,7 @@ impl Connection {
         query: &Query,
         execution: &mut Execution,
     ) -> Result<Session> {
+        self.begin_in_engine().await?;
         self.client.session.read_strings_as_bytea();
         self.check_qualified(query)?;
         self.apply_search_path(execution).await?;

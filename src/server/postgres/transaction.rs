@@ -1,11 +1,14 @@
-//! Transaction blocks, as far as they can be honored: each statement commits when it ends.
+//! Transaction blocks. The engine keeps their changes, and the connection their settings and whether
+//! an error has ended them. The engine's transaction begins with the first statement that needs it.
 //!
-//! Invariant: a rollback succeeds only if nothing was written since the point that it returns to.
+//! With `--autocommit`, each statement commits when it ends. A rollback then succeeds only if nothing
+//! was written since the point that it returns to.
 
+use super::command::Command;
 use super::connection::Connection;
 use super::settings::{DEFAULT_READ_ONLY, READ_ONLY, Settings};
-use crate::Effect;
 use crate::server::error::{ClientError, Result, sqlstate};
+use crate::{Effect, Params, TransactionStatus};
 
 const SAVEPOINTS_MAX: usize = 1000;
 
@@ -25,12 +28,15 @@ pub(super) struct TransactionModes {
     pub is_read_only: Option<bool>,
     /// REPEATABLE READ or SERIALIZABLE.
     pub asks_for_snapshot: bool,
+    pub is_serializable: Option<bool>,
 }
 
 #[derive(Debug)]
 pub(super) struct Transaction {
     start: Checkpoint,
     savepoints: Vec<(String, Checkpoint)>,
+    is_serializable: bool,
+    pub is_failed: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -41,7 +47,7 @@ struct Checkpoint {
 
 impl Connection {
     /// Returns the command tag.
-    pub(super) fn run_transaction_command(
+    pub(super) async fn run_transaction_command(
         &mut self,
         command: &TransactionCommand,
     ) -> Result<&'static str> {
@@ -58,44 +64,124 @@ impl Connection {
                 let setting = if *is_default { DEFAULT_READ_ONLY } else { READ_ONLY };
                 self.set_modes(modes, setting).map(|()| "SET")
             }
-            TransactionCommand::Commit { chains } => {
-                self.end_block(*chains);
-                Ok("COMMIT")
+            TransactionCommand::Commit { chains } if !self.is_failed() => {
+                let committed = self.end_in_engine("COMMIT").await;
+                if let (Err(_), Some(open)) = (&committed, &self.transaction) {
+                    *self.settings.lock() = open.start.settings.clone();
+                }
+                self.end_block(*chains && committed.is_ok());
+                committed.map(|()| "COMMIT")
             }
-            TransactionCommand::Rollback { chains } => {
+            TransactionCommand::Commit { chains } | TransactionCommand::Rollback { chains } => {
                 // A script of several statements is an implicit transaction.
                 let start = self.transaction.as_ref().map(|open| open.start.clone());
                 let start = start.unwrap_or_else(|| Checkpoint {
                     write_count: self.write_count_when_ready,
                     ..self.checkpoint()
                 });
-                let restored = self.restore(start);
+                let restored = self.end_in_engine("ROLLBACK").await.and(self.restore(start));
                 self.end_block(*chains);
                 restored.map(|()| "ROLLBACK")
             }
             TransactionCommand::Savepoint(name) => {
-                let checkpoint = self.checkpoint();
-                let savepoints = self.savepoints()?;
-                if savepoints.len() >= SAVEPOINTS_MAX {
+                let idx = self.savepoints()?.len();
+                if idx >= SAVEPOINTS_MAX {
                     let message =
                         format!("a transaction can have at most {SAVEPOINTS_MAX} savepoints");
                     return Err(ClientError::new(sqlstate::LIMIT_EXCEEDED, message));
                 }
-                savepoints.push((name.clone(), checkpoint));
+                self.begin_in_engine().await?;
+                self.run_in_engine(&format!("SAVEPOINT s{idx}")).await?;
+                let checkpoint = self.checkpoint();
+                self.savepoints()?.push((name.clone(), checkpoint));
                 Ok("SAVEPOINT")
             }
             TransactionCommand::Release(name) => {
                 let savepoints = self.savepoints()?;
-                savepoints.truncate(position_of(savepoints, name)?);
-                Ok("RELEASE")
+                let idx = position_of(savepoints, name)?;
+                savepoints.truncate(idx);
+                self.run_in_engine(&format!("RELEASE s{idx}")).await.map(|()| "RELEASE")
             }
             TransactionCommand::RollbackTo(name) => {
                 let savepoints = self.savepoints()?;
                 let idx = position_of(savepoints, name)?;
                 savepoints.truncate(idx + 1);
                 let checkpoint = savepoints[idx].1.clone();
-                self.restore(checkpoint).map(|()| "ROLLBACK")
+                self.transaction.iter_mut().for_each(|open| open.is_failed = false);
+                let undone = self.run_in_engine(&format!("ROLLBACK TO s{idx}")).await;
+                undone.and(self.restore(checkpoint)).map(|()| "ROLLBACK")
             }
+        }
+    }
+
+    fn has_begun_in_engine(&self) -> bool {
+        self.client.session.transaction_status() != TransactionStatus::Idle
+    }
+
+    /// Begins the transaction of an open block, unless it has begun.
+    pub(super) async fn begin_in_engine(&mut self) -> Result<()> {
+        let Some(open) = self.transaction.as_ref() else { return Ok(()) };
+        if self.client.server.autocommits || self.has_begun_in_engine() {
+            return Ok(());
+        }
+        let (session, params) = (self.client.session.clone(), Params::new());
+        let begin =
+            if open.is_serializable { "BEGIN ISOLATION LEVEL SERIALIZABLE" } else { "BEGIN" };
+        // Many drivers put every statement in a block, also those that change files.
+        if !std::mem::replace(&mut self.allows_file_writes, true) {
+            session.query_async("SET swath.immediate_file_writes = on", &params).await?;
+        }
+        Ok(session.query_async(begin, &params).await.map(drop)?)
+    }
+
+    /// Runs transaction control. It takes no slot, so that a full queue cannot refuse a rollback.
+    async fn run_in_engine(&mut self, sql: &str) -> Result<()> {
+        if !self.has_begun_in_engine() {
+            return Ok(());
+        }
+        let session = self.client.session.clone();
+        Ok(session.query_async(sql, &Params::new()).await.map(drop)?)
+    }
+
+    /// A commit waits for the locks of its tables no longer than a statement may take.
+    async fn end_in_engine(&mut self, sql: &str) -> Result<()> {
+        self.portals.retain(|_, portal| portal.is_held);
+        let limit = self.settings.lock().lock_timeout();
+        let limit = limit.unwrap_or(self.client.server.limits.statement_timeout);
+        self.client.session.set_lock_timeout(Some(limit));
+        let ended = self.run_in_engine(sql).await;
+        // Otherwise later statements would join a transaction that the client takes for ended.
+        ended.map_err(|error| if self.has_begun_in_engine() { error.fatal() } else { error })
+    }
+
+    fn is_failed(&self) -> bool {
+        self.transaction.as_ref().is_some_and(|open| open.is_failed)
+    }
+
+    /// After an error, the open block can only be rolled back, unless it has nothing to protect.
+    pub(super) fn fail_transaction(&mut self) {
+        let status = self.client.session.transaction_status();
+        let has_changes = matches!(status, TransactionStatus::Changed | TransactionStatus::Failed);
+        let is_failed = !self.client.server.autocommits && (self.client.may_write || has_changes);
+        self.transaction.iter_mut().for_each(|open| open.is_failed = is_failed);
+    }
+
+    pub(super) fn check_allowed_in_transaction(&self, command: &Command) -> Result<()> {
+        use TransactionCommand::{Commit, Rollback, RollbackTo};
+        match command {
+            Command::Empty
+            | Command::Transaction(Commit { .. } | Rollback { .. } | RollbackTo(_)) => Ok(()),
+            _ if self.is_failed() => {
+                let message = "the transaction is aborted by an earlier error";
+                Err(ClientError::new(sqlstate::FAILED_TRANSACTION, message)
+                    .hint("run ROLLBACK, or ROLLBACK TO a savepoint"))
+            }
+            Command::DiscardAll if self.has_begun_in_engine() => {
+                let message = "DISCARD ALL cannot run inside a transaction";
+                Err(ClientError::new(sqlstate::ACTIVE_TRANSACTION, message)
+                    .hint("run COMMIT or ROLLBACK first"))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -113,7 +199,7 @@ impl Connection {
 
     /// Records a statement that has succeeded.
     pub(super) fn record_effect(&mut self, effect: Effect) {
-        if matches!(effect, Effect::Read | Effect::Setting) {
+        if matches!(effect, Effect::Read | Effect::Setting) || self.has_begun_in_engine() {
             return;
         }
         if self.transaction.as_ref().is_some_and(|open| open.start.write_count == self.write_count)
@@ -142,17 +228,26 @@ impl Connection {
     }
 
     fn begin(&mut self) {
-        self.transaction = Some(Transaction { start: self.checkpoint(), savepoints: Vec::new() });
+        self.transaction = Some(Transaction {
+            start: self.checkpoint(),
+            savepoints: Vec::new(),
+            is_serializable: self.is_serializable_by_default,
+            is_failed: false,
+        });
     }
 
     fn end_block(&mut self, chains: bool) {
-        if self.transaction.take().is_none() {
+        let ended = self.transaction.take();
+        if ended.is_none() {
             self.warn("no transaction is in progress");
         }
         let is_read_only = self.settings.lock().get(READ_ONLY).to_string();
         self.end_transaction();
         if chains {
             self.begin();
+            if let Some((new, old)) = self.transaction.as_mut().zip(ended) {
+                new.is_serializable = old.is_serializable;
+            }
             let _ = self.settings.lock().set(READ_ONLY, Some(&is_read_only), true);
         }
     }
@@ -182,10 +277,22 @@ impl Connection {
     }
 
     fn set_modes(&mut self, modes: &TransactionModes, setting: &'static str) -> Result<()> {
-        if modes.asks_for_snapshot {
+        if modes.asks_for_snapshot && self.client.server.autocommits {
             self.warn(
                 "the isolation level is READ COMMITTED: each statement sees the latest files",
             );
+        }
+        let has_begun = self.has_begun_in_engine();
+        match (modes.is_serializable, &mut self.transaction) {
+            (Some(is_on), _) if setting == DEFAULT_READ_ONLY => {
+                self.is_serializable_by_default = is_on
+            }
+            (Some(true), Some(open)) if has_begun && !open.is_serializable => {
+                let message = "the isolation level must be set before the first query";
+                return Err(ClientError::new(sqlstate::ACTIVE_TRANSACTION, message));
+            }
+            (Some(is_on), Some(open)) => open.is_serializable = is_on,
+            _ => {}
         }
         let Some(is_read_only) = modes.is_read_only else { return Ok(()) };
         self.settings.lock().set(setting, Some(if is_read_only { "on" } else { "off" }), false)

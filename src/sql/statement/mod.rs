@@ -23,6 +23,7 @@ pub(crate) mod setting;
 pub(crate) mod spark_conditions;
 pub(crate) mod summarize;
 pub(crate) mod table_names;
+pub(crate) mod transaction;
 mod visit;
 
 use datafusion::sql::sqlparser::ast::{DataType, Expr, Ident, ObjectName, Query};
@@ -36,6 +37,7 @@ use self::explain::Explain;
 use self::maintain::Maintenance;
 use self::prepare::{Prepared, PreparedAction};
 use self::setting::StandardSetting;
+use self::transaction::TransactionControl;
 use super::locations::external_table::ExternalTable;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -77,6 +79,7 @@ pub(crate) enum Statement {
     Analyze(Option<Box<Query>>),
     RefreshView(ObjectName),
     Maintenance(Box<Maintenance>),
+    Transaction(TransactionControl),
     /// It succeeds with this note.
     NoEffect(String),
     Delegated(Delegated),

@@ -112,6 +112,7 @@ traverse! { visitor;
             | Statement::ShowTables
             | Statement::Prepared(PreparedAction::Forget(_))
             | Statement::RefreshView(_)
+            | Statement::Transaction(_)
             | Statement::NoEffect(_) => {}
         }
     }

@@ -16,7 +16,7 @@ mod names;
 mod protect;
 mod sweep;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -154,7 +154,7 @@ impl Store {
     /// Makes the changes that `decide` derives from the latest definitions, all or none of them.
     pub(crate) fn commit(
         &self,
-        staged: impl IntoIterator<Item = StagedFile>,
+        staged: Vec<Arc<StagedFile>>,
         decide: impl FnOnce(&Files) -> Result<Vec<Change>>,
     ) -> Result<()> {
         let failed = |error: io::Error| self.cannot_write(&error);
@@ -165,7 +165,7 @@ impl Store {
         let changes = decide(&before)?;
         let mut after = before.clone();
         overlay(&mut after, &changes);
-        staged.into_iter().for_each(StagedFile::leave_to_sweep);
+        staged.into_iter().for_each(|file| file.leave_to_sweep());
         self.retire(&before, &after).map_err(failed)?;
         self.publish(&changes).map_err(failed)?;
         // The commit has taken effect, and the next one sweeps what this leaves.
@@ -177,6 +177,13 @@ impl Store {
     pub(crate) fn try_lock_table(&self, name: &str) -> Result<Option<File>> {
         let file = self.open_work_file(&format!("{}.lock", names::encode(name)));
         file.and_then(try_lock).map_err(|error| self.cannot_write(&error))
+    }
+
+    /// The locks of several tables, or `None` if another writer holds one.
+    pub(crate) fn try_lock_tables(&self, names: &BTreeSet<String>) -> Result<Option<Vec<File>>> {
+        // Long names can share a lock.
+        let distinct: BTreeMap<_, _> = names.iter().map(|it| (names::encode(it), it)).collect();
+        distinct.values().map(|name| self.try_lock_table(name)).collect()
     }
 
     fn initialize(&self) -> Result<()> {
@@ -371,7 +378,7 @@ impl Store {
     }
 }
 
-fn overlay(files: &mut Files, changes: &[Change]) {
+pub(crate) fn overlay(files: &mut Files, changes: &[Change]) {
     for Change { file, text } in changes {
         match text {
             Some(text) => files.insert(file.clone(), Ok(text.as_str().into())),

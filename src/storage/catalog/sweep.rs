@@ -11,6 +11,9 @@ use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::names::{is_data_file, listed_data_files, mentioned_data_files, new_data_file};
 use super::{DATA, Files, JOURNAL, Kind, Store, WORK, list, try_lock};
@@ -21,12 +24,20 @@ const STAGED: &str = ".staged";
 
 /// Keeps the data files that a statement may read from being deleted.
 #[derive(Debug)]
-pub(crate) struct Lease(Option<File>);
+pub(crate) struct Lease {
+    epoch: Option<File>,
+    _shared: Option<(Arc<Lease>, Vec<Arc<StagedFile>>)>,
+}
 
 impl Lease {
+    /// The lease of a statement in a transaction, which also reads the files that this has staged.
+    pub(crate) fn shared(outer: Arc<Lease>, staged: Vec<Arc<StagedFile>>) -> Self {
+        Lease { epoch: None, _shared: Some((outer, staged)) }
+    }
+
     /// Ends the lease early, because the statement has read all that it needs.
     pub(crate) fn release(&self) {
-        if let Some(epoch) = &self.0 {
+        if let Some(epoch) = &self.epoch {
             let _ = epoch.unlock();
         }
     }
@@ -37,7 +48,7 @@ impl Lease {
 pub(crate) struct StagedFile {
     name: String,
     /// The file and its marker.
-    paths: Vec<PathBuf>,
+    paths: Mutex<Vec<PathBuf>>,
     _lock: File,
 }
 
@@ -47,14 +58,14 @@ impl StagedFile {
     }
 
     /// Once a commit has begun, only the definitions tell whether the file is in use.
-    pub(super) fn leave_to_sweep(mut self) {
-        self.paths.clear();
+    pub(super) fn leave_to_sweep(&self) {
+        self.paths.lock().clear();
     }
 }
 
 impl Drop for StagedFile {
     fn drop(&mut self) {
-        for path in &self.paths {
+        for path in self.paths.get_mut() {
             let _ = fs::remove_file(path);
         }
     }
@@ -74,7 +85,7 @@ impl Store {
         let path = directory.join(&name);
         let file = self.sandbox.open_with(&path, File::options().write(true).create_new(true))?;
         drop(catalog_lock);
-        let paths = vec![path, self.work_path(&marker_name)];
+        let paths = Mutex::new(vec![path, self.work_path(&marker_name)]);
         let staged = StagedFile { name, paths, _lock: marker };
         sync_directory(&directory)?;
         Ok((staged, file))
@@ -87,7 +98,7 @@ impl Store {
             let epoch = self.open_work_file(&format!("{EPOCH}{latest}"))?;
             epoch.lock_shared().map(|()| epoch)
         };
-        Lease(lock().ok())
+        Lease { epoch: lock().ok(), _shared: None }
     }
 
     /// Begins a new epoch if a commit removes data files from the tables.

@@ -75,6 +75,7 @@ public class JdbcClient {
                 slow.executeQuery(args[3]);
             } catch (SQLException error) {
                 System.out.println("timeout: " + error.getSQLState());
+                connection.rollback();
             }
             System.out.println("valid: " + connection.isValid(60) + " " + connection.getSchema());
         }

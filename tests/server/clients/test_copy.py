@@ -1,7 +1,10 @@
 """COPY FROM STDIN, and the options of COPY TO STDOUT."""
 
+import uuid
+
 import pytest
 from psycopg import errors, pq
+from psycopg.types.json import Jsonb
 
 
 @pytest.fixture
@@ -54,6 +57,33 @@ def test_what_was_written_is_read_back(connection, options):
 def test_input_options(connection, columns, options, data, values):
     load(connection, f"COPY t {columns} FROM STDIN {options}", data)
     assert rows(connection) == list(enumerate(values, 1))
+
+
+def test_binary_uuid_and_json_are_decoded_in_both_forms(connection):
+    key = uuid.UUID(int=65)
+    connection.execute("CREATE TABLE v (u uuid, j jsonb)")
+    for types, row in [(["uuid", "jsonb"], [key, Jsonb([1])]), (["text"] * 2, [str(key), "[1]"])]:
+        with connection.cursor().copy("COPY v FROM STDIN (FORMAT binary)") as copy:
+            copy.set_types(types)
+            copy.write_row(row)
+    assert rows(connection, "v") == [(str(key), "[1]")] * 2
+
+
+@pytest.mark.parametrize(
+    ("column_type", "valid", "invalid"),
+    [
+        ("int[]", "{1,NULL}", "{1.5}"),
+        ("int[][]", "{{1}}", "{{1.5}}"),
+        ("jsonb", "1", "{bad"),
+        ("uuid", "{" + "A" * 32 + "}", "nope"),
+        ("real", "-Infinity", "1e50"),
+    ],
+)
+def test_invalid_values_are_refused(connection, column_type, valid, invalid):
+    connection.execute(f"CREATE TABLE v (x {column_type})")
+    assert load(connection, "COPY v FROM STDIN", valid) == 1
+    with pytest.raises(errors.DataError):
+        load(connection, "COPY v FROM STDIN", invalid)
 
 
 def test_output_options(connection):

@@ -12,7 +12,7 @@ from conftest import PASSWORD
 DBT = os.environ.get("SWATH_DBT", "dbt")
 
 
-def build(server, project):
+def build(server, project, outcome="PASS=9 WARN=0 ERROR=0 SKIP=0"):
     variables = {"SWATH_PORT": str(server.port), "SWATH_PASSWORD": PASSWORD, "DO_NOT_TRACK": "1"}
     done = subprocess.run(
         [DBT, "build", "--profiles-dir", ".", "--no-use-colors"],
@@ -21,7 +21,7 @@ def build(server, project):
         capture_output=True,
         text=True,
     )
-    assert "PASS=9 WARN=0 ERROR=0 SKIP=0" in done.stdout, done.stdout + done.stderr
+    assert outcome in done.stdout, done.stdout + done.stderr
 
 
 def test_dbt_builds_and_tests_a_project_twice(writable, tmp_path):
@@ -43,6 +43,20 @@ def test_dbt_builds_and_tests_a_project_twice(writable, tmp_path):
     assert not list((tmp_path / "catalog").glob("*/*__dbt_*.sql"))
 
 
+def test_a_failed_incremental_run_leaves_its_table(writable, tmp_path):
+    project = shutil.copytree(Path(__file__).parent / "dbt_project", tmp_path / "project")
+    build(writable, project)
+    with writable.connect() as connection:
+        before = sorted(connection.execute("FROM shop.latest_orders"))
+        # dbt deletes the rows with these keys, and then fails to insert them.
+        (project / "models/latest_orders.sql").write_text(
+            "{{ config(materialized='incremental', unique_key='id') }}"
+            "select id, status, 'no date' as day from {{ ref('orders') }}"
+        )
+        build(writable, project, "ERROR=1")
+        assert sorted(connection.execute("FROM shop.latest_orders")) == before
+
+
 def test_dbplyr_computes_a_temporary_table(writable):
     with writable.connect(autocommit=False) as connection:
         connection.execute('CREATE TEMPORARY TABLE "dbplyr_001" AS SELECT "id" FROM "items"')
@@ -57,7 +71,7 @@ def test_a_read_only_transaction_draws_no_sequence_value(writable):
         connection.execute("CREATE SEQUENCE ids; CREATE VIEW next_id AS SELECT nextval('ids')")
         connection.execute("BEGIN READ ONLY; ANALYZE items")
         for sql in ["SELECT nextval('ids')", "FROM next_id"]:
-            with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+            with pytest.raises(psycopg.errors.ReadOnlySqlTransaction), connection.transaction():
                 connection.execute(sql)
         connection.execute("ROLLBACK")
         assert connection.execute("FROM next_id").fetchall() == [(1,)]

@@ -184,7 +184,9 @@ def test_writes_report_their_counts(writable):
         ]
 
 
-def test_rollback_fails_after_a_write(writable):
+def test_with_autocommit_rollback_fails_after_a_write(serve, tmp_path):
+    writable = serve(".", "--allow-writes", "--autocommit", "--catalog", tmp_path / "catalog")
+    writable.connect().execute("CREATE TABLE items AS SELECT 1 AS id")
     with writable.connect(autocommit=False) as connection:
         notices = collect_notices(connection)
         connection.execute("SELECT 1")

@@ -43,8 +43,7 @@ impl SessionSchema {
         let snapshot = self.snapshot().ok_or_else(|| undefined_sequence(key))?;
         let mut values = Vec::new();
         // Not the commit of the statement, which keeps its lease and can still be canceled.
-        snapshot.catalog.store.commit(None, |files| {
-            let now = snapshot.catalog.definitions(files);
+        snapshot.catalog.commit_position(key, |now| {
             let entry = now.sequences.get(key).ok_or_else(|| undefined_sequence(key))?;
             let Object::Sequence(mut sequence) = entry.object.clone()? else {
                 return Err(undefined_sequence(key));

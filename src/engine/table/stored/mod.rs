@@ -24,12 +24,13 @@ use crate::common::error::Result;
 use crate::common::platform::files::sync_file;
 use crate::common::time_zone::schema_in_time_zone;
 use crate::engine::catalog::ddl::{redeclare_stored, stored_name, table_text};
+use crate::engine::catalog::definitions::Object;
 use crate::engine::catalog::stored::Catalog;
 use crate::engine::catalog::table::{StoredTable, stored_schema, with_load_record};
 use crate::engine::planner::Planner;
 use crate::engine::runtime::executor::Executor;
 use crate::output::{FileOptions, OutputFormat};
-use crate::sql::ast::ObjectName;
+use crate::sql::ast::{ObjectName, build};
 use crate::sql::binder::identifiers::table_reference;
 use crate::sql::statement::alter::AlterOperation;
 use crate::sql::statement::change::Verb;
@@ -154,6 +155,23 @@ impl Appender for CatalogTable {
     }
 }
 
+/// Merges the small files at the end of a table, as an INSERT does. Requires the lock of the table.
+pub(in crate::engine) async fn merge_small_files(
+    planner: &mut Planner<'_>,
+    key: &str,
+) -> Result<()> {
+    planner.executor.catalog_lease = planner.catalog.refresh_catalog()?.map(Arc::new);
+    let snapshot = planner.catalog.open_snapshot()?;
+    let object = snapshot.definitions.relations.get(key).map(|entry| &entry.object);
+    let Some(Ok(Object::Table(table))) = object else { return Ok(()) };
+    if kept_file_count(&snapshot.catalog, &table.files) == table.files.len() {
+        return Ok(());
+    }
+    let own = CatalogTable { name: build::object_name(key), table: Arc::clone(table) };
+    let no_rows = stream::empty().boxed_local();
+    Box::new(own).stage(planner, table.schema()?, no_rows, None).await?.commit().await
+}
+
 /// Stages a new table with these parts of a load record.
 pub(in crate::engine) async fn create_stored(
     planner: &Planner<'_>,
@@ -237,7 +255,7 @@ fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
         let Ok(metadata) = std::fs::metadata(catalog.store.data_path(name)) else { return false };
         let is_small = total == 0 || metadata.len() <= 2 * total;
         total += metadata.len();
-        is_small && total <= MERGED_LEN_MAX_BYTES
+        is_small && total <= MERGED_LEN_MAX_BYTES && catalog.may_merge(name)
     };
     match files.iter().rev().take_while(is_merged).count() {
         count if count >= MERGED_FILES_MIN => files.len() - count,

@@ -40,6 +40,7 @@ pub(super) fn backends(rows: &[Backend]) -> Result<RecordBatch> {
         ("query_start", times(|row| row.query_started_at)),
         ("query", strings(|row| row.query.clone())),
         ("protocol", strings(|row| row.protocol.to_string())),
+        ("idle_state", strings(|row| row.idle_state.to_string())),
         ("is_active", booleans(|row| row.is_active)),
         ("is_queued", booleans(|row| row.is_queued)),
     ])?)

@@ -88,7 +88,7 @@ SELECT 5::UINTEGER AS datid, current_database() AS datname, pid, NULL::INTEGER A
     CASE WHEN is_active THEN query_start END AS state_change,
     CASE WHEN is_queued THEN 'Queue' END AS wait_event_type,
     CASE WHEN is_queued THEN 'Slot' END AS wait_event,
-    CASE WHEN is_active THEN 'active' ELSE 'idle' END AS state,
+    CASE WHEN is_active THEN 'active' ELSE idle_state END AS state,
     NULL::BIGINT AS backend_xid, NULL::BIGINT AS backend_xmin, NULL::BIGINT AS query_id, query,
     'client backend' AS backend_type, protocol
 FROM server_backends;

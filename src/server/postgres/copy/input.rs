@@ -43,7 +43,7 @@ impl Connection {
         let target = self.describe_with(&copy.target, &Params::new()).await?;
         let file = self.client.session.temporary_file().map_err(io_error)?;
         let zone = self.settings.lock().time_zone()?;
-        let spool = Spool::new(file, target.schema(), &copy.format, zone)?;
+        let spool = Spool::new(file, &target, &copy.format, zone)?;
         let is_binary = copy.format.kind == Kind::Binary;
         let count = types::column_count(&spool.columns)?;
         let formats = vec![i16::from(is_binary); spool.columns.len()];

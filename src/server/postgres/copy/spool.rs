@@ -5,7 +5,7 @@ use std::io::{BufWriter, Read, Seek, SeekFrom};
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, StringViewBuilder};
-use arrow::datatypes::{Field, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
 use bytes::BytesMut;
@@ -16,25 +16,31 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::PartitionStream;
 use futures::{TryStreamExt, stream};
 use parking_lot::Mutex;
+use pgwire::api::Type;
+use serde::de::IgnoredAny;
 
 use super::format::{CopyFormat, Kind};
 use super::records::{Record, malformed, read_binary_header};
 use crate::parts::Zone;
-use crate::parts::postgres::cast_input;
+use crate::parts::postgres::{cast_input, split_array};
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::server::postgres::values::decode::{Parameter, decode};
 use crate::server::postgres::values::encode::Encoder;
 use crate::server::postgres::values::reader::Reader;
 use crate::server::postgres::values::types::Column;
-use crate::{Error, Param};
+use crate::{Description, Error, Param};
 
 const BATCH_ROWS: usize = 8192;
+/// As in [`Description::logical_types`].
+const JSON: &str = "\"Json\"";
+const UUID: &str = "\"Uuid\"";
 
 pub(super) struct Spool<'a> {
     format: &'a CopyFormat,
     zone: Zone,
     schema: SchemaRef,
     pub columns: Vec<Column>,
+    logical_types: Vec<Option<String>>,
     force_null: Vec<bool>,
     force_not_null: Vec<bool>,
     /// The values of the next batch, and the line of each of its rows.
@@ -50,17 +56,18 @@ pub(super) struct Spool<'a> {
 impl<'a> Spool<'a> {
     pub(super) fn new(
         file: File,
-        target: &Schema,
+        target: &Description,
         format: &'a CopyFormat,
         zone: Zone,
     ) -> Result<Self> {
-        let fields = target.fields().iter();
+        let fields = target.schema().fields().iter();
         let fields = fields.map(|field| Field::new(field.name(), field.data_type().clone(), true));
         let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
         let columns: Vec<_> = schema.fields().iter().map(|it| Column::new(it, false)).collect();
         Ok(Spool {
             format,
             zone,
+            logical_types: target.logical_types().to_vec(),
             force_null: format.force_null.resolve(&columns)?,
             force_not_null: format.force_not_null.resolve(&columns)?,
             values: columns.iter().map(|_| StringViewBuilder::new()).collect(),
@@ -166,22 +173,31 @@ impl<'a> Spool<'a> {
             None
         } else if self.format.kind == Kind::Binary {
             let value = Parameter { bytes: Some(bytes), is_binary: true };
-            let value = decode(value, Some(&self.columns[idx].wire_type), self.zone)?;
+            let value = decode(value, Some(self.binary_type(idx, bytes)), self.zone)?;
             to_text(value)?.map(Into::into)
         } else {
             let text = self.format.encoding.decode(bytes)?;
             (is_null || !self.force_null[idx] || text != self.format.null).then_some(text)
         };
-        // The cast would round a fraction.
-        if let Some(text) = text.as_deref()
-            && self.schema.field(idx).data_type().is_integer()
-            && text.trim().parse::<i128>().is_err()
-        {
-            let message = format!("cannot read '{text:.60}' as an integer");
-            return Err(ClientError::new(sqlstate::INVALID_TEXT, message));
+        if let Some(text) = text.as_deref() {
+            check_value(text, self.schema.field(idx).data_type(), self.logical_type(idx))?;
         }
         self.values[idx].append_option(text);
         Ok(())
+    }
+
+    fn logical_type(&self, idx: usize) -> Option<&str> {
+        self.logical_types.get(idx)?.as_deref()
+    }
+
+    /// Clients are told that UUID and JSON are `text`, but may know better. No valid text of either
+    /// type looks like its binary form.
+    fn binary_type(&self, idx: usize, bytes: &[u8]) -> &Type {
+        match self.logical_type(idx) {
+            Some(UUID) if bytes.len() == size_of::<u128>() => &Type::UUID,
+            Some(JSON) if bytes.starts_with(&[1]) => &Type::JSONB,
+            _ => &self.columns[idx].wire_type,
+        }
     }
 
     fn write_batch(&mut self) -> Result<()> {
@@ -203,6 +219,32 @@ impl<'a> Spool<'a> {
         }
         Ok(self.writer.write(&RecordBatch::try_new(Arc::clone(&self.schema), arrays)?)?)
     }
+}
+
+/// Refuses what a cast would round or keep unchecked, but PostgreSQL does not accept.
+fn check_value(text: &str, data_type: &DataType, logical_type: Option<&str>) -> Result<()> {
+    let expected = match (data_type, logical_type) {
+        (DataType::List(element), _) => {
+            let mut items = split_array(text).into_iter().flatten().flatten();
+            return items.try_for_each(|item| check_value(&item, element.data_type(), None));
+        }
+        (_, Some(JSON)) if serde_json::from_str::<IgnoredAny>(text).is_err() => "JSON",
+        (_, Some(UUID)) if !is_uuid(text) => "a UUID",
+        (DataType::Float32, _) if overflows_real(text.trim()) => "a REAL",
+        _ if data_type.is_integer() && text.trim().parse::<i128>().is_err() => "an integer",
+        _ => return Ok(()),
+    };
+    let message = format!("cannot read '{text:.60}' as {expected}");
+    Err(ClientError::new(sqlstate::INVALID_TEXT, message))
+}
+
+/// PostgreSQL allows braces, and hyphens at other places than the standard ones.
+fn is_uuid(text: &str) -> bool {
+    uuid::Uuid::try_parse(&text.replace(['-', '{', '}'], "")).is_ok()
+}
+
+fn overflows_real(text: &str) -> bool {
+    text.parse::<f32>().is_ok_and(f32::is_infinite) && text.contains(|it: char| it.is_ascii_digit())
 }
 
 fn at_value(error: ClientError, line: usize, column: &str) -> ClientError {

@@ -28,6 +28,7 @@ mod query;
 mod sample;
 mod select;
 mod statement;
+mod transaction;
 mod types;
 mod window;
 

@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::{Checked, external_table, position, refuse};
+use super::{Checked, external_table, position, refuse, transaction};
 use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{arguments, is_called};
@@ -27,6 +27,8 @@ pub(super) fn parse_other(outer: &mut DFParser<'_>) -> Checked<Statement> {
     let (start, parser) = (position(&outer.parser), &mut outer.parser);
     let parsed = if let Some(table) = external_table::parse_with_columns(parser)? {
         DfStatement::CreateExternalTable(table)
+    } else if parser.parse_keyword(Keyword::ABORT) {
+        DfStatement::Statement(Box::new(parser.parse_rollback()?))
     } else if parser.parse_keywords(&[Keyword::ANALYZE, Keyword::VERBOSE]) {
         DfStatement::Statement(Box::new(ast::Statement::Analyze(parser.parse_analyze()?)))
     } else {
@@ -69,6 +71,9 @@ fn convert(statement: ast::Statement) -> Result<Statement> {
     use ast::Statement as Node;
     if let Some(error) = refusal(&statement) {
         return Err(error);
+    }
+    if let Some(control) = transaction::convert(&statement)? {
+        return Ok(Statement::Transaction(control));
     }
     Ok(match statement {
         Node::Analyze(analyze) => convert_analyze(analyze),
@@ -215,11 +220,8 @@ fn convert(statement: ast::Statement) -> Result<Statement> {
 
 /// The error for a statement that has a better hint than DataFusion's.
 fn refusal(statement: &ast::Statement) -> Option<Error> {
-    use ast::Statement::{Commit, Pragma, Rollback, ShowDatabases, StartTransaction};
+    use ast::Statement::{Pragma, ShowDatabases};
     let (feature, hint) = match statement {
-        StartTransaction { .. } | Commit { .. } | Rollback { .. } => {
-            ("a multi-statement transaction", "remove it: each statement is atomic")
-        }
         ShowDatabases { .. } => (
             "listing databases",
             "there is only one database; to read a file from any location: FROM 'path'",

@@ -1,0 +1,235 @@
+//! The transaction of a session, and its savepoints.
+//!
+//! Changes to a catalog wait in [`super::pending`]. The objects in memory belong to one session, so
+//! statements change them in place, and a rollback restores a copy.
+
+use std::sync::Arc;
+
+use super::pending::{Prepared, Version};
+use super::saved_objects::SavedObjects;
+use super::session_catalog::{DEFINITION_BYTES_MAX, SessionCatalog};
+use super::stored::Catalog;
+use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
+use crate::common::units::format_counted;
+
+const SAVEPOINTS_MAX: usize = 1000;
+/// The temporary definitions that the savepoints of a restricted session may copy in all.
+const COPIED_BYTES_MAX: usize = 8 * DEFINITION_BYTES_MAX;
+
+/// Whether a session is in a transaction; see [`crate::Session::transaction_status`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TransactionStatus {
+    /// Each statement commits when it ends.
+    Idle,
+    /// It has begun, and has no changes to commit.
+    Unchanged,
+    /// It has changes that are lost without a `COMMIT`.
+    Changed,
+    /// A write has failed, so it can only be rolled back.
+    Failed,
+}
+
+pub(super) struct Transaction {
+    /// The catalog as the transaction sees it.
+    catalog: Option<Arc<Catalog>>,
+    start: Checkpoint,
+    savepoints: Vec<(String, Checkpoint)>,
+    writes: Writes,
+    is_failed: bool,
+    modes: Modes,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(in crate::engine) struct Modes {
+    pub(in crate::engine) is_serializable: bool,
+    /// Whether the session is read-only just for this transaction.
+    pub(in crate::engine) is_read_only: bool,
+}
+
+/// The statements that may have changed something.
+#[derive(Debug, Clone, Copy, Default)]
+struct Writes {
+    count: u64,
+    /// Those that took effect at once.
+    immediate_count: u64,
+}
+
+#[derive(Clone)]
+struct Checkpoint {
+    objects: Arc<SavedObjects>,
+    version: Option<Version>,
+    writes: Writes,
+    /// The size of the temporary definitions in it and in earlier ones.
+    copied_bytes: usize,
+}
+
+/// A transaction that no longer takes statements, and must be committed or undone.
+pub(in crate::engine) struct Ended {
+    pub(in crate::engine) changes: Option<Prepared>,
+    pub(in crate::engine) is_failed: bool,
+    pub(in crate::engine) modes: Modes,
+    objects: Arc<SavedObjects>,
+    writes: Writes,
+}
+
+impl SessionCatalog {
+    pub(in crate::engine) fn transaction_status(&self) -> TransactionStatus {
+        match &*self.transaction.lock() {
+            None => TransactionStatus::Idle,
+            Some(open) if open.is_failed => TransactionStatus::Failed,
+            Some(open) if open.writes.count > open.writes.immediate_count => {
+                TransactionStatus::Changed
+            }
+            Some(_) => TransactionStatus::Unchanged,
+        }
+    }
+
+    fn with_transaction<T>(&self, act: impl FnOnce(&mut Transaction) -> T) -> Result<T> {
+        self.transaction.lock().as_mut().map(act).ok_or_else(no_transaction)
+    }
+
+    /// Records that a statement starts which may change something.
+    pub(in crate::engine) fn record_write(&self) {
+        let _ = self.with_transaction(|open| open.writes.count += 1);
+    }
+
+    /// Records that such a statement has taken effect outside the transaction.
+    pub(in crate::engine) fn record_immediate_write(&self) {
+        let _ = self.with_transaction(|open| open.writes.immediate_count += 1);
+    }
+
+    pub(in crate::engine) fn record_failed_write(&self) {
+        let _ = self.with_transaction(|open| open.is_failed = true);
+    }
+
+    pub(in crate::engine) async fn begin(&self, modes: Modes) -> Result<()> {
+        self.check_no_transaction("begin a transaction")?;
+        let catalog = self.snapshot().map(|now| now.catalog.begin()).transpose()?;
+        let version = catalog.as_ref().and_then(|it| it.pending.as_ref()).map(|it| it.version());
+        if let Some(catalog) = &catalog {
+            self.use_catalog(catalog);
+        }
+        let (objects, writes) = (Arc::new(self.save_objects().await?), Writes::default());
+        let start = Checkpoint { objects, version: version.transpose()?, writes, copied_bytes: 0 };
+        *self.transaction.lock() = Some(Transaction {
+            catalog,
+            start,
+            savepoints: Vec::new(),
+            writes,
+            is_failed: false,
+            modes,
+        });
+        Ok(())
+    }
+
+    pub(in crate::engine) fn check_no_transaction(&self, action: &str) -> Result<()> {
+        match self.transaction_status() {
+            TransactionStatus::Idle => Ok(()),
+            _ => Err(Error::sql(format!("cannot {action} inside a transaction"))
+                .with_code(ErrorCode::ActiveTransaction)
+                .hint("run COMMIT or ROLLBACK first")),
+        }
+    }
+
+    /// From here on, statements use the committed catalog.
+    pub(in crate::engine) fn end_transaction(&self) -> Result<Ended> {
+        let Transaction { catalog, start, writes, is_failed, modes, .. } =
+            self.transaction.lock().take().ok_or_else(no_transaction)?;
+        let pending = catalog.as_ref().and_then(|it| it.pending.as_ref());
+        let changes = pending.map(|it| it.end()).transpose()?;
+        if let Some(changes) = &changes {
+            self.use_catalog(&changes.committed);
+        }
+        Ok(Ended { changes, is_failed, modes, objects: start.objects, writes })
+    }
+
+    /// Restores the objects in memory. Fails afterwards if a write cannot be undone.
+    pub(in crate::engine) async fn undo(&self, ended: Ended) -> Result<()> {
+        if ended.writes.count > 0 {
+            self.restore_objects(&ended.objects).await?;
+            if let Some(now) = self.snapshot() {
+                self.sync_schemas(None, &now.definitions);
+            }
+        }
+        check_undone(ended.writes.immediate_count)
+    }
+
+    pub(in crate::engine) async fn add_savepoint(
+        &self,
+        name: &str,
+        is_restricted: bool,
+    ) -> Result<()> {
+        let (catalog, writes, count, mut copied_bytes) = self.with_transaction(|open| {
+            let last = open.savepoints.last().map_or(0, |(_, last)| last.copied_bytes);
+            (open.catalog.clone(), open.writes, open.savepoints.len(), last)
+        })?;
+        if is_restricted {
+            copied_bytes += self.definition_sizes().iter().sum::<usize>();
+        }
+        if count >= SAVEPOINTS_MAX || copied_bytes > COPIED_BYTES_MAX {
+            let message = format!("the transaction has no room for more than {count} savepoints");
+            return Err(Error::new(ErrorKind::Limit, message).hint("RELEASE earlier ones"));
+        }
+        let pending = catalog.as_ref().and_then(|it| it.pending.as_ref());
+        let version = pending.map(|it| it.version()).transpose()?;
+        let objects = Arc::new(self.save_objects().await?);
+        let checkpoint = Checkpoint { objects, version, writes, copied_bytes };
+        self.with_transaction(|open| open.savepoints.push((name.to_string(), checkpoint)))
+    }
+
+    /// Removes a savepoint and all later ones.
+    pub(in crate::engine) fn release_savepoint(&self, name: &str) -> Result<()> {
+        self.with_transaction(|open| open.position_of(name).map(|it| open.savepoints.truncate(it)))?
+    }
+
+    /// Undoes the changes since a savepoint, which stays.
+    pub(in crate::engine) async fn roll_back_to(&self, name: &str) -> Result<()> {
+        let (catalog, checkpoint, writes) = self.with_transaction(|open| -> Result<_> {
+            let idx = open.position_of(name)?;
+            open.savepoints.truncate(idx + 1);
+            let (checkpoint, writes) = (open.savepoints[idx].1.clone(), open.writes);
+            let kept_count = writes.immediate_count - checkpoint.writes.immediate_count;
+            (open.writes.count, open.is_failed) = (checkpoint.writes.count + kept_count, false);
+            Ok((open.catalog.clone(), checkpoint, writes))
+        })??;
+        let pending = catalog.as_ref().and_then(|it| it.pending.as_ref());
+        if let Some((pending, version)) = pending.zip(checkpoint.version) {
+            pending.restore(version);
+            self.refresh_catalog()?;
+        }
+        if writes.count > checkpoint.writes.count {
+            self.restore_objects(&checkpoint.objects).await?;
+            if let Some(now) = self.snapshot() {
+                self.sync_schemas(None, &now.definitions);
+            }
+        }
+        check_undone(writes.immediate_count - checkpoint.writes.immediate_count)
+    }
+}
+
+impl Transaction {
+    fn position_of(&self, name: &str) -> Result<usize> {
+        self.savepoints.iter().rposition(|(known, _)| known == name).ok_or_else(|| {
+            Error::sql(format!("savepoint `{name}` does not exist"))
+                .with_code(ErrorCode::InvalidSavepoint)
+                .hint(format!("SAVEPOINT {name} defines it"))
+        })
+    }
+}
+
+fn no_transaction() -> Error {
+    Error::sql("no transaction is in progress")
+        .with_code(ErrorCode::NoActiveTransaction)
+        .hint("without BEGIN, each statement commits when it ends")
+}
+
+fn check_undone(immediate_count: u64) -> Result<()> {
+    if immediate_count == 0 {
+        return Ok(());
+    }
+    let writes = format_counted(immediate_count, "write");
+    Err(Error::sql(format!("cannot roll back: {writes} to files already committed"))
+        .with_code(ErrorCode::FeatureNotSupported)
+        .hint("all other changes were undone; undo these with other statements"))
+}

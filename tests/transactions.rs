@@ -1,0 +1,258 @@
+//! Transactions: every kind of change is undone or committed, in memory and in a catalog, and
+//! concurrent ones lose no update.
+
+use std::path::Path;
+
+use swath::{Engine, ErrorCode, Session, TransactionStatus};
+
+use crate::slt::rows;
+
+const SETUP: &str = "CREATE TABLE t (id INT PRIMARY KEY, n INT CHECK (n >= 0));
+    INSERT INTO t VALUES (1, 0), (2, 10);
+    CREATE TABLE log (n INT); INSERT INTO log VALUES (1);
+    CREATE VIEW v AS SELECT sum(n) AS total FROM log;
+    CREATE MACRO m() AS 1; CREATE SEQUENCE q;
+    CREATE SCHEMA s; CREATE TABLE s.u AS SELECT 1 AS a;
+    CREATE TEMP TABLE scratch AS SELECT 1 AS a";
+
+const CHANGES: &[&str] = &[
+    "INSERT INTO t VALUES (3, 5)",
+    "INSERT INTO t VALUES (1, 7) ON CONFLICT DO UPDATE SET n = excluded.n",
+    "UPDATE t SET n = n + 1",
+    "DELETE FROM t WHERE id = 1",
+    "MERGE INTO t USING (SELECT 2 AS id) x USING (id) WHEN MATCHED THEN DELETE",
+    "TRUNCATE t",
+    "COPY INTO log FROM '{dir}/new.csv'",
+    "INSERT INTO scratch VALUES (2)",
+    "CREATE TABLE other AS FROM t",
+    "CREATE OR REPLACE TABLE t AS SELECT 'x' AS id",
+    "CREATE TEMP TABLE t AS SELECT 7 AS hidden",
+    "ALTER TABLE t ADD COLUMN c INT DEFAULT 4",
+    "ALTER TABLE t RENAME TO renamed",
+    "COMMENT ON TABLE t IS 'text'",
+    "DROP TABLE t",
+    "DROP TABLE t; CREATE VIEW t AS SELECT 1 AS a",
+    "DROP VIEW v",
+    "CREATE OR REPLACE VIEW v AS SELECT 0 AS total",
+    "ALTER VIEW v RENAME TO w",
+    "CREATE OR REPLACE MACRO m() AS 2",
+    "DROP MACRO m",
+    "DROP SEQUENCE q",
+    "CREATE SEQUENCE r; INSERT INTO log SELECT nextval('r') FROM range(2)",
+    "CREATE SCHEMA z; CREATE TABLE z.a AS SELECT 1 AS a",
+    "DROP SCHEMA s CASCADE",
+];
+
+const STATE: &[&str] = &[
+    "SELECT table_schema, table_name FROM information_schema.tables WHERE table_schema <> 'information_schema'",
+    "SELECT schema_name FROM information_schema.schemata",
+    "SELECT sequence_name FROM duckdb_sequences()",
+    "SELECT comment FROM duckdb_tables()",
+    "SELECT m()",
+    "FROM t",
+    "FROM log",
+    "FROM v",
+    "FROM s.u",
+    "FROM scratch",
+];
+
+fn open(catalog: Option<&Path>) -> Session {
+    let builder = Engine::builder().threads(2);
+    let builder = match catalog {
+        Some(directory) => builder.catalog(directory),
+        None => builder,
+    };
+    builder.build().expect("an engine").session()
+}
+
+fn run(session: &Session, sql: &str) -> String {
+    let mut rows = rows(&session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")));
+    rows.sort();
+    Vec::from_iter(rows.iter().map(|row| row.join(","))).join("/")
+}
+
+fn code(session: &Session, sql: &str) -> ErrorCode {
+    session.query(sql).map(drop).expect_err(sql).code()
+}
+
+fn state(session: &Session) -> Vec<Option<String>> {
+    STATE.iter().map(|sql| session.query(sql).is_ok().then(|| run(session, sql))).collect()
+}
+
+/// A session with the objects of [`SETUP`], and its directory.
+fn prepare(has_catalog: bool) -> (Session, tempfile::TempDir) {
+    let dir = tempfile::tempdir().expect("a directory");
+    std::fs::write(dir.path().join("new.csv"), "n\n8\n").expect("written");
+    let session = open(has_catalog.then(|| dir.path().join("catalog")).as_deref());
+    run(&session, SETUP);
+    (session, dir)
+}
+
+fn count_data_files(dir: &Path) -> usize {
+    std::fs::read_dir(dir.join("catalog/data")).map_or(0, Iterator::count)
+}
+
+fn check_each_change(has_catalog: bool) {
+    for change in CHANGES {
+        let (session, dir) = prepare(has_catalog);
+        let change = &change.replace("{dir}", &dir.path().display().to_string());
+        let reader = has_catalog.then(|| open(Some(&dir.path().join("catalog"))));
+        let (before, seen) = (state(&session), reader.as_ref().map(state));
+        let file_count = count_data_files(dir.path());
+
+        run(&session, &format!("BEGIN; {change}"));
+        let changed = state(&session);
+        assert_ne!(changed, before, "{change}");
+        assert_eq!(reader.as_ref().map(state), seen, "{change}");
+        run(&session, "ROLLBACK");
+        assert_eq!(state(&session), before, "{change}");
+        assert_eq!(count_data_files(dir.path()), file_count, "{change}");
+
+        run(&session, &format!("BEGIN; SAVEPOINT a; {change}; ROLLBACK TO a"));
+        assert_eq!(state(&session), before, "{change}");
+        run(&session, &format!("{change}; RELEASE a; COMMIT"));
+        assert_eq!(state(&session), changed, "{change}");
+
+        let (plain, other) = prepare(has_catalog);
+        run(&plain, change);
+        assert_eq!(state(&plain), changed, "{change}");
+        let stored = has_catalog.then(|| state(&open(Some(&other.path().join("catalog")))));
+        assert_eq!(reader.as_ref().map(state), stored, "{change}");
+    }
+}
+
+#[test]
+fn each_change_in_memory_is_undone_or_committed() {
+    check_each_change(false);
+}
+
+#[test]
+fn each_change_of_a_catalog_is_undone_or_committed() {
+    check_each_change(true);
+}
+
+#[test]
+fn a_failed_write_fails_the_transaction_and_a_failed_query_does_not() {
+    for has_catalog in [false, true] {
+        let (session, _dir) = prepare(has_catalog);
+        let fail = || assert_eq!(code(&session, "UPDATE t SET n = -1"), ErrorCode::CheckViolation);
+        run(&session, "BEGIN; UPDATE t SET n = 50 WHERE id = 1");
+        assert_eq!(code(&session, "FROM missing"), ErrorCode::UndefinedTable);
+        assert_eq!(code(&session, "BEGIN"), ErrorCode::ActiveTransaction);
+        assert_eq!(code(&session, "ROLLBACK TO a"), ErrorCode::InvalidSavepoint);
+        assert_eq!(session.transaction_status(), TransactionStatus::Changed);
+        fail();
+        assert_eq!(code(&session, "FROM t"), ErrorCode::FailedTransaction);
+        assert_eq!(code(&session, "COMMIT"), ErrorCode::FailedTransaction);
+        assert_eq!(run(&session, "FROM t"), "1,0/2,10");
+
+        run(&session, "BEGIN; UPDATE t SET n = 50 WHERE id = 1; SAVEPOINT a");
+        fail();
+        assert_eq!(run(&session, "ROLLBACK TO a; COMMIT; FROM t"), "1,50/2,10");
+        assert_eq!(code(&session, "ROLLBACK"), ErrorCode::NoActiveTransaction);
+        assert_eq!(code(&session, "BEGIN READ ONLY; TRUNCATE t"), ErrorCode::ReadOnlySession);
+        assert_eq!(run(&session, "ABORT; TRUNCATE t; FROM t"), "");
+    }
+}
+
+#[test]
+fn a_rollback_keeps_variables_and_the_positions_of_sequences() {
+    for has_catalog in [false, true] {
+        let (session, _dir) = prepare(has_catalog);
+        run(&session, "BEGIN; SET VARIABLE x = 5; INSERT INTO log SELECT nextval('q'); ROLLBACK");
+        assert_eq!(run(&session, "SELECT getvariable('x'), nextval('q')"), "5,2");
+    }
+}
+
+#[test]
+fn concurrent_transactions_both_commit_or_conflict() {
+    const APPEND: &str = "INSERT INTO log VALUES (2)";
+    // The statement of a transaction, the one that commits before it, and the rows of `log` then.
+    for (own, other, expected) in [
+        (APPEND, "INSERT INTO log VALUES (3)", Some("1/2/3")),
+        (APPEND, "UPDATE log SET n = 4", Some("2/4")),
+        ("DELETE FROM log", APPEND, Some("2")),
+        (APPEND, "UPDATE t SET n = 1; SELECT nextval('q')", Some("1/2")),
+        ("UPDATE log SET n = n + 1", "UPDATE log SET n = n + 1", None),
+        (APPEND, "ALTER TABLE log ADD COLUMN m INT", None),
+        (APPEND, "DROP TABLE log", None),
+        ("DROP TABLE log", APPEND, None),
+        ("INSERT INTO t VALUES (3, 1)", "INSERT INTO t VALUES (3, 2)", None),
+        ("CREATE TABLE x (a INT)", "CREATE TABLE x (a INT)", None),
+        ("CREATE TABLE x (a INT)", "CREATE VIEW x AS SELECT 1", None),
+    ] {
+        let (session, dir) = prepare(true);
+        let second = open(Some(&dir.path().join("catalog")));
+        run(&session, &format!("BEGIN; INSERT INTO scratch VALUES (2); {own}"));
+        let snapshot = state(&session);
+        run(&second, other);
+        assert_eq!(state(&session), snapshot, "{own}; {other}");
+        let committed = state(&second);
+        match expected {
+            Some(rows) => assert_eq!(run(&session, "COMMIT; FROM log"), rows, "{own}; {other}"),
+            None => {
+                assert_eq!(code(&session, "COMMIT"), ErrorCode::SerializationFailure, "{own}");
+                assert_eq!(state(&second), committed, "{own}; {other}");
+                assert_eq!(run(&session, "FROM scratch"), "1");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_serializable_transaction_conflicts_with_a_change_of_what_it_read() {
+    let (session, dir) = prepare(true);
+    run(&session, "BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO log SELECT sum(n) FROM t");
+    run(&open(Some(&dir.path().join("catalog"))), "UPDATE t SET n = 1");
+    assert_eq!(code(&session, "COMMIT"), ErrorCode::SerializationFailure);
+}
+
+#[test]
+fn many_small_transactions_and_statements_leave_few_files() {
+    let (session, dir) = prepare(true);
+    run(&session, &"BEGIN; INSERT INTO log VALUES (1); COMMIT;".repeat(40));
+    run(&session, &format!("BEGIN; {}", "INSERT INTO log VALUES (1);".repeat(40)));
+    assert!(count_data_files(dir.path()) < 25);
+    assert_eq!(run(&session, "COMMIT; FROM v"), "81");
+}
+
+#[test]
+fn a_directory_is_changed_only_at_once_and_on_request() {
+    let (session, dir) = prepare(false);
+    let lake = format!("'{}/lake/'", dir.path().display());
+    run(&session, &format!("BEGIN; COPY t TO {lake} (FORMAT parquet); ROLLBACK"));
+    for change in ["DELETE FROM #", "INSERT INTO # FROM t", "ALTER TABLE # ADD COLUMN c INT"] {
+        let sql = format!("BEGIN; {}", change.replace('#', &lake));
+        assert_eq!(code(&session, &sql), ErrorCode::FeatureNotSupported, "{change}");
+        assert_eq!(run(&session, &format!("ROLLBACK; FROM {lake}")), "1,0/2,10");
+    }
+    run(&session, "SET swath.immediate_file_writes = on; BEGIN; TRUNCATE t");
+    let answer = session.query(&format!("DELETE FROM {lake} WHERE id = 1")).expect("deletes");
+    assert!(answer.notes().iter().any(|note| note.kind == swath::NoteKind::Committed));
+    assert_eq!(code(&session, "ROLLBACK"), ErrorCode::FeatureNotSupported);
+    assert_eq!(
+        [run(&session, "FROM t"), run(&session, &format!("FROM {lake}"))],
+        ["1,0/2,10", "2,10"]
+    );
+}
+
+#[test]
+fn a_script_commits_whole_or_not_at_all() {
+    let (session, dir) = prepare(true);
+    let catalog = dir.path().join("catalog").display().to_string();
+    let script = |flags: &[&str], sql: &str| {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_swath"));
+        let output =
+            command.args(["--no-cache", "--catalog", &catalog]).args(flags).arg(sql).output();
+        let output = output.expect("runs");
+        let is_warned = String::from_utf8_lossy(&output.stderr).contains("rolled back");
+        (output.status.success(), is_warned, run(&session, "FROM t"))
+    };
+    let (whole, old) = (["--single-transaction"], "1,0/2,10".to_string());
+    assert_eq!(script(&whole, "TRUNCATE t; FROM missing"), (false, true, old.clone()));
+    assert_eq!(script(&[], "BEGIN; TRUNCATE t"), (true, true, old));
+    assert_eq!(
+        script(&whole, "TRUNCATE t; INSERT INTO t VALUES (5, 5)"),
+        (true, false, "5,5".into())
+    );
+}
