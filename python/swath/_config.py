@@ -1,4 +1,4 @@
-"""The arguments that DuckDB's `connect` has, as those of ours."""
+"""Converts the `config` options of DuckDB's `connect` to arguments of `swath.connect`."""
 
 from __future__ import annotations
 

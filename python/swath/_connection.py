@@ -449,9 +449,9 @@ def _is_setting(session: Session, statement: Statement) -> bool:
 
 def _may_write(statement: Statement) -> bool:
     """Whether a statement can change data, as `WITH ... INSERT` and `SELECT ... INTO` also do."""
-    text = re.sub("'[^']*'|\"[^\"]*\"", "", _words(statement))
     if _transactions.is_control(statement):
         return False
+    text = re.sub("'[^']*'|\"[^\"]*\"", "", _words(statement))
     return not re.match(_READ_KEYWORD, text) or bool(re.search(r"\b(INTO|DELETE FROM|UPDATE .* SET)\b", text))
 
 

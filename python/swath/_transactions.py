@@ -1,4 +1,4 @@
-"""What connections and DB-API handles have in common about transactions."""
+"""Transaction checks and errors that `swath.Connection` and `swath.dbapi` share."""
 
 from __future__ import annotations
 
