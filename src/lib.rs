@@ -115,7 +115,8 @@ pub mod parts {
 
     /// Listing of locations.
     pub mod location {
-        pub use crate::dataset::listing::{Listing, StorageContext as Places, list};
+        pub use crate::dataset::listing::Listing;
+        pub use crate::dataset::listing::places::{Places, list};
     }
 }
 

@@ -53,6 +53,7 @@ mod expression_bounds;
 /// The same rows give the same table however they are split into files, and wherever those are.
 mod file_options;
 mod file_splits;
+mod file_transactions;
 mod first_steps;
 #[cfg(unix)]
 mod hidden_files;

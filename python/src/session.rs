@@ -96,6 +96,12 @@ impl Session {
         })
     }
 
+    fn committed_view(&self, py: Python<'_>) -> PyResult<Self> {
+        let session = self.0.get()?;
+        let view = py.detach(|| session.committed_view()).map_err(exception)?;
+        Ok(Session(ProcessLocal::new(view)))
+    }
+
     fn parse(&self, py: Python<'_>, sql: &str) -> PyResult<Vec<Statement>> {
         let session = self.0.get()?;
         let statements = py.detach(|| session.parse(sql)).map_err(exception)?;

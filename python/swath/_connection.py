@@ -18,7 +18,7 @@ from ._errors import InterfaceError, IOException, Note, OperationalError, Progra
 from ._execution import Execution, Executions, with_sql
 from ._logical import LogicalTypes
 from ._params import Params
-from ._relation import Input, Relation, with_inputs
+from ._relation import Input, Relation, frame_categories, with_inputs
 from ._result import ROWS_READ_AT_ONCE, Result
 from ._rows import Exports
 from ._spool import Path
@@ -262,6 +262,9 @@ class Connection(Exports):
     def _logical_types(self) -> LogicalTypes:
         return self._last_cursor()._logical_types()
 
+    def _frame_categories(self) -> list[list[str]]:
+        return self._last_cursor()._frame_categories()
+
     def _read_all(self, large_strings: bool = False) -> Table:
         return self._last_cursor()._read_all(large_strings)
 
@@ -309,6 +312,9 @@ class Connection(Exports):
 
     def _start(self, statement: Statement, values: dict[str, Any], inputs: dict[str, Input]) -> Execution:
         execution = self._new_execution(inputs)
+        names = statement.table_names() if self._registered else []
+        registered = (self._registered.get(name.lower()) for name in names)
+        execution.frame_categories = frame_categories([*inputs.values(), *(each[1] for each in registered if each)])
         execution.start(with_inputs(self, inputs), statement, values)
         if self._functions and re.match(r"(RE)?SET [^']*TIME.?ZONE", _words(statement)):
             # The Arrow type of a TIMESTAMPTZ includes the session time zone.

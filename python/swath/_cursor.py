@@ -67,10 +67,7 @@ class Cursor(Exports):
         """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
         self._reset()
         operation = _to_sql.translate(operation) if _to_sql.is_caller() else operation
-        execution, table, self.rowcount = self._native._run(operation, parameters)
-        if execution.kind != "done":
-            self._state.execution, self._state.pending = execution, table
-            self.description = [(name, sql_type(kind), None, None, None, None, None) for name, kind in table.fields()]
+        self._execute_on(self._native, operation, parameters)
         return self
 
     def executemany(self, operation: str, seq_of_parameters: Iterable[Params]) -> Cursor:
@@ -125,6 +122,12 @@ class Cursor(Exports):
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _execute_on(self, connection: Connection, operation: str, parameters: Params | None) -> None:
+        execution, table, self.rowcount = connection._run(operation, parameters)
+        if execution.kind != "done":
+            self._state.execution, self._state.pending = execution, table
+            self.description = [(name, sql_type(kind), None, None, None, None, None) for name, kind in table.fields()]
+
     def _execute_all(self, statements: Iterable[tuple[str, Params]]) -> None:
         self._reset()
         counts = [self.execute(*statement).rowcount for statement in statements]
@@ -170,6 +173,9 @@ class Cursor(Exports):
 
     def _logical_types(self) -> LogicalTypes:
         return self._state.execution.logical_types if self._state.execution else ()
+
+    def _frame_categories(self) -> list[list[str]]:
+        return self._state.execution.frame_categories if self._state.execution else []
 
     def _read_all(self, large_strings: bool = False) -> Table:
         first, execution = self._peek(0), self._state.execution

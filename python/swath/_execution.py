@@ -30,6 +30,8 @@ class Execution:
         self.handle = Handle()
         self.notes: list[Note] = []
         self.has_ended = False
+        # The ordered categories of the pandas frames that the statement names.
+        self.frame_categories: list[list[str]] = []
         self._shows_progress = shows_progress
         # While pandas sees a reference to a frame's data, it copies the data before changing it.
         self._sources = sources

@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Iterable
 from typing import Any
 
-from . import _logical, _values
+from . import _values
 from ._errors import DataError
 from ._swath import Table
 from ._types import sql_type
@@ -84,7 +84,7 @@ def unique_names(names: list[str]) -> list[str]:
     return unique
 
 
-def to_pandas(table: Table, logical_types: _logical.LogicalTypes) -> Any:
+def to_pandas(table: Table, categories: list[list[str] | None]) -> Any:
     pandas = require("pandas", ".df()")
     table = table.convert(strings=True, decimals=True, intervals=True)
     convert = _series_from_arrow if importlib.util.find_spec("pyarrow") else _series_by_value
@@ -95,7 +95,7 @@ def to_pandas(table: Table, logical_types: _logical.LogicalTypes) -> Any:
             columns[index] = pandas.Series(_values.column(table, index), dtype=object)
         else:
             columns[index] = convert(pandas, table.select([index]), arrow_type)
-    for index, labels in enumerate(map(_logical.to_labels, logical_types)):
+    for index, labels in enumerate(categories):
         if labels:
             columns[index] = columns[index].astype(pandas.CategoricalDtype(labels, ordered=True))
     frame = pandas.DataFrame(columns, index=pandas.RangeIndex(len(table)), copy=False)

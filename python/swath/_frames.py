@@ -33,6 +33,7 @@ class Source(NamedTuple):
     logical_types: _logical.LogicalTypes = ()
     # Takes the filters of a scan, and returns a `load` that may skip rows which they exclude.
     prune: Callable[[list[list[_pruning.Comparison]]], Callable[[list[int]], Any]] | None = None
+    is_pandas: bool = False
 
 
 def find_variable(name: str, scopes: Sequence[Mapping[str, Any]]) -> tuple[str, Any] | None:
@@ -67,7 +68,7 @@ def to_source(name: str, frame: Any, spill_dir: Path | None) -> Source:
     if _is_instance(frame, "pandas", "Series") or _is_instance(frame, "polars", "Series"):
         frame = frame.to_frame()
     if _is_instance(frame, "pandas", "DataFrame"):
-        source = _from_pandas(name, frame)
+        source = _from_pandas(name, frame)._replace(is_pandas=True)
     elif _is_instance(frame, "polars", "DataFrame"):
         source = _from_polars(name, frame.clone())
     elif _is_instance(frame, "polars", "LazyFrame"):

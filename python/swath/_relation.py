@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Union
 
-from . import _frames, _values
+from . import _frames, _logical, _values
 from ._execution import with_sql
 from ._result import BATCH_ROWS, ROWS_READ_AT_ONCE, Result
 from ._rows import Rows
@@ -43,7 +43,7 @@ class Relation(Rows):
         execution.warn()
         return Result(self._connection, execution, table)
 
-    def df(self, *, categories: bool = False) -> pandas.DataFrame:
+    def df(self, *, categories: bool | None = None) -> pandas.DataFrame:
         """`Result.df` of a new run."""
         return self.execute().df(categories=categories)
 
@@ -87,6 +87,17 @@ class Relation(Rows):
         with with_sql(self._sql):
             session = with_inputs(self._connection, self._inputs)
             return self._connection._new_execution(self._inputs).describe(session, self._statement, self._params)
+
+
+def frame_categories(inputs: Iterable[Input]) -> list[list[str]]:
+    """The ordered categories of the pandas frames among some inputs, and of those that their relations read."""
+    found: list[list[str]] = []
+    for value in inputs:
+        if isinstance(value, Relation):
+            found += frame_categories(value._inputs.values())
+        elif value.is_pandas:
+            found += filter(None, map(_logical.to_labels, value.logical_types))
+    return found
 
 
 def with_inputs(connection: Connection, inputs: dict[str, Input]) -> Session:

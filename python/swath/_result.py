@@ -123,6 +123,9 @@ class Result(Rows):
         batch._types = self._types
         return batch
 
+    def _frame_categories(self) -> list[list[str]]:
+        return self._execution.frame_categories if self._execution else []
+
     def _logical_types(self) -> LogicalTypes:
         return self._types
 

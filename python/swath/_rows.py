@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Literal, overload
 
-from . import _export, _sql, _values
+from . import _export, _logical, _sql, _values
 from ._errors import ProgrammingError
 from ._logical import LogicalTypes
 from ._spool import Path
@@ -37,9 +37,19 @@ class Exports(abc.ABC):
     def _logical_types(self) -> LogicalTypes:
         return ()
 
-    def df(self, *, categories: bool = False) -> pandas.DataFrame:
-        """The rows as a pandas DataFrame. With `categories`, an ENUM has ordered categories, not strings."""
-        return _export.to_pandas(self._read_all(large_strings=True), self._logical_types() if categories else ())
+    def _frame_categories(self) -> list[list[str]]:
+        return []
+
+    def df(self, *, categories: bool | None = None) -> pandas.DataFrame:
+        """The rows as a pandas DataFrame.
+
+        With `categories`, an ENUM has ordered categories, not strings. By default, only one that has the
+        categories of a pandas frame in the query does.
+        """
+        labels = map(_logical.to_labels, self._logical_types())
+        known = self._frame_categories() if categories is None else []
+        kept = [each if categories or each in known else None for each in labels]
+        return _export.to_pandas(self._read_all(large_strings=True), kept)
 
     @overload
     def pl(self, *, lazy: Literal[False] = False) -> polars.DataFrame: ...

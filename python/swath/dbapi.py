@@ -6,7 +6,8 @@ and `executemany` inserts rows in batches.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import contextlib
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from . import (  # noqa: F401 (PEP 249 requires these of the module)
@@ -37,7 +38,9 @@ from . import (  # noqa: F401 (PEP 249 requires these of the module)
     threadsafety,
 )
 from . import _connection, _cursor, _to_sql, _transactions
+from ._execution import with_sql
 from ._params import Params
+from ._swath import Statement
 
 
 class Connection:
@@ -99,6 +102,13 @@ class Connection:
     def _is_in_transaction(self) -> bool:
         return self._closes_native and self.native._is_in_transaction()
 
+    @contextlib.contextmanager
+    def _running(self, statements: list[Statement]) -> Iterator[_connection.Connection]:
+        """The native connection on which statements run until their first rows."""
+        for statement in [] if self._closes_native else statements:
+            _transactions.refuse(statement, "the handles of this connection")
+        yield self.native
+
     def _check_open(self) -> None:
         if self._is_closed:
             raise InterfaceError("the connection is closed")
@@ -115,23 +125,19 @@ class Cursor(_cursor.Cursor):
         """Runs statements, with a sequence of parameters for `?` or a mapping for `$name`."""
         self._reset()
         operation = _to_sql.translate(operation) if _to_sql.is_caller() else operation
-        try:
+        with with_sql(operation):
             statements = self._native._open_session().parse(operation)
-            for statement in [] if self.connection._closes_native else statements:
-                _transactions.refuse(statement, "the handles of this connection")
-        except Error as error:
-            error.sql = operation
-            raise
-        writes = [_connection._may_write(each) for each in statements]
-        # The first statements of a script stay in effect if a later one fails.
-        self._record_write(any(writes[:-1]))
-        try:
-            super().execute(operation, parameters)
-        except (Warning, KeyboardInterrupt):
-            # These can arrive after the commit.
-            self._record_write(any(writes))
-            raise
-        self._record_write(writes[-1])
+            writes = [_connection._may_write(each) for each in statements]
+            with self.connection._running(statements) as native:
+                # The first statements of a script stay in effect if a later one fails.
+                self._record_write(any(writes[:-1]))
+                try:
+                    self._execute_on(native, operation, parameters)
+                except (Warning, KeyboardInterrupt):
+                    # These can arrive after the commit.
+                    self._record_write(any(writes))
+                    raise
+                self._record_write(writes[-1])
         if self.rowcount >= 0:
             self._discard_result()
             self.description = None

@@ -170,6 +170,10 @@ def test_ordered_categories_are_enums(con, frame, largest):
     relation = con.query("FROM frame")
     for name in ("frame", "registered", "relation"):
         assert con.sql(f"SELECT max(c), count(c) FROM {name}").fetchall() == [(largest, 2)]
+        is_kept = isinstance(frame, pd.DataFrame) and largest == "hi"
+        for rows in (con.sql(f"FROM {name}"), con.query(f"FROM {name}"), con.execute(f"FROM {name}")):
+            assert isinstance(rows.df()["c"].dtype, pd.CategoricalDtype) == is_kept
+        assert not isinstance(con.sql(f"FROM {name}").df(categories=False)["c"].dtype, pd.CategoricalDtype)
 
 
 def test_a_negative_nan_is_the_greatest_value():

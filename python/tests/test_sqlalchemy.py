@@ -2,6 +2,7 @@
 
 import pathlib
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pandas as pd
 import pytest
@@ -102,7 +103,63 @@ def test_objects_get_their_own_keys(engine):
     assert sa.inspect(engine).get_sequence_names() == []
 
 
-def test_rollback_reports_the_writes_that_stay(engine):
+COUNT, INSERT = sa.text("SELECT count(*) FROM t"), sa.text("INSERT INTO t VALUES (1)")
+
+
+def test_others_see_changes_only_after_the_commit(engine):
+    run(engine, "CREATE TABLE t (a INTEGER)")
+    with engine.connect() as writer, engine.connect() as reader:
+        reader.connection.driver_connection.create_function("twice", lambda a: 2 * a, [int], int)
+        writer.execute(INSERT)
+        writer.exec_driver_sql("CREATE TABLE u (a INTEGER)")
+        with pytest.raises(KeyError), writer.begin_nested():
+            writer.exec_driver_sql("INSERT INTO t VALUES (?)", [(2,), (3,)])
+            raise KeyError
+        assert (writer.scalar(COUNT), reader.scalar(COUNT), reader.scalar(sa.text("SELECT twice(2)"))) == (1, 0, 4)
+        assert sa.inspect(engine).get_table_names() == ["t"]
+        with pytest.raises(sa.exc.OperationalError, match="write in progress"):
+            reader.execute(INSERT)
+        reader.rollback()
+        writer.commit()
+        assert reader.scalar(COUNT) == 1
+
+
+def test_a_block_that_is_not_committed_is_lost_with_a_warning(engine, tmp_path):
+    run(engine, "CREATE TABLE t (a INTEGER CHECK (a > 0)); INSERT INTO t VALUES (1)")
+    run(engine, f"COPY t TO '{tmp_path}/d/'")
+    with pytest.warns(swath.Note, match="was rolled back") as notes, engine.connect() as connection:
+        connection.execute(INSERT)
+        connection.exec_driver_sql(f"DELETE FROM '{tmp_path}/d' WHERE true")
+    assert [note.filename for note in notes] == [__file__]
+    with pytest.raises((sa.exc.IntegrityError, pd.errors.DatabaseError)):
+        pd.DataFrame({"a": [0]}).to_sql("t", engine, index=False, if_exists="delete_rows")
+    with engine.connect() as connection:
+        connection.execute(INSERT)
+        connection.rollback()
+    assert run(engine, f"FROM t UNION ALL FROM '{tmp_path}/d'") == [(1,), (1,)]
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
+def test_threads_lose_no_update(engine, level):
+    run(engine, "CREATE TABLE t AS SELECT 0 AS a")
+
+    def increment(_):
+        try:
+            with engine.execution_options(isolation_level=level).begin() as connection:
+                value = connection.scalar(sa.text("FROM t"))
+                connection.exec_driver_sql("UPDATE t SET a = ?", (value + 1,))
+        except sa.exc.OperationalError as error:
+            assert (level, error.orig.sqlstate) == ("READ COMMITTED", "40001")
+            return 0
+        return 1
+
+    with ThreadPoolExecutor(4) as pool:
+        commits = sum(pool.map(increment, range(40)))
+    assert commits and run(engine, "FROM t") == [(commits,)]
+
+
+def test_with_autocommit_a_rollback_reports_the_writes_that_stay():
+    engine = sa.create_engine("swath://?autocommit=true")
     run(engine, "CREATE TABLE t (a INTEGER)")
     insert = sa.text("INSERT INTO t VALUES (1)")
     with pytest.warns(swath.Note, match="not rolled back") as notes:
@@ -115,5 +172,3 @@ def test_rollback_reports_the_writes_that_stay(engine):
     with engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
         connection.execute(insert)
     assert run(engine, "SELECT count(*) FROM t") == [(3,)]
-    with engine.connect() as connection, pytest.raises(sa.exc.NotSupportedError):
-        connection.begin_nested()

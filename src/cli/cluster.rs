@@ -22,7 +22,7 @@ use crate::cluster::{
 use crate::common::command_line;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::parse_bytes;
-use crate::dataset::listing::StorageContext;
+use crate::dataset::listing::places::Places;
 use crate::exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
@@ -347,10 +347,10 @@ fn serve(role: Role) -> Result<()> {
                     .map(|size| parse_bytes(size).map(|bytes| bytes as u64))
                     .transpose()?,
                 work_dir: folder.path().to_path_buf(),
-                places: StorageContext {
+                places: Places {
                     roots: Sandbox::of_flags(&limits.allowed_dirs)?,
                     objects: Objects::default().with_env(),
-                    ..StorageContext::default()
+                    ..Places::default()
                 },
                 key: common.key.read()?,
             };

@@ -56,6 +56,9 @@ pub(super) struct Args {
     /// Commit each statement when it ends, even between BEGIN and COMMIT
     #[arg(long)]
     autocommit: bool,
+    /// Send JSON values to PostgreSQL clients as json instead of text
+    #[arg(long)]
+    send_json: bool,
     /// File with one user per line: name, read or write, password verifier
     #[arg(long, value_name = "FILE")]
     users: Option<PathBuf>,
@@ -192,6 +195,7 @@ fn serve(args: &Args) -> Result<()> {
         .listen(args.listen)
         .allow_writes(args.allow_writes)
         .autocommit(args.autocommit)
+        .send_json(args.send_json)
         .allow_plaintext(args.allow_plaintext)
         .limits(limits);
     for user in &args.administrators {

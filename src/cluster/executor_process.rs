@@ -31,7 +31,7 @@ use super::scan_codec::FileVersion;
 use super::tls::Key;
 use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::listing::StorageContext;
+use crate::dataset::listing::places::Places;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
 use crate::exec::resources::{self, default_memory_bytes};
 
@@ -70,7 +70,7 @@ pub struct ExecutorOptions {
     /// The directory for shuffle files.
     pub work_dir: PathBuf,
     /// The directories and object stores that tasks may read.
-    pub places: StorageContext,
+    pub places: Places,
     /// The cluster key that peers must present.
     pub key: Key,
 }
@@ -104,7 +104,7 @@ pub async fn run_executor(
         Arc::make_mut(&mut resources.environment).memory_pool =
             Arc::new(UnboundedMemoryPool::default());
     }
-    let mut places = options.places.clone().confined();
+    let mut places = options.places.clone().confined().into_context();
     places.objects =
         places.objects.with_memory_pool(Arc::clone(&resources.environment.memory_pool));
     let host = Arc::new(Host::new(name, places, memory_limit));

@@ -98,6 +98,13 @@ pub(crate) fn interrupted() -> Error {
     Error::new(ErrorKind::Interrupted, "interrupted")
 }
 
+/// The error of a statement whose transaction another thread has ended.
+pub(crate) fn transaction_ended() -> Error {
+    Error::sql("the transaction ended while this statement ran")
+        .with_code(ErrorCode::NoActiveTransaction)
+        .hint("the statement changed nothing; run it again")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

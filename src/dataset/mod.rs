@@ -31,6 +31,7 @@ pub(crate) mod snapshot;
 pub(crate) mod stray_value;
 pub(crate) mod subset;
 pub(crate) mod table_functions;
+pub(crate) mod transaction;
 mod unlisted;
 
 use std::collections::{HashMap, HashSet};

@@ -348,6 +348,19 @@ impl Session {
         self.catalog.transaction_status()
     }
 
+    /// A read-only session with the settings and objects of this one, but without the changes of its
+    /// open transaction. Tables in memory keep the rows that they have now.
+    ///
+    /// # Errors
+    /// When a registered table cannot be opened.
+    pub fn committed_view(&self) -> Result<Session> {
+        let options = self.runtime.options().clone().read_only(true);
+        let view = Session::new(Arc::clone(self.runtime.engine()), None, options);
+        view.runtime.copy_settings(&self.runtime);
+        pollster::block_on(view.catalog.copy_committed(&self.catalog))?;
+        Ok(Session { opener: Arc::clone(&self.opener), scope: self.scope.clone(), ..view })
+    }
+
     /// What a statement would change if it ran now.
     pub fn effect(&self, statement: &Statement) -> Effect {
         effect_of(&self.catalog, &statement.parsed)

@@ -9,6 +9,7 @@ use datafusion::arrow::error::ArrowError;
 use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::TableReference;
 
+use super::catalog::memory_tables::TableDetails;
 use super::catalog::stored::Catalog;
 use super::compact::{CompactOptions, CompactReport, compact};
 use super::runtime::handle::Handle;
@@ -116,7 +117,11 @@ impl Session {
 
     /// Removes a registered table, if there is one of that name.
     pub fn deregister(&self, name: &str) {
-        let _ = self.catalog.context().deregister_table(TableReference::bare(name));
+        if let Ok(Some(table)) = self.catalog.context().deregister_table(TableReference::bare(name))
+        {
+            let details = &self.catalog.default_schema().details;
+            details.set(&table, TableDetails { is_deregistered: true, ..details.get(&table) });
+        }
     }
 }
 

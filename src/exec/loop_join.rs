@@ -35,7 +35,10 @@ use super::expr::cancelable::cancelable;
 use super::hash_join::{SharedHashJoinExec, find_alternatives};
 use super::spill::{Frugal, MemoryBudget, stream_source};
 use crate::functions::bounds::Bounds;
-use crate::functions::bounds::size::{Views, array_bytes};
+use crate::functions::bounds::size::{Views, array_bytes, largest_value_bytes};
+
+/// The most that a nested loop join copies of its left rows for one batch.
+const COPIED_BYTES_MAX: usize = 16 << 20;
 
 type Plan = Arc<dyn ExecutionPlan>;
 type SharedJoin = Shared<BoxFuture<'static, Result<Arc<ChosenJoin>, Arc<DataFusionError>>>>;
@@ -89,12 +92,13 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
     let (schema, memory) = (left.schema(), MemoryBudget::shared("LoopJoinInput", &context));
     let mut input = execute_stream(left, Arc::clone(&context))?;
     let (mut batches, mut counter) = (Vec::new(), RecordBatchMemoryCounter::new());
-    let (mut left_bytes, mut left_count) = (0_usize, 0_usize);
+    let (mut left_bytes, mut left_count, mut row_max_bytes) = (0_usize, 0_usize, 1);
     while let Some(batch) = input.try_next().await? {
         let sizes =
             batch.columns().iter().map(|column| array_bytes(column.as_ref(), Views::Shared));
         left_bytes += sizes.sum::<usize>();
         left_count += batch.num_rows();
+        row_max_bytes = row_max_bytes.max(batch.columns().iter().map(largest_value_bytes).sum());
         // The operator concatenates the batches.
         let len_bytes = memory.size() + 2 * counter.count_batch(&batch);
         batches.push(Ok(batch));
@@ -103,18 +107,23 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
             let left =
                 stream_source(&schema, vec![stream::iter(batches).chain(input).boxed()], None)?;
             return Ok(ChosenJoin {
-                join: on_constant_key(&original, left, bind(&right, &context, 0)?)?,
+                join: on_constant_key(&original, left, bind(&right, &context, 0, usize::MAX)?)?,
                 context,
                 _memory: memory,
             });
         }
     }
     let left = stream_source(&schema, vec![stream::iter(batches).boxed()], None)?;
-    let unlimited = TaskContext::default().with_session_config(context.session_config().clone());
+    let config = context.session_config().clone();
+    let rows_max = (COPIED_BYTES_MAX / row_max_bytes).max(1);
+    let batch_rows = config.batch_size().min(rows_max);
+    let unlimited = TaskContext::default().with_session_config(config.with_batch_size(batch_rows));
     let join = match original.downcast_ref::<NestedLoopJoinExec>() {
-        Some(nested) => cancelable_join(nested, left, bind(&right, &context, 0)?, &context)?,
+        Some(nested) => {
+            cancelable_join(nested, left, bind(&right, &context, 0, rows_max)?, &context)?
+        }
         None => {
-            let right = bind(&right, &context, left_bytes / left_count.max(1))?;
+            let right = bind(&right, &context, left_bytes / left_count.max(1), usize::MAX)?;
             replace_children_if_necessary(Arc::clone(&original), vec![left, right])?
         }
     };
@@ -142,8 +151,13 @@ fn cancelable_join(
 }
 
 /// A plan that runs `input` in this context, whichever it is executed in. The join adds
-/// `copied_bytes` to each of its rows.
-fn bind(input: &Plan, context: &Arc<TaskContext>, copied_bytes: usize) -> Result<Plan> {
+/// `copied_bytes` to each of its rows. Its batches have at most `rows_max`.
+fn bind(
+    input: &Plan,
+    context: &Arc<TaskContext>,
+    copied_bytes: usize,
+    rows_max: usize,
+) -> Result<Plan> {
     let streams = (0..input.output_partitioning().partition_count()).map(|partition| {
         let (input, context) = (Arc::clone(input), Arc::clone(context));
         let bounds = Bounds::from_options(context.session_config().options()).clone();
@@ -152,8 +166,18 @@ fn bind(input: &Plan, context: &Arc<TaskContext>, copied_bytes: usize) -> Result
                 bounds.check_size("a cross join", copied_bytes * batch.num_rows()).map(|()| batch),
             )
         };
+        let split =
+            move |batch: RecordBatch| {
+                let count = batch.num_rows();
+                let starts = (0..count).step_by(rows_max);
+                stream::iter(starts.map(move |at| {
+                    Ok::<_, DataFusionError>(batch.slice(at, rows_max.min(count - at)))
+                }))
+            };
         async move { input.execute(partition, context) }
             .try_flatten_stream()
+            .map_ok(split)
+            .try_flatten()
             .and_then(check)
             .boxed()
     });

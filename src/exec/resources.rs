@@ -60,24 +60,30 @@ pub(crate) struct RuntimeResources {
 /// # Errors
 /// When the folder for spilling cannot be used.
 pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<RuntimeResources> {
-    if let Some(dir) = spill_dir {
-        std::fs::create_dir_all(dir).map_err(|error| {
-            Error::usage(format!("cannot create the spill directory {}: {error}", dir.display()))
-        })?;
-    }
-    let folder = SpillDirectory::below(spill_dir.unwrap_or(&std::env::temp_dir()));
-    let mode = DiskManagerMode::Custom(Arc::new(SpillFiles(folder.path.clone())));
-    let disk = DiskManagerBuilder::default().with_max_spill_merge_fan_in(MERGED_RUNS_MAX);
+    let (folder, disk) = spill_to(spill_dir)?;
     let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), CONSUMERS_NAMED);
     let pool: Arc<dyn MemoryPool> = Arc::new(pool);
     let column_cache = ColumnCache::new(memory_bytes / COLUMN_CACHE_PART, Arc::clone(&pool));
     let pool = EvictingPool { pool, column_cache: column_cache.clone() };
     let environment = RuntimeEnvBuilder::new()
         .with_memory_pool(Arc::new(pool))
-        .with_disk_manager_builder(disk.with_mode(mode))
+        .with_disk_manager_builder(disk)
         .build_arc()?;
     hide_local_filesystem(&environment);
     Ok(RuntimeResources { environment, column_cache, spill_directory: folder })
+}
+
+/// A new spill directory below the given one or that of the system, and its manager.
+pub(crate) fn spill_to(parent: Option<&Path>) -> Result<(SpillDirectory, DiskManagerBuilder)> {
+    if let Some(dir) = parent {
+        std::fs::create_dir_all(dir).map_err(|error| {
+            Error::usage(format!("cannot create the spill directory {}: {error}", dir.display()))
+        })?;
+    }
+    let folder = SpillDirectory::below(parent.unwrap_or(&std::env::temp_dir()));
+    let mode = DiskManagerMode::Custom(Arc::new(SpillFiles(folder.path.clone())));
+    let disk = DiskManagerBuilder::default().with_max_spill_merge_fan_in(MERGED_RUNS_MAX);
+    Ok((folder, disk.with_mode(mode)))
 }
 
 /// Hides the local file system from DataFusion. Only our readers and writers, which enforce the

@@ -11,6 +11,7 @@ pub(crate) mod format;
 pub(crate) mod partition;
 pub(crate) mod patch;
 mod terminal;
+pub(crate) mod transaction;
 
 pub(crate) use self::commit::atomic_file::OutputFile;
 pub(crate) use self::commit::store_directory::StoreDirectory;

@@ -27,6 +27,7 @@ pub(super) struct Shared {
     engine: Engine,
     allows_writes: bool,
     pub autocommits: bool,
+    pub sends_json: bool,
     connections: Arc<Semaphore>,
     /// For administrators, when the others are taken.
     reserved_connections: Arc<Semaphore>,
@@ -55,6 +56,7 @@ impl Shared {
             administrators,
             allows_writes,
             autocommits,
+            sends_json,
             tls,
             limits,
             log,
@@ -66,6 +68,7 @@ impl Shared {
             connections: Arc::new(Semaphore::new(limits.connections.min(Semaphore::MAX_PERMITS))),
             reserved_connections: Arc::new(Semaphore::new(RESERVED_CONNECTIONS)),
             autocommits,
+            sends_json,
             last_id: AtomicI32::new(0),
             activity: Activity::default(),
             administrators,

@@ -2,7 +2,7 @@
 //!
 //! A statement holds one of a fixed number of slots while it runs. It gives the slot up while its
 //! client is not reading, so that slow clients cannot block the queue, and waits for one again if it
-//! has much left to compute.
+//! has much left to compute. One that is stopped keeps its slot until its threads have stopped too.
 
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
@@ -29,6 +29,8 @@ const CLIENT_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// How many batches a statement may return after a pause without a slot. A few are ready by then.
 const RESUMED_BATCHES_MAX: usize = 8;
+
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Cancels a statement, whether it is queued or running. Cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -78,6 +80,8 @@ pub(super) struct Execution {
     status: Arc<Status>,
     slot: Option<Slot>,
     stream: Option<AnswerStream>,
+    /// Set during a wait for the engine, and so after one that was given up.
+    is_waiting: bool,
     /// Whether the current statement has a RETURNING clause.
     pub(super) has_returning: bool,
     client_wait: Duration,
@@ -104,6 +108,7 @@ impl Execution {
             status,
             slot: None,
             stream: None,
+            is_waiting: false,
             has_returning: false,
             client_wait: Duration::ZERO,
             batches_without_slot: 0,
@@ -164,7 +169,9 @@ impl Execution {
     ) -> Result<&AnswerStream> {
         self.admit().await?;
         self.has_returning = statement.has_returning();
+        self.is_waiting = true;
         let started = session.start(statement.clone(), params, self.canceller.handle.clone()).await;
+        self.is_waiting = false;
         self.earlier_notes.extend(self.stream.iter().flat_map(|stream| stream.notes().list()));
         Ok(self.stream.insert(started.map_err(|error| self.canceller.explain(error))?))
     }
@@ -201,7 +208,10 @@ impl Execution {
             }
         }
         let Some(stream) = &mut self.stream else { return Ok(None) };
-        stream.next_batch().await.map_err(|error| self.canceller.explain(error))
+        self.is_waiting = true;
+        let batch = stream.next_batch().await;
+        self.is_waiting = false;
+        batch.map_err(|error| self.canceller.explain(error))
     }
 
     /// Reads a result to its end, and returns the count of a statement that writes.
@@ -223,9 +233,27 @@ impl Execution {
 
     /// Lets another statement run while this one waits for the next command of its client.
     pub(super) fn release_slot(&mut self) {
-        (self.slot, self.batches_without_slot) = (None, 0);
+        self.release_when_stopped();
+        self.batches_without_slot = 0;
         self.command_timer = None;
         self.status.is_suspended.store(true, Relaxed);
+    }
+
+    /// Gives up the slot: at once, or after the last task of a statement that was stopped.
+    fn release_when_stopped(&mut self) {
+        let (slot, handle) = (self.slot.take(), self.canceller.handle.clone());
+        let is_stopped = self.is_waiting || self.canceller.cause.get().is_some();
+        if let (Some(slot), Ok(runtime)) = (slot, tokio::runtime::Handle::try_current())
+            && is_stopped
+            && handle.has_running_tasks()
+        {
+            runtime.spawn(async move {
+                while handle.has_running_tasks() {
+                    tokio::time::sleep(STOP_POLL_INTERVAL).await;
+                }
+                drop(slot);
+            });
+        }
     }
 
     /// Waits for the client to take rows.
@@ -245,6 +273,7 @@ impl Execution {
 impl Drop for Execution {
     fn drop(&mut self) {
         self.canceller.handle.cancel();
+        self.release_when_stopped();
     }
 }
 

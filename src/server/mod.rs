@@ -66,6 +66,7 @@ pub struct ServerBuilder {
     flight_address: Option<SocketAddr>,
     allows_writes: bool,
     autocommits: bool,
+    sends_json: bool,
     allows_plaintext: bool,
     tls: Option<Tls>,
     limits: Limits,
@@ -99,6 +100,13 @@ impl ServerBuilder {
     #[must_use]
     pub fn autocommit(mut self, is_on: bool) -> Self {
         self.autocommits = is_on;
+        self
+    }
+
+    /// Sends JSON values to PostgreSQL clients as `json`, which drivers decode, instead of `text`.
+    #[must_use]
+    pub fn send_json(mut self, is_on: bool) -> Self {
+        self.sends_json = is_on;
         self
     }
 
@@ -205,6 +213,7 @@ impl Server {
             flight_address: None,
             allows_writes: false,
             autocommits: false,
+            sends_json: false,
             allows_plaintext: false,
             tls: None,
             limits: Limits::default(),

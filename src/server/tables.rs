@@ -16,18 +16,17 @@ pub(super) struct Table {
     pub columns: Vec<Field>,
 }
 
-/// The tables of `public` by name. Listing their columns inspects files, so it is optional.
-pub(super) async fn list(
-    execution: &mut Execution,
-    session: &Session,
-    with_columns: bool,
-) -> Result<BTreeMap<String, Table>> {
-    let mut tables = list_all(execution, session, with_columns).await?;
-    tables.retain(|(schema, _), _| schema == "public");
-    Ok(tables.into_iter().map(|((_, name), table)| (name, table)).collect())
+/// A primary key or a unique one.
+#[derive(Debug)]
+pub(super) struct Key {
+    pub schema: String,
+    pub table: String,
+    pub name: String,
+    pub is_primary: bool,
+    pub columns: Vec<String>,
 }
 
-/// The tables by schema and name. A view of another schema is `s.v` in `public`.
+/// The tables by schema and name. Listing their columns inspects files, so it is optional.
 pub(super) async fn list_all(
     execution: &mut Execution,
     session: &Session,
@@ -60,7 +59,34 @@ pub(super) async fn list_all(
             tables.entry((schema, table)).or_default().columns.push(column);
         }
     }
-    Ok(tables)
+    // The engine lists a view of another schema as `s.v` in `public`.
+    let schemas = list_schemas(execution, session).await?;
+    let relocate = |((schema, name), table): ((String, String), Table)| {
+        let of_view = schemas.iter().find_map(|schema| {
+            let name = name.strip_prefix(&schema.to_lowercase())?.strip_prefix('.')?;
+            table.view_definition.is_some().then(|| (schema.clone(), name.to_string()))
+        });
+        (of_view.unwrap_or((schema, name)), table)
+    };
+    Ok(tables.into_iter().map(relocate).collect())
+}
+
+/// The keys of all tables. One without a name gets the one that PostgreSQL would give it.
+pub(super) async fn list_keys(execution: &mut Execution, session: &Session) -> Result<Vec<Key>> {
+    let sql = "SELECT schema_name, table_name, coalesce(constraint_name, ''), constraint_type, \
+               to_json(constraint_column_names) FROM duckdb_constraints() \
+               WHERE constraint_type IN ('PRIMARY KEY', 'UNIQUE')";
+    let key = |[schema, table, name, kind, columns]: [String; 5]| {
+        let columns: Vec<String> = serde_json::from_str(&columns).unwrap_or_default();
+        let is_primary = kind != "UNIQUE";
+        let name = match (name.is_empty(), is_primary) {
+            (false, _) => name,
+            (true, true) => format!("{table}_pkey"),
+            (true, false) => format!("{table}_{}_key", columns.join("_")),
+        };
+        Key { schema, table, name, is_primary, columns }
+    };
+    Ok(string_rows(&execution.query(session, sql).await?)?.into_iter().map(key).collect())
 }
 
 /// The names of the schemas of a session.

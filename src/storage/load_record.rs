@@ -201,6 +201,12 @@ impl LoadRecord {
         Ok(record)
     }
 
+    pub(crate) fn extend(&mut self, other: &LoadRecord) {
+        self.files.extend(&other.files);
+        self.addresses.extend(&other.addresses);
+        self.columns.extend(&other.columns);
+    }
+
     /// Parts with at most so many bytes before Base64. A record without entries has one empty part,
     /// which distinguishes it from no record.
     pub(crate) fn encode(&self, len_max_bytes: usize) -> Vec<String> {

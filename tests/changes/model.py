@@ -1,7 +1,8 @@
 """Applies random statements to each kind of table and to a DuckDB table, and compares the rows after each.
 
-The deltalake package reads every state of a Delta table, and makes some of the changes. A failure is
-reduced to a short script for an empty directory that has a subdirectory `raw`.
+Some run in transactions, which commit, roll back or fail. The deltalake package reads every committed
+state of a Delta table, and makes some of the changes. A failure is reduced to a short script for an
+empty directory that has a subdirectory `raw`.
 """
 
 import argparse
@@ -52,9 +53,16 @@ class Trial:
         self.types: dict[str, pyarrow.DataType] = {}
         # The Delta versions that can be restored, with the number of their step.
         self.versions: list[tuple[int, int]] = []
+        self.is_in_transaction = False
         (directory / "raw").mkdir()
 
     def apply(self, number: int, step: Step) -> None:
+        if step.control:
+            # A statement that fails ends its process, and so its transaction.
+            if self.is_in_transaction == (step.control == "BEGIN"):
+                return
+            self.is_in_transaction = step.control == "BEGIN"
+            step = Step(step.control, step.control)
         if step.undo_count:
             if len(self.versions) < 2:
                 return
@@ -68,6 +76,10 @@ class Trial:
         except (duckdb.ConstraintException, duckdb.InvalidInputException):
             self.log[-1] += " -- must fail"
             self.flush(refused=sql)
+            if self.is_in_transaction:
+                self.is_in_transaction = False
+                self.model.execute("ROLLBACK")
+                self.setup += ["ROLLBACK;"] * (self.kind.storage == "memory")
         else:
             if step.peer:
                 eval(step.peer, {"table": deltalake.DeltaTable(self.directory / "t")})
@@ -77,13 +89,17 @@ class Trial:
                 self.pending.append(sql)
         rows = self.model.execute(f"CREATE TABLE after{number} AS FROM t; FROM t").to_arrow_table()
         self.expect(f"rows-{number}", f"FROM {self.name};", rows)
+        if step.ends_history:
+            self.versions = []
+        if self.is_in_transaction:
+            return
         if self.kind.storage != "memory":
             self.flush()
         if self.kind.storage == "delta":
             table = deltalake.DeltaTable(self.directory / "t")
             read = deltalake.QueryBuilder().register("t", table).execute("SELECT * FROM t").read_all()
             compare("rows that deltalake reads", pyarrow.table(read), rows)
-            self.versions = ([] if step.ends_history else self.versions) + [(table.version(), number)]
+            self.versions.append((table.version(), number))
 
     def expect(self, name: str, sql: str, result: pyarrow.Table) -> None:
         self.pending.append(f".once {name}.parquet\n{sql}")
@@ -97,7 +113,7 @@ class Trial:
         command = [str(self.program), "--notes", "json", "--timeout", "120s", "--batch-rows", "64", "-f", "script.sql"]
         command += ["--catalog", "catalog"] * (self.kind.storage == "catalog")
         done = subprocess.run(command, cwd=self.directory, env={"HOME": str(self.directory)}, capture_output=True, check=False)
-        error = done.stderr.decode(errors="replace").strip().rpartition("\n")[2]
+        error = done.stderr.decode(errors="replace").strip()[-1000:]
         if done.returncode and not (refused and '_violation"' in error):
             raise Mismatch(f"exit code {done.returncode}", error)
         for name, expected in self.expected.items():
@@ -134,7 +150,7 @@ def check_sequence(arguments: argparse.Namespace, seed: int, kind: Kind) -> bool
     macro = generator.macro()
     columns = duckdb.connect().execute(f"{macro}; DESCRIBE FROM gen(0, 1, 1, 0)").fetchall()
     steps = [generator.create(", ".join(f"{name} {sql_type}" for name, sql_type, *_ in columns))]
-    steps += [generator.step() for _ in range(arguments.steps)]
+    steps += generator.steps(arguments.steps)
     if not (failure := find_failure(program, kind, macro, steps)):
         return True
     steps, deadline = steps[: failure[2]], time.monotonic() + arguments.reduce_seconds

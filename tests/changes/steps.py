@@ -54,6 +54,8 @@ class Step:
     undo_count: int = 0
     # Whether earlier versions are no longer restored.
     ends_history: bool = False
+    # BEGIN, COMMIT or ROLLBACK.
+    control: str = ""
 
 
 class Generator:
@@ -86,6 +88,26 @@ class Generator:
         if self.kind.has_key:
             weights |= {self.upsert: 6, self.violate: 2}
         return self.random.choices(list(weights), list(weights.values()))[0]()
+
+    def steps(self, count: int) -> list[Step]:
+        """At least so many, of which about half are in transactions."""
+        steps: list[Step] = []
+        while len(steps) < count:
+            steps += self.transaction() if self.random.random() < 0.25 else [self.step()]
+        return steps
+
+    def transaction(self) -> list[Step]:
+        """Later steps rely on added columns and loaded files, so only a block that must commit has those."""
+        end = self.pick("COMMIT", "COMMIT", "ROLLBACK")
+        choices = [self.insert, self.update, self.delete, self.merge] * 4 + [self.truncate]
+        if self.kind.has_key:
+            choices += [self.upsert] * 4 + [self.violate]
+        elif end == "ROLLBACK":
+            choices += [self.match_twice]
+        else:
+            choices += [self.load] * 3 * self.kind.is_files + [self.add_column] * (self.kind.storage != "parquet")
+        body = [self.random.choice(choices)() for _ in range(self.random.randint(1, 5))]
+        return [Step(control="BEGIN"), *body, Step(control=end)]
 
     def pick(self, *choices: str) -> str:
         return self.random.choice(choices)

@@ -7,6 +7,7 @@ tables in memory and one memory limit.
 from __future__ import annotations
 
 import re
+import sys
 import threading
 import warnings
 from collections.abc import Callable
@@ -19,15 +20,33 @@ from sqlalchemy.sql.compiler import InsertmanyvaluesSentinelOpts
 from .. import Connection, Note, NotSupportedError, __version__, connect, dbapi
 from .._errors import caller
 from .compiler import DDLCompiler, IdentifierPreparer, StatementCompiler
+from .connection import AUTOCOMMIT, READ_COMMITTED, READ_UNCOMMITTED, SERIALIZABLE
+from .connection import Connection as Handle
 from .reflection import ReflectingDialect
 from .types import COLSPECS, TypeCompiler
 
 _URL_OPTIONS: dict[str, Callable[[str], object]] = {
     **dict.fromkeys(["memory", "cluster", "cluster_key", "spill_dir", "allow_dirs"], str),
-    **dict.fromkeys(["cache", "progress", "variables"], util.asbool),
+    **dict.fromkeys(["autocommit", "cache", "progress", "variables"], util.asbool),
     "threads": int,
     "timeout": float,
 }
+
+
+def _is_rollback_requested() -> bool:
+    """Whether the program has asked for this rollback or failed, and has not just closed a connection."""
+    frame, outermost = sys._getframe(), caller()[0]
+    while frame.f_back and frame is not outermost:
+        if frame.f_code.co_name == "rollback":
+            return True
+        frame = frame.f_back
+    return sys.exc_info()[0] is not None
+
+
+def _warn(note: Note) -> None:
+    """Unlike `warn`, this reports every occurrence at one line, not only the first."""
+    frame = caller()[0]
+    warnings.warn_explicit(note, Note, frame.f_code.co_filename, frame.f_lineno)
 
 
 class ExecutionContext(DefaultExecutionContext):
@@ -105,20 +124,21 @@ class SwathDialect(ReflectingDialect):
                 raise exc.ArgumentError(f"invalid value for the URL option `{name}`: {values[-1]!r}") from error
         return [], options
 
-    def connect(self, *args: Any, **options: Any) -> dbapi.Connection:
+    def connect(self, *args: Any, autocommit: bool = False, **options: Any) -> Handle:
         with self._lock:
             self._native = self._native or connect(*args, **options)
-            return dbapi.Connection(self._native)
+            return Handle(self._native, READ_UNCOMMITTED if autocommit else READ_COMMITTED)
 
     def get_driver_connection(self, connection: Any) -> Connection:
         return connection.native
 
     def do_rollback(self, dbapi_connection: Any) -> None:
-        """Warns if writes stay in effect.
+        """Warns if writes stay in effect, or are lost because the connection was closed.
 
         SQLAlchemy also rolls back when it closes a connection or handles an exception. An error
         here would replace that exception, and fail a block whose statements all succeeded.
         """
+        is_lost = getattr(dbapi_connection, "has_changes", bool)() and not _is_rollback_requested()
         try:
             dbapi_connection.rollback()
         except NotSupportedError:
@@ -127,19 +147,20 @@ class SwathDialect(ReflectingDialect):
                 "the writes since the last commit() were not rolled back: each statement is committed when it ends. "
                 'If that is intended, call commit() or use isolation_level="AUTOCOMMIT"'
             )
-            frame = caller()[0]
-            # Unlike `warn`, this reports every occurrence at one line, not only the first.
-            warnings.warn_explicit(Note(message, "not_rolled_back"), Note, frame.f_code.co_filename, frame.f_lineno)
+            _warn(Note(message, "not_rolled_back"))
+        if is_lost:
+            _warn(Note("the open transaction was rolled back: call commit(), or use engine.begin()", "rolled_back"))
 
     def get_isolation_level_values(self, dbapi_conn: Any) -> list[str]:
-        return ["AUTOCOMMIT", "READ UNCOMMITTED"]
+        return [AUTOCOMMIT, READ_UNCOMMITTED, READ_COMMITTED, SERIALIZABLE]
 
     def get_isolation_level(self, dbapi_connection: Any) -> str:
-        # Other connections see a write before `commit` is called.
-        return "READ UNCOMMITTED"
+        # With AUTOCOMMIT, other connections see a write before `commit` is called.
+        level = getattr(dbapi_connection, "level", READ_UNCOMMITTED)
+        return READ_UNCOMMITTED if level == AUTOCOMMIT else level
 
     def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
-        dbapi_connection.autocommit = level == "AUTOCOMMIT"
+        dbapi_connection.autocommit, dbapi_connection.level = level == AUTOCOMMIT, level
 
     def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
         return dbapi_conn.autocommit

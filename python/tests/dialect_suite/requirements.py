@@ -16,14 +16,14 @@ SUPPORTED = """
     supports_bitwise_or supports_bitwise_shift supports_bitwise_xor table_ddl_if_exists table_value_constructor
     timestamp_microseconds tuple_in unicode_ddl unique_constraints_reflect_as_index
     unique_index_reflect_as_unique_constraints update_from views window_functions window_range window_range_numeric
+    autocommit savepoints transactional_ddl
 """
 
-NO_TRANSACTIONS = "each statement is committed when it ends, so a rollback undoes nothing"
 NO_FOREIGN_KEYS = "foreign keys are accepted with a note, and neither checked nor kept"
 NO_INDEXES = "an index that is not unique is accepted with a note, and not kept"
 
 EXCLUDED = {
-    "autocommit savepoints two_phase_transactions": NO_TRANSACTIONS,
+    "two_phase_transactions": "there is no PREPARE TRANSACTION",
     "foreign_key_constraint_reflection self_referential_foreign_keys on_update_cascade": NO_FOREIGN_KEYS,
     "index_reflection index_ddl_if_exists indexes_with_expressions": NO_INDEXES,
     "temp_table_reflection temp_table_names temporary_views": "temporary tables are listed like all others",
@@ -43,7 +43,6 @@ EXCLUDED_TESTS = {
     "test_string_length_reflection": "the length of a string type is accepted with a note, and not kept",
     r"test_long_convention_name\[ix": NO_INDEXES,
     "test_get_multi_unique_constraints": "it expects a unique index that only index_reflection creates",
-    "test_dialect_user_setting_is_restored": "there is only one isolation level besides AUTOCOMMIT",
     "DistinctOnTest|PostCompileParamsTest|SequenceCompilerTest": "it compares SQL text, and the dialect quotes all names",
     r"test_truediv_divisor\[numeric_(38_digit|many)": "dividing decimals gives a DOUBLE: 3.0000000000000004, not 3",
 }

@@ -7,6 +7,7 @@ from requirements import EXCLUDED_TESTS
 from sqlalchemy import event
 from sqlalchemy.testing import config, provision
 from sqlalchemy.testing.suite import *  # noqa: F403
+from swath._sqlalchemy.connection import Connection as Handle
 
 pytestmark = pytest.mark.filterwarnings("ignore::swath.Note")
 
@@ -24,7 +25,7 @@ with config.db.begin() as first:
 # The suite creates several engines and expects them to have the same tables.
 @event.listens_for(type(config.db.dialect), "do_connect")
 def share_tables(dialect, *_):
-    return dialect.loaded_dbapi.Connection(NATIVE)
+    return Handle(NATIVE)
 
 
 @pytest.fixture(autouse=True)

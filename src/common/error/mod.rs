@@ -422,6 +422,14 @@ impl Error {
         self
     }
 
+    /// The same error, after which the statement does not run again.
+    #[must_use]
+    pub(crate) fn permanent(mut self) -> Self {
+        let code = self.code();
+        self.0.is_transient = false;
+        self.with_code(code)
+    }
+
     /// Whether files changed under a statement, so that it may succeed when it is run again.
     pub(crate) fn is_transient(&self) -> bool {
         self.0.is_transient

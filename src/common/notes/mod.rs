@@ -70,7 +70,7 @@ pub enum NoteKind {
     Cast,
     /// A statement such as `LOAD json` was accepted, and had nothing to do.
     NoEffect,
-    /// A write in a transaction took effect at once, so a rollback cannot undo it.
+    /// A part of a transaction was committed by itself.
     Committed,
 }
 

@@ -90,13 +90,9 @@ fn find_log(
     let log = match locations {
         [location] if wants_parquet && !options.ignore_table_log => {
             if !object_store::is_url(location) {
-                DeltaLog::find(
-                    &listing::resolve(location, places)?,
-                    &places.objects,
-                    &places.roots,
-                )?
+                places.find_delta_log(&listing::resolve(location, places)?)?
             } else if options.requires_log() || may_be_directory(location) {
-                DeltaLog::find(location, &places.objects, &places.roots)?
+                places.find_delta_log(location)?
             } else {
                 None
             }

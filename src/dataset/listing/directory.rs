@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use crate::common::platform::paths::is_trimmed;
+use crate::output::commit::{DirectoryChanges, STAGED_SUFFIX};
 
 /// An entry of a directory. It keeps the directory open.
 pub(super) struct Entry {
@@ -63,4 +64,19 @@ pub(super) fn read_entries(path: &Path) -> io::Result<(Vec<Entry>, Vec<DirEntry>
     }
     entries.sort_unstable_by(|left, right| left.name.cmp(&right.name));
     Ok((entries, invalid))
+}
+
+/// The entries that a transaction has staged for a directory, sorted by their final names.
+pub(super) fn read_staged_entries(
+    path: &Path,
+    changes: &DirectoryChanges,
+) -> io::Result<Vec<Entry>> {
+    let Some(stage) = changes.find_staged(path) else { return Ok(Vec::new()) };
+    let (mut entries, names) = (read_entries(&stage)?.0, changes.staged_names(path));
+    for entry in entries.iter_mut().filter(|entry| !entry.is_plain_dir()) {
+        entry.name = entry.name.strip_suffix(STAGED_SUFFIX).unwrap_or_default().to_string();
+    }
+    entries.retain(|entry| names.contains(&entry.name));
+    entries.sort_unstable_by(|left, right| left.name.cmp(&right.name));
+    Ok(entries)
 }

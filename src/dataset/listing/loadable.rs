@@ -17,6 +17,7 @@ use crate::dataset::snapshot::Snapshot;
 use crate::formats::source_file::SourceFile;
 use crate::storage::load_record::FileEntry;
 use crate::storage::object_store::is_url;
+use crate::storage::sandbox::without_links;
 
 pub(crate) struct LoadableFile {
     pub(crate) file: Arc<SourceFile>,
@@ -67,7 +68,11 @@ pub(crate) fn list_loadable(
         listing.notes.into_iter().for_each(|(kind, message)| notes.add(kind, message));
         let mut entries = None;
         for file in listing.files {
-            let address = find_address(&file, &mut directories)?;
+            let name = Path::new(&file.name);
+            let address = match listing.staged.find_staged(name).and_then(|_| without_links(name)) {
+                Some(after_commit) => after_commit,
+                None => find_address(&file, &mut directories)?,
+            };
             let entries = entries.get_or_insert_with(|| {
                 let root = find_root(&location[0], &address, places);
                 EntryBuilder::new(base.as_deref(), root, &options.format.excel)

@@ -15,9 +15,11 @@ mod directory;
 mod file_entry;
 mod loadable;
 mod pattern;
+pub(crate) mod places;
 mod remote;
 mod remote_cache;
 mod remote_walk;
+mod repeatable;
 mod select;
 mod skip;
 mod suggest;
@@ -37,10 +39,13 @@ use self::braces::expand_braces;
 pub(crate) use self::loadable::{LoadableFile, canonical_address, list_loadable};
 use self::pattern::Named;
 pub(super) use self::remote::{Deferral, RemoteAccess};
+pub(super) use self::repeatable::FirstListings;
+use self::repeatable::Patterns;
 pub(crate) use self::skip::{SkipReason, is_hidden};
 use self::suggest::no_match_error;
 pub(crate) use self::suggest::with_nearest;
 use self::walk::walk_pattern;
+use super::transaction::FileTransaction;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::NoteKind;
 use crate::common::parallel::{core_count, in_parallel};
@@ -49,7 +54,7 @@ use crate::common::platform::paths::{
 };
 use crate::common::units::show_count;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
-use crate::output::commit::{State, check_partition_spelling};
+use crate::output::commit::{DirectoryChanges, State, check_partition_spelling};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::TableFormat;
@@ -111,6 +116,10 @@ pub struct Listing {
     remote: RemoteAccess,
     folders: DirectoryStates,
     roots: Sandbox,
+    /// The changes of the transaction, if there is one.
+    staged: DirectoryChanges,
+    /// What a transaction has walked, other than single files.
+    patterns: Patterns,
     /// Compiled patterns: those of braces share theirs.
     globs: HashMap<String, GlobMatcher>,
     /// Whether every file counts, whatever its name and size, as for `glob`.
@@ -128,6 +137,7 @@ impl Listing {
         Listing {
             roots,
             file_count,
+            staged: self.staged.clone(),
             keeps_all: self.keeps_all,
             is_fork: true,
             ..Listing::default()
@@ -169,6 +179,12 @@ impl Listing {
         }
         self.files.push(file);
         Ok(())
+    }
+
+    /// The metadata of a path, which may exist only in the transaction.
+    fn metadata(&self, path: &Path) -> std::io::Result<fs::Metadata> {
+        fs::metadata(path)
+            .or_else(|error| fs::metadata(self.staged.find_staged(path).ok_or(error)?))
     }
 
     fn skip(&mut self, name: String, reason: SkipReason) {
@@ -248,7 +264,7 @@ impl DirectoryStates {
 
 /// Where locations are looked up.
 #[derive(Debug, Clone, Default)]
-pub struct StorageContext {
+pub(crate) struct StorageContext {
     /// What `~` stands for.
     pub home: Option<PathBuf>,
     /// What `stdin` stands for.
@@ -257,12 +273,14 @@ pub struct StorageContext {
     pub roots: Sandbox,
     /// What URLs stand for.
     pub objects: Objects,
+    /// The transaction of the statement, if it has one.
+    pub transaction: Option<Arc<FileTransaction>>,
 }
 
 impl StorageContext {
     /// The same, with stores that know the roots.
     #[must_use]
-    pub fn confined(self) -> Self {
+    pub(crate) fn confined(self) -> Self {
         StorageContext { objects: self.objects.within(&self.roots), ..self }
     }
 }
@@ -271,7 +289,7 @@ impl StorageContext {
 ///
 /// # Errors
 /// When a location matches nothing or cannot be read.
-pub fn list(locations: &[String], places: &StorageContext) -> Result<Listing> {
+pub(crate) fn list(locations: &[String], places: &StorageContext) -> Result<Listing> {
     list_with(locations, places, &RemoteAccess::default())
 }
 
@@ -301,7 +319,8 @@ fn list_consistently(
 ) -> Result<Listing> {
     for _ in 0..LISTINGS_MAX {
         let (roots, remote) = (places.roots.clone(), remote.clone());
-        let mut listing = Listing { roots, remote, keeps_all, ..Listing::default() };
+        let staged = places.directory_changes();
+        let mut listing = Listing { roots, remote, staged, keeps_all, ..Listing::default() };
         let listed = list_once(locations, places, &mut listing);
         if !listing.folders.are_unchanged() {
             continue;
@@ -315,6 +334,10 @@ fn list_consistently(
                     .is_none_or(|path| !left_out.contains(&path))
             });
         }
+        if let Some(transaction) = places.transaction.as_ref().filter(|_| !keeps_all) {
+            transaction.listings.repeat(&mut listing)?;
+        }
+        listing.files.retain(|file| !listing.staged.is_removed(Path::new(&file.outermost().name)));
         if let ([], [first, ..], false) = (&listing.files[..], locations, keeps_all) {
             return Err(no_match_error(first, places, Vec::new()));
         }

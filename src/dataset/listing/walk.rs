@@ -8,19 +8,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::archive::PendingArchive;
-use super::directory::{Entry, read_entries};
+use super::directory::{Entry, read_entries, read_staged_entries};
 use super::pattern::{Named, Step, compile, has_glob, match_path};
 use super::skip::{
     SkipReason, Verdict, classify, is_hidden, is_marker, is_skipped_directory, why_hidden,
 };
 use super::{Listing, StorageContext, core_count, remote, resolve, tables};
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::platform::identity::DirectoryId;
 use crate::common::platform::paths::{path_text, split_root};
 use crate::dataset::in_parallel;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
 use crate::output::commit::{JOURNAL, check_partition_spelling};
 use crate::storage::archive::{archive_prefixes, is_archive_name};
 use crate::storage::object_store;
+use crate::storage::sandbox::without_links;
 
 /// The entries of a directory are walked in parallel if there are this many ...
 const PARALLEL_ENTRIES_MIN: usize = 512;
@@ -59,15 +61,28 @@ pub(super) fn walk_pattern(
         || fs::symlink_metadata(&path).is_ok() && places.roots.holds(Path::new(&path))
     {
         listing.starts.insert(path.clone());
+        record_pattern(Path::new(&path), &[], places, listing);
         return walk_named(Path::new(&path), &mut Vec::new(), listing);
     }
     let steps = compile(&patterns.join("/"), pattern, listing)?;
     listing.roots.check(or_here(&start))?;
     listing.starts.insert(path_text(&start));
-    if fs::metadata(or_here(&start)).is_ok() {
+    record_pattern(or_here(&start), patterns, places, listing);
+    if listing.metadata(or_here(&start)).is_ok() {
         follow(&start, &steps, &mut Vec::new(), listing)?;
     }
     Ok(())
+}
+
+/// Records a directory at which a transaction starts to walk, before it does.
+fn record_pattern(start: &Path, rest: &[&str], places: &StorageContext, listing: &mut Listing) {
+    if places.transaction.is_some()
+        && listing.metadata(start).is_ok_and(|found| found.is_dir())
+        && let Some(start) = without_links(start)
+    {
+        let id = DirectoryId::read(&start).ok();
+        listing.patterns.insert((start, rest.join("/")), id);
+    }
 }
 
 /// The folder that a path means; an empty one is where the process works.
@@ -110,14 +125,15 @@ fn follow(
         Step::Literal(name) => {
             let next = at.join(name);
             if listing.roots.holds(&next)
-                && let Ok(metadata) = fs::symlink_metadata(&next)
+                && let Ok(metadata) =
+                    fs::symlink_metadata(&next).or_else(|_| listing.metadata(&next))
             {
                 check_partition_spelling(&next, &listing.roots)?;
                 tables::detect_in_directory(at, None, listing);
                 if metadata.is_symlink() {
                     listing.starts.insert(path_text(&next));
                 }
-                if rest.is_empty() || next.is_dir() || is_archive_file(&next) {
+                if rest.is_empty() || metadata.is_dir() || next.is_dir() || is_archive_file(&next) {
                     follow(&next, rest, ancestors, listing)?;
                 }
             }
@@ -125,7 +141,7 @@ fn follow(
         }
         Step::Glob(glob) => {
             let mut found = Vec::new();
-            for entry in entries(at, &directory_identity(at)?, listing)? {
+            for entry in entries(at, &directory_identity(at, listing)?, listing)? {
                 let (name, next) = (&entry.name, at.join(&entry.name));
                 if !glob.matches(name) {
                     if rest.is_empty() && !is_hidden(name) && glob.matches_other_case(name) {
@@ -150,7 +166,7 @@ fn follow(
             if rest.is_empty() {
                 return walk_named(at, ancestors, listing);
             }
-            let identity = directory_identity(at)?;
+            let identity = directory_identity(at, listing)?;
             let Some(()) = enter(at, identity, ancestors, listing) else { return Ok(()) };
             follow(at, rest, ancestors, listing)?;
             let found = entries(at, &identity, listing)?;
@@ -215,8 +231,9 @@ fn leads_out(at: &Path, listing: &mut Listing) -> bool {
     leads_out
 }
 
-fn directory_identity(at: &Path) -> Result<Identity> {
-    let metadata = fs::metadata(or_here(at))
+fn directory_identity(at: &Path, listing: &Listing) -> Result<Identity> {
+    let metadata = listing
+        .metadata(or_here(at))
         .map_err(|error| Error::io("read directory", &path_text(at), &error))?;
     Ok(Identity::of(or_here(at), &metadata))
 }
@@ -239,7 +256,7 @@ fn enter(
 /// The names in a directory, sorted.
 pub(super) fn entry_names(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
     listing.roots.check(or_here(at))?;
-    let entries = entries(at, &directory_identity(at)?, listing)?;
+    let entries = entries(at, &directory_identity(at, listing)?, listing)?;
     Ok(entries.into_iter().map(|entry| entry.name).collect())
 }
 
@@ -248,12 +265,21 @@ fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<
     let path = or_here(at);
     let fail = |error| Error::io("read directory", &path_text(at), &error);
     listing.roots.check(path)?;
+    let staged = read_staged_entries(path, &listing.staged).map_err(fail)?;
+    if !staged.is_empty() && !path.exists() {
+        return Ok(staged);
+    }
     listing.folders.inodes.push((path.to_path_buf(), identity.inode));
     let (mut entries, mut invalid) = read_entries(path).map_err(fail)?;
     // A journal must be read before the entries that it describes. Few directories have one.
     if entries.iter().any(|entry| entry.name == JOURNAL) {
         listing.folders.read_journal(path).map_err(fail)?;
         (entries, invalid) = read_entries(path).map_err(fail)?;
+    }
+    if !staged.is_empty() {
+        entries.extend(staged);
+        entries.sort_by(|left, right| left.name.cmp(&right.name));
+        entries.dedup_by(|later, first| later.name == first.name);
     }
     tables::detect_in_directory(at, Some(&entries), listing);
     entries.retain(|entry| !listing.roots.conceals(&entry.name));
@@ -322,7 +348,7 @@ fn walk_all(
 /// Walks a path that the user named.
 fn walk_named(at: &Path, ancestors: &mut Vec<Identity>, listing: &mut Listing) -> Result<()> {
     listing.roots.check(at)?;
-    walk_looked_at(at, fs::metadata(at), Named::Explicitly, ancestors, listing)
+    walk_looked_at(at, listing.metadata(at), Named::Explicitly, ancestors, listing)
 }
 
 fn walk_looked_at(
@@ -367,7 +393,8 @@ fn walk_looked_at(
         return special_file(at, name, named, listing);
     }
     let roots = listing.roots.clone();
-    listing.select(SourceFile::within(roots, name, at.to_path_buf(), &metadata), named)
+    let path = listing.staged.find_staged(at).unwrap_or_else(|| at.to_path_buf());
+    listing.select(SourceFile::within(roots, name, path, &metadata), named)
 }
 
 /// A pipe or a device that the user named is read as a stream.

@@ -18,6 +18,8 @@ pub(in crate::engine) struct TableDetails {
     pub(in crate::engine) declared: Declarations,
     /// Whether it was created with TEMP.
     pub(in crate::engine) is_temporary: bool,
+    /// Whether the program has removed it, which no rollback undoes.
+    pub(in crate::engine) is_deregistered: bool,
     /// The parts of the record of the files that COPY INTO has loaded.
     pub(in crate::engine) load_record: HashSet<String>,
 }

@@ -1,5 +1,6 @@
 //! The objects of a session and of its persistent catalog, and the resolution of their names.
 
+mod committed_view;
 pub(super) mod ddl;
 pub(super) mod definitions;
 pub(super) mod directory_tables;

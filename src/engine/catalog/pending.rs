@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use super::definitions::{Definitions, Object};
 use super::stored::Catalog;
 use super::table::StoredTable;
+use crate::common::commit_gate::transaction_ended;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::runtime::executor::Executor;
 use crate::storage::catalog::{Change, FileId, Kind, Lease, StagedFile, overlay, with_data_files};
@@ -49,7 +50,7 @@ impl Pending {
     }
 
     pub(super) fn version(&self) -> Result<Version> {
-        self.version.lock().clone().ok_or_else(has_ended)
+        self.version.lock().clone().ok_or_else(transaction_ended)
     }
 
     pub(super) fn restore(&self, version: Version) {
@@ -75,7 +76,7 @@ impl Pending {
         decide: impl FnOnce(&Definitions) -> Result<Vec<Change>>,
     ) -> Result<()> {
         let mut version = self.version.lock();
-        let version = version.as_mut().ok_or_else(has_ended)?;
+        let version = version.as_mut().ok_or_else(transaction_ended)?;
         let mut files = version.definitions.files.clone();
         overlay(&mut files, &decide(&version.definitions)?);
         version.staged.extend(staged);
@@ -87,16 +88,10 @@ impl Pending {
     /// Ends the transaction. Dropping the result undoes its changes.
     pub(super) fn end(&self) -> Result<Prepared> {
         let Version { definitions, staged, .. } =
-            self.version.lock().take().ok_or_else(has_ended)?;
+            self.version.lock().take().ok_or_else(transaction_ended)?;
         let (committed, base) = (Arc::clone(&self.committed), Arc::clone(&self.base));
         Ok(Prepared { committed, base, own: definitions, staged })
     }
-}
-
-fn has_ended() -> Error {
-    Error::sql("the transaction ended while this statement ran")
-        .with_code(ErrorCode::NoActiveTransaction)
-        .hint("the statement changed nothing; run it again")
 }
 
 /// The changes of a transaction that has ended.
@@ -108,6 +103,10 @@ pub(in crate::engine) struct Prepared {
 }
 
 impl Prepared {
+    pub(in crate::engine) fn is_empty(&self) -> bool {
+        changed_files(&self.base, &self.own).is_empty()
+    }
+
     /// The lower-case names of the tables that it creates, changes or drops.
     pub(in crate::engine) fn table_keys(&self) -> BTreeSet<String> {
         let changed = changed_files(&self.base, &self.own);
@@ -125,9 +124,6 @@ impl Prepared {
     ) -> Result<()> {
         let Prepared { committed, base, own, staged } = self;
         let changed = changed_files(&base, &own);
-        if changed.is_empty() {
-            return executor.commit();
-        }
         committed.commit_files(staged, executor, |now| {
             let mut others = changed_files(&base, now);
             // Drawing values changes the file of a sequence.
@@ -185,7 +181,6 @@ fn merge(versions: [&Definitions; 3], file: &FileId) -> Option<String> {
 
 fn conflict(file: &FileId) -> Error {
     let (kind, name) = (file.kind.name(), file.likely_name());
-    Error::data(format!("cannot commit: another transaction has changed {kind} `{name}`"))
+    Error::data(format!("another transaction has changed {kind} `{name}`"))
         .with_code(ErrorCode::SerializationFailure)
-        .hint("the transaction was rolled back; run it again")
 }

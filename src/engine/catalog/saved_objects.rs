@@ -15,18 +15,18 @@ use crate::common::error::Result;
 use crate::sql::macros::{Macros, is_variable};
 
 pub(super) struct SavedObjects {
-    schemas: BTreeMap<String, (Arc<SessionSchema>, Vec<SavedTable>)>,
-    views: BTreeMap<String, View>,
-    macros: Macros,
-    sequences: BTreeMap<String, Sequence>,
+    pub(super) schemas: BTreeMap<String, (Arc<SessionSchema>, Vec<SavedTable>)>,
+    pub(super) views: BTreeMap<String, View>,
+    pub(super) macros: Macros,
+    pub(super) sequences: BTreeMap<String, Sequence>,
 }
 
-struct SavedTable {
-    name: String,
-    table: Arc<dyn TableProvider>,
-    details: TableDetails,
+pub(super) struct SavedTable {
+    pub(super) name: String,
+    pub(super) table: Arc<dyn TableProvider>,
+    pub(super) details: TableDetails,
     /// The batches of each partition. Empty for the table of a program that stores its rows itself.
-    partitions: Vec<Vec<RecordBatch>>,
+    pub(super) partitions: Vec<Vec<RecordBatch>>,
 }
 
 impl SessionCatalog {
@@ -52,7 +52,7 @@ impl SessionCatalog {
         Ok(SavedObjects { schemas, views, macros: self.temporary_macros(), sequences })
     }
 
-    /// Variables, the positions of sequences, and the tables that a program has added stay.
+    /// Variables, the positions of sequences, and the tables that a program has added or removed stay so.
     pub(super) async fn restore_objects(&self, saved: &SavedObjects) -> Result<()> {
         for name in self.schema_names() {
             self.remove_schema(&name);
@@ -87,6 +87,9 @@ impl SessionCatalog {
             }
         }
         for SavedTable { name, table, details, partitions } in tables {
+            if self.default_schema().details.get(table).is_deregistered {
+                continue;
+            }
             if let Some(own) = table.downcast_ref::<MemTable>() {
                 for (partition, batches) in own.batches.iter().zip(partitions) {
                     partition.write().await.clone_from(batches);

@@ -158,6 +158,12 @@ impl SessionSchema {
         name
     }
 
+    /// Makes the unlisted tables of another session available under the same names.
+    pub(super) fn share_hidden_tables(&self, other: &SessionSchema) {
+        self.hidden.lock().clone_from(&other.hidden.lock());
+        self.hidden_count.store(other.hidden_count.load(Ordering::Relaxed), Ordering::Relaxed);
+    }
+
     /// The name of the session's own table that has this lower-case name.
     pub(super) fn own_name(&self, key: &str) -> Option<String> {
         self.own.table_names().into_iter().find(|name| name.to_lowercase() == key)

@@ -1,7 +1,8 @@
 //! The transaction of a session, and its savepoints.
 //!
-//! Changes to a catalog wait in [`super::pending`]. The objects in memory belong to one session, so
-//! statements change them in place, and a rollback restores a copy.
+//! Changes to a catalog wait in [`super::pending`], and those to files in a [`FileTransaction`]. The
+//! objects in memory belong to one session, so statements change them in place, and a rollback
+//! restores a copy.
 
 use std::sync::Arc;
 
@@ -11,6 +12,8 @@ use super::session_catalog::{DEFINITION_BYTES_MAX, SessionCatalog};
 use super::stored::Catalog;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_counted;
+use crate::dataset::transaction::FileTransaction;
+use crate::output::transaction::SavedWrites;
 
 const SAVEPOINTS_MAX: usize = 1000;
 /// The temporary definitions that the savepoints of a restricted session may copy in all.
@@ -33,6 +36,7 @@ pub enum TransactionStatus {
 pub(super) struct Transaction {
     /// The catalog as the transaction sees it.
     catalog: Option<Arc<Catalog>>,
+    files: Arc<FileTransaction>,
     start: Checkpoint,
     savepoints: Vec<(String, Checkpoint)>,
     writes: Writes,
@@ -59,6 +63,7 @@ struct Writes {
 struct Checkpoint {
     objects: Arc<SavedObjects>,
     version: Option<Version>,
+    files: SavedWrites,
     writes: Writes,
     /// The size of the temporary definitions in it and in earlier ones.
     copied_bytes: usize,
@@ -67,6 +72,7 @@ struct Checkpoint {
 /// A transaction that no longer takes statements, and must be committed or undone.
 pub(in crate::engine) struct Ended {
     pub(in crate::engine) changes: Option<Prepared>,
+    pub(in crate::engine) files: Arc<FileTransaction>,
     pub(in crate::engine) is_failed: bool,
     pub(in crate::engine) modes: Modes,
     objects: Arc<SavedObjects>,
@@ -83,6 +89,10 @@ impl SessionCatalog {
             }
             Some(_) => TransactionStatus::Unchanged,
         }
+    }
+
+    pub(super) fn objects_at_begin(&self) -> Option<Arc<SavedObjects>> {
+        self.with_transaction(|open| Arc::clone(&open.start.objects)).ok()
     }
 
     fn with_transaction<T>(&self, act: impl FnOnce(&mut Transaction) -> T) -> Result<T> {
@@ -103,7 +113,11 @@ impl SessionCatalog {
         let _ = self.with_transaction(|open| open.is_failed = true);
     }
 
-    pub(in crate::engine) async fn begin(&self, modes: Modes) -> Result<()> {
+    pub(in crate::engine) async fn begin(
+        &self,
+        modes: Modes,
+        files: Arc<FileTransaction>,
+    ) -> Result<()> {
         self.check_no_transaction("begin a transaction")?;
         let catalog = self.snapshot().map(|now| now.catalog.begin()).transpose()?;
         let version = catalog.as_ref().and_then(|it| it.pending.as_ref()).map(|it| it.version());
@@ -111,9 +125,16 @@ impl SessionCatalog {
             self.use_catalog(catalog);
         }
         let (objects, writes) = (Arc::new(self.save_objects().await?), Writes::default());
-        let start = Checkpoint { objects, version: version.transpose()?, writes, copied_bytes: 0 };
+        let start = Checkpoint {
+            objects,
+            version: version.transpose()?,
+            files: SavedWrites::default(),
+            writes,
+            copied_bytes: 0,
+        };
         *self.transaction.lock() = Some(Transaction {
             catalog,
+            files,
             start,
             savepoints: Vec::new(),
             writes,
@@ -134,18 +155,19 @@ impl SessionCatalog {
 
     /// From here on, statements use the committed catalog.
     pub(in crate::engine) fn end_transaction(&self) -> Result<Ended> {
-        let Transaction { catalog, start, writes, is_failed, modes, .. } =
+        let Transaction { catalog, files, start, writes, is_failed, modes, .. } =
             self.transaction.lock().take().ok_or_else(no_transaction)?;
         let pending = catalog.as_ref().and_then(|it| it.pending.as_ref());
         let changes = pending.map(|it| it.end()).transpose()?;
         if let Some(changes) = &changes {
             self.use_catalog(&changes.committed);
         }
-        Ok(Ended { changes, is_failed, modes, objects: start.objects, writes })
+        Ok(Ended { changes, files, is_failed, modes, objects: start.objects, writes })
     }
 
     /// Restores the objects in memory. Fails afterwards if a write cannot be undone.
     pub(in crate::engine) async fn undo(&self, ended: Ended) -> Result<()> {
+        ended.files.writes.roll_back();
         if ended.writes.count > 0 {
             self.restore_objects(&ended.objects).await?;
             if let Some(now) = self.snapshot() {
@@ -174,8 +196,11 @@ impl SessionCatalog {
         let pending = catalog.as_ref().and_then(|it| it.pending.as_ref());
         let version = pending.map(|it| it.version()).transpose()?;
         let objects = Arc::new(self.save_objects().await?);
-        let checkpoint = Checkpoint { objects, version, writes, copied_bytes };
-        self.with_transaction(|open| open.savepoints.push((name.to_string(), checkpoint)))
+        self.with_transaction(|open| {
+            let files = open.files.writes.save();
+            let checkpoint = Checkpoint { objects, version, files, writes, copied_bytes };
+            open.savepoints.push((name.to_string(), checkpoint));
+        })
     }
 
     /// Removes a savepoint and all later ones.
@@ -189,6 +214,7 @@ impl SessionCatalog {
             let idx = open.position_of(name)?;
             open.savepoints.truncate(idx + 1);
             let (checkpoint, writes) = (open.savepoints[idx].1.clone(), open.writes);
+            open.files.writes.restore(checkpoint.files.clone());
             let kept_count = writes.immediate_count - checkpoint.writes.immediate_count;
             (open.writes.count, open.is_failed) = (checkpoint.writes.count + kept_count, false);
             Ok((open.catalog.clone(), checkpoint, writes))
@@ -229,7 +255,7 @@ fn check_undone(immediate_count: u64) -> Result<()> {
         return Ok(());
     }
     let writes = format_counted(immediate_count, "write");
-    Err(Error::sql(format!("cannot roll back: {writes} to files already committed"))
+    Err(Error::sql(format!("cannot roll back: {writes} already committed"))
         .with_code(ErrorCode::FeatureNotSupported)
         .hint("all other changes were undone; undo these with other statements"))
 }

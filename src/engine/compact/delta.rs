@@ -23,7 +23,7 @@ use crate::output::delta::DeltaWrite;
 use crate::output::{FileOptions, PartitionedWriteOptions, Written};
 use crate::sql::types::type_names::UTC;
 use crate::storage::delta::DataFile;
-use crate::storage::delta::write::{DeltaTable, Operation};
+use crate::storage::delta::write::Operation;
 
 /// Compacts the latest version of a table, and adds what it commits to `report`.
 pub(super) fn compact(
@@ -33,7 +33,7 @@ pub(super) fn compact(
     notes: &Notes,
 ) -> Result<()> {
     let places = job.places();
-    let table = DeltaTable::open(location, &places.objects, &places.roots)?;
+    let table = places.open_delta_table(location)?;
     let Some(version) = table.version() else { return Ok(()) };
     table.check_writable(&Operation::Optimize(Vec::new()))?;
     let reader = open_reader(location, version, job, notes)?;

@@ -67,6 +67,9 @@ pub(in crate::engine) fn standard_setting(
             let names = path.map(|it| if it == DEFAULT_SCHEMA { it } else { quote_name(&it) });
             names.collect::<Vec<_>>().join(",")
         }
+        // The clients of a server must not learn its paths.
+        StandardSetting::TempDirectory if runtime.options().is_restricted => String::new(),
+        StandardSetting::TempDirectory => runtime.temp_directory().display().to_string(),
         StandardSetting::Threads => {
             catalog.context().copied_config().target_partitions().to_string()
         }

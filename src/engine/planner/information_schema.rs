@@ -28,12 +28,15 @@ use crate::engine::catalog::names::{
     DATAFUSION_CATALOG, DEFAULT_SCHEMA, INFORMATION_SCHEMA, qualified_name,
 };
 use crate::engine::catalog::session_catalog::SessionCatalog;
-use crate::sql::ast::visit::visit_relations;
-use crate::sql::ast::{ObjectName, build};
+use crate::sql::ast::inspect::text_in;
+use crate::sql::ast::visit::{has, visit_relations};
+use crate::sql::ast::{Expr as SqlExpr, ObjectName, build};
 use crate::sql::binder::identifiers::view_key;
 use crate::sql::params::Params;
 use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::table_names::{Replacement, replace_tables, unqualify_columns};
+use crate::sql::statement::table_names::{
+    MAIN_SCHEMA, Replacement, replace_tables, unqualify_columns,
+};
 use crate::storage::catalog::Kind;
 
 const REPLACED: [&str; 3] = ["columns", "tables", "views"];
@@ -51,6 +54,16 @@ pub(super) async fn bind_information_schema(
     // Only the columns of these tables matter for a view over them, and those never change.
     if planner.lists_columns_only {
         return Ok(());
+    }
+    let is_main = |expr: &SqlExpr| text_in(expr) == Some(MAIN_SCHEMA);
+    if !used.is_empty()
+        && has(&*statement, is_main)
+        && planner.catalog.schema_provider(MAIN_SCHEMA).is_none()
+    {
+        let message = format!(
+            "information_schema lists the default schema as '{DEFAULT_SCHEMA}', not as '{MAIN_SCHEMA}'"
+        );
+        planner.executor.notes.add(NoteKind::Layout, message);
     }
     for table in used {
         let provider = information_table(planner, table).await?;

@@ -177,7 +177,7 @@ impl DatasetOpener {
             // The stored result of a view is our own file, wherever the sandbox is.
             places: match source.purpose {
                 Purpose::MaterializedView => &StorageContext::default(),
-                _ => &engine.options.places,
+                _ => &executor.places,
             },
             mismatches: &self.known_mismatches(source),
             spelling,

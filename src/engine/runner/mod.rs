@@ -128,6 +128,7 @@ impl Runner {
             Cancellation::new(cancel, self.session.runtime.engine().options.timeout);
         cancellation.gate.lock_timeout = *self.session.runtime.lock_timeout.lock();
         let lease = self.lease()?;
+        cancellation.handle.add_account(&lease.account);
         let runner = Runner { lease: Some(Arc::clone(&lease)), ..self.clone() };
         let bounds = (cancellation.clone(), timer.clone());
         // The future is large, and would be copied into each one that wraps it.

@@ -23,6 +23,7 @@ use crate::common::error::{Error, Result};
 use crate::common::notes::Notes;
 use crate::common::scan_budget::ScanBudget;
 use crate::dataset::file_selection::FileSelection;
+use crate::dataset::listing::StorageContext;
 use crate::exec::progress::RemoteProgress;
 use crate::exec::spool::SpoolWriter;
 use crate::explain::stages;
@@ -34,6 +35,8 @@ use crate::optimizer::trace;
 #[derive(Clone)]
 pub(in crate::engine) struct Executor {
     pub(in crate::engine) runtime: Arc<SessionRuntime>,
+    /// Where locations are looked up, in the transaction in which the statement has started.
+    pub(in crate::engine) places: StorageContext,
     pub(in crate::engine) cancellation: Cancellation,
     pub(in crate::engine) bounds: Bounds,
     pub(in crate::engine) scan_budget: Arc<ScanBudget>,
@@ -56,6 +59,10 @@ impl Executor {
     pub(in crate::engine) fn new(runtime: &Arc<SessionRuntime>) -> Self {
         Executor {
             runtime: Arc::clone(runtime),
+            places: StorageContext {
+                transaction: runtime.transaction.lock().clone(),
+                ..runtime.places().clone()
+            },
             cancellation: Cancellation::default(),
             bounds: runtime.bounds(),
             scan_budget: Arc::default(),

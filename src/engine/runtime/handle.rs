@@ -1,8 +1,8 @@
 //! The handle that cancels a statement and reports its progress.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use datafusion::execution::memory_pool::MemoryPool;
@@ -10,6 +10,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::allocations::Account;
 use crate::common::notes::Notes;
 use crate::exec::progress::{Progress, RemoteProgress};
 use crate::exec::stage_graph::StageGraph;
@@ -21,6 +22,7 @@ pub struct Handle(Arc<HandleState>);
 struct HandleState {
     stop: watch::Sender<bool>,
     running: Mutex<Option<Running>>,
+    accounts: Mutex<Vec<Weak<Account>>>,
 }
 
 /// What progress is read from.
@@ -36,7 +38,7 @@ pub(in crate::engine) struct Running {
 impl Default for Handle {
     fn default() -> Self {
         let (stop, running) = (watch::Sender::new(false), Mutex::default());
-        Handle(Arc::new(HandleState { stop, running }))
+        Handle(Arc::new(HandleState { stop, running, accounts: Mutex::default() }))
     }
 }
 
@@ -56,6 +58,20 @@ impl Handle {
     /// Whether [`Handle::cancel`] has been called.
     pub fn is_cancelled(&self) -> bool {
         *self.0.stop.borrow()
+    }
+
+    /// Whether a task of the statement still exists. One that ignores its cancellation can outlive
+    /// the error that the statement has returned.
+    pub fn has_running_tasks(&self) -> bool {
+        let accounts = self.0.accounts.lock();
+        // The thread of a refused allocation sleeps forever.
+        accounts.iter().filter_map(Weak::upgrade).any(|it| it.refused_bytes.get().is_none())
+    }
+
+    pub(in crate::engine) fn add_account(&self, account: &Arc<Account>) {
+        let mut accounts = self.0.accounts.lock();
+        accounts.retain(|known| known.strong_count() > 0);
+        accounts.push(Arc::downgrade(account));
     }
 
     /// The stages of the statement's plan with their metrics so far, or `None` before it is

@@ -1,11 +1,12 @@
 //! The runtime of a session: its settings, restrictions, memory limit and cluster.
 
 use std::collections::HashMap;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::execution::{DiskManager, TaskContext};
 use datafusion::prelude::SessionContext;
 use parking_lot::Mutex;
 
@@ -20,6 +21,8 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::scan_budget::ScanBudget;
 use crate::common::units::format_bytes;
 use crate::dataset::listing::StorageContext;
+use crate::dataset::transaction::FileTransaction;
+use crate::exec::resources::{SpillDirectory, spill_to};
 use crate::exec::spill::Frugal;
 use crate::functions::bounds::Bounds;
 
@@ -31,13 +34,18 @@ pub(in crate::engine) struct SessionRuntime {
     options: SessionOptions,
     /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
     lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
+    /// Those that `SET temp_directory` has chosen. Running statements may still use earlier ones.
+    spill_directories: Mutex<Vec<Option<SpillLocation>>>,
     /// Switching it off permits any row order, so no plan needs to change.
     preserves_insertion_order: AtomicBool,
     /// See `Session::set_read_only`.
     refuses_writes: AtomicBool,
     pub(in crate::engine) lock_timeout: Mutex<Option<std::time::Duration>>,
     remote: Mutex<Remote>,
+    pub(in crate::engine) transaction: Mutex<Option<Arc<FileTransaction>>>,
 }
+
+type SpillLocation = (Arc<SpillDirectory>, Arc<DiskManager>);
 
 impl SessionRuntime {
     pub(in crate::engine) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
@@ -49,11 +57,22 @@ impl SessionRuntime {
             engine,
             options,
             lowered_memory: Mutex::default(),
+            spill_directories: Mutex::default(),
             lock_timeout: Mutex::default(),
             refuses_writes: AtomicBool::new(false),
             preserves_insertion_order: AtomicBool::new(true),
             remote,
+            transaction: Mutex::default(),
         }
+    }
+
+    pub(in crate::engine) fn copy_settings(&self, other: &SessionRuntime) {
+        let options = other.context.copied_config().options().as_ref().clone();
+        *self.context.state_ref().write().config_mut().options_mut() = options;
+        self.lowered_memory.lock().clone_from(&other.lowered_memory.lock());
+        self.spill_directories.lock().clone_from(&other.spill_directories.lock());
+        *self.remote.lock() = other.remote();
+        self.set_preserves_insertion_order(other.preserves_insertion_order());
     }
 
     pub(in crate::engine) fn context(&self) -> &SessionContext {
@@ -133,6 +152,37 @@ impl SessionRuntime {
         Ok(())
     }
 
+    /// Makes later statements spill below a directory, or again where the engine does.
+    pub(in crate::engine) fn set_temp_directory(
+        &self,
+        parent: Option<&Path>,
+        commit: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        self.check_unrestricted("change temp_directory")?;
+        let open = |parent: &Path| -> Result<SpillLocation> {
+            self.places().roots.check(parent)?;
+            let parent =
+                std::path::absolute(parent).map_err(|it| Error::cannot_write(parent, &it))?;
+            let (directory, disk) = spill_to(Some(&parent))?;
+            Ok((Arc::new(directory), Arc::new(disk.build()?)))
+        };
+        let location = parent.map(open).transpose()?;
+        commit()?;
+        self.spill_directories.lock().push(location);
+        Ok(())
+    }
+
+    fn spill_location(&self) -> Option<SpillLocation> {
+        self.spill_directories.lock().last().cloned().flatten()
+    }
+
+    /// The directory below which statements spill.
+    pub(in crate::engine) fn temp_directory(&self) -> PathBuf {
+        let own = self.spill_location();
+        let path = own.as_ref().map_or(self.engine.spill_directory.path(), |(own, _)| own.path());
+        path.parent().unwrap_or(path).to_path_buf()
+    }
+
     /// The size limit of kernels. It has the same margin as the limit of the process.
     pub(in crate::engine) fn bounds(&self) -> Bounds {
         let limit = self.memory_limit_bytes();
@@ -176,6 +226,10 @@ impl SessionRuntime {
             limit_sort_reservation(config.options_mut(), bytes, self.thread_count());
             task = task.with_runtime(environment);
         }
+        if let Some((_, disk_manager)) = self.spill_location() {
+            let environment = RuntimeEnv { disk_manager, ..task.runtime_env().as_ref().clone() };
+            task = task.with_runtime(Arc::new(environment));
+        }
         Arc::new(task.with_session_config(config))
     }
 
@@ -205,7 +259,7 @@ impl SessionRuntime {
         self.engine.options.thread_count()
     }
 
-    /// Where locations are looked up.
+    /// Where locations are looked up outside a transaction. A statement uses those of its executor.
     pub(in crate::engine) fn places(&self) -> &StorageContext {
         &self.engine.options.places
     }

@@ -33,7 +33,7 @@ impl CopiedRecord {
         keeps_record: Option<bool>,
     ) -> Result<Option<Self>> {
         let is_asked = keeps_record == Some(true);
-        let places = planner.executor.runtime.places();
+        let places = &planner.executor.places;
         let is_target = |path: &Path| canonical_address(path) == canonical_address(target.path());
         if keeps_record == Some(false)
             && first_location(planner, query).is_some_and(|it| is_target(&path_of(&it, places)))
@@ -77,7 +77,7 @@ impl CopiedRecord {
         if !self.is_kept {
             return Ok(Load { base: None, added: LoadRecord::default() });
         }
-        if read_record_at(&self.path, planner.executor.runtime.places())? != self.parts {
+        if read_record_at(&self.path, &planner.executor.places)? != self.parts {
             return Err(concurrent_load());
         }
         Ok(Load { base: None, added: LoadRecord::decode(&self.parts)? })

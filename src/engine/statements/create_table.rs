@@ -6,6 +6,7 @@ use std::sync::Arc;
 use datafusion::logical_expr::{DdlStatement, LogicalPlan};
 
 use super::copy::PlannedWrite;
+use super::identity;
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::common::units::quote_literal;
@@ -31,6 +32,23 @@ use crate::sql::statement::table_names::as_location;
 use crate::storage::catalog::Kind;
 
 pub(super) async fn create_table(
+    planner: &mut Planner<'_>,
+    table: &CreateTable,
+    request: Request<'_>,
+) -> Result<Planned> {
+    if !identity::has_identity(planner.catalog, table) {
+        return create_plain_table(planner, table, request).await;
+    }
+    let (mut table, mut sequences) = (table.clone(), Vec::new());
+    let created = match identity::create_sequences(planner, &mut table, &mut sequences).await {
+        Ok(()) => Box::pin(create_plain_table(planner, &table, request)).await,
+        Err(error) => Err(error),
+    };
+    identity::drop_unused_sequences(planner, &sequences).await;
+    created
+}
+
+async fn create_plain_table(
     planner: &mut Planner<'_>,
     table: &CreateTable,
     request: Request<'_>,
@@ -172,8 +190,7 @@ async fn create_files(
 ) -> Result<Planned> {
     check_not_generated(&declared)?;
     let replaces = table.if_exists == IfExists::Replace;
-    let mut target =
-        Target::from_copy(&copy.target, &copy.options, planner.executor.runtime.places())?;
+    let mut target = Target::from_copy(&copy.target, &copy.options, &planner.executor.places)?;
     target.check_free(replaces)?;
     #[cfg(feature = "delta")]
     target.configure_delta(planner.catalog.time_zone(), replaces);

@@ -10,6 +10,7 @@ pub(super) mod describe;
 mod drop_relations;
 pub(super) mod effect;
 mod explain;
+mod identity;
 mod insert;
 mod load;
 mod macros;
@@ -33,7 +34,7 @@ use super::catalog::stored::{enter_catalog, lock_written_table};
 use super::planner::materialized_view::{plan_refresh, refresh_view};
 use super::planner::statement::{Mode, Statement};
 use super::planner::{Planned, Planner, Request};
-use crate::common::error::Result;
+use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::sql::ast::Query;
 use crate::sql::locations::external_table;
@@ -77,7 +78,18 @@ pub(super) async fn dispatch(
         return Box::pin(plan_refresh(planner, refresh, request)).await;
     }
     let is_immediate = transaction::is_immediate_write(planner, &statement.parsed).await?;
+    let may_drop_defaults = matches!(
+        statement.parsed,
+        SqlStatement::AlterTable(_) | SqlStatement::CreateTable(_) | SqlStatement::Drop(_)
+    );
+    let sequences = match may_drop_defaults {
+        true => Box::pin(identity::find_used_sequences(planner.catalog)).await,
+        false => Vec::new(),
+    };
     let planned = run_handler(planner, request).await?;
+    if !sequences.is_empty() {
+        Box::pin(identity::drop_unused_sequences(planner, &sequences)).await;
+    }
     if is_immediate {
         transaction::report_immediate_write(planner);
     }
@@ -120,7 +132,7 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
             Box::pin(macros::create_type(planner, create, request)).await
         }
         SqlStatement::CreateSequence(create) => {
-            Box::pin(sequences::create_sequence(planner, create)).await
+            Box::pin(sequences::create_sequence(planner, create, false)).await
         }
         SqlStatement::CreateIndex(index) => Box::pin(alter::create_index(planner, index)).await,
         SqlStatement::CreateSchema { name, if_not_exists } if catalog.is_foreign_schema(name) => {
@@ -163,9 +175,7 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         SqlStatement::Maintenance(maintenance) => {
             Box::pin(maintain::plan_maintenance(planner, maintenance, request)).await
         }
-        SqlStatement::Transaction(control) => {
-            Box::pin(transaction::run_control(planner, control)).await
-        }
+        SqlStatement::Transaction(_) => Err(Error::internal("transaction control has no handler")),
         SqlStatement::NoEffect(note) => {
             planner.executor.notes.add(NoteKind::NoEffect, note.clone());
             Ok(Planned::done())

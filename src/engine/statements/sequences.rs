@@ -15,9 +15,11 @@ use crate::storage::catalog::{Change, FileId, Kind};
 pub(super) async fn create_sequence(
     planner: &Planner<'_>,
     create: &CreateSequence,
+    is_owned: bool,
 ) -> Result<Planned> {
     let catalog = planner.catalog;
     let sequence = Sequence::new(catalog.qualify_sequence(&create.name)?, &create.options)?;
+    let sequence = Sequence { is_owned, ..sequence };
     let key = relation_key(&sequence.name);
     let creates = |exists: bool| {
         creates(create.if_exists, Kind::Sequence, &key, exists.then_some(Kind::Sequence))

@@ -3,6 +3,7 @@
 //! One that stands for a DataFusion setting has the restrictions of that setting.
 
 use std::num::NonZeroUsize;
+use std::path::Path;
 
 use datafusion::arrow::array::timezone::Tz;
 use datafusion::logical_expr::{LogicalPlan, SetVariable, Statement as LogicalStatement};
@@ -11,6 +12,7 @@ use crate::common::error::Result;
 use crate::common::time_zone::UTC;
 use crate::common::units::parse_bytes;
 use crate::common::zone::canonical_name;
+use crate::dataset::listing;
 use crate::engine::catalog::names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::engine::planner::Planned;
@@ -45,6 +47,15 @@ pub(super) async fn change_setting(
             let path = parse_search_path(catalog, value.unwrap_or_default())?;
             executor.commit()?;
             catalog.set_search_path(path);
+        }
+        StandardSetting::TempDirectory => {
+            if value == Some("") {
+                return Err(invalid_value("temp_directory", "", "the path of a directory"));
+            }
+            let path = value.map(|it| listing::resolve(it, &executor.places)).transpose()?;
+            executor
+                .runtime
+                .set_temp_directory(path.as_deref().map(Path::new), || executor.commit())?;
         }
         StandardSetting::Threads => {
             let count =

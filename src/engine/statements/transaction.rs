@@ -1,21 +1,20 @@
 //! BEGIN, COMMIT, ROLLBACK and savepoints, and what other statements may do between them.
 
+use std::sync::Arc;
+
 use super::effect::{Effect, effect_of};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::notes::NoteKind;
+use crate::common::notes::{NoteKind, NoteTag};
+use crate::dataset::transaction::FileTransaction;
 use crate::engine::catalog::pending::Prepared;
 use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::engine::catalog::stored::lock_tables;
 use crate::engine::catalog::transaction::{Modes, TransactionStatus};
 use crate::engine::planner::statement::{Mode, Statement};
 use crate::engine::planner::{Planned, Planner};
-use crate::engine::table::memory::MemoryTable;
-use crate::engine::table::names_files;
+use crate::engine::table::find_table;
 use crate::engine::table::stored::merge_small_files;
-use crate::sql::binder::identifiers::view_key;
 use crate::sql::statement::Statement as SqlStatement;
-use crate::sql::statement::maintain::Command;
-use crate::sql::statement::table_names::as_location;
 use crate::sql::statement::transaction::TransactionControl;
 
 pub(super) async fn run_control(
@@ -29,7 +28,9 @@ pub(super) async fn run_control(
     match control {
         &TransactionControl::Begin { is_read_only, is_serializable } => {
             let is_read_only = is_read_only && !runtime.is_read_only();
-            catalog.begin(Modes { is_serializable, is_read_only }).await?;
+            let files = Arc::default();
+            catalog.begin(Modes { is_serializable, is_read_only }, Arc::clone(&files)).await?;
+            *runtime.transaction.lock() = Some(files);
             if is_read_only {
                 runtime.set_read_only(true);
             }
@@ -45,22 +46,52 @@ pub(super) async fn run_control(
     Ok(Planned::done())
 }
 
-/// A commit that fails undoes the transaction.
+/// A commit that fails undoes the transaction, unless a part of it has taken effect.
 async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> {
     let catalog = planner.catalog;
     let mut ended = catalog.end_transaction()?;
+    *planner.executor.runtime.transaction.lock() = None;
+    planner.executor.places.transaction = None;
     if ended.modes.is_read_only {
         planner.executor.runtime.set_read_only(false);
     }
-    let committed = match ended.changes.take() {
-        _ if !commits => return catalog.undo(ended).await,
-        _ if ended.is_failed => Err(Error::sql("cannot commit: a write of the transaction failed")
-            .with_code(ErrorCode::FailedTransaction)
-            .hint("the transaction was rolled back")),
-        Some(changes) => commit(planner, changes, ended.modes.is_serializable).await,
-        None => planner.executor.commit(),
+    if !commits {
+        return catalog.undo(ended).await;
+    }
+    let changes = ended.changes.take().filter(|changes| !changes.is_empty());
+    let (keys, mut committed) = (changes.as_ref().map(Prepared::table_keys), Vec::new());
+    let result =
+        match ended.is_failed {
+            true => Err(Error::sql("a write of the transaction failed")
+                .with_code(ErrorCode::FailedTransaction)),
+            false => commit(planner, changes, &ended.files, ended.modes, &mut committed),
+        };
+    let Err(error) = result else {
+        if committed.len() > 1 {
+            let parts = committed.join(", then ");
+            let message = format!("the transaction was committed in separate steps: {parts}");
+            planner.executor.notes.add_tagged(NoteKind::Committed, NoteTag::Routine, message);
+        }
+        for key in keys.iter().flatten() {
+            // The commit has taken effect, and the next write merges what this one leaves.
+            let _ = merge_small_files(planner, key).await;
+        }
+        return Ok(());
     };
-    let Err(error) = committed else { return Ok(()) };
+    if !committed.is_empty() {
+        // Not a serialization failure, after which clients would repeat all statements.
+        let (parts, cause) = (committed.join(", "), error.message());
+        return Err(Error::data(format!("only the changes to {parts} were committed: {cause}"))
+            .with_code(ErrorCode::IoError)
+            .hint("the other locations are unchanged; repeat only their statements"));
+    }
+    let error = match error.code() {
+        ErrorCode::FailedTransaction => rolled_back(&error, "the transaction was rolled back"),
+        ErrorCode::SerializationFailure => {
+            rolled_back(&error, "the transaction was rolled back; run it again")
+        }
+        _ => error.permanent(),
+    };
     // The statement may be canceled, which would end it where it yields.
     Err(match pollster::block_on(tokio::task::unconstrained(catalog.undo(ended))) {
         Ok(()) => error,
@@ -68,13 +99,40 @@ async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> {
     })
 }
 
-async fn commit(planner: &mut Planner<'_>, changes: Prepared, is_serializable: bool) -> Result<()> {
-    let keys = changes.table_keys();
-    let _locks = lock_tables(&changes.committed, &planner.executor, &keys)?;
-    changes.commit(&planner.executor, is_serializable)?;
-    for key in &keys {
-        // The commit has taken effect, and the next write merges what this one leaves.
-        let _ = merge_small_files(planner, key).await;
+fn rolled_back(cause: &Error, hint: &str) -> Error {
+    let error = cause.clone().without_hints().permanent();
+    error.reworded(format!("cannot commit: {}", cause.message()), str::to_string).hint(hint)
+}
+
+/// Commits the catalog and then each location, after checking all for conflicts. Those that have
+/// taken effect are added to `committed`.
+fn commit(
+    planner: &Planner<'_>,
+    changes: Option<Prepared>,
+    files: &FileTransaction,
+    modes: Modes,
+    committed: &mut Vec<String>,
+) -> Result<()> {
+    let executor = &planner.executor;
+    let lock =
+        |changes: &Prepared| lock_tables(&changes.committed, executor, &changes.table_keys());
+    let _locks = changes.as_ref().map(lock).transpose()?;
+    let unchanged = if modes.is_serializable { files.check_reads() } else { Ok(()) };
+    let writes = files.prepare(&executor.places.roots, &executor.cancellation.gate)?;
+    if changes.is_some() || !writes.is_empty() {
+        unchanged?;
+    }
+    match changes {
+        Some(changes) => {
+            changes.commit(executor, modes.is_serializable)?;
+            committed.push("the catalog".to_string());
+        }
+        None => executor.commit()?,
+    }
+    for write in writes {
+        let shown = write.shown();
+        write.commit(&executor.notes)?;
+        committed.push(shown);
     }
     Ok(())
 }
@@ -114,23 +172,14 @@ pub(super) async fn is_immediate_write(
         return Ok(false);
     }
     let is_immediate = match (statement, statement.written_table()) {
-        (SqlStatement::Maintenance(it), _) => {
-            !it.command.only_reads()
-                && !matches!(it.command, Command::Optimize | Command::Vacuum { .. })
-        }
-        (SqlStatement::CreateTable(table), _) => as_location(&table.name).is_some(),
-        (SqlStatement::Drop(_) | SqlStatement::Rename(_), _) | (_, None) => false,
-        (_, Some(name)) if names_files(planner, name) => true,
         (SqlStatement::Change(_) | SqlStatement::CopyInto(_), Some(name)) => {
-            let key = view_key(name);
-            planner.catalog.stored_kind(&key).is_none()
-                && MemoryTable::find(planner, name).await.is_ok_and(|it| it.as_foreign().is_some())
+            find_table(planner, name).await.is_ok_and(|table| !table.is_transactional())
         }
         _ => false,
     };
     if is_immediate && !planner.executor.runtime.settings().immediate_file_writes {
-        return Err(Error::unsupported("changing a directory or a Delta table in a transaction")
-            .hint("run the statement outside the transaction, where it is atomic by itself")
+        return Err(Error::unsupported("changing this kind of table in a transaction")
+            .hint("a directory in an object store and a table of a program have no rollback")
             .hint("to let it commit at once: SET swath.immediate_file_writes = on"));
     }
     Ok(is_immediate)

@@ -20,6 +20,7 @@ use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::parquet;
 use crate::formats::source_file::SourceFile;
+use crate::output::commit::DirectoryChanges;
 use crate::output::{FileOptions, OutputFormat, ParquetTemplate, StoreDirectory, has_nanoseconds};
 use crate::sql::locations::sources::Source;
 use crate::storage::object_store::Objects;
@@ -27,13 +28,13 @@ use crate::storage::sandbox::Sandbox;
 use crate::values::parse::{DateOrder, Notation};
 
 /// The format of the first file with rows in a folder, by its name.
-pub(crate) fn format(folder: &Path) -> Option<OutputFormat> {
-    format_of(&first_data_file(folder)?)
+pub(crate) fn format(folder: &Path, changes: &DirectoryChanges) -> Option<OutputFormat> {
+    format_of(&first_data_file(folder, changes)?)
 }
 
 /// The first file in a folder whose name says that it has rows.
-pub(super) fn first_data_file(folder: &Path) -> Option<PathBuf> {
-    first_file(folder, &|file| format_of(file).is_some())
+pub(super) fn first_data_file(folder: &Path, changes: &DirectoryChanges) -> Option<PathBuf> {
+    first_file(folder, changes, &|file| format_of(file).is_some())
 }
 
 fn format_of(file: &Path) -> Option<OutputFormat> {
@@ -47,27 +48,36 @@ fn format_of(file: &Path) -> Option<OutputFormat> {
 }
 
 /// The first such file that a reader finds; those of partitions come before what lies beside them.
-fn first_file(folder: &Path, is_meant: &impl Fn(&Path) -> bool) -> Option<PathBuf> {
-    let listing = std::fs::read_dir(folder).ok()?.flatten();
-    let mut names: Vec<_> =
-        listing.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+fn first_file(
+    folder: &Path,
+    changes: &DirectoryChanges,
+    is_meant: &impl Fn(&Path) -> bool,
+) -> Option<PathBuf> {
+    let listing = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let names = listing.filter_map(|entry| entry.file_name().into_string().ok());
+    let mut names: Vec<_> = names.chain(changes.staged_names(folder)).collect();
     names.sort_by_cached_key(|name| (!name.contains('='), name.clone()));
     names.iter().filter(|name| !is_hidden(name)).map(|name| folder.join(name)).find_map(|path| {
-        match path.is_dir() && !path.is_symlink() {
-            true => first_file(&path, is_meant),
-            false => is_meant(&path).then_some(path),
+        match changes.find_staged(&path).as_ref().unwrap_or(&path).is_dir() && !path.is_symlink() {
+            true => first_file(&path, changes, is_meant),
+            false => (is_meant(&path) && !changes.is_removed(&path)).then_some(path),
         }
     })
 }
 
 /// Refuses other partition keys than those of the files in a folder.
-pub(crate) fn check_keys(folder: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
+pub(crate) fn check_keys(
+    folder: &Path,
+    changes: &DirectoryChanges,
+    keys: &[String],
+    format: OutputFormat,
+) -> Result<()> {
     let keys_of = |file: &Path| -> Vec<String> {
         let below = path_text(file.strip_prefix(folder).unwrap_or(file));
         hive_partitions::keys_in(&below).into_iter().map(|(key, _)| key).collect()
     };
     let has_rows = |file: &Path| format_of(file) == Some(format) || !keys_of(file).is_empty();
-    let Some(file) = first_file(folder, &has_rows) else { return Ok(()) };
+    let Some(file) = first_file(folder, changes, &has_rows) else { return Ok(()) };
     check_same_keys(&folder.to_string_lossy(), &keys_of(&file), keys)
 }
 
@@ -104,9 +114,14 @@ pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataTy
 }
 
 /// The first Parquet file in a directory.
-pub(super) fn first_parquet_file(folder: &Path, roots: &Sandbox) -> Option<SourceFile> {
-    let path = first_file(folder, &|file| format_of(file) == Some(OutputFormat::Parquet))?;
-    let (name, found) = (path_text(&path), path.metadata().ok()?);
+pub(super) fn first_parquet_file(
+    folder: &Path,
+    changes: &DirectoryChanges,
+    roots: &Sandbox,
+) -> Option<SourceFile> {
+    let path = first_file(folder, changes, &|file| format_of(file) == Some(OutputFormat::Parquet))?;
+    let (name, path) = (path_text(&path), changes.find_staged(&path).unwrap_or(path));
+    let found = path.metadata().ok()?;
     Some(SourceFile::within(roots.clone(), name, path, &found))
 }
 

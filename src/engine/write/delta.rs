@@ -6,7 +6,7 @@ use super::options::CopyOptions;
 use super::{Directory, DirectoryKind, Target, append_check};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::listing::StorageContext;
-use crate::output::commit::IfExists;
+use crate::output::commit::{IfExists, holds_files};
 use crate::output::delta::DeltaWrite;
 use crate::output::{OutputFormat, PartitionedWriteOptions};
 use crate::storage::delta::DeltaLog;
@@ -38,7 +38,7 @@ impl Target {
                 .with_code(ErrorCode::DuplicateFile)
                 .hint("a Delta table is a directory; choose another name"));
         }
-        let table = DeltaTable::open(&path.to_string_lossy(), &places.objects, &places.roots)?;
+        let table = places.open_delta_table(&path.to_string_lossy())?;
         if table.version().is_none() {
             check_new_table(&path, places)?;
         }
@@ -106,7 +106,10 @@ fn check_new_table(path: &Path, places: &StorageContext) -> Result<()> {
     let location = path.to_string_lossy();
     let is_empty = match object_store::is_url(&location) {
         true => !super::has_objects(&location, places)?,
-        false => std::fs::read_dir(path).into_iter().flatten().next().is_none(),
+        false => {
+            !holds_files(path).unwrap_or(false)
+                && places.directory_changes().find_staged(path).is_none()
+        }
     };
     let outside = check_outside_table(path, &places.objects, &places.roots);
     // Checked last, because a concurrent writer creates the log directory before its files.

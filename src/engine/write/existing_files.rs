@@ -22,7 +22,7 @@ impl Target {
     pub(super) fn find_existing_files(&self) -> Option<ExistingFiles> {
         let kind = &self.folder.as_ref().filter(|it| it.options.if_exists.adds())?.kind;
         let exists = match kind {
-            DirectoryKind::Local => self.path.is_dir(),
+            DirectoryKind::Local(_) => self.path.is_dir(),
             DirectoryKind::Store(directory) => !directory.names().is_empty(),
             #[cfg(feature = "delta")]
             DirectoryKind::Delta(_) => return None,

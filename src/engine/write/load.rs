@@ -20,7 +20,7 @@ use crate::engine::planner::load_columns::Widening;
 use crate::engine::planner::load_source::Selection;
 use crate::formats::InputFormat;
 use crate::output::OutputFormat;
-use crate::output::commit::{Version, read_load_record};
+use crate::output::commit::{DirectoryChanges, Version};
 use crate::output::partition::names::is_varchar_key;
 use crate::sql::binder::identifiers::is_same_name;
 use crate::sql::locations::sources::Source;
@@ -112,12 +112,13 @@ pub(in crate::engine) fn path_of(location: &str, places: &StorageContext) -> Pat
 }
 
 /// The partition keys of a local directory of plain files.
-fn existing_keys(path: &Path) -> Option<Vec<String>> {
+fn existing_keys(path: &Path, changes: &DirectoryChanges) -> Option<Vec<String>> {
     if path.join(TableFormat::Delta.log_directory()).exists() {
         return None;
     }
-    let keys =
-        hive_partitions::keys_in(&path_text(first_data_file(path)?.strip_prefix(path).ok()?));
+    let keys = hive_partitions::keys_in(&path_text(
+        first_data_file(path, changes)?.strip_prefix(path).ok()?,
+    ));
     Some(keys.into_iter().map(|(key, _)| key).collect())
 }
 
@@ -133,13 +134,14 @@ impl Target {
         if location.contains(['*', '?', '[', '{']) && !path.is_dir() {
             return Err(Error::sql("cannot load into a pattern").hint("name one directory"));
         }
+        let changes = places.directory_changes();
         if options.partition_by.is_empty() {
-            options.partition_by = existing_keys(&path).unwrap_or_default();
+            options.partition_by = existing_keys(&path, &changes).unwrap_or_default();
         }
         let format = match stored.options.format.format {
             _ if stored.options.is_delta => Some("delta"),
             None | Some(InputFormat::Parquet) => None,
-            Some(_) if first_data_file(&path).is_some() => None,
+            Some(_) if first_data_file(&path, &changes).is_some() => None,
             Some(InputFormat::Json) => Some("jsonl"),
             Some(format) => Some(format.reader().label()),
         };
@@ -158,11 +160,11 @@ impl Target {
         // The directory may have been replaced in the meantime.
         let fail = |error: std::io::Error| Error::cannot_write(path, &error).transient();
         match &mut self.folder {
-            Some(Directory { kind: DirectoryKind::Local, options, .. }) => {
+            Some(Directory { kind: DirectoryKind::Local(changes), options, .. }) => {
                 if reads_target && path.is_dir() {
                     options.made_from = Some(Version::of(path).map_err(fail)?);
                 }
-                read_load_record(path).map_err(fail)
+                changes.read_load_record(path).map_err(fail)
             }
             #[cfg(feature = "delta")]
             Some(Directory { kind: DirectoryKind::Delta(write), .. }) => write.table.load_record(),
@@ -266,11 +268,13 @@ pub(in crate::engine) fn read_record_at(
     }
     #[cfg(feature = "delta")]
     if super::delta::is_table(path, places).unwrap_or(false) {
-        use crate::storage::delta::write::DeltaTable;
-        return DeltaTable::open(&location, &places.objects, &places.roots)?.load_record();
+        return places.open_delta_table(&location)?.load_record();
     }
     match is_local {
-        true => read_load_record(path).map_err(|error| Error::io("read", &location, &error)),
+        true => places
+            .directory_changes()
+            .read_load_record(path)
+            .map_err(|error| Error::io("read", &location, &error)),
         false => Ok(HashSet::new()),
     }
 }

@@ -37,7 +37,8 @@ use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
 use crate::formats::InputFormat;
 use crate::output::commit::{
-    DeclarationsChange, IfExists, Version, check_outside_declared, read_declarations,
+    DeclarationsChange, DirectoryChanges, IfExists, JOURNAL, Version, check_outside_declared,
+    holds_files,
 };
 #[cfg(feature = "delta")]
 use crate::output::delta::DeltaWrite;
@@ -87,7 +88,8 @@ struct Directory {
 
 #[derive(Debug, Clone)]
 enum DirectoryKind {
-    Local,
+    /// With the changes of the transaction, if there is one.
+    Local(DirectoryChanges),
     Store(StoreDirectory),
     #[cfg(feature = "delta")]
     Delta(DeltaWrite),
@@ -98,7 +100,7 @@ impl DirectoryKind {
     fn plain(path: &Path, places: &StorageContext) -> Result<Self> {
         let location = path.to_string_lossy();
         if !object_store::is_url(&location) {
-            return Ok(DirectoryKind::Local);
+            return Ok(DirectoryKind::Local(places.directory_changes()));
         }
         StoreDirectory::list(&location, &places.objects, &places.roots).map(DirectoryKind::Store)
     }
@@ -107,7 +109,9 @@ impl DirectoryKind {
     fn format(&self, path: &Path) -> Option<OutputFormat> {
         match self {
             DirectoryKind::Store(directory) => Some(append_check::first_object(directory)?.1),
-            _ => append_check::format(path),
+            DirectoryKind::Local(changes) => append_check::format(path, changes),
+            #[cfg(feature = "delta")]
+            DirectoryKind::Delta(_) => None,
         }
     }
 
@@ -117,7 +121,9 @@ impl DirectoryKind {
             DirectoryKind::Store(directory) => {
                 Some(portable_path(path.join(append_check::first_object(directory)?.0)))
             }
-            _ => append_check::first_data_file(path),
+            DirectoryKind::Local(changes) => append_check::first_data_file(path, changes),
+            #[cfg(feature = "delta")]
+            DirectoryKind::Delta(_) => None,
         }
     }
 
@@ -130,8 +136,13 @@ impl DirectoryKind {
 
     /// Refuses other partition keys than those of the existing files.
     fn check_keys(&self, path: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
-        let DirectoryKind::Store(directory) = self else {
-            return append_check::check_keys(path, keys, format);
+        let directory = match self {
+            DirectoryKind::Local(changes) => {
+                return append_check::check_keys(path, changes, keys, format);
+            }
+            DirectoryKind::Store(directory) => directory,
+            #[cfg(feature = "delta")]
+            DirectoryKind::Delta(_) => return Ok(()),
         };
         let Some((name, _)) = append_check::first_object(directory) else { return Ok(()) };
         let existing: Vec<_> =
@@ -206,6 +217,11 @@ impl Target {
         let location = self.path.to_string_lossy();
         let exists = match object_store::is_url(&location) {
             true => self.places.objects.is_known_to_exist(&location)?,
+            // A transaction that was killed leaves the journal of a table that it was creating.
+            false if self.path.join(JOURNAL).is_dir() => {
+                holds_files(&self.path).unwrap_or(true)
+                    || self.places.directory_changes().find_staged(&self.path).is_some()
+            }
             false => self.path.exists(),
         };
         if exists { Err(object_store::already_exists(&location)) } else { Ok(()) }
@@ -361,7 +377,10 @@ impl Target {
         }
         check_outside_declared(&self.path, &self.places.roots)?;
         if let Some(folder) = &mut self.folder {
-            let text = read_declarations(&self.path)
+            let text = self
+                .places
+                .directory_changes()
+                .read_declarations(&self.path)
                 .map_err(|it| Error::cannot_write(&self.path, &it).transient())?;
             folder.options.declarations = Some(DeclarationsChange::keeping(text));
         }
@@ -412,7 +431,7 @@ impl Target {
     /// Makes any other commit from now on a conflict.
     pub(super) fn depend_on_rows(&mut self) -> Result<()> {
         self.depends_on_rows = true;
-        if let Some(Directory { kind: DirectoryKind::Local, options, .. }) = &mut self.folder
+        if let Some(Directory { kind: DirectoryKind::Local(_), options, .. }) = &mut self.folder
             && options.made_from.is_none()
         {
             let version = Version::of(&self.path)

@@ -185,14 +185,16 @@ impl Directory {
         let names: Vec<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
         let keys = partition_positions(&self.keys, &names)?;
         let (mut file, roots) = (target.file.clone(), places.roots.clone());
-        let mut options = PartitionedWriteOptions { roots, gate, ..self.options.clone() };
+        let transaction = places.pending_writes();
+        let mut options =
+            PartitionedWriteOptions { roots, gate, transaction, ..self.options.clone() };
         match &self.kind {
-            DirectoryKind::Local => {
+            DirectoryKind::Local(changes) => {
                 if options.if_exists.adds() {
-                    let first = append_check::first_parquet_file(path, &places.roots);
+                    let first = append_check::first_parquet_file(path, changes, &places.roots);
                     append_check::match_existing_file(path, first, &schema, &mut file)?;
-                    let first =
-                        append_check::first_data_file(path).and_then(|it| it.metadata().ok());
+                    let first = append_check::first_data_file(path, changes)
+                        .and_then(|it| changes.find_staged(&it).unwrap_or(it).metadata().ok());
                     options.permissions = first.map(|metadata| metadata.permissions());
                 }
                 PartitionedWriter::begin(path, *format, file, options, schema, keys)

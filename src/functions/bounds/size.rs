@@ -46,6 +46,14 @@ pub(crate) fn array_bytes(array: &dyn Array, views: Views) -> usize {
     range_bytes(array, 0..array.len(), views)
 }
 
+/// The size of the largest value, with shared views.
+pub(crate) fn largest_value_bytes(array: &datafusion::arrow::array::ArrayRef) -> usize {
+    let (array, bound) = (array.as_ref(), row_max_bytes(array.as_ref()));
+    let sizes = (0..array.len()).map(|row| range_bytes(array, row..row + 1, Views::Shared));
+    // No fixed-width value is larger.
+    if bound <= size_of::<[u128; 2]>() { bound } else { sizes.max().unwrap_or(0) }
+}
+
 /// A quick upper bound for the size of any one row, with shared views.
 pub(super) fn row_max_bytes(array: &dyn Array) -> usize {
     match array.data_type() {

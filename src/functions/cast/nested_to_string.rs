@@ -4,16 +4,22 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, StringViewBuilder};
+use datafusion::arrow::compute::concat;
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::arrow::json::writer::{EncoderOptions, make_encoder};
-use datafusion::common::Result;
+use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
 use crate::common::error::Error;
+use crate::functions::bounds::Bounds;
+use crate::functions::bounds::size::{Views, array_bytes};
 use crate::values::display::Values;
 use crate::values::display::json::JsonEncoders;
+
+/// Larger arguments are converted in parts, after each of which the bounds are checked.
+const PART_BYTES: usize = 8 << 20;
 
 /// `to_json(x)`: a value as JSON.
 pub(crate) fn to_json() -> ScalarUDF {
@@ -78,9 +84,28 @@ impl ScalarUDFImpl for ToStringFunction {
         if self.form == Form::JsonOf && !args.args[0].data_type().is_nested() {
             return Ok(args.args[0].clone());
         }
-        let array = args.args[0].to_array(args.number_rows)?;
-        let texts = if self.form == Form::Shown { text(&array)? } else { json(&array)? };
-        Ok(ColumnarValue::Array(texts))
+        let convert = if self.form == Form::Shown { text } else { json };
+        let array = match &args.args[0] {
+            ColumnarValue::Array(array) => array,
+            ColumnarValue::Scalar(value) => {
+                let texts = convert(&value.to_array()?)?;
+                return Ok(ColumnarValue::Scalar(ScalarValue::try_from_array(&texts, 0)?));
+            }
+        };
+        let part_count = array_bytes(array.as_ref(), Views::Copied).div_ceil(PART_BYTES);
+        if part_count <= 1 {
+            return Ok(ColumnarValue::Array(convert(array)?));
+        }
+        let (bounds, len) = (Bounds::from_options(&args.config_options), array.len());
+        let (part_len, mut parts, mut len_bytes) = (len.div_ceil(part_count).max(1), Vec::new(), 0);
+        for start in (0..len).step_by(part_len) {
+            bounds.check_running()?;
+            let part = convert(&array.slice(start, part_len.min(len - start)))?;
+            len_bytes += array_bytes(part.as_ref(), Views::Copied);
+            bounds.check_size("a cast to VARCHAR", len_bytes)?;
+            parts.push(part);
+        }
+        Ok(ColumnarValue::Array(concat(&Vec::from_iter(parts.iter().map(AsRef::as_ref)))?))
     }
 }
 

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use super::destination::{Destination, join};
 use super::journal::Journal;
 use super::origins::{FROM, PATCH, origin_key_of};
-use super::replace::{Replacement, STEM_LEN_MAX_BYTES};
+use super::replace::STEM_LEN_MAX_BYTES;
 use super::turn::{Turn, dataset_root};
 use super::{Commit, JOURNAL, Version};
 use crate::common::error::{Error, Result};
@@ -53,13 +53,15 @@ impl DirectoryChange {
     pub(crate) fn begin(
         target: &Path,
         mut read: Vec<(PathBuf, Metadata)>,
-        turn: &Turn,
+        turn: Option<&Turn>,
         new: NewFiles,
     ) -> Result<Self> {
-        let mut commit = Replacement::begin(target, &new.options.roots, &new.options.gate)?.commit;
+        let PartitionedWriteOptions { roots, gate, transaction, .. } = new.options.clone();
+        let options = PartitionedWriteOptions { roots, gate, transaction, ..Default::default() };
+        let mut commit = Commit::begin_within(target, options)?;
         // A new file may have the rows of any old one.
         commit.permissions = read.iter().map(|(_, it)| it.permissions()).reduce(common_permissions);
-        read.push(turn.file.clone());
+        read.extend(turn.map(|turn| turn.file.clone()));
         commit.moves_rows = true;
         (commit.read, commit.declarations) = (read, new.options.declarations.clone());
         Ok(DirectoryChange { commit: Arc::new(Mutex::new(commit)), new })
@@ -71,7 +73,8 @@ impl DirectoryChange {
         let mut commit = self.commit.lock();
         let (path, metadata) = commit.read[file].clone();
         let absolute = commit.target.join(&path);
-        if canonicalize(&absolute).map_err(|error| commit.to_error(&error))? != absolute {
+        let is_staged = commit.transaction.as_ref().is_some_and(|(_, it)| it.added.contains(&path));
+        if !is_staged && canonicalize(&absolute).map_err(|it| commit.to_error(&it))? != absolute {
             let shown = absolute.display();
             return Err(Error::unsupported(format!("changing {shown} through a symbolic link"))
                 .hint("change the directory that holds the file, or replace the link by a copy"));
@@ -121,7 +124,11 @@ impl DirectoryChange {
     pub(crate) fn publish(&self, made_from: Option<Version>) -> Result<()> {
         let mut commit = self.commit.lock();
         commit.made_from = made_from;
-        commit.publish_change().map_err(|error| commit.to_error(&error))
+        let published = match &commit.transaction {
+            Some((writes, earlier)) => commit.defer(&writes.directories, earlier),
+            None => commit.publish_change(),
+        };
+        published.map_err(|error| commit.to_error(&error))
     }
 }
 
@@ -147,7 +154,7 @@ impl Destination for DirectoryChange {
 }
 
 impl Commit {
-    fn publish_change(&self) -> io::Result<()> {
+    pub(super) fn publish_change(&self) -> io::Result<()> {
         let folders = self.parents_of(self.replaced.iter().map(|(path, _)| path));
         // The writers of a subdirectory that is not a partition lock only its own journal.
         let mut held = Vec::new();

@@ -46,7 +46,7 @@ pub(crate) fn has_declarations(target: &Path) -> bool {
 ///
 /// # Errors
 /// When the journal cannot be read.
-pub(crate) fn read_declarations(target: &Path) -> io::Result<Option<String>> {
+pub(super) fn read_declarations(target: &Path) -> io::Result<Option<String>> {
     if !declarations_directory(target).exists() {
         return Ok(None);
     }

@@ -196,7 +196,7 @@ impl Journal {
 }
 
 /// Refuses a journal that is a link, or holds one.
-pub(super) fn check_journal(journal: &Path) -> io::Result<()> {
+pub(in crate::output) fn check_journal(journal: &Path) -> io::Result<()> {
     let within = fs::read_dir(journal).into_iter().flatten().flatten();
     let mut kinds = within.filter_map(|entry| entry.file_type().ok());
     if journal.is_symlink() || kinds.any(|kind| kind.is_symlink()) {

@@ -10,14 +10,14 @@ use std::{fs, io};
 use super::{Commit, JOURNAL, State};
 
 /// So many fit into a file name after Base64.
-const PART_LEN_MAX_BYTES: usize = 180;
+pub(super) const PART_LEN_MAX_BYTES: usize = 180;
 const LOADED: &str = "loaded";
 
 /// The committed parts of the record. It takes no lock.
 ///
 /// # Errors
 /// When the journal cannot be read.
-pub(crate) fn read_load_record(target: &Path) -> io::Result<HashSet<String>> {
+pub(super) fn read_load_record(target: &Path) -> io::Result<HashSet<String>> {
     read_markers(target, LOADED)
 }
 

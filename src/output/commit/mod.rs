@@ -22,8 +22,10 @@ pub(super) mod fs_ops;
 mod journal;
 mod loaded;
 mod origins;
+mod pending;
+mod prepared;
 mod replace;
-mod stage;
+pub(super) mod stage;
 pub(super) mod store_directory;
 mod turn;
 
@@ -36,21 +38,26 @@ use std::{fs, io};
 
 use self::atomic_file::OutputFile;
 pub(crate) use self::change::{CreateFile, DirectoryChange, NewFiles};
+use self::declared::read_declarations;
 pub(crate) use self::declared::{
     DeclarationsChange, check_outside_declared, declarations_directory, has_declarations,
-    read_declarations,
 };
 pub(crate) use self::folded_names::check_partition_spelling;
 use self::fs_ops::Disk;
-use self::journal::{Change, Journal, check_journal, done_name};
+pub(super) use self::journal::check_journal;
+use self::journal::{Change, Journal, done_name};
 pub(crate) use self::journal::{JOURNAL, State};
-pub(crate) use self::loaded::read_load_record;
 pub(crate) use self::origins::{Origin, OriginFinder, origin_key};
+use self::pending::Changes;
+pub(crate) use self::pending::{DirectoryChanges, PendingDirectories};
+pub(crate) use self::prepared::PreparedDirectory;
 pub(crate) use self::replace::Replacement;
+pub(crate) use self::stage::STAGED_SUFFIX;
 use self::stage::Stage;
 pub(crate) use self::turn::Turn;
 use super::partition::names::{is_code, key_and_value, legacy_name};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
+use super::transaction::PendingWrites;
 use crate::common::commit_gate::CommitGate;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::identity::DirectoryId;
@@ -64,7 +71,7 @@ use crate::storage::sandbox::Sandbox;
 /// In hexadecimal digits, the longest name of a batch fits into that of a file.
 const BATCH_LEN_MAX: usize = 120;
 /// Starts the name of a staging directory in the journal.
-const STAGE_PREFIX: &str = "stage-";
+pub(super) const STAGE_PREFIX: &str = "stage-";
 
 /// What to do when the folder already holds files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -106,6 +113,12 @@ pub(crate) struct Commit {
     moves_rows: bool,
     /// Those of the files with new rows, if not the default ones.
     permissions: Option<fs::Permissions>,
+    /// The markers of the batches of a transaction.
+    batch_markers: Vec<PathBuf>,
+    /// Whether earlier batches and loads are forgotten.
+    resets_markers: bool,
+    /// Its transaction, and the earlier changes of that to the target. Dropped after the stage.
+    transaction: Option<(Arc<PendingWrites>, Arc<Changes>)>,
 }
 
 impl Commit {
@@ -116,7 +129,7 @@ impl Commit {
     pub(crate) fn begin(target: &Path, options: &PartitionedWriteOptions) -> Result<Option<Self>> {
         let (if_exists, batch) = (options.if_exists, options.batch.as_deref());
         let fail = |error: io::Error| Error::cannot_write(target, &error);
-        let target = absolute(target).map_err(fail)?;
+        let mut target = absolute(target).map_err(fail)?;
         if target.exists() && !target.is_dir() {
             return Err(Error::usage(format!("{} is a file, not a directory", target.display()))
                 .with_code(ErrorCode::DuplicateFile)
@@ -129,10 +142,23 @@ impl Commit {
             .hint("use a short name, such as a date or a run ID"));
         }
         check_journal(&target.join(JOURNAL)).map_err(fail)?;
-        if batch.is_some_and(|batch| target.join(JOURNAL).join(done_name(batch)).exists()) {
+        let (id, disk, mut transaction) = (new_id(), Disk(options.roots.clone()), None);
+        if let Some(writes) = &options.transaction {
+            let changes = writes.directories.open(&target, &disk)?;
+            target.clone_from(&changes.workspace.root);
+            transaction = Some((Arc::clone(writes), changes));
+        }
+        let earlier = transaction.as_ref().map(|(_, changes)| changes);
+        let has_batch = |batch: &str| {
+            earlier.is_some_and(|changes| changes.batches.contains(batch))
+                || earlier.is_none_or(|changes| !changes.resets_markers)
+                    && target.join(JOURNAL).join(done_name(batch)).exists()
+        };
+        if batch.is_some_and(has_batch) {
             return Ok(None);
         }
-        let is_filled = holds_files(&target).map_err(fail)?;
+        let is_filled = earlier.is_some_and(|changes| !changes.added.is_empty())
+            || holds_files(&target).map_err(fail)?;
         if is_filled && if_exists == IfExists::Error {
             return Err(Error::usage(format!("directory {} is not empty", target.display()))
                 .with_code(ErrorCode::DuplicateFile)
@@ -142,10 +168,9 @@ impl Commit {
             check_no_catalog_below(&target, &target, &options.roots)?;
             check_safe_to_overwrite(&target, &options.roots)?;
         }
-        let (id, disk) = (new_id(), Disk(options.roots.clone()));
         let replaces = if_exists == IfExists::Overwrite
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
-        let is_whole = !target.is_dir() || replaces && REPLACES_DIRECTORIES;
+        let is_whole = !target.is_dir() || replaces && REPLACES_DIRECTORIES && earlier.is_none();
         // There is no place beside a root.
         let is_root = target.parent().is_some_and(|parent| !options.roots.holds(parent))
             || target.file_name().is_some_and(|name| options.roots.conceals(name));
@@ -184,6 +209,9 @@ impl Commit {
             origin_markers: Vec::new(),
             permissions: options.permissions.clone(),
             moves_rows: options.moves_rows,
+            batch_markers: Vec::new(),
+            resets_markers: if_exists == IfExists::Overwrite && options.made_from.is_none(),
+            transaction,
         }))
     }
 
@@ -231,10 +259,9 @@ impl Commit {
         names.join("/")
     }
 
-    /// Where a file waits. Within the target it has another extension, because other programs look
-    /// there for `**/*.parquet`.
+    /// Where a file waits.
     fn staged_path(&self, folder: &str, name: &str) -> PathBuf {
-        let suffix = if self.is_beside() { "" } else { ".tmp" };
+        let suffix = if self.is_beside() { "" } else { STAGED_SUFFIX };
         self.stage.path.join(folder).join(format!("{name}{suffix}"))
     }
 
@@ -266,6 +293,10 @@ impl Commit {
             && self.if_exists != IfExists::Overwrite
         {
             return Ok(true);
+        }
+        if let Some((writes, earlier)) = &self.transaction {
+            let deferred = self.defer(&writes.directories, earlier);
+            return deferred.map(|()| true).map_err(|error| self.to_error(&error));
         }
         let done = self.lock_dataset().and_then(|_held| {
             if self.is_beside() { self.publish_by_rename() } else { self.publish_through_journal() }
@@ -411,32 +442,24 @@ impl Commit {
         self.check_not_folded(&self.target)?;
         let [declared, mut remove] = self.changed_declaration_markers()?;
         let loaded = self.load_markers(&loaded::list_parts(&self.target)?)?;
-        let markers = [loaded, declared, self.origin_markers.clone()].concat();
+        let markers =
+            [loaded, declared, self.origin_markers.clone(), self.new_batch_markers()?].concat();
         let add = self.files.iter().map(|(folder, name)| Path::new(folder).join(name));
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
         remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
         if self.if_exists == IfExists::ReplacePartitions {
-            let folders: BTreeSet<&str> =
-                self.files.iter().map(|(folder, _)| folder.as_str()).collect();
-            let depth = folders.first().map_or(0, |folder| folder.split('/').count());
-            let mut text_keys = BTreeSet::new();
-            find_text_keys(&self.target, depth, &mut text_keys)?;
-            find_text_keys(&self.stage.path, depth, &mut text_keys)?;
-            for folder in folders {
-                for same in same_partition(&self.target, folder, &text_keys)? {
-                    check_no_catalog_below(&self.target, &self.target.join(&same), &self.disk.0)
-                        .map_err(io::Error::other)?;
-                    files_below(&self.target, &same, &mut remove)?;
-                }
+            for partition in self.find_replaced_partitions(&[&self.target])? {
+                files_below(&self.target, &partition, &mut remove)?;
             }
         }
         if self.if_exists == IfExists::Overwrite {
             files_below(&self.target, Path::new(""), &mut remove)?;
-            if self.made_from.is_none() {
-                let kept: HashSet<PathBuf> =
-                    self.load_markers(&HashSet::new())?.into_iter().collect();
-                remove.extend(journal.markers()?.into_iter().filter(|it| !kept.contains(it)));
-            }
+        }
+        if self.resets_markers {
+            let mut kept: HashSet<PathBuf> =
+                self.load_markers(&HashSet::new())?.into_iter().collect();
+            kept.extend(self.batch_markers.iter().cloned());
+            remove.extend(journal.markers()?.into_iter().filter(|it| !kept.contains(it)));
         }
         remove.extend(origins::obsolete_markers(&self.target, &remove)?);
         journal.check_within(add.iter().chain(&remove))?;
@@ -477,6 +500,26 @@ impl Commit {
             self.remove_empty(&self.parents_of(change.remove.iter()));
         }
         self.keep_late_writes(&moved).map(|()| true)
+    }
+
+    /// The partitions in some trees, relative to those, that the staged files belong to.
+    fn find_replaced_partitions(&self, trees: &[&PathBuf]) -> io::Result<Vec<PathBuf>> {
+        let folders: BTreeSet<&str> =
+            self.files.iter().map(|(folder, _)| folder.as_str()).collect();
+        let depth = folders.first().map_or(0, |folder| folder.split('/').count());
+        let (mut text_keys, mut found) = (BTreeSet::new(), Vec::new());
+        for tree in trees.iter().chain([&&self.stage.path]) {
+            find_text_keys(tree, depth, &mut text_keys)?;
+        }
+        for (tree, folder) in trees.iter().flat_map(|tree| folders.iter().map(move |it| (tree, it)))
+        {
+            for same in same_partition(tree, folder, &text_keys)? {
+                check_no_catalog_below(&self.target, &self.target.join(&same), &self.disk.0)
+                    .map_err(io::Error::other)?;
+                found.push(same);
+            }
+        }
+        Ok(found)
     }
 
     /// The directories between the target and some files below it.
@@ -547,7 +590,7 @@ fn split(target: &Path) -> io::Result<(&Path, String)> {
 }
 
 /// Whether there is anything in a folder but its journal.
-fn holds_files(folder: &Path) -> io::Result<bool> {
+pub(crate) fn holds_files(folder: &Path) -> io::Result<bool> {
     match fs::read_dir(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),

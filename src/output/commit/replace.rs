@@ -38,16 +38,9 @@ impl Replacement {
     /// # Errors
     /// When the directory cannot be written to.
     pub(crate) fn begin(target: &Path, roots: &Sandbox, gate: &CommitGate) -> Result<Self> {
-        let options = PartitionedWriteOptions {
-            roots: roots.clone(),
-            gate: gate.clone(),
-            if_exists: IfExists::Append,
-            ..PartitionedWriteOptions::default()
-        };
-        match Commit::begin(target, &options)? {
-            Some(commit) if !commit.is_beside() => Ok(Replacement { commit, created_count: 0 }),
-            _ => Err(Error::cannot_write(target, &io::ErrorKind::NotFound.into())),
-        }
+        let (roots, gate) = (roots.clone(), gate.clone());
+        let options = PartitionedWriteOptions { roots, gate, ..Default::default() };
+        Ok(Replacement { commit: Commit::begin_within(target, options)?, created_count: 0 })
     }
 
     /// Cleans up after killed writers. A directory that needs no cleanup is not written to.
@@ -122,6 +115,13 @@ impl Replacement {
 }
 
 impl Commit {
+    /// Starts a commit that keeps the other files of an existing directory.
+    pub(super) fn begin_within(target: &Path, options: PartitionedWriteOptions) -> Result<Self> {
+        let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..options };
+        let commit = Commit::begin(target, &options)?.filter(|commit| !commit.is_beside());
+        commit.ok_or_else(|| Error::cannot_write(target, &io::ErrorKind::NotFound.into()))
+    }
+
     /// Fails unless each replaced file is still part of the dataset, and each one that was read is
     /// unchanged. The caller holds the lock.
     pub(super) fn check_replaced(&self) -> io::Result<()> {

@@ -14,9 +14,12 @@ use std::path::{Path, PathBuf};
 use super::fs_ops::{Disk, STAGE_LOCK, claim};
 use super::new_id;
 
+/// Ends the name of a file that waits inside its table, where other programs look for `**/*.parquet`.
+pub(crate) const STAGED_SUFFIX: &str = ".tmp";
+
 /// A locked staging directory, which is deleted when dropped.
 #[derive(Debug)]
-pub(super) struct Stage {
+pub(in crate::output) struct Stage {
     disk: Disk,
     pub(super) path: PathBuf,
     directory: Option<File>,
@@ -24,7 +27,7 @@ pub(super) struct Stage {
 }
 
 impl Stage {
-    pub(super) fn new(disk: &Disk, folder: &Path, prefix: &str) -> io::Result<Self> {
+    pub(in crate::output) fn new(disk: &Disk, folder: &Path, prefix: &str) -> io::Result<Self> {
         loop {
             let path = folder.join(format!("{prefix}{}", new_id()));
             disk.create_dir(&path)?;
@@ -63,13 +66,17 @@ impl Stage {
     }
 
     /// Creates a directory below the stage, but never the stage itself. Returns its path.
-    pub(super) fn create_dir_all(&self, folder: &Path) -> io::Result<PathBuf> {
+    pub(in crate::output) fn create_dir_all(&self, folder: &Path) -> io::Result<PathBuf> {
         self.check_exists(&self.path)?;
         let mut path = self.path.clone();
         for component in folder.components() {
             path.push(component);
-            if !path.is_dir() {
-                self.disk.create_dir(&path)?;
+            if !path.is_dir()
+                && let Err(error) = self.disk.create_dir(&path)
+                // Another thread may have been faster.
+                && !path.is_dir()
+            {
+                return Err(error);
             }
         }
         Ok(path)

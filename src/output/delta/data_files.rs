@@ -2,10 +2,14 @@
 //!
 //! A new table gets a marker in its log directory before its first data file. Readers and other
 //! writers then know that the files are not a plain dataset, even if this process is killed.
+//!
+//! The local files of a transaction wait in a stage, which the next writer deletes after a kill.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
+
+use std::sync::Arc;
 
 use parking_lot::Mutex;
 
@@ -14,11 +18,15 @@ use crate::common::platform::paths::portable_path;
 use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::join;
 use crate::output::commit::fs_ops::Disk;
+use crate::output::commit::stage::Stage;
+use crate::output::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal};
+use crate::storage::delta::pending::PendingLog;
 use crate::storage::delta::write::DeltaTable;
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::TableFormat;
 
+#[derive(Debug)]
 pub(super) struct DataFiles {
     /// A URL or an absolute path.
     root: String,
@@ -29,6 +37,9 @@ pub(super) struct DataFiles {
     files: Mutex<Vec<String>>,
     /// The local directories that this write created.
     directories: Mutex<BTreeSet<PathBuf>>,
+    /// Set in a transaction.
+    pending: Option<Arc<PendingLog>>,
+    stage: Option<Stage>,
 }
 
 impl DataFiles {
@@ -47,7 +58,13 @@ impl DataFiles {
             marker: None,
             files: Mutex::default(),
             directories: Mutex::default(),
+            pending: None,
+            stage: None,
         };
+        let journal = path.join(JOURNAL);
+        if !table.is_remote() && !journal.is_symlink() {
+            files.disk.sweep(&journal, STAGE_PREFIX);
+        }
         if table.version().is_none() {
             let (log, id) = (TableFormat::Delta.log_directory(), uuid::Uuid::new_v4());
             files.create(&format!("{log}/_creating-{id}"))?.publish()?;
@@ -56,10 +73,59 @@ impl DataFiles {
         Ok(files)
     }
 
+    /// Makes these the files of a transaction.
+    pub(super) fn staged_for(mut self, log: &Arc<PendingLog>) -> Result<Self> {
+        self.pending = Some(Arc::clone(log));
+        if self.objects.is_none() {
+            let journal = Path::new(&self.root).join(JOURNAL);
+            let create = || {
+                check_journal(&journal)?;
+                self.disk.create_dir_all(&journal)?;
+                Stage::new(&self.disk, &journal, STAGE_PREFIX)
+            };
+            // Another transaction deletes the directory when it ends, if that is empty.
+            let stage = create().or_else(|_| create()).or_else(|_| create());
+            self.stage = Some(stage.map_err(|error| Error::cannot_write(&journal, &error))?);
+        }
+        Ok(self)
+    }
+
+    fn staged_path(stage: &Stage, name: &str) -> io::Result<PathBuf> {
+        let (folder, name) = name.rsplit_once('/').unwrap_or(("", name));
+        Ok(stage.create_dir_all(Path::new(folder))?.join(format!("{name}{STAGED_SUFFIX}")))
+    }
+
+    /// Gives these files of a transaction their final names, and discards its others.
+    pub(super) fn publish_staged(&self, names: &[String]) -> Result<()> {
+        let locations = names.iter().map(|name| join(&self.root, name));
+        let Some(stage) = &self.stage else {
+            let kept: BTreeSet<String> = locations.collect();
+            let unused = Vec::from_iter(self.files.lock().extract_if(.., |it| !kept.contains(it)));
+            self.delete(&unused);
+            return Ok(());
+        };
+        for (name, location) in names.iter().zip(locations) {
+            let path = Path::new(&location);
+            let publish = || {
+                self.create_parent(path)?;
+                self.disk.rename(&DataFiles::staged_path(stage, name)?, path)
+            };
+            publish().or_else(|_| publish()).map_err(|error| Error::cannot_write(path, &error))?;
+            self.files.lock().push(location);
+        }
+        self.sync()
+    }
+
     /// Starts a file with a new name, which is relative to the table.
     pub(super) fn create(&self, name: &str) -> Result<OutputFile> {
         let location = join(&self.root, name);
         let path = Path::new(&location);
+        let staged = self.stage.as_ref().map(|stage| DataFiles::staged_path(stage, name));
+        let staged = staged.transpose().map_err(|error| Error::cannot_write(path, &error))?;
+        self.pending.iter().for_each(|log| log.add_data_file(name, staged.clone()));
+        if let Some(staged) = staged {
+            return OutputFile::staged(&staged, "", &self.disk.0);
+        }
         let file = match &self.objects {
             Some(objects) => OutputFile::upload(path, objects)?,
             // A writer that fails deletes its empty directories, which this one may have just found.
@@ -70,11 +136,15 @@ impl DataFiles {
     }
 
     fn create_local(&self, path: &Path) -> Result<OutputFile> {
+        self.create_parent(path).map_err(|error| Error::cannot_write(path, &error))?;
+        OutputFile::staged(path, "", &self.disk.0)
+    }
+
+    fn create_parent(&self, path: &Path) -> io::Result<()> {
         let parent = path.parent().unwrap_or(path);
         let missing = parent.ancestors().take_while(|directory| !directory.is_dir());
         self.directories.lock().extend(missing.map(Path::to_path_buf));
-        self.disk.create_dir_all(parent).map_err(|error| Error::cannot_write(path, &error))?;
-        OutputFile::staged(path, "", &self.disk.0)
+        self.disk.create_dir_all(parent)
     }
 
     /// Makes the names of local files durable, which must happen before the log refers to them.
@@ -90,9 +160,9 @@ impl DataFiles {
     }
 
     /// Keeps the files, because the log may refer to them.
-    pub(super) fn keep(&mut self) {
-        self.files.get_mut().clear();
-        self.directories.get_mut().clear();
+    pub(super) fn keep(&self) {
+        self.files.lock().clear();
+        self.directories.lock().clear();
     }
 
     fn delete(&self, locations: &[String]) -> bool {
@@ -106,6 +176,9 @@ impl DataFiles {
 impl Drop for DataFiles {
     /// Files that cannot be deleted only take space.
     fn drop(&mut self) {
+        if self.stage.take().is_some() {
+            self.directories.get_mut().insert(Path::new(&self.root).join(JOURNAL));
+        }
         if self.delete(&self.files.lock()) {
             self.delete(self.marker.as_slice());
         }

@@ -7,6 +7,7 @@ mod change;
 mod convert;
 mod data_files;
 mod footer_statistics;
+pub(super) mod pending;
 mod statistics;
 mod stored_rows;
 mod types;
@@ -100,8 +101,12 @@ impl DeltaWrite {
         let converter = Converter::new(&schema, &layout, notes)?;
         options.keeps_keys |= table.stores_partition_columns();
         let file = with_physical_names(file, &layout);
+        let files = match &options.transaction {
+            Some(writes) => writes.tables.data_files(&table, objects, &options.roots)?,
+            None => Arc::new(DataFiles::new(&table, objects, &options.roots)?),
+        };
         let destination = TableDestination {
-            files: DataFiles::new(&table, objects, &options.roots)?,
+            files,
             indexed_columns: indexed_columns(&table, &layout, &file),
             statistics: Mutex::default(),
             converter,
@@ -182,7 +187,7 @@ struct TableDestination {
     table: DeltaTable,
     transaction: Transaction,
     converter: Converter,
-    files: DataFiles,
+    files: Arc<DataFiles>,
     indexed_columns: Vec<String>,
     /// The name and the statistics of each file.
     statistics: Mutex<Vec<(String, Statistics)>>,
@@ -232,7 +237,7 @@ impl Destination for TableDestination {
         self.table.keep_partition_values(&mut self.transaction)?;
         self.files.sync()?;
         let outcome = self.table.commit(&self.transaction, &self.gate)?;
-        if !matches!(outcome, Outcome::Duplicate) {
+        if !matches!(outcome, Outcome::Duplicate) && self.table.pending_log().is_none() {
             self.files.keep();
         }
         match outcome {

@@ -26,6 +26,7 @@ use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::Destination;
 use crate::output::commit::{Commit, DeclarationsChange, IfExists, Version};
 use crate::output::format::{FileOptions, OutputFormat, RowWriter};
+use crate::output::transaction::PendingWrites;
 use crate::storage::load_record::Load;
 use crate::storage::sandbox::Sandbox;
 
@@ -52,6 +53,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub roots: Sandbox,
     /// Passed when they are.
     pub gate: CommitGate,
+    /// Set if they wait for the commit of a transaction.
+    pub transaction: Option<Arc<PendingWrites>>,
     /// What to do when it holds files.
     pub if_exists: IfExists,
     /// The name of what is written, so that writing it again changes nothing.

@@ -116,7 +116,7 @@ async fn describe_command(call: &Call, command: Any) -> Result<Bytes> {
         Command::CommandGetTableTypes(command) => command.into_builder().schema(),
         Command::CommandGetSqlInfo(command) => listings::capabilities(command, call)?.schema(),
         Command::CommandGetXdbcTypeInfo(command) => type_info::types(command)?.schema(),
-        Command::CommandGetPrimaryKeys(_) => listings::primary_keys().schema(),
+        Command::CommandGetPrimaryKeys(_) => listings::primary_keys_schema(),
         Command::CommandGetExportedKeys(_)
         | Command::CommandGetImportedKeys(_)
         | Command::CommandGetCrossReference(_) => listings::foreign_keys().schema(),

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use arrow::array::RecordBatch;
-use arrow::datatypes::{DataType, Field, Schema};
+use arrow::array::{ArrayRef, Int32Array, RecordBatch, StringArray};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use arrow_flight::error::FlightError;
 use arrow_flight::sql::metadata::SqlInfoDataBuilder;
 use arrow_flight::sql::{
-    CommandGetCatalogs, CommandGetDbSchemas, CommandGetSqlInfo, CommandGetTableTypes,
-    CommandGetTables, SqlInfo, SqlSupportedTransaction,
+    CommandGetCatalogs, CommandGetDbSchemas, CommandGetPrimaryKeys, CommandGetSqlInfo,
+    CommandGetTableTypes, CommandGetTables, SqlInfo, SqlSupportedTransaction,
 };
 
 use super::portable::portable_field;
@@ -16,9 +16,8 @@ use super::session::FlightSession;
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::server::tables;
 
-/// The names under which the engine finds a table.
+/// The name of the database in the engine.
 const CATALOG: &str = "datafusion";
-const SCHEMA: &str = "public";
 
 const TABLE: &str = "TABLE";
 const VIEW: &str = "VIEW";
@@ -29,9 +28,15 @@ pub(super) fn catalogs(command: CommandGetCatalogs) -> Result<RecordBatch> {
     builder.build().map_err(invalid)
 }
 
-pub(super) fn schemas(command: CommandGetDbSchemas) -> Result<RecordBatch> {
+pub(super) async fn schemas(
+    command: CommandGetDbSchemas,
+    session: &FlightSession,
+) -> Result<RecordBatch> {
     let mut builder = command.into_builder();
-    builder.append(CATALOG, SCHEMA);
+    let (mut execution, _turn) = session.new_execution().await?;
+    for name in tables::list_schemas(&mut execution, &session.client.session).await? {
+        builder.append(CATALOG, name);
+    }
     builder.build().map_err(invalid)
 }
 
@@ -47,12 +52,12 @@ pub(super) async fn tables(
 ) -> Result<RecordBatch> {
     let mut builder = command.into_builder();
     let (mut execution, _turn) = session.new_execution().await?;
-    for (name, table) in
-        tables::list(&mut execution, &session.client.session, builder.include_schema()).await?
+    for ((schema_name, name), table) in
+        tables::list_all(&mut execution, &session.client.session, builder.include_schema()).await?
     {
         let kind = if table.view_definition.is_some() { VIEW } else { TABLE };
         let schema = Schema::new(table.columns.iter().map(portable_field).collect::<Vec<_>>());
-        builder.append(CATALOG, SCHEMA, name, kind, &schema).map_err(invalid)?;
+        builder.append(CATALOG, schema_name, name, kind, &schema).map_err(invalid)?;
     }
     builder.build().map_err(invalid)
 }
@@ -74,12 +79,37 @@ pub(super) fn capabilities(
     command.into_builder(&info.build().map_err(invalid)?).build().map_err(invalid)
 }
 
-/// No table has a primary key.
-pub(super) fn primary_keys() -> RecordBatch {
+pub(super) async fn primary_keys(
+    command: CommandGetPrimaryKeys,
+    session: &FlightSession,
+) -> Result<RecordBatch> {
+    let (mut execution, _turn) = session.new_execution().await?;
+    let mut keys = tables::list_keys(&mut execution, &session.client.session).await?;
+    keys.retain(|key| {
+        key.is_primary
+            && key.table == command.table
+            && command.db_schema.as_ref().is_none_or(|schema| *schema == key.schema)
+            && command.catalog.as_deref().is_none_or(|catalog| catalog == CATALOG)
+    });
+    keys.sort_by(|left, right| left.schema.cmp(&right.schema));
+    let rows = || keys.iter().flat_map(|key| (1..).zip(&key.columns).map(move |it| (key, it)));
+    let strings = |values: Vec<&str>| Arc::new(StringArray::from(values)) as ArrayRef;
+    let columns = vec![
+        strings(rows().map(|_| CATALOG).collect()),
+        strings(rows().map(|(key, _)| key.schema.as_str()).collect()),
+        strings(rows().map(|(key, _)| key.table.as_str()).collect()),
+        strings(rows().map(|(_, (_, column))| column.as_str()).collect()),
+        strings(rows().map(|(key, _)| key.name.as_str()).collect()),
+        Arc::new(Int32Array::from_iter_values(rows().map(|(_, (number, _))| number))),
+    ];
+    Ok(RecordBatch::try_new(primary_keys_schema(), columns)?)
+}
+
+pub(super) fn primary_keys_schema() -> SchemaRef {
     let names = ["catalog_name", "db_schema_name", "table_name", "column_name", "key_name"];
     let mut fields: Vec<Field> = names.into_iter().map(name_field).collect();
     fields.push(Field::new("key_sequence", DataType::Int32, false));
-    RecordBatch::new_empty(Arc::new(Schema::new(fields)))
+    Arc::new(Schema::new(fields))
 }
 
 /// No table has a foreign key.

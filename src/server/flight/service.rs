@@ -243,7 +243,8 @@ impl FlightSqlService for Service {
         command: sql::CommandGetDbSchemas,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        list(listings::schemas(command)?, request)
+        let call = Call::of(&request)?;
+        list(listings::schemas(command, &call).await?, request)
     }
 
     async fn get_flight_info_tables(
@@ -274,10 +275,11 @@ impl FlightSqlService for Service {
 
     async fn get_flight_info_primary_keys(
         &self,
-        _: sql::CommandGetPrimaryKeys,
+        command: sql::CommandGetPrimaryKeys,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        list(listings::primary_keys(), request)
+        let call = Call::of(&request)?;
+        list(listings::primary_keys(command, &call).await?, request)
     }
 
     async fn get_flight_info_exported_keys(

@@ -14,6 +14,7 @@ use super::command::Command;
 use super::connection::Connection;
 use super::portal::{Portal, undefined_cursor};
 use super::query::{Query, Script};
+use super::start::choose_statement;
 use super::tokens::check_name;
 use super::values::decode::{self, Parameter};
 use super::values::types::{self, Column, Formats};
@@ -214,7 +215,8 @@ impl Connection {
                 let description = self.describe_query(query, &types).await?;
                 types = infer_types(query, &types, &description);
                 if returns_rows && description.kind() != AnswerKind::Done {
-                    columns = query.columns(description.schema());
+                    columns =
+                        self.columns_of(query, description.schema(), description.logical_types());
                 }
             }
         }
@@ -235,7 +237,8 @@ impl Connection {
                 portal.rows.insert(self.start_rows(query, &portal.params).await?).columns.clone()
             }
             (None, Command::Query(query)) if self.may_return_rows(query) => {
-                query.columns(self.describe_with(query, &portal.params.values).await?.schema())
+                let description = self.describe_with(query, &portal.params.values).await?;
+                self.columns_of(query, description.schema(), description.logical_types())
             }
             (None, command) => self.command_columns(command),
         };
@@ -273,7 +276,8 @@ impl Connection {
     ) -> Result<Description> {
         let mut execution = self.new_execution();
         let session = self.session_for(query, &mut execution).await?;
-        let described = execution.describe(&session, &query.statement, params);
+        let (statement, _) = choose_statement(query, &session, &mut execution, params).await?;
+        let described = execution.describe(&session, statement, params);
         self.wire.while_connected(described).await.map_err(|error| query.locate(error))
     }
 

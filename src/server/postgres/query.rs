@@ -1,13 +1,16 @@
 //! A statement that the engine runs, with its parameters in the order of the protocol.
 
+use std::sync::OnceLock;
+
 use arrow::datatypes::{FieldRef, Schema};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::tokenizer::Token;
+use pgwire::api::Type;
 
 use super::catalog::CatalogQuery;
 use super::command::Command;
 use super::tokens::Tokens;
-use super::values::types::Column;
+use super::values::types::{Column, JSON};
 use crate::parts::postgres::adapt_type_names;
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::{Session, Statement};
@@ -28,6 +31,8 @@ pub(super) struct Query {
     pub statement: Statement,
     /// Set if it runs in the session of `pg_catalog`.
     pub catalog: Option<CatalogQuery>,
+    /// The translation that finds no keys, and whether it has to run in place of `statement`.
+    pub keyless: Option<(Statement, OnceLock<bool>)>,
     pub sql: String,
     /// The number of characters before it in the client's text.
     offset: Option<usize>,
@@ -64,7 +69,14 @@ impl<'a> Script<'a> {
         let catalog = CatalogQuery::recognize(text);
         let offset = self.offset_of(text).filter(|_| catalog.is_none());
         let sql = catalog.as_ref().map_or(text, |catalog| &catalog.sql);
-        let parsed = self.session.parse(sql);
+        let keyless = catalog.as_ref().and_then(|catalog| catalog.keyless_sql.as_ref());
+        let keyless = keyless.and_then(|sql| self.session.parse(sql).ok()?.pop());
+        let is_keyless = OnceLock::new();
+        let parsed = self.session.parse(sql).or_else(|error| {
+            is_keyless.get_or_init(|| true);
+            keyless.clone().map(|statement| vec![statement]).ok_or(error)
+        });
+        let keyless = keyless.map(|statement| (statement, is_keyless));
         let parsed = parsed.map_err(|error| ClientError::from(error).within(sql, offset))?;
         let Ok([mut statement]) = <[Statement; 1]>::try_from(parsed) else {
             return Err(ClientError::new(sqlstate::SYNTAX_ERROR, "expected one statement"));
@@ -89,7 +101,15 @@ impl<'a> Script<'a> {
         let keys = (1..=count.unwrap_or(0)).map(|number| number.to_string()).chain(names);
         let parameter_keys = keys.collect();
         let notices = adapt_type_names(&mut statement);
-        Ok(Query { statement, catalog, sql: text.to_string(), offset, parameter_keys, notices })
+        Ok(Query {
+            statement,
+            catalog,
+            keyless,
+            sql: text.to_string(),
+            offset,
+            parameter_keys,
+            notices,
+        })
     }
 }
 
@@ -98,14 +118,17 @@ impl Query {
         error.within(&self.sql, self.offset)
     }
 
-    /// The columns of its result as the client sees them.
-    pub(super) fn columns(&self, schema: &Schema) -> Vec<Column> {
-        let column = |field: &FieldRef| {
-            let column = Column::new(field, self.catalog.is_some());
+    /// The columns of its result as the client sees them. Only JSON among `logical_types` counts.
+    pub(super) fn columns(&self, schema: &Schema, logical_types: &[Option<String>]) -> Vec<Column> {
+        let column = |(idx, field): (usize, &FieldRef)| {
+            let mut column = Column::new(field, self.catalog.is_some());
+            if logical_types.get(idx).and_then(Option::as_deref) == Some(JSON) {
+                column.wire_type = Type::JSON;
+            }
             // The precision of a decimal can depend on the values of parameters.
             if self.parameter_keys.is_empty() { column } else { Column { modifier: -1, ..column } }
         };
-        schema.fields().iter().map(column).collect()
+        schema.fields().iter().enumerate().map(column).collect()
     }
 
     /// The command tag of a statement that returns no rows. `count` is the number that it wrote.

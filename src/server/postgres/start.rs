@@ -1,22 +1,23 @@
 //! Starting a query in the engine, in the client's session or in that of `pg_catalog`.
 
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::Schema;
 
 use super::connection::Connection;
 use super::extended::Bindings;
 use super::query::Query;
 use super::rows::Rows;
+use super::values::types::Column;
 use crate::server::error::{ClientError, Result, sqlstate};
 use crate::server::execution::Execution;
 use crate::server::tables::list_schemas;
-use crate::{AnswerKind, Effect, ErrorCode, Params, Session};
+use crate::{AnswerKind, Effect, ErrorCode, Params, Session, Statement};
 
 /// What is known of a statement once it has started.
 pub(super) struct Started {
     pub effect: Effect,
     pub kind: AnswerKind,
     pub gives_count: bool,
-    schema: SchemaRef,
+    columns: Vec<Column>,
 }
 
 impl Connection {
@@ -60,19 +61,33 @@ impl Connection {
         self.check_transaction_mode(effect)?;
         let mut execution = self.new_execution();
         let session = self.session_for(query, &mut execution).await?;
-        let stream = execution.start(&session, &query.statement, params);
+        let (statement, misses_keys) =
+            choose_statement(query, &session, &mut execution, &params).await?;
+        let stream = execution.start(&session, statement, params);
         let stream =
             self.wire.while_connected(stream).await.map_err(|error| query.locate(error))?;
         query.notices.iter().for_each(|notice| self.inform(notice));
-        let (kind, gives_count, schema) =
-            (stream.kind(), stream.gives_count(), stream.schema().clone());
-        Ok((execution, Started { effect, kind, gives_count, schema }))
+        if misses_keys {
+            self.inform("this form of catalog query lists no keys; information_schema has them");
+        }
+        let (kind, gives_count) = (stream.kind(), stream.gives_count());
+        let columns = self.columns_of(query, stream.schema(), &stream.logical_types());
+        Ok((execution, Started { effect, kind, gives_count, columns }))
+    }
+
+    pub(super) fn columns_of(
+        &self,
+        query: &Query,
+        schema: &Schema,
+        logical_types: &[Option<String>],
+    ) -> Vec<Column> {
+        query.columns(schema, if self.client.server.sends_json { logical_types } else { &[] })
     }
 
     pub(super) async fn start_rows(&mut self, query: &Query, params: &Bindings) -> Result<Rows> {
         let (execution, started) = self.start(query, params).await?;
         self.record_effect(started.effect);
-        Ok(Rows::new(execution, query.columns(&started.schema)))
+        Ok(Rows::new(execution, started.columns))
     }
 
     /// Starts the query of a cursor or of COPY TO STDOUT.
@@ -148,4 +163,25 @@ impl Connection {
         }
         Ok(())
     }
+}
+
+/// The statement that runs for a query, and whether it misses keys. Clients ask for keys with many
+/// functions and types that only PostgreSQL has, and must get an answer all the same.
+pub(super) async fn choose_statement<'a>(
+    query: &'a Query,
+    session: &Session,
+    execution: &mut Execution,
+    params: &Params,
+) -> Result<(&'a Statement, bool)> {
+    let Some((keyless, is_needed)) = &query.keyless else { return Ok((&query.statement, false)) };
+    if is_needed.get().is_none() {
+        execution.admit().await?;
+        let described = execution.describe(session, &query.statement, params).await;
+        let is_canceled = |error: &ClientError| error.sqlstate == sqlstate::QUERY_CANCELED;
+        if let Some(error) = described.as_ref().err().filter(|error| is_canceled(error)) {
+            return Err(error.clone());
+        }
+        is_needed.get_or_init(|| described.is_err());
+    }
+    Ok(if is_needed.get() == Some(&true) { (keyless, true) } else { (&query.statement, false) })
 }

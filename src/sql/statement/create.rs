@@ -4,7 +4,7 @@ use std::fmt;
 
 use datafusion::sql::sqlparser::ast::{
     ColumnDef, ColumnOption, DataType, EnumMember, Expr, Ident, MacroDefinition, ObjectName, Query,
-    TableConstraint,
+    SequenceOptions as SequenceNode, TableConstraint, Value,
 };
 
 use super::table_names::as_location;
@@ -102,7 +102,14 @@ impl CreateTable {
 }
 
 pub(crate) fn is_generated(column: &ColumnDef) -> bool {
-    column.options.iter().any(|it| matches!(it.option, ColumnOption::Generated { .. }))
+    let is_computed =
+        |option| matches!(option, &ColumnOption::Generated { .. }) && !is_identity(option);
+    column.options.iter().any(|it| is_computed(&it.option))
+}
+
+/// `GENERATED ... AS IDENTITY`
+pub(crate) fn is_identity(option: &ColumnOption) -> bool {
+    matches!(option, ColumnOption::Generated { generation_expr: None, .. })
 }
 
 /// The expression of a generated column, with the type of the column if it declares one.
@@ -249,6 +256,36 @@ pub(crate) struct SequenceOptions {
     pub max: Option<String>,
     pub increment: Option<String>,
     pub cycles: bool,
+}
+
+impl SequenceOptions {
+    /// The form that the definition of an identity column holds.
+    pub(crate) fn into_nodes(self) -> Vec<SequenceNode> {
+        let number = |text: Option<String>| Some(Expr::value(Value::Number(text?, false)));
+        let mut nodes = vec![
+            SequenceNode::MinValue(number(self.min)),
+            SequenceNode::MaxValue(number(self.max)),
+        ];
+        nodes.extend(number(self.increment).map(|it| SequenceNode::IncrementBy(it, true)));
+        nodes.extend(number(self.start).map(|it| SequenceNode::StartWith(it, true)));
+        nodes.push(SequenceNode::Cycle(!self.cycles));
+        nodes
+    }
+
+    pub(crate) fn from_nodes(nodes: Vec<SequenceNode>) -> Self {
+        let mut options = SequenceOptions::default();
+        for node in nodes {
+            match node {
+                SequenceNode::IncrementBy(value, _) => options.increment = Some(value.to_string()),
+                SequenceNode::MinValue(value) => options.min = value.map(|it| it.to_string()),
+                SequenceNode::MaxValue(value) => options.max = value.map(|it| it.to_string()),
+                SequenceNode::StartWith(value, _) => options.start = Some(value.to_string()),
+                SequenceNode::Cycle(is_negated) => options.cycles = !is_negated,
+                SequenceNode::Cache(_) => {}
+            }
+        }
+        options
+    }
 }
 
 fn join(items: impl IntoIterator<Item = impl fmt::Display>) -> String {

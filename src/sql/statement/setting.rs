@@ -13,15 +13,17 @@ pub(crate) enum StandardSetting {
     MemoryLimit,
     PreserveInsertionOrder,
     SearchPath,
+    TempDirectory,
     Threads,
     TimeZone,
 }
 
 impl StandardSetting {
-    pub(crate) const ALL: [(&'static str, Self); 5] = [
+    pub(crate) const ALL: [(&'static str, Self); 6] = [
         ("memory_limit", Self::MemoryLimit),
         ("preserve_insertion_order", Self::PreserveInsertionOrder),
         ("search_path", Self::SearchPath),
+        ("temp_directory", Self::TempDirectory),
         ("threads", Self::Threads),
         ("TimeZone", Self::TimeZone),
     ];
@@ -31,6 +33,7 @@ impl StandardSetting {
             "memory_limit" | "max_memory" => Self::MemoryLimit,
             "preserve_insertion_order" => Self::PreserveInsertionOrder,
             "search_path" => Self::SearchPath,
+            "temp_directory" => Self::TempDirectory,
             "threads" | "worker_threads" => Self::Threads,
             "timezone" | "time.zone" => Self::TimeZone,
             _ => return None,

@@ -7,6 +7,7 @@ use std::fs;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
@@ -17,6 +18,7 @@ use percent_encoding::percent_decode_str;
 use url::{Position, Url};
 
 use super::commit_version;
+use super::pending::PendingLog;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::platform::files::{default_permissions, sync_file};
 use crate::common::platform::rename::persist;
@@ -51,6 +53,8 @@ impl FileLocation {
 pub(super) struct Storage {
     pub objects: Objects,
     pub sandbox: Sandbox,
+    /// Set in a transaction.
+    pub pending: Option<Arc<PendingLog>>,
 }
 
 /// Wraps one of our errors, so that it comes back unchanged through the kernel.
@@ -77,6 +81,12 @@ impl Storage {
     }
 
     pub(super) fn read(&self, url: &Url, range: Option<Range<u64>>) -> KernelResult<Bytes> {
+        if let Some(found) = self.pending.as_ref().and_then(|log| log.read(url)) {
+            let (bytes, _) = found?;
+            let clamp = |offset: u64| offset.min(bytes.len() as u64) as usize;
+            return Ok(range
+                .map_or_else(|| bytes.clone(), |it| bytes.slice(clamp(it.start)..clamp(it.end))));
+        }
         match self.locate(url)? {
             FileLocation::Local(path) => {
                 self.read_local(&path, range).map_err(|error| io_error("read", &path, &error))
@@ -197,6 +207,9 @@ impl StorageHandler for Storage {
                 objects.iter().filter_map(meta).collect()
             }
         };
+        if let Some(log) = &self.pending {
+            log.amend_listing(start, &mut files)?;
+        }
         files.sort();
         Ok(Box::new(files.into_iter().map(Ok)))
     }
@@ -211,6 +224,9 @@ impl StorageHandler for Storage {
     }
 
     fn put(&self, url: &Url, bytes: Bytes, overwrite: bool) -> KernelResult<()> {
+        if let Some(log) = &self.pending {
+            return log.put(url, bytes);
+        }
         let exists = || KernelError::FileAlreadyExists(url.to_string());
         match self.locate(url)? {
             FileLocation::Local(path) => {
@@ -230,6 +246,9 @@ impl StorageHandler for Storage {
     }
 
     fn head(&self, url: &Url) -> KernelResult<FileMeta> {
+        if let Some(found) = self.pending.as_ref().and_then(|log| log.read(url)) {
+            return found.map(|(bytes, time)| FileMeta::new(url.clone(), time, bytes.len() as u64));
+        }
         match self.locate(url)? {
             FileLocation::Local(path) => match fs::metadata(&path) {
                 Ok(metadata) => Ok(local_meta(url.clone(), &metadata)),

@@ -5,6 +5,7 @@
 //! engine    their JSON and Parquet encodings
 //! version   the columns and data files of one version
 //! paths     one data file under several spellings of its path
+//! pending   the log as a transaction sees it
 //! history   the list of commits
 //! write     new commits and checkpoints
 //! ```
@@ -16,11 +17,13 @@ mod history;
 mod io;
 mod partition_values;
 mod paths;
+pub(crate) mod pending;
 mod version;
 pub(crate) mod write;
 
 use std::hash::{Hash, Hasher};
 use std::path::Path;
+use std::sync::Arc;
 
 use delta_kernel::history_manager::error::LogHistoryError;
 use delta_kernel::history_manager::{HistoryCommitType, latest_version_as_of};
@@ -30,6 +33,7 @@ use url::Url;
 use self::engine::LogEngine;
 pub(crate) use self::io::FileLocation;
 use self::io::Storage;
+use self::pending::PendingLog;
 pub(crate) use self::version::{DataFile, TableColumn, TableVersion};
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
@@ -67,7 +71,8 @@ impl DeltaLog {
             let path = super::sandbox::without_links(Path::new(location)).ok_or_else(invalid)?;
             Url::from_directory_path(path).map_err(|()| invalid())?
         };
-        let engine = LogEngine::new(Storage { objects: objects.clone(), sandbox: sandbox.clone() });
+        let (objects, sandbox) = (objects.clone(), sandbox.clone());
+        let engine = LogEngine::new(Storage { objects, sandbox, pending: None });
         Ok(DeltaLog { name, url, engine })
     }
 
@@ -100,6 +105,11 @@ impl DeltaLog {
 
     pub(crate) fn url(&self) -> &Url {
         &self.url
+    }
+
+    /// Set if this is the log as a transaction sees it.
+    fn pending(&self) -> Option<&Arc<PendingLog>> {
+        self.engine.storage.pending.as_ref()
     }
 
     pub(crate) fn engine(&self) -> &dyn Engine {

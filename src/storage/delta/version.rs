@@ -225,7 +225,9 @@ impl TableVersion {
             .with_code(ErrorCode::BadFileFormat)
             .at(Place::file(self.log.name())));
         }
-        Ok((location, name))
+        let pending = self.log.pending();
+        let staged = pending.and_then(|log| log.new_files.lock().get(&file.path)?.staged.clone());
+        Ok((staged.map_or(location, FileLocation::Local), name))
     }
 
     /// The positions of the deleted rows of a file, in ascending order.

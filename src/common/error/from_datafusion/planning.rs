@@ -180,7 +180,7 @@ fn undefined_setting(text: &str) -> Option<Error> {
         ("memory_limit", "use SET memory_limit = '4GB'"),
         ("reuse", "use SET swath.reuse = on"),
         ("statement_timeout", "start swath with --timeout 10s"),
-        ("temp_directory", "start swath with --spill-dir DIR"),
+        ("temp_directory", "use SET temp_directory = 'DIR'"),
         ("threads", "use SET threads = 4"),
         ("timeout", "start swath with --timeout 10s"),
         ("worker_threads", "use SET threads = 4"),

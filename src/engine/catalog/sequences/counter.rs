@@ -9,6 +9,9 @@ use crate::sql::statement::table_names::quote_name;
 /// Begins the last line of the file once the sequence has been used.
 const LAST_VALUE_LINE: &str = "-- last value: ";
 
+/// A line of the file, if the sequence is that of an identity column.
+const OWNED_LINE: &str = "-- owned by a column";
+
 #[derive(Debug, Clone)]
 pub(in crate::engine) struct Sequence {
     pub(in crate::engine) name: TableReference,
@@ -18,6 +21,8 @@ pub(in crate::engine) struct Sequence {
     pub(in crate::engine) increment: i64,
     pub(in crate::engine) cycles: bool,
     pub(in crate::engine) last: Option<i64>,
+    /// Whether it is dropped with the default that uses it.
+    pub(in crate::engine) is_owned: bool,
 }
 
 impl Sequence {
@@ -36,7 +41,16 @@ impl Sequence {
         } else if !(min..=max).contains(&start) {
             format!("START {start} must be between MINVALUE {min} and MAXVALUE {max}")
         } else {
-            return Ok(Sequence { name, start, min, max, increment, cycles, last: None });
+            return Ok(Sequence {
+                name,
+                start,
+                min,
+                max,
+                increment,
+                cycles,
+                last: None,
+                is_owned: false,
+            });
         };
         Err(Error::sql(message).with_code(ErrorCode::InvalidParameterValue))
     }
@@ -45,7 +59,8 @@ impl Sequence {
     pub(in crate::engine) fn resume(self, text: &str) -> Result<Self> {
         let last =
             text.lines().rev().find_map(|line| line.trim_start().strip_prefix(LAST_VALUE_LINE));
-        Ok(Sequence { last: last.map(parse_value).transpose()?, ..self })
+        let is_owned = text.lines().any(|line| line.trim() == OWNED_LINE);
+        Ok(Sequence { is_owned, last: last.map(parse_value).transpose()?, ..self })
     }
 
     /// The next values.
@@ -81,7 +96,8 @@ impl Sequence {
 
     pub(in crate::engine) fn file_text(&self) -> String {
         let position = self.last.map(|last| format!("{LAST_VALUE_LINE}{last}\n"));
-        format!("{};\n{}", self.to_sql(), position.unwrap_or_default())
+        let owned = if self.is_owned { format!("{OWNED_LINE}\n") } else { String::new() };
+        format!("{};\n{owned}{}", self.to_sql(), position.unwrap_or_default())
     }
 }
 

@@ -63,7 +63,7 @@ impl Loader {
         target: LoadTarget<'_>,
     ) -> Result<Self> {
         let LoadTarget { table, shown, rejects_prefix, directory, parts } = target;
-        let (places, notes) = (planner.executor.runtime.places(), &planner.executor.notes);
+        let (places, notes) = (&planner.executor.places, &planner.executor.notes);
         let csv = &mut source.options.format.csv;
         csv.on_error = options.on_error.unwrap_or(csv.on_error);
         let rejects = match &options.rejects {

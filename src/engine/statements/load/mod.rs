@@ -9,7 +9,6 @@ mod options;
 mod rejects;
 
 use std::path::Path;
-use std::sync::Arc;
 
 use datafusion::arrow::datatypes::Field;
 
@@ -71,11 +70,10 @@ async fn load_files(
     written: WrittenOptions,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let (runtime, stored) =
-        (Arc::clone(&planner.executor.runtime), resolve_target(planner, &copy.table)?);
-    let mut target = Target::for_load(&stored, written, runtime.places())?;
+    let (places, stored) = (planner.executor.places.clone(), resolve_target(planner, &copy.table)?);
+    let mut target = Target::for_load(&stored, written, &places)?;
     let (source, reads_target) =
-        find_source(&planner.inputs.sources, Some(target.path()), runtime.places())?;
+        find_source(&planner.inputs.sources, Some(target.path()), &places)?;
     let described = LoadTarget {
         table: &copy.table,
         shown: shown_table(&copy.table),
@@ -126,8 +124,7 @@ async fn load_table(
         return Err(Error::sql(message).hint(to_create_files));
     }
     let mut target = table.append(planner).await?;
-    let (source, _) =
-        find_source(&planner.inputs.sources, None, planner.executor.runtime.places())?;
+    let (source, _) = find_source(&planner.inputs.sources, None, &planner.executor.places)?;
     let catalog = planner.catalog.catalog_directory();
     let described = LoadTarget {
         table: &copy.table,

@@ -138,7 +138,7 @@ impl NewFiles {
             executor,
         };
         new.find_unchanged();
-        let mut finder = OriginFinder::new(new.executor.runtime.places().roots.clone());
+        let mut finder = OriginFinder::new(new.executor.places.roots.clone());
         let origins: HashMap<usize, Origin> =
             new.unread().map(|idx| (idx, finder.find(&new.files[idx].address))).collect();
         let old_hashes: HashSet<u64> = new.old_entries.iter().flat_map(|(a, b)| [*a, *b]).collect();

@@ -36,7 +36,7 @@ pub(super) fn remove_stale_rejects(
     recorded: &[FileEntry],
     directory: &Path,
 ) -> Result<()> {
-    let roots = &planner.executor.runtime.places().roots;
+    let roots = &planner.executor.places.roots;
     let Some(Ok(listing)) = roots.holds(directory).then(|| fs::read_dir(directory)) else {
         return Ok(());
     };
@@ -74,7 +74,7 @@ pub(super) async fn save_rejects(
     source.options = dataset.options.clone();
     let (mut dataset, executor) =
         (Dataset::clone(&*planner.quiet().open_dataset(&source).await?), &planner.executor);
-    let (_paused, places) = (executor.timer.pause(), executor.runtime.places());
+    let (_paused, places) = (executor.timer.pause(), &executor.places);
     let entries: HashMap<_, _> = files.iter().map(|it| (&it.file.name, it.entry)).collect();
     dataset.files.retain(|file| entries.contains_key(&file.source.name));
     let rejects = pass(&dataset, executor.runtime.thread_count());

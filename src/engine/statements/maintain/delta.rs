@@ -11,7 +11,6 @@ use crate::dataset::delta::parse_timestamp_ms;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::runtime::executor::Executor;
 use crate::sql::statement::maintain::Command;
-use crate::storage::delta::DeltaLog;
 use crate::storage::delta::write::DeltaTable;
 
 const HOUR_SECONDS: f64 = 3600.0;
@@ -20,11 +19,8 @@ const HOUR_SECONDS: f64 = 3600.0;
 pub(super) async fn open_table(planner: &Planner<'_>, path: &str) -> Result<Option<DeltaTable>> {
     let path = path.to_string();
     blocking(planner, move |executor| {
-        let places = executor.runtime.places();
-        if DeltaLog::find(&path, &places.objects, &places.roots)?.is_none() {
-            return Ok(None);
-        }
-        let table = DeltaTable::open(&path, &places.objects, &places.roots)?;
+        let Some(log) = executor.places.find_delta_log(&path)? else { return Ok(None) };
+        let table = DeltaTable::from_log(&path, log)?;
         if table.version().is_none() {
             return Err(Error::sql(format!(
                 "the Delta table {} has no version yet",

@@ -65,12 +65,20 @@ async fn run_command(
         MaintainedTable::Location(location) => evaluate(planner, location, request).await?,
     };
     let path = resolve_location(&planner.executor, &location)?;
+    let planner = &mut planner.clone();
+    if matches!(command, Command::Optimize | Command::Vacuum { .. }) {
+        planner.executor.places = planner.executor.places.leave_transaction(&path)?;
+    }
     if *command == Command::Optimize {
         let counts = blocking(planner, move |executor| optimize(&path, executor)).await?;
         return count_row(command, &counts);
     }
     #[cfg(feature = "delta")]
     if let Some(table) = delta::open_table(planner, &path).await? {
+        if !table.is_remote() && matches!(command, Command::Vacuum { is_dry_run: false, .. }) {
+            let Executor { places, cancellation, .. } = &planner.executor;
+            Replacement::recover(Path::new(&path), &places.roots, &cancellation.gate)?;
+        }
         return delta::run_command(planner, table, command, request).await;
     }
     let command = command.clone();
@@ -140,7 +148,7 @@ fn skip_relation(planner: &Planner<'_>, command: &Command, name: &ObjectName) ->
 }
 
 fn vacuum_directory(executor: &Executor, command: &Command, location: &str) -> Result<Planned> {
-    let (places, path) = (executor.runtime.places(), Path::new(location));
+    let (places, path) = (&executor.places, Path::new(location));
     let (shown, is_local) = (object_store::shown(location), !object_store::is_url(location));
     check_outside_table(path, &places.objects, &places.roots)?;
     if is_local {
@@ -167,7 +175,7 @@ fn location_of(planner: &Planner<'_>, name: &ObjectName) -> Option<String> {
 }
 
 fn resolve_location(executor: &Executor, location: &str) -> Result<String> {
-    let places = executor.runtime.places();
+    let places = &executor.places;
     let path = match object_store::is_url(location) {
         true => Objects::check_writable(location).map(|()| location.to_string())?,
         false if location.is_empty() => return Err(Error::sql("the location is an empty string")),

@@ -35,7 +35,7 @@ use crate::formats::parquet::viewed;
 use crate::formats::source_file::Identity;
 use crate::output::commit::{
     CreateFile, DeclarationsChange, DirectoryChange, NewFiles, Turn, Version,
-    check_outside_declared, read_declarations,
+    check_outside_declared,
 };
 use crate::output::partition::names;
 use crate::output::{ParquetTemplate, PartitionedWriter, Written, has_nanoseconds};
@@ -53,8 +53,7 @@ impl ChangedDirectory {
         location: &Location,
         verb: Option<Verb>,
     ) -> Result<(Self, Definition)> {
-        let (Location { shown, source, path, .. }, places) =
-            (location, planner.executor.runtime.places());
+        let (Location { shown, source, path, .. }, places) = (location, &planner.executor.places);
         location.check_changeable()?;
         check_outside_table(path, &places.objects, &places.roots).map_err(|error| {
             error.hint("to change a part of a table, name the table and choose its rows with WHERE")
@@ -69,7 +68,9 @@ impl ChangedDirectory {
         }
         let top = canonicalize(path).map_err(|error| Error::cannot_write(path, &error))?;
         check_outside_declared(path, &places.roots)?;
-        if !Turn::exists(&top) {
+        // A transaction takes its turn when it commits.
+        let takes_turn = places.transaction.is_none();
+        if takes_turn && !Turn::exists(&top) {
             // A directory that is refused must not get a lock file.
             open_checked(&planner.quiet(), source, path, shown).await?;
         }
@@ -77,12 +78,12 @@ impl ChangedDirectory {
         let take = move || {
             check_no_table_below(&top, &roots)?;
             check_no_catalog_below(&top, &top, &roots)?;
-            Turn::take(&top, &roots, &gate)
+            takes_turn.then(|| Turn::take(&top, &roots, &gate)).transpose()
         };
         let turn = blocking(take).await?;
         let failed = |error| Error::cannot_write(path, &error).transient();
-        let (version, text) =
-            (Version::of(path).map_err(failed)?, read_declarations(path).map_err(failed)?);
+        let version = Version::of(path).map_err(failed)?;
+        let text = places.directory_changes().read_declarations(path).map_err(failed)?;
         let mut dataset = open_checked(planner, source, path, shown).await?;
         let fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
         let mut untyped = fields.iter().filter(|field| field.data_type().is_null()).peekable();
@@ -192,7 +193,7 @@ pub(super) struct ChangedDirectory {
     change: Option<DirectoryChange>,
     only_deletes: bool,
     has_moved_rows: bool,
-    turn: Turn,
+    turn: Option<Turn>,
     version: Version,
     is_reopened: IsReopened,
     path: PathBuf,
@@ -210,9 +211,9 @@ impl ChangedDirectory {
     fn begin(&self) -> Result<DirectoryChange> {
         let read = self.dataset.files.iter().map(|file| {
             let path = self.relative_path(file)?;
-            let full = self.path.join(&path);
-            match fs::metadata(&full) {
-                Ok(now) if Identity::of(&full, &now) == file.source.identity => Ok((path, now)),
+            let full = file.source.path().unwrap_or(&path);
+            match fs::metadata(full) {
+                Ok(now) if Identity::of(full, &now) == file.source.identity => Ok((path, now)),
                 _ => Err(Error::data("another writer changed the file after it was listed")
                     .with_code(ErrorCode::SerializationFailure)
                     .at(Place::file(&file.source.name))
@@ -220,13 +221,16 @@ impl ChangedDirectory {
             }
         });
         let read = read.collect::<Result<_>>()?;
-        DirectoryChange::begin(&self.path, read, &self.turn, self.new.clone())
+        DirectoryChange::begin(&self.path, read, self.turn.as_ref(), self.new.clone())
     }
 
     pub(super) fn relative_path(&self, file: &DatasetFile) -> Result<PathBuf> {
-        let relative = file.source.path().and_then(|path| {
-            let (path, base) =
-                (std::path::absolute(path).ok()?, std::path::absolute(&self.path).ok()?);
+        let relative = file.source.path().and_then(|_| {
+            // The path of a file that a transaction has staged is not its final one.
+            let (path, base) = (
+                std::path::absolute(&file.source.name).ok()?,
+                std::path::absolute(&self.path).ok()?,
+            );
             path.strip_prefix(base).map(Path::to_path_buf).ok()
         });
         relative.ok_or_else(|| refusal(&self.shown, "it has files outside its directory"))

@@ -81,7 +81,7 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
         Some(_) => quote_literal(&object_store::shown(location)),
         None => name.to_string(),
     };
-    let places = planner.executor.runtime.places();
+    let places = &planner.executor.places;
     let path = PathBuf::from(match object_store::is_url(location) {
         true => Objects::check_writable(location).map(|()| location.clone())?,
         false => listing::resolve(location, places)?,
@@ -226,8 +226,7 @@ type IsReopened = Box<dyn Fn() -> bool + Send>;
 /// Appended rows may also have the keys of new ones.
 fn watch_reads(planner: &Planner<'_>, path: PathBuf, table: &Definition) -> IsReopened {
     let has_keys = !table.declared.keys.is_empty();
-    let (reads, places) =
-        (planner.inherited.read_set.clone(), planner.executor.runtime.places().clone());
+    let (reads, places) = (planner.inherited.read_set.clone(), planner.executor.places.clone());
     Box::new(move || has_keys || reads.as_ref().is_some_and(|reads| reads.includes(&path, &places)))
 }
 
@@ -242,6 +241,7 @@ fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions
     let options = PartitionedWriteOptions {
         roots: runtime.places().roots.clone(),
         gate: planner.executor.cancellation.gate.clone(),
+        transaction: planner.executor.places.pending_writes(),
         if_exists: IfExists::Append,
         spill: Some(Arc::new(WriteSpill(runtime.task_context()))),
         memory_bytes,

@@ -20,7 +20,7 @@ use datafusion_pg_catalog::pg_catalog::{
 
 use super::activity::BACKENDS;
 use super::functions::PROVIDED;
-use super::user_tables::{COLUMNS, QUERIED, RELATIONS, SCHEMAS, SETTINGS};
+use super::user_tables::{COLUMNS, DEFAULTS, KEYS, RELATIONS, SCHEMAS, SETTINGS};
 
 pub(super) enum Definition {
     /// The statements that create a view or a macro.
@@ -29,6 +29,10 @@ pub(super) enum Definition {
     /// A table or function that the connection registers, and what it depends on.
     Provided(&'static str),
 }
+
+/// The tables that list keys, each with the name of an empty one that has its columns.
+pub(super) const KEY_TABLES: [(&str, &str); 2] =
+    [("pg_constraint", "server_no_constraints"), ("pg_index", "server_no_indexes")];
 
 /// The metadata key with which the library marks `oid` columns.
 const OID_METADATA: &str = "pg.oid_alias";
@@ -41,7 +45,7 @@ pub(super) static DEFINITIONS: LazyLock<BTreeMap<&'static str, Definition>> = La
     let mut definitions = library_tables().expect("the embedded tables are valid");
     let tables =
         [(SCHEMAS, ""), (RELATIONS, SCHEMAS), (COLUMNS, RELATIONS), (SETTINGS, ""), (BACKENDS, "")];
-    let provided = tables.into_iter().chain(QUERIED.map(|(name, _)| (name, ""))).chain(PROVIDED);
+    let provided = tables.into_iter().chain([(KEYS, RELATIONS), (DEFAULTS.0, "")]).chain(PROVIDED);
     definitions.extend(provided.map(|(name, needs)| (name, Definition::Provided(needs))));
     let script = concat!(include_str!("definitions.sql"), include_str!("information_schema.sql"));
     for statement in script.split_inclusive(";\n") {
@@ -111,6 +115,11 @@ fn library_tables() -> Result<BTreeMap<&'static str, Definition>> {
     for name in PG_CATALOG_TABLES {
         if let Some(table) = provider.build_table_by_name(name)? {
             tables.insert(*name, with_oid_columns(&RecordBatch::new_empty(table.schema()))?);
+        }
+    }
+    for (name, empty) in KEY_TABLES {
+        if let Some(table) = tables.remove(name) {
+            tables.insert(empty, table);
         }
     }
     let with_rows: [(&str, &ArrowTable); 6] = [

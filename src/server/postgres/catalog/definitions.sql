@@ -16,16 +16,47 @@ FROM server_schemas;
 
 CREATE OR REPLACE TEMP VIEW pg_class AS
 SELECT oid, name AS relname, server_namespace_oid(schema_name) AS relnamespace,
-    0::UINTEGER AS reltype, 0::UINTEGER AS reloftype, 10::UINTEGER AS relowner, 0::UINTEGER AS relam,
+    0::UINTEGER AS reltype, 0::UINTEGER AS reloftype, 10::UINTEGER AS relowner,
+    CASE kind WHEN 'i' THEN 403 ELSE 0 END::UINTEGER AS relam,
     0::UINTEGER AS relfilenode, 0::UINTEGER AS reltablespace, 0::INTEGER AS relpages,
     (-1)::REAL AS reltuples, 0::INTEGER AS relallvisible, 0::UINTEGER AS reltoastrelid,
-    false AS relhasindex, false AS relisshared, 'p' AS relpersistence, kind AS relkind,
+    has_index AS relhasindex, false AS relisshared, 'p' AS relpersistence, kind AS relkind,
     NULL::SMALLINT AS relnatts, 0::SMALLINT AS relchecks, false AS relhasrules,
     false AS relhastriggers, false AS relhassubclass, false AS relrowsecurity,
     false AS relforcerowsecurity, true AS relispopulated, 'd' AS relreplident,
     false AS relispartition, NULL::VARCHAR[] AS relacl, NULL::VARCHAR[] AS reloptions,
     NULL::VARCHAR AS relpartbound
-FROM server_relations;
+FROM (SELECT oid, name, schema_name, kind, has_index FROM server_relations
+    UNION ALL SELECT oid, name, schema_name, 'i', false FROM server_keys);
+
+CREATE OR REPLACE TEMP VIEW server_numbered_keys AS
+SELECT k.*, n.numbers FROM server_keys k
+JOIN (SELECT k.oid, list(c.number ORDER BY list_position(k.names, c.name)) AS numbers
+    FROM server_keys k JOIN server_columns c ON c.relation = k.relation
+    WHERE list_contains(k.names, c.name) GROUP BY k.oid) n ON n.oid = k.oid;
+
+CREATE OR REPLACE TEMP VIEW pg_constraint AS
+SELECT oid, name AS conname, server_namespace_oid(schema_name) AS connamespace,
+    CASE WHEN is_primary THEN 'p' ELSE 'u' END AS contype, false AS condeferrable,
+    false AS condeferred, true AS convalidated, relation AS conrelid, 0::UINTEGER AS contypid,
+    oid AS conindid, 0::UINTEGER AS conparentid, 0::UINTEGER AS confrelid, ' ' AS confupdtype,
+    ' ' AS confdeltype, ' ' AS confmatchtype, true AS conislocal, 0::INTEGER AS coninhcount,
+    true AS connoinherit, numbers AS conkey, NULL::SMALLINT[] AS confkey,
+    NULL::SMALLINT[] AS confdelsetcols, NULL::VARCHAR AS conbin
+FROM server_numbered_keys;
+
+-- Clients search indkey, so it is a list, but split indoption, so it is the text of an int2vector.
+CREATE OR REPLACE TEMP VIEW pg_index AS
+SELECT oid AS indexrelid, relation AS indrelid, len(numbers)::SMALLINT AS indnatts,
+    len(numbers)::SMALLINT AS indnkeyatts, true AS indisunique, false AS indnullsnotdistinct,
+    is_primary AS indisprimary, false AS indisexclusion, true AS indimmediate,
+    false AS indisclustered, true AS indisvalid, false AS indcheckxmin, true AS indisready,
+    true AS indislive, false AS indisreplident, numbers AS indkey,
+    list_transform(numbers, n -> 0::UINTEGER) AS indcollation,
+    list_transform(numbers, n -> 0::UINTEGER) AS indclass,
+    rtrim(repeat('0 ', len(numbers))) AS indoption, NULL::VARCHAR AS indexprs,
+    NULL::VARCHAR AS indpred
+FROM server_numbered_keys;
 
 CREATE OR REPLACE TEMP VIEW pg_attribute AS
 SELECT relation AS attrelid, name AS attname, type AS atttypid, (-1)::INTEGER AS attstattarget,
@@ -59,7 +90,7 @@ FROM server_settings;
 
 CREATE OR REPLACE TEMP VIEW pg_tables AS
 SELECT schema_name AS schemaname, name AS tablename, pg_get_userbyid(10) AS tableowner,
-    NULL::VARCHAR AS tablespace, false AS hasindexes, false AS hasrules, false AS hastriggers,
+    NULL::VARCHAR AS tablespace, has_index AS hasindexes, false AS hasrules, false AS hastriggers,
     false AS rowsecurity
 FROM server_relations WHERE kind = 'r';
 
@@ -73,8 +104,9 @@ SELECT schema_name AS schemaname, name AS matviewname, pg_get_userbyid(10) AS ma
 FROM server_relations WHERE kind = 'm';
 
 CREATE OR REPLACE TEMP VIEW pg_indexes AS
-SELECT '' AS schemaname, '' AS tablename, '' AS indexname, '' AS tablespace, '' AS indexdef
-WHERE false;
+SELECT schema_name AS schemaname, table_name AS tablename, name AS indexname,
+    NULL::VARCHAR AS tablespace, pg_get_indexdef(oid) AS indexdef
+FROM server_keys;
 
 CREATE OR REPLACE TEMP VIEW pg_stat_user_tables AS
 SELECT oid AS relid, schema_name AS schemaname, name AS relname, NULL::BIGINT AS n_live_tup
@@ -124,8 +156,14 @@ CREATE OR REPLACE TEMP MACRO pg_get_expr(expression, id) AS expression::VARCHAR;
 CREATE OR REPLACE TEMP MACRO pg_get_expr(expression, id, is_pretty) AS expression::VARCHAR;
 CREATE OR REPLACE TEMP MACRO pg_get_partkeydef(id) AS NULL::VARCHAR;
 CREATE OR REPLACE TEMP MACRO pg_get_serial_sequence(relation, attribute) AS NULL::VARCHAR;
-CREATE OR REPLACE TEMP MACRO pg_get_constraintdef(id) AS NULL::VARCHAR;
-CREATE OR REPLACE TEMP MACRO pg_get_constraintdef(id, is_pretty) AS NULL::VARCHAR;
+CREATE OR REPLACE TEMP MACRO pg_get_constraintdef(id) AS server_key_definition(id, false, 0);
+CREATE OR REPLACE TEMP MACRO pg_get_constraintdef(id, is_pretty) AS pg_get_constraintdef(id);
+CREATE OR REPLACE TEMP MACRO pg_get_indexdef(id) AS server_key_definition(id, true, 0);
+CREATE OR REPLACE TEMP MACRO pg_get_indexdef(id, number, is_pretty) AS
+    server_key_definition(id, true, number);
+CREATE OR REPLACE TEMP MACRO server_successor(number) AS number + 1;
+CREATE OR REPLACE TEMP MACRO _pg_expandarray(items) AS
+    unnest(list_transform(items, (item, number) -> {'x': item, 'n': number::INTEGER}));
 CREATE OR REPLACE TEMP MACRO obj_description(id) AS NULL::VARCHAR;
 CREATE OR REPLACE TEMP MACRO obj_description(id, catalog) AS NULL::VARCHAR;
 CREATE OR REPLACE TEMP MACRO shobj_description(id, catalog) AS NULL::VARCHAR;

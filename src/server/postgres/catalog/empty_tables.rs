@@ -1,6 +1,6 @@
 //! Propagation of empty relations on the syntax tree.
 //!
-//! There are no indexes, constraints, triggers or policies, so their tables are empty. Clients query
+//! There are no triggers, rules or policies, so their tables are empty. Clients query
 //! them with functions and types that only PostgreSQL has. A SELECT that provably returns no rows is
 //! therefore replaced by one that needs none of those.
 

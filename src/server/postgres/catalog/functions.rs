@@ -13,13 +13,14 @@ use crate::server::postgres::values::types;
 use crate::{Result, Session};
 
 /// The functions, with the tables that must be current when they run.
-pub(super) const PROVIDED: [(&str, &str); 15] = [
+pub(super) const PROVIDED: [(&str, &str); 16] = [
     ("format_type", ""),
     ("pg_backend_pid", ""),
     ("pg_table_is_visible", RELATIONS),
     ("set_config", ""),
     ("server_cancel", ""),
     ("server_database", ""),
+    ("server_key_definition", RELATIONS),
     ("server_namespace_name", SCHEMAS),
     ("server_namespace_oid", SCHEMAS),
     ("server_relation_name", RELATIONS),
@@ -96,6 +97,17 @@ fn register_lookups(session: &Session, catalog: &Catalog) -> Result<()> {
         let name = |oid: u32| objects.lock().relation_name(oid);
         oid.try_into().ok().and_then(name).unwrap_or_else(|| oid.to_string())
     })?;
+    let objects = Arc::clone(&catalog.objects);
+    session.register_function(
+        "server_key_definition",
+        move |oid: i64, is_index: bool, column: i64| {
+            let (objects, oid) = (objects.lock(), u32::try_from(oid).ok()?);
+            match usize::try_from(column).ok()?.checked_sub(1) {
+                Some(idx) => objects.keys.get(&oid)?.columns.get(idx).cloned(),
+                None => objects.key_definition(oid, is_index),
+            }
+        },
+    )?;
     let objects = Arc::clone(&catalog.objects);
     session.register_function("server_view_definition", move |name: String| {
         let objects = objects.lock();

@@ -58,14 +58,11 @@ LEFT JOIN server_defaults d
     ON d.schema_name = r.schema_name AND d.table_name = r.name AND d.column_name = c.name
 ORDER BY table_schema, table_name, ordinal_position;
 
--- A key without a name gets the one that PostgreSQL would give it.
 CREATE OR REPLACE TEMP VIEW server_named_keys AS
-SELECT current_database() AS constraint_catalog, k.schema_name AS constraint_schema,
-    coalesce(k.constraint_name, k.table_name || CASE k.constraint_type WHEN 'UNIQUE'
-        THEN '_' || array_to_string(k.names, '_') || '_key' ELSE '_pkey' END) AS constraint_name,
-    current_database() AS table_catalog, k.schema_name AS table_schema, k.table_name,
-    k.constraint_type, k.names
-FROM server_keys k;
+SELECT current_database() AS constraint_catalog, schema_name AS constraint_schema,
+    name AS constraint_name, current_database() AS table_catalog, schema_name AS table_schema,
+    table_name, CASE WHEN is_primary THEN 'PRIMARY KEY' ELSE 'UNIQUE' END AS constraint_type, names
+FROM server_keys;
 
 CREATE OR REPLACE TEMP VIEW information_schema_table_constraints AS
 SELECT * EXCLUDE (names), 'NO' AS is_deferrable, 'NO' AS initially_deferred, 'YES' AS enforced,

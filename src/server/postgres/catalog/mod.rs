@@ -25,7 +25,7 @@ use self::activity::BACKENDS;
 use self::definitions::{DEFINITIONS, Definition};
 use self::objects::Objects;
 pub(super) use self::recognize::CatalogQuery;
-use self::user_tables::{COLUMNS, QUERIED, RELATIONS, SCHEMAS, SETTINGS};
+use self::user_tables::{COLUMNS, DEFAULTS, KEYS, RELATIONS, SCHEMAS, SETTINGS};
 use super::settings::Settings;
 use crate::server::client::Client;
 use crate::server::error::Result;
@@ -65,7 +65,8 @@ impl Catalog {
         execution: &mut Execution,
     ) -> Result<Session> {
         let session = self.session(client)?;
-        let needed = definitions::needed_by(&query.sql);
+        let keyless = query.keyless_sql.as_deref().unwrap_or_default();
+        let needed = definitions::needed_by(&format!("{} {keyless}", query.sql));
         self.objects.lock().set_search_path(search_path);
         if needed.contains(&SCHEMAS) {
             let names = tables::list_schemas(execution, &client.session).await?;
@@ -75,14 +76,19 @@ impl Catalog {
         if needed.contains(&RELATIONS) {
             let tables =
                 tables::list_all(execution, &client.session, needed.contains(&COLUMNS)).await?;
+            let keys = tables::list_keys(execution, &client.session).await?;
             self.objects.lock().set_relations(tables);
+            self.objects.lock().set_keys(keys);
+            register(&session, KEYS, user_tables::keys(&self.objects.lock())?)?;
             register(&session, RELATIONS, user_tables::relations(&self.objects.lock())?)?;
             register(&session, COLUMNS, user_tables::columns(&self.objects.lock())?)?;
         }
-        for (name, sql) in QUERIED {
-            if needed.contains(&name) {
-                register(&session, name, read_all(execution, &client.session, sql).await?)?;
-            }
+        if needed.contains(&DEFAULTS.0) {
+            register(
+                &session,
+                DEFAULTS.0,
+                read_all(execution, &client.session, DEFAULTS.1).await?,
+            )?;
         }
         if needed.contains(&BACKENDS) {
             register(&session, BACKENDS, activity::backends(&client.activity().backends())?)?;

@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::parser::Parser;
 
 use super::definitions::system_table_oid;
 use super::syntax::{last_part, schema_of};
-use crate::server::tables::Table;
+use crate::server::tables::{Key, Table};
 
 /// Lower OIDs belong to PostgreSQL's own objects.
 const FIRST_USER_OID: u32 = 16_384;
@@ -20,6 +20,8 @@ const SYSTEM_SCHEMAS: [(u32, &str); 3] =
 pub(super) struct Objects {
     pub schemas: BTreeMap<u32, String>,
     pub relations: BTreeMap<u32, Relation>,
+    /// A key has the OID of its index.
+    pub keys: BTreeMap<u32, Key>,
     pub search_path: Vec<String>,
 }
 
@@ -48,19 +50,39 @@ impl Objects {
         }
     }
 
-    /// The schemas must be current, because a view of another schema is listed as `s.v`.
     pub(super) fn set_relations(&mut self, tables: BTreeMap<(String, String), Table>) {
         self.relations.clear();
         for ((schema, name), table) in tables {
             let key = if schema == PUBLIC { name.clone() } else { format!("{schema}.{name}") };
-            let of_view = self.schemas.range(FIRST_USER_OID..).find_map(|(_, schema)| {
-                let name = name.strip_prefix(&schema.to_lowercase())?.strip_prefix('.')?;
-                table.view_definition.is_some().then(|| (schema.clone(), name.to_string()))
-            });
-            let (schema, name) = of_view.unwrap_or((schema, name));
             let oid = free_oid(&self.relations, &key);
             self.relations.insert(oid, Relation { schema, name, table });
         }
+    }
+
+    pub(super) fn set_keys(&mut self, keys: Vec<Key>) {
+        self.keys.clear();
+        for key in keys {
+            let mut oid =
+                free_oid(&self.keys, &format!("{} {} {}", key.schema, key.table, key.name));
+            while self.relations.contains_key(&oid) || self.keys.contains_key(&oid) {
+                oid += 1;
+            }
+            self.keys.insert(oid, key);
+        }
+    }
+
+    /// The statement for the index of a key, or its clause in CREATE TABLE.
+    pub(super) fn key_definition(&self, oid: u32, is_index: bool) -> Option<String> {
+        let Key { schema, table, name, is_primary, columns } = self.keys.get(&oid)?;
+        let columns = Vec::from_iter(columns.iter().map(|it| quote(it))).join(", ");
+        let [name, schema, table] = [name, schema, table].map(|it| quote(it));
+        Some(match (is_index, is_primary) {
+            (true, _) => {
+                format!("CREATE UNIQUE INDEX {name} ON {schema}.{table} USING btree ({columns})")
+            }
+            (false, true) => format!("PRIMARY KEY ({columns})"),
+            (false, false) => format!("UNIQUE ({columns})"),
+        })
     }
 
     pub(super) fn schema_oid(&self, name: &str) -> Option<u32> {
@@ -85,6 +107,9 @@ impl Objects {
 
     /// The name of a relation, with its schema unless it is visible.
     pub(super) fn relation_name(&self, oid: u32) -> Option<String> {
+        if let Some(key) = self.keys.get(&oid) {
+            return Some(key.name.clone());
+        }
         let Relation { schema, name, .. } = self.relations.get(&oid)?;
         Some(if self.is_visible(oid) { name.clone() } else { format!("{schema}.{name}") })
     }
@@ -101,7 +126,7 @@ impl Objects {
         self.search_path.iter().find_map(|schema| self.find(schema, name))
     }
 
-    fn find(&self, schema: &str, name: &str) -> Option<u32> {
+    pub(super) fn find(&self, schema: &str, name: &str) -> Option<u32> {
         let (schema, name) = (schema.to_lowercase(), name.to_lowercase());
         self.relations.iter().find_map(|(oid, it)| {
             (it.name.to_lowercase() == name && it.schema.to_lowercase() == schema).then_some(*oid)
@@ -128,6 +153,14 @@ impl Relation {
         let mut words =
             definition.split_whitespace().take_while(|word| !word.eq_ignore_ascii_case("view"));
         if words.any(|word| word.eq_ignore_ascii_case("materialized")) { "m" } else { "v" }
+    }
+}
+
+fn quote(name: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
+    match name.chars().all(is_plain) && !name.starts_with(|first: char| first.is_ascii_digit()) {
+        true => name.to_string(),
+        false => format!("\"{}\"", name.replace('"', "\"\"")),
     }
 }
 

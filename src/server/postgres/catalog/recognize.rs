@@ -14,7 +14,7 @@ use super::syntax::{
     column_name, keyword_function, last_part, parameter_key, schema_of, string, system_name,
     type_name,
 };
-use super::translate::translate;
+use super::translate::{translate, without_keys};
 use crate::server::postgres::values::types;
 
 /// A longer text is not taken for a catalog query. This bounds the depth of its tree.
@@ -31,6 +31,8 @@ const ENGINE_DATABASE: &str = "datafusion";
 pub(crate) struct CatalogQuery {
     /// The translation.
     pub sql: String,
+    /// The translation for empty tables of keys, if it reads those.
+    pub keyless_sql: Option<String>,
     /// The highest parameter number, which the translation may have lost.
     pub parameter_count: usize,
     /// The keys of the parameters that are cast, with the types of the casts.
@@ -49,9 +51,13 @@ impl CatalogQuery {
         if query.visit(&mut usage).is_break() || !usage.runs_in_catalog() {
             return None;
         }
+        let keyless_sql = without_keys(query).map(|mut keyless| {
+            translate(&mut keyless);
+            keyless.to_string()
+        });
         translate(query);
         let Usage { parameter_count, parameter_types, .. } = usage;
-        Some(CatalogQuery { sql: query.to_string(), parameter_count, parameter_types })
+        Some(CatalogQuery { sql: query.to_string(), keyless_sql, parameter_count, parameter_types })
     }
 }
 

@@ -3,10 +3,11 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem, SetExpr,
-    TableAlias, TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut,
+    AccessExpr, ArrayElemTypeDef, BinaryOperator, DataType, Expr, Ident, Query, Select, SelectItem,
+    SetExpr, Subscript, TableAlias, TableAliasColumnDef, TableFactor, Value, VisitMut, VisitorMut,
 };
 
+use super::definitions::{KEY_TABLES, system_table_oid};
 use super::syntax::{
     call, cast, column_name, keyword_function, last_part, schema_of, string, system_name,
     type_name, unnested,
@@ -21,6 +22,64 @@ pub(super) fn translate(query: &mut Query) {
     name_columns(&mut query.body);
     activity::enable_cancel_calls(query);
     let _ = query.visit(&mut Translator);
+}
+
+/// The same query of empty tables in place of those that list keys. `None` if it reads none.
+pub(super) fn without_keys(query: &Query) -> Option<Query> {
+    struct Replacer(bool);
+
+    impl VisitorMut for Replacer {
+        type Break = ();
+
+        fn pre_visit_table_factor(&mut self, factor: &mut TableFactor) -> ControlFlow<()> {
+            if let TableFactor::Table { name, alias, args: None, .. } = factor
+                && let Some((own, empty)) =
+                    KEY_TABLES.into_iter().find(|it| it.0 == last_part(name))
+            {
+                alias.get_or_insert(table_alias(Ident::new(own)));
+                (*name, self.0) = (Ident::new(empty).into(), true);
+            }
+            ControlFlow::Continue(())
+        }
+    }
+
+    let (mut query, mut replacer) = (query.clone(), Replacer(false));
+    let _ = VisitMut::visit(&mut query, &mut replacer);
+    replacer.0.then_some(query)
+}
+
+fn table_alias(name: Ident) -> TableAlias {
+    TableAlias { explicit: true, name, columns: Vec::new(), at: None }
+}
+
+/// Replaces the hidden column `tableoid` among the results by the OID of its system table.
+fn replace_tableoid(select: &mut Select) {
+    let joined = select.from.iter().flat_map(|it| it.joins.iter().map(|join| &join.relation));
+    let factors: Vec<_> = select.from.iter().map(|it| &it.relation).chain(joined).collect();
+    for item in &mut select.projection {
+        let (SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. }) = item else {
+            continue;
+        };
+        let qualifier = match &*expr {
+            _ if column_name(expr) != "tableoid" => continue,
+            Expr::Identifier(_) if factors.len() == 1 => None,
+            Expr::CompoundIdentifier(parts) => parts.first().map(|it| it.value.to_lowercase()),
+            _ => continue,
+        };
+        let oid = factors.iter().find_map(|factor| {
+            let TableFactor::Table { name, alias, .. } = factor else { return None };
+            let own =
+                alias.as_ref().map_or_else(|| last_part(name), |it| it.name.value.to_lowercase());
+            system_table_oid(&last_part(name))
+                .filter(|_| qualifier.as_ref().is_none_or(|it| *it == own))
+        });
+        let Some(oid) = oid else { continue };
+        let oid_type = DataType::Custom(Ident::new("UINTEGER").into(), Vec::new());
+        *expr = cast(Expr::value(Value::Number(oid.to_string(), false)), oid_type);
+        if let SelectItem::UnnamedExpr(expr) = item {
+            *item = SelectItem::ExprWithAlias { expr: expr.clone(), alias: Ident::new("tableoid") };
+        }
+    }
 }
 
 struct Translator;
@@ -41,6 +100,7 @@ impl VisitorMut for Translator {
     }
 
     fn post_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+        replace_tableoid(select);
         empty_tables::simplify_select(select);
         ControlFlow::Continue(())
     }
@@ -52,12 +112,7 @@ impl VisitorMut for Translator {
         if let TableFactor::Table { name, alias, args, .. } = factor {
             let table = Ident::new(last_part(name));
             if schema_of(name).as_deref() == Some("information_schema") {
-                alias.get_or_insert(TableAlias {
-                    explicit: true,
-                    name: table.clone(),
-                    columns: Vec::new(),
-                    at: None,
-                });
+                alias.get_or_insert(table_alias(table.clone()));
             }
             args.take_if(|_| table.value == "pg_get_keywords");
             if schema_of(name).is_some() {
@@ -105,6 +160,20 @@ impl VisitorMut for Translator {
             }
             Expr::CompoundIdentifier(parts) if parts.len() == 3 => drop(parts.remove(0)),
             Expr::Cast { data_type, .. } => translate_type(data_type),
+            // The subscripts of an `int2vector` start at 0.
+            Expr::CompoundFieldAccess { root, access_chain } => {
+                if let [before @ .., AccessExpr::Subscript(Subscript::Index { index })] =
+                    &mut access_chain[..]
+                {
+                    let column = match before.last() {
+                        Some(AccessExpr::Dot(name)) => column_name(name),
+                        _ => column_name(root),
+                    };
+                    if column == "indkey" {
+                        *index = call("server_successor", [index.clone()]);
+                    }
+                }
+            }
             Expr::BinaryOp { op: op @ BinaryOperator::PGCustomBinaryOperator(_), .. } => {
                 let name = op.to_string();
                 let symbol = name.trim_end_matches(')').rsplit(['.', '(']).next();

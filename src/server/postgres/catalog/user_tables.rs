@@ -1,30 +1,28 @@
 //! The client's tables, columns and settings, as the tables that the system views read.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use arrow::array::{
-    ArrayRef, BooleanArray, Int16Array, Int32Array, RecordBatch, StringArray, UInt32Array,
+    ArrayRef, BooleanArray, Int16Array, Int32Array, ListBuilder, RecordBatch, StringArray,
+    StringBuilder, UInt32Array,
 };
 
 use super::objects::{Objects, Relation};
 use crate::server::error::Result;
 use crate::server::postgres::settings::Settings;
 use crate::server::postgres::values::types::Column;
+use crate::server::tables::Key;
 
 pub(super) const SCHEMAS: &str = "server_schemas";
 pub(super) const RELATIONS: &str = "server_relations";
 pub(super) const COLUMNS: &str = "server_columns";
 pub(super) const SETTINGS: &str = "server_settings";
+pub(super) const KEYS: &str = "server_keys";
 
-/// The tables that hold the result of a query in the client's session.
-pub(super) const QUERIED: [(&str, &str); 2] = [
-    ("server_defaults", "SELECT * FROM duckdb_columns() WHERE column_default IS NOT NULL"),
-    (
-        "server_keys",
-        "SELECT *, constraint_column_names AS names FROM duckdb_constraints() \
-         WHERE constraint_type IN ('PRIMARY KEY', 'UNIQUE')",
-    ),
-];
+/// The table that holds the result of a query in the client's session, and that query.
+pub(super) const DEFAULTS: (&str, &str) =
+    ("server_defaults", "SELECT * FROM duckdb_columns() WHERE column_default IS NOT NULL");
 
 pub(super) fn schemas(Objects { schemas, .. }: &Objects) -> Result<RecordBatch> {
     Ok(RecordBatch::try_from_iter([
@@ -33,7 +31,9 @@ pub(super) fn schemas(Objects { schemas, .. }: &Objects) -> Result<RecordBatch> 
     ])?)
 }
 
-pub(super) fn relations(Objects { relations, .. }: &Objects) -> Result<RecordBatch> {
+pub(super) fn relations(Objects { relations, keys, .. }: &Objects) -> Result<RecordBatch> {
+    let indexed: HashSet<_> = keys.values().map(|key| (&key.schema, &key.table)).collect();
+    let has_index = relations.values().map(|it| Some(indexed.contains(&(&it.schema, &it.name))));
     let strings = |value: fn(&Relation) -> Option<&str>| -> ArrayRef {
         Arc::new(relations.values().map(value).collect::<StringArray>())
     };
@@ -42,6 +42,7 @@ pub(super) fn relations(Objects { relations, .. }: &Objects) -> Result<RecordBat
         ("schema_name", strings(|relation| Some(&relation.schema))),
         ("name", strings(|relation| Some(&relation.name))),
         ("kind", strings(|relation| Some(relation.kind()))),
+        ("has_index", Arc::new(has_index.collect::<BooleanArray>())),
         ("definition", strings(Relation::query)),
         ("create_statement", strings(|relation| relation.table.view_definition.as_deref())),
     ])?)
@@ -74,6 +75,25 @@ pub(super) fn columns(Objects { relations, .. }: &Objects) -> Result<RecordBatch
         ),
     ];
     Ok(RecordBatch::try_from_iter(columns)?)
+}
+
+pub(super) fn keys(objects: &Objects) -> Result<RecordBatch> {
+    let keys = || objects.keys.values();
+    let strings = |value: fn(&Key) -> &str| -> ArrayRef {
+        Arc::new(StringArray::from_iter_values(keys().map(value)))
+    };
+    let mut names = ListBuilder::new(StringBuilder::new());
+    keys().for_each(|key| names.append_value(key.columns.iter().map(Some)));
+    let relations: UInt32Array = keys().map(|key| objects.find(&key.schema, &key.table)).collect();
+    Ok(RecordBatch::try_from_iter([
+        ("oid", Arc::new(UInt32Array::from_iter_values(objects.keys.keys().copied())) as ArrayRef),
+        ("relation", Arc::new(relations)),
+        ("schema_name", strings(|key| &key.schema)),
+        ("table_name", strings(|key| &key.table)),
+        ("name", strings(|key| &key.name)),
+        ("is_primary", Arc::new(keys().map(|key| Some(key.is_primary)).collect::<BooleanArray>())),
+        ("names", Arc::new(names.finish())),
+    ])?)
 }
 
 pub(super) fn settings(settings: &Settings) -> Result<RecordBatch> {

@@ -27,13 +27,10 @@ use crate::server::error::{ClientError, Result, sqlstate};
 use crate::server::postgres::values::decode::{Parameter, decode};
 use crate::server::postgres::values::encode::Encoder;
 use crate::server::postgres::values::reader::Reader;
-use crate::server::postgres::values::types::Column;
+use crate::server::postgres::values::types::{Column, JSON, UUID};
 use crate::{Description, Error, Param};
 
 const BATCH_ROWS: usize = 8192;
-/// As in [`Description::logical_types`].
-const JSON: &str = "\"Json\"";
-const UUID: &str = "\"Uuid\"";
 
 pub(super) struct Spool<'a> {
     format: &'a CopyFormat,

@@ -8,6 +8,10 @@ use pgwire::messages::data::{FieldDescription, RowDescription};
 
 use crate::server::error::{ClientError, Result, sqlstate};
 
+/// As in [`crate::Description::logical_types`].
+pub(crate) const JSON: &str = "\"Json\"";
+pub(crate) const UUID: &str = "\"Uuid\"";
+
 /// The element types, their array types, their names in SQL and their sizes.
 const TYPES: [(Type, Type, &str, i16); 21] = [
     (Type::BOOL, Type::BOOL_ARRAY, "boolean", 1),

@@ -176,11 +176,18 @@ fn parse_type_name(parser: &mut Parser<'_>) -> Parse<String> {
 
 /// `[IF NOT EXISTS] name option...`
 fn parse_sequence(parser: &mut Parser<'_>, modifiers: Modifiers) -> Parse<Statement> {
-    use Keyword::{
-        BY, CACHE, CYCLE, EXISTS, IF, INCREMENT, MAXVALUE, MINVALUE, NO, NOT, START, WITH,
-    };
+    use Keyword::{EXISTS, IF, NOT};
     let if_exists = modifiers.if_exists(parser.parse_keywords(&[IF, NOT, EXISTS]));
-    let (name, mut options) = (parser.parse_object_name(false)?, SequenceOptions::default());
+    let (name, options) = (parser.parse_object_name(false)?, parse_sequence_options(parser)?);
+    let sequence =
+        CreateSequence { name, if_exists, is_temporary: modifiers.is_temporary, options };
+    Ok(Statement::CreateSequence(Box::new(sequence)))
+}
+
+/// The options of a sequence, in any order.
+pub(super) fn parse_sequence_options(parser: &mut Parser<'_>) -> Parse<SequenceOptions> {
+    use Keyword::{BY, CACHE, CYCLE, INCREMENT, MAXVALUE, MINVALUE, NO, START, WITH};
+    let mut options = SequenceOptions::default();
     let words = [INCREMENT, START, MINVALUE, MAXVALUE, CACHE, CYCLE, NO];
     while let Some(word) = parser.parse_one_of_keywords(&words) {
         let _ = word == INCREMENT && parser.parse_keyword(BY)
@@ -201,9 +208,7 @@ fn parse_sequence(parser: &mut Parser<'_>, modifiers: Modifiers) -> Parse<Statem
             },
         }
     }
-    let sequence =
-        CreateSequence { name, if_exists, is_temporary: modifiers.is_temporary, options };
-    Ok(Statement::CreateSequence(Box::new(sequence)))
+    Ok(options)
 }
 
 /// `DROP {MACRO [TABLE] | TYPE} [IF EXISTS] name, ... [CASCADE | RESTRICT]`, if that follows.

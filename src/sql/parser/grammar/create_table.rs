@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{IsOptional, Parser};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
-use super::create::Modifiers;
+use super::create::{Modifiers, parse_sequence_options};
 use super::query::parse_query;
 use super::types::parse_type;
 use super::{Checked, position, refuse};
@@ -16,7 +16,7 @@ use crate::common::error::{Error, Result};
 use crate::sql::ast::build;
 use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword};
 use crate::sql::statement::Statement;
-use crate::sql::statement::create::{CreateTable, is_generated};
+use crate::sql::statement::create::{CreateTable, SequenceOptions, is_generated, is_identity};
 
 /// What follows CREATE TABLE: `[IF NOT EXISTS] name [(definitions)] [COMMENT text]
 /// [AS query [WITH [NO] DATA]]`.
@@ -42,6 +42,7 @@ pub(super) fn parse_create_table(
     } else {
         definitions = parse_columns(parser)?;
     }
+    skip_storage_parameters(parser)?;
     let comment = parse_comment(parser)?;
     if parser.is_ahead(0, PARTITION) && parser.is_ahead(1, BY) {
         let error = Error::unsupported("CREATE TABLE with PARTITION BY")
@@ -69,8 +70,9 @@ pub(super) fn parse_create_table(
         comment,
         ..table
     };
-    for column in &table.columns {
-        check_column(column).or_else(|error| refuse(error, column.name.span.start))?;
+    for mut column in table.columns.iter().cloned() {
+        column.options.retain(|it| !is_identity(&it.option));
+        check_column(&column).or_else(|error| refuse(error, column.name.span.start))?;
     }
     if table.query.is_some() && table.columns.iter().any(is_generated) {
         let error = Error::unsupported("a generated column in CREATE TABLE ... AS")
@@ -80,7 +82,26 @@ pub(super) fn parse_create_table(
     Ok(Statement::CreateTable(Box::new(table)))
 }
 
-/// `[COMMENT [=] text]`, the only option of a table.
+/// `[WITH (name = value, ...)]`, with those parameters of PostgreSQL that cannot affect a result.
+fn skip_storage_parameters(parser: &mut Parser<'_>) -> Checked<()> {
+    let start = position(parser);
+    let is_harmless = |option: &SqlOption| {
+        matches!(option, SqlOption::KeyValue { key, .. }
+            if ["fillfactor", "autovacuum_enabled"].contains(&key.value.to_lowercase().as_str()))
+    };
+    if !parser.is_ahead(0, Keyword::WITH) || *parser.ahead(1) != Token::LParen {
+        return Ok(());
+    }
+    match parser.parse_options(Keyword::WITH)?.iter().find(|option| !is_harmless(option)) {
+        Some(option) => refuse(
+            Error::unsupported(format!("the table option {option}")).hint("remove it"),
+            start,
+        ),
+        None => Ok(()),
+    }
+}
+
+/// `[COMMENT [=] text]`
 fn parse_comment(parser: &mut Parser<'_>) -> Checked<Option<String>> {
     let start = position(parser);
     match &parser.parse_plain_options()?[..] {
@@ -149,6 +170,7 @@ pub(super) fn parse_column(parser: &mut Parser<'_>) -> Parse<ColumnDef> {
         let name = parser.after(&[Keyword::CONSTRAINT], Parser::parse_identifier)?;
         let option = match starts_generation(parser) {
             true => Some(parse_generation(parser)?),
+            false if parser.is_ahead(0, Keyword::GENERATED) => Some(parse_identity(parser)?),
             false => parser.parse_optional_column_option()?,
         };
         match option {
@@ -181,6 +203,25 @@ fn parse_generation(parser: &mut Parser<'_>) -> Parse<ColumnOption> {
     })
 }
 
+/// `GENERATED {ALWAYS | BY DEFAULT} AS IDENTITY [(option...)]`
+fn parse_identity(parser: &mut Parser<'_>) -> Parse<ColumnOption> {
+    use Keyword::{ALWAYS, AS, BY, DEFAULT, GENERATED, IDENTITY};
+    let is_always = parser.parse_keywords(&[GENERATED, ALWAYS]);
+    if !is_always {
+        parser.expect_keywords(&[GENERATED, BY, DEFAULT])?;
+    }
+    parser.expect_keywords(&[AS, IDENTITY])?;
+    let options =
+        (*parser.ahead(0) == Token::LParen).then(|| parser.in_parens(parse_sequence_options));
+    Ok(ColumnOption::Generated {
+        generated_as: if is_always { GeneratedAs::Always } else { GeneratedAs::ByDefault },
+        sequence_options: options.transpose()?.map(SequenceOptions::into_nodes),
+        generation_expr: None,
+        generation_expr_mode: None,
+        generated_keyword: true,
+    })
+}
+
 /// Refuses the options of a column that would have no effect.
 pub(super) fn check_column(column: &ColumnDef) -> Result<()> {
     let unsupported = |feature: &str, hint: &str| Error::unsupported(feature).hint(hint);
@@ -197,7 +238,7 @@ pub(super) fn check_column(column: &ColumnDef) -> Result<()> {
         | ColumnOption::Alias(_) => Some(unsupported(
             "this form of generated column, AUTO_INCREMENT or COLLATE",
             "to compute a column: b INTEGER GENERATED ALWAYS AS (a * 2); \
-             to number rows: CREATE SEQUENCE ids, and DEFAULT nextval('ids'); \
+             to number rows: SERIAL in CREATE TABLE; \
              to compare strings case-insensitively: lower(a) = 'x'",
         )),
         ColumnOption::OnUpdate(_) => {

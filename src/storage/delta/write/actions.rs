@@ -141,7 +141,7 @@ pub(super) fn app_id(batch: &str) -> String {
     format!("swath-batch:{batch}")
 }
 
-pub(super) fn now_ms() -> i64 {
+pub(in crate::storage::delta) fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }

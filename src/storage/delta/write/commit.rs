@@ -66,7 +66,7 @@ impl DeltaTable {
             {
                 return Ok(Outcome::Duplicate);
             }
-            self.check_conflict(&latest, transaction)?;
+            self.check_conflict(&latest, transaction.reads_table)?;
             let version = latest.version().map_or(0, |version| version.saturating_add(1));
             // A checkpoint would keep a superseded file for longer than the record of its removal.
             let lists_files =
@@ -93,6 +93,14 @@ impl DeltaTable {
             gate.pass()?;
             match self.race(&url, (text + &record).into()).inspect_err(|_| gate.reopen())? {
                 Race::Won => {
+                    if transaction.reads_table
+                        || matches!(
+                            transaction.operation,
+                            Operation::Overwrite | Operation::ReplacePartitions
+                        )
+                    {
+                        self.set_exclusive();
+                    }
                     let checkpoint_error = latest.checkpoint_if_due(version).err();
                     return Ok(Outcome::Committed { replaced: sum_up(&removed), checkpoint_error });
                 }
@@ -104,7 +112,7 @@ impl DeltaTable {
         Err(self.conflict(&format!("other writers took each of the next {ATTEMPTS_MAX} versions")))
     }
 
-    pub(super) fn refresh(&mut self) -> Result<()> {
+    pub(in crate::storage::delta) fn refresh(&mut self) -> Result<()> {
         self.snapshot = match self.snapshot.take() {
             Some(known) => {
                 let latest = Snapshot::builder_from(known).build(self.log.engine());
@@ -116,7 +124,7 @@ impl DeltaTable {
     }
 
     /// Fails if a change that was prepared for this version cannot follow `latest`.
-    fn check_conflict(&self, latest: &DeltaTable, transaction: &Transaction) -> Result<()> {
+    pub(super) fn check_conflict(&self, latest: &DeltaTable, reads_table: bool) -> Result<()> {
         let Some(new) = &latest.snapshot else { return Ok(()) };
         let Some(old) = &self.snapshot else {
             return Err(self.conflict("another writer created it"));
@@ -126,7 +134,7 @@ impl DeltaTable {
         if old.metadata() != new.metadata() || old.protocol() != new.protocol() {
             return Err(self.conflict("another writer changed its schema, properties or protocol"));
         }
-        if is_newer && transaction.reads_table {
+        if is_newer && reads_table {
             // Writers that keep conflicting must not restart at the same moment.
             back_off(u32::MAX);
             return Err(self.conflict("another writer changed it after the statement read it"));
@@ -209,7 +217,8 @@ impl DeltaTable {
 
     fn is_checkpoint_due(&self, version: u64) -> bool {
         let interval = self.property("delta.checkpointInterval").and_then(|text| text.parse().ok());
-        version.is_multiple_of(interval.unwrap_or(CHECKPOINT_INTERVAL_DEFAULT))
+        self.log.pending().is_none()
+            && version.is_multiple_of(interval.unwrap_or(CHECKPOINT_INTERVAL_DEFAULT))
     }
 
     /// Writes a checkpoint of the version that follows this one, if the table asks for it.

@@ -7,6 +7,7 @@
 //! loads      the record of the files that COPY INTO has loaded
 //! actions    the contents of a commit
 //! commit     put-if-absent, conflicts and checkpoints
+//! combined   the one commit of a transaction
 //! maintain   ALTER TABLE, RESTORE and VACUUM
 //! conflicts  which concurrent commits a row change can follow
 //! ```
@@ -15,6 +16,7 @@
 //! response is resolved by comparing the stored commit with the bytes that were sent.
 
 mod actions;
+mod combined;
 mod commit;
 mod conflicts;
 mod features;
@@ -33,16 +35,18 @@ use delta_kernel::engine::arrow_data::ArrowEngineData;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
+pub(super) use self::actions::now_ms;
 pub(crate) use self::actions::{NewFile, Operation, Transaction};
+pub(crate) use self::combined::CombinedCommit;
 pub(crate) use self::commit::Outcome;
 pub(crate) use self::layout::Layout;
 pub(crate) use self::maintain::{Alteration, DECLARATIONS};
 use super::DeltaLog;
+use super::pending::PendingLog;
 use crate::common::error::{Error, Place, Result};
 use crate::common::time_zone::UTC;
 use crate::storage::load_record::Load;
-use crate::storage::object_store::{self, Objects};
-use crate::storage::sandbox::Sandbox;
+use crate::storage::object_store;
 use crate::storage::table_format::TableFormat;
 
 /// The partition values of a file by physical column name. NULL is `None` or an empty string.
@@ -120,13 +124,12 @@ struct FileConstants {
 }
 
 impl DeltaTable {
-    /// Loads the latest version of the table at a path or URL.
+    /// Loads the latest version of the table at a path or URL, whose log this is.
     ///
     /// # Errors
     /// When the log exists and cannot be read.
-    pub(crate) fn open(location: &str, objects: &Objects, roots: &Sandbox) -> Result<Self> {
-        let log = Arc::new(DeltaLog::new(location, objects, roots)?);
-        let (location, zone) = (location.to_string(), UTC.to_string());
+    pub(crate) fn from_log(location: &str, log: DeltaLog) -> Result<Self> {
+        let (location, log, zone) = (location.to_string(), Arc::new(log), UTC.to_string());
         let mut table = DeltaTable {
             location,
             log,
@@ -170,6 +173,20 @@ impl DeltaTable {
     /// The location as messages show it.
     pub(crate) fn shown(&self) -> &str {
         self.log.name()
+    }
+
+    pub(crate) fn url(&self) -> &Url {
+        self.log.url()
+    }
+
+    /// Set if commits wait for that of a transaction.
+    pub(crate) fn pending_log(&self) -> Option<&Arc<PendingLog>> {
+        self.log.pending()
+    }
+
+    /// Makes any commit of another writer a conflict for the transaction, if there is one.
+    fn set_exclusive(&self) {
+        self.log.pending().iter().for_each(|log| log.commits.lock().is_exclusive = true);
     }
 
     pub(crate) fn is_remote(&self) -> bool {

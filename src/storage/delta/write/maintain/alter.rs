@@ -352,7 +352,12 @@ impl Alteration {
             {
                 return Err(table.conflict("another writer changed it after the statement read it"));
             }
-            Ok(Change { operation, parameters: json!({}), actions: actions.clone() })
+            Ok(Change {
+                operation,
+                parameters: json!({}),
+                actions: actions.clone(),
+                ..Change::default()
+            })
         })
     }
 

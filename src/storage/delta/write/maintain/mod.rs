@@ -10,7 +10,7 @@ mod vacuum;
 
 use std::ops::RangeBounds;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 pub(crate) use self::alter::{Alteration, DECLARATIONS};
 use super::actions::now_ms;
@@ -24,17 +24,20 @@ const ATTEMPTS_MAX: u32 = 200;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// The contents of a commit.
-struct Change {
-    operation: &'static str,
+#[derive(Default)]
+pub(super) struct Change {
+    pub(super) operation: &'static str,
     /// An object of strings.
-    parameters: Value,
-    actions: Vec<Value>,
+    pub(super) parameters: Value,
+    /// Fields of `commitInfo` that replace the usual ones.
+    pub(super) details: Map<String, Value>,
+    pub(super) actions: Vec<Value>,
 }
 
 impl DeltaTable {
     /// Commits what `prepare` makes of the latest version and its files. It is called again
     /// whenever another writer was faster.
-    fn commit_change(
+    pub(super) fn commit_change(
         &self,
         gate: &CommitGate,
         notes: &Notes,
@@ -45,9 +48,13 @@ impl DeltaTable {
             gate.check()?;
             latest.refresh()?;
             let Files { live, mut superseded } = latest.files()?;
-            let Change { operation, parameters, mut actions } = prepare(&latest, &live)?;
+            let Change { operation, parameters, details, mut actions } = prepare(&latest, &live)?;
             // Other tools still read these files, and a checkpoint would keep them.
-            superseded.retain(|file| actions.iter().all(|it| it["add"]["path"] != file.path));
+            superseded.retain(|file| {
+                actions
+                    .iter()
+                    .all(|it| it["add"]["path"] != file.path && it["remove"]["path"] != file.path)
+            });
             actions.extend(superseded.iter().map(|file| remove_action(file, false)));
             let mut info = json!({
                 "timestamp": now_ms(),
@@ -58,6 +65,7 @@ impl DeltaTable {
                 "engineInfo": concat!("swath/", env!("CARGO_PKG_VERSION")),
                 "txnId": uuid::Uuid::new_v4().to_string(),
             });
+            details.into_iter().for_each(|(name, value)| info[name] = value);
             if let Some(timestamp) = latest.next_timestamp()? {
                 info["inCommitTimestamp"] = timestamp.into();
             }
@@ -68,6 +76,7 @@ impl DeltaTable {
             gate.pass()?;
             match self.race(&url, text.into()).inspect_err(|_| gate.reopen())? {
                 Race::Won => {
+                    self.set_exclusive();
                     if let Err(error) = latest.checkpoint_if_due(version) {
                         let message =
                             format!("the checkpoint was not written: {}", error.message());
@@ -94,7 +103,7 @@ impl DeltaTable {
     }
 
     /// Calls `visit` with the version, the file time and each action of the commits in the log.
-    fn visit_commits(
+    pub(super) fn visit_commits(
         &self,
         versions: impl RangeBounds<u64>,
         mut visit: impl FnMut(u64, i64, &Value) -> Result<()>,

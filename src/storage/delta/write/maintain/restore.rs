@@ -85,7 +85,7 @@ impl DeltaTable {
             actions.extend(latest.replace_load_record(&loaded)?);
             actions.extend(latest.restore_metadata(&old)?);
             let parameters = json!({"version": version.to_string()});
-            Ok(Change { operation: "RESTORE", parameters, actions })
+            Ok(Change { operation: "RESTORE", parameters, actions, ..Change::default() })
         })?;
         Ok(counts)
     }

@@ -65,7 +65,7 @@ impl DeltaTable {
                 "retentionMillis": retention.as_millis().to_string(),
                 OLDEST_VERSION: oldest.unwrap_or(0).to_string(),
             });
-            Ok(Change { operation: "VACUUM", parameters, actions: Vec::new() })
+            Ok(Change { operation: "VACUUM", parameters, ..Change::default() })
         })?;
         // Deleting can take long, and stopping it does no harm.
         gate.reopen();

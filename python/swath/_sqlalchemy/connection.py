@@ -1,0 +1,165 @@
+"""The connections of an engine, which take turns in the transaction of the session that they share.
+
+A connection begins the transaction with its first write. Until it ends, the others read the committed
+state, and their writes wait.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import re
+import sys
+import threading
+import weakref
+from collections import Counter
+from collections.abc import Iterator
+
+from .. import _connection, _transactions, dbapi
+from .._errors import Error, TransactionException
+from .._swath import Statement
+
+AUTOCOMMIT, READ_UNCOMMITTED = "AUTOCOMMIT", "READ UNCOMMITTED"
+READ_COMMITTED, SERIALIZABLE = "READ COMMITTED", "SERIALIZABLE"
+WAIT_SECONDS = 30.0
+
+_REPLACES_ROWS = re.compile(r"^(UPDATE|DELETE|MERGE|INSERT OR REPLACE)\b|\b(DO UPDATE|DELETE FROM)\b|\) UPDATE\b")
+
+
+class _Turns:
+    """What the connections of one session share. Transactions begin and end under its lock."""
+
+    def __init__(self) -> None:
+        self.lock = threading.Condition()
+        # The connection that has the transaction, and the thread that last used it.
+        self.owner: Connection | None = None
+        self.owner_thread = 0
+        # The statements that are starting on the session while it has no transaction.
+        self.outside_count = 0
+        # How many commits have replaced rows of each table.
+        self.versions: Counter[str] = Counter()
+
+
+_turns: weakref.WeakKeyDictionary[_connection.Connection, _Turns] = weakref.WeakKeyDictionary()
+_turns_lock = threading.Lock()
+
+
+class Connection(dbapi.Connection):
+    """A handle with an isolation level."""
+
+    def __init__(self, native: _connection.Connection, level: str = READ_COMMITTED) -> None:
+        super().__init__(native)
+        self.level = level
+        # Since its last commit: the versions of the tables that it has read, and those that it has changed.
+        self._read: dict[str, int] = {}
+        self._replaced: set[str] = set()
+        with _turns_lock:
+            if native not in _turns:
+                # SQLAlchemy puts every statement in a transaction, also those that have no rollback.
+                native._run_internal(native._open_session(), "SET swath.immediate_file_writes = on")
+            self._turns = _turns.setdefault(native, _Turns())
+
+    def commit(self) -> None:
+        is_unwinding = sys.exc_info()[0] is not None
+        with self._ending():
+            self._turns.versions.update(self._replaced)
+            try:
+                super().commit()
+            except TransactionException as error:
+                # pandas commits after a write has failed, and the error of that write says more.
+                if not (is_unwinding and error.code == "failed_transaction"):
+                    raise
+
+    def rollback(self) -> None:
+        with self._ending():
+            super().rollback()
+
+    def close(self) -> None:
+        if self._is_in_transaction():
+            with contextlib.suppress(Error):
+                self.rollback()
+        super().close()
+
+    def has_changes(self) -> bool:
+        """Whether a rollback would undo something."""
+        return self._is_in_transaction() and self.native._open_session().transaction_status() == "changed"
+
+    def _is_in_transaction(self) -> bool:
+        return self._turns.owner is self and self.native._session is not None and self.native._is_in_transaction()
+
+    @contextlib.contextmanager
+    def _ending(self) -> Iterator[None]:
+        with self._turns.lock:
+            try:
+                yield
+            finally:
+                if not self._is_in_transaction():
+                    self._read, self._replaced = {}, set()
+                    self._release()
+
+    def _release(self) -> None:
+        if self._turns.owner is self:
+            self._turns.owner = None
+        self._turns.lock.notify_all()
+
+    @contextlib.contextmanager
+    def _running(self, statements: list[Statement]) -> Iterator[_connection.Connection]:
+        turns, native = self._turns, self.native
+        texts = [_connection._words(each) for each in statements]
+        is_control = any(map(_transactions.is_control, statements))
+        writes = any(map(_connection._may_write, statements)) or any("NEXTVAL(" in text for text in texts)
+        only_reads = not writes and all(map(native._open_session().only_reads, statements))
+        is_transactional = self.level in (READ_COMMITTED, SERIALIZABLE)
+        begins = is_transactional and (writes or is_control or self.level == SERIALIZABLE and only_reads)
+        names = {name.lower() for each in statements for name in each.table_names()}
+        replaced = names if any(map(_REPLACES_ROWS.search, texts)) else set()
+        with turns.lock:
+            if turns.owner is not self and (writes or is_control or begins):
+                self._wait(is_exclusive=begins or is_control)
+            self._check_unchanged(replaced)
+            if is_transactional and only_reads:
+                self._read = {name: turns.versions[name] for name in names} | self._read
+            if turns.owner is None and (begins or is_control):
+                self._begin(is_implicit=begins and not re.match("BEGIN|START", texts[0]))
+            if turns.owner is self:
+                turns.owner_thread = threading.get_ident()
+            elif turns.owner and only_reads:
+                native = copy.copy(native)
+                native._session = native._open_session().committed_view()
+            is_outside = turns.owner is None
+            turns.outside_count += is_outside
+        try:
+            with self._ending() if is_control else contextlib.nullcontext():
+                yield native
+            with turns.lock:
+                (self._replaced if turns.owner is self else turns.versions).update(replaced)
+        finally:
+            with turns.lock:
+                turns.outside_count -= is_outside
+                turns.lock.notify_all()
+
+    def _wait(self, is_exclusive: bool) -> None:
+        turns = self._turns
+        # A thread that waits cannot end its own transaction.
+        seconds = 0 if turns.owner and turns.owner_thread == threading.get_ident() else WAIT_SECONDS
+        if not turns.lock.wait_for(lambda: not turns.owner and not (is_exclusive and turns.outside_count), seconds):
+            hint = "commit or roll back the other connection first"
+            raise _conflict("another connection of this engine has a write in progress", hint)
+
+    def _check_unchanged(self, names: set[str]) -> None:
+        for name in sorted(names & self._read.keys()):
+            if self._read[name] != self._turns.versions[name]:
+                hint = "roll back, and run the transaction again"
+                raise _conflict(f"another connection has changed `{name}` after this transaction read it", hint)
+
+    def _begin(self, is_implicit: bool) -> None:
+        if is_implicit:
+            sql = "BEGIN ISOLATION LEVEL SERIALIZABLE" if self.level == SERIALIZABLE else "BEGIN"
+            self.native._run_internal(self.native._open_session(), sql)
+        self._turns.owner = self
+
+
+def _conflict(message: str, hint: str) -> TransactionException:
+    error = TransactionException(message, [hint])
+    error.code, error.sqlstate = "serialization_failure", "40001"
+    return error

@@ -1,0 +1,45 @@
+//! The public form of [`StorageContext`]. Programs build it with struct literals, so it cannot get
+//! another field.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use super::{Listing, StorageContext};
+use crate::common::error::Result;
+use crate::formats::source_file::StreamSource;
+use crate::storage::object_store::Objects;
+use crate::storage::sandbox::Sandbox;
+
+/// Where locations are looked up.
+#[derive(Debug, Clone, Default)]
+pub struct Places {
+    /// What `~` stands for.
+    pub home: Option<PathBuf>,
+    /// What `stdin` stands for.
+    pub stdin: Option<Arc<StreamSource>>,
+    /// Where locations may lie.
+    pub roots: Sandbox,
+    /// What URLs stand for.
+    pub objects: Objects,
+}
+
+impl Places {
+    /// The same, with stores that know the roots.
+    #[must_use]
+    pub fn confined(self) -> Self {
+        Places { objects: self.objects.within(&self.roots), ..self }
+    }
+
+    pub(crate) fn into_context(self) -> StorageContext {
+        let Places { home, stdin, roots, objects } = self;
+        StorageContext { home, stdin, roots, objects, transaction: None }
+    }
+}
+
+/// Lists the files of one or more locations.
+///
+/// # Errors
+/// When a location matches nothing or cannot be read.
+pub fn list(locations: &[String], places: &Places) -> Result<Listing> {
+    super::list(locations, &places.clone().into_context())
+}

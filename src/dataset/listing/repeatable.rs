@@ -1,0 +1,137 @@
+//! Repeatable reads of local directories in a transaction.
+//!
+//! A directory keeps no old versions. If a location is listed again after another writer's commit,
+//! files that were added since are left out. If files are gone, or the first listing was of another
+//! location in the same directory, the statement fails.
+//!
+//! Only commits of swath count. Files that other programs write are read as they are.
+
+use std::collections::{BTreeMap, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::{Path, PathBuf};
+
+use parking_lot::Mutex;
+
+use super::Listing;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::identity::DirectoryId;
+use crate::common::platform::paths::canonicalize;
+use crate::formats::source_file::SourceFile;
+use crate::output::commit::State;
+
+/// The canonical directory at which a walk starts, and the pattern below it.
+pub(super) type Patterns = BTreeMap<(PathBuf, String), Option<DirectoryId>>;
+
+/// The first listing of each location that a transaction has read.
+#[derive(Debug, Default)]
+pub(crate) struct FirstListings(Mutex<Vec<FirstListing>>);
+
+#[derive(Debug)]
+struct FirstListing {
+    patterns: Patterns,
+    /// The journals at, below and above its start, by canonical path.
+    journals: BTreeMap<PathBuf, State>,
+    files: HashSet<u64>,
+    /// Whether a later listing has found another version.
+    is_outdated: bool,
+}
+
+impl FirstListing {
+    fn new(listing: &Listing) -> Self {
+        let canonical = |(path, state): (&PathBuf, &State)| {
+            (canonicalize(path).unwrap_or_else(|_| path.clone()), state.clone())
+        };
+        let mut journals: BTreeMap<_, _> = listing.folders.journals.iter().map(canonical).collect();
+        let is_partition = |path: &&Path| {
+            path.file_name().is_some_and(|name| name.as_encoded_bytes().contains(&b'='))
+        };
+        for (start, _) in listing.patterns.keys() {
+            let above = start.ancestors().take_while(is_partition).filter_map(Path::parent);
+            for directory in above.chain([start.as_path()]) {
+                journals.entry(directory.to_path_buf()).or_default();
+            }
+        }
+        let files = listing.files.iter().filter_map(|file| committed_id(file, listing)).collect();
+        FirstListing { patterns: listing.patterns.clone(), journals, files, is_outdated: false }
+    }
+
+    /// One of the directories that pass a test, if it has had a commit since.
+    fn find_changed(&self, is_relevant: impl Fn(&Path) -> bool) -> Option<&PathBuf> {
+        let has_commit = |(path, state): &(&PathBuf, &State)| {
+            is_relevant(path) && !State::of(path).is_ok_and(|it| it.unwrap_or_default() == **state)
+        };
+        let starts = self.patterns.iter().map(|((start, _), id)| (start, id));
+        let mut replaced = starts.filter(|(start, id)| {
+            is_relevant(start) && id.is_some() && DirectoryId::read(start).ok() != **id
+        });
+        let changed = self.journals.iter().find(has_commit).map(|(path, _)| path);
+        changed.or_else(|| replaced.next().map(|(start, _)| start))
+    }
+}
+
+impl FirstListings {
+    /// Makes a listing agree with the earlier ones.
+    pub(super) fn repeat(&self, listing: &mut Listing) -> Result<()> {
+        if listing.patterns.is_empty() {
+            return Ok(());
+        }
+        let (now, mut all) = (FirstListing::new(listing), self.0.lock());
+        let Some(first) = all.iter_mut().find(|it| it.patterns.keys().eq(now.patterns.keys()))
+        else {
+            let is_read = |path: &Path| now.journals.contains_key(path);
+            if let Some(directory) = all.iter().find_map(|it| it.find_changed(is_read)) {
+                return Err(changed(directory).hint("run ROLLBACK, and then the transaction again"));
+            }
+            all.push(now);
+            return Ok(());
+        };
+        let is_new = |(path, state): &(&PathBuf, &State)| {
+            !first.journals.contains_key(*path) && **state != State::default()
+        };
+        let new_journal = now.journals.iter().find(is_new).map(|(path, _)| path);
+        let Some(directory) = new_journal.or_else(|| first.find_changed(|_| true)) else {
+            first.files = now.files;
+            return Ok(());
+        };
+        if !first.files.is_subset(&now.files) {
+            return Err(changed(directory).hint("run ROLLBACK, and then the transaction again"));
+        }
+        first.is_outdated = true;
+        let mut files = std::mem::take(&mut listing.files);
+        files.retain(|file| committed_id(file, listing).is_none_or(|id| first.files.contains(&id)));
+        listing.files = files;
+        Ok(())
+    }
+
+    /// Fails if a directory has had a commit since it was read: any, or one at or below `directory`.
+    pub(crate) fn check_unchanged(&self, directory: Option<&Path>) -> Result<()> {
+        let is_relevant = |path: &Path| directory.is_none_or(|it| path.starts_with(it));
+        for first in self.0.lock().iter() {
+            let mut starts = first.patterns.keys().map(|(start, _)| start);
+            let outdated = starts.find(|start| first.is_outdated && is_relevant(start));
+            if let Some(directory) = outdated.or_else(|| first.find_changed(is_relevant)) {
+                return Err(changed(directory));
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets the next read of a canonical directory see its latest version.
+    pub(crate) fn forget(&self, directory: &Path) {
+        let overlaps = |path: &PathBuf| path.starts_with(directory) || directory.starts_with(path);
+        self.0.lock().retain(|first| !first.patterns.keys().any(|(start, _)| overlaps(start)));
+    }
+}
+
+/// `None` for a file that the transaction has written.
+fn committed_id(file: &SourceFile, listing: &Listing) -> Option<u64> {
+    let mut hasher = DefaultHasher::new();
+    (file.name.rsplit('/').next(), file.identity).hash(&mut hasher);
+    listing.staged.find_staged(Path::new(&file.name)).is_none().then(|| hasher.finish())
+}
+
+fn changed(directory: &Path) -> Error {
+    let name = directory.display();
+    Error::data(format!("another writer has changed {name} after this transaction read it"))
+        .with_code(ErrorCode::SerializationFailure)
+}

@@ -1,0 +1,95 @@
+//! What a transaction has read of directories and Delta tables, and what it has written to them.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::listing::{FirstListings, StorageContext};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::output::commit::DirectoryChanges;
+use crate::output::transaction::{PendingWrites, PreparedWrite};
+#[cfg(feature = "delta")]
+use crate::storage::delta::{DeltaLog, write::DeltaTable};
+use crate::storage::object_store;
+use crate::storage::sandbox::{Sandbox, without_links};
+
+#[derive(Debug, Default)]
+pub(crate) struct FileTransaction {
+    pub(crate) writes: Arc<PendingWrites>,
+    pub(super) listings: FirstListings,
+}
+
+impl FileTransaction {
+    /// Ends the transaction, and returns a commit for each location unless one has a conflict.
+    pub(crate) fn prepare(&self, roots: &Sandbox, gate: &CommitGate) -> Result<Vec<PreparedWrite>> {
+        let writes = self.writes.prepare(roots, gate)?;
+        for directory in writes.iter().filter_map(PreparedWrite::exclusive_directory) {
+            self.listings.check_unchanged(Some(directory))?;
+        }
+        Ok(writes)
+    }
+
+    /// Fails if another writer has changed anything that it has read.
+    pub(crate) fn check_reads(&self) -> Result<()> {
+        #[cfg(feature = "delta")]
+        self.writes.tables.logs.check_unchanged()?;
+        self.listings.check_unchanged(None)
+    }
+}
+
+impl StorageContext {
+    pub(crate) fn pending_writes(&self) -> Option<Arc<PendingWrites>> {
+        self.transaction.as_ref().map(|transaction| Arc::clone(&transaction.writes))
+    }
+
+    /// The changes of the transaction to local directories, if there is one.
+    pub(crate) fn directory_changes(&self) -> DirectoryChanges {
+        self.transaction.as_ref().map(|it| it.writes.directories.changes()).unwrap_or_default()
+    }
+
+    /// The context for maintenance of a location, which takes effect at once. The transaction then
+    /// reads the latest version of it.
+    pub(crate) fn leave_transaction(&self, location: &str) -> Result<StorageContext> {
+        let Some(transaction) = &self.transaction else { return Ok(self.clone()) };
+        let path = without_links(Path::new(location)).filter(|_| !object_store::is_url(location));
+        let is_changed =
+            path.as_ref().is_some_and(|it| transaction.writes.has_changed_directory(it));
+        #[cfg(feature = "delta")]
+        let (logs, log) =
+            (&transaction.writes.tables.logs, DeltaLog::new(location, &self.objects, &self.roots)?);
+        #[cfg(feature = "delta")]
+        let is_changed = is_changed || logs.has_commits(log.url());
+        if is_changed {
+            let shown = object_store::shown(location);
+            return Err(Error::sql(format!("{shown} has changes that are not committed"))
+                .with_code(ErrorCode::ActiveTransaction)
+                .hint("run OPTIMIZE and VACUUM after the COMMIT"));
+        }
+        #[cfg(feature = "delta")]
+        logs.forget(log.url());
+        path.iter().for_each(|path| transaction.listings.forget(path));
+        Ok(StorageContext { transaction: None, ..self.clone() })
+    }
+
+    /// The log at a location as a statement sees it, if that is the root of a table.
+    #[cfg(feature = "delta")]
+    pub(crate) fn find_delta_log(&self, location: &str) -> Result<Option<DeltaLog>> {
+        let log = DeltaLog::find(location, &self.objects, &self.roots)?;
+        log.map(|log| self.within_transaction(location, log)).transpose()
+    }
+
+    /// The latest version that a statement sees of a table, which need not exist.
+    #[cfg(feature = "delta")]
+    pub(crate) fn open_delta_table(&self, location: &str) -> Result<DeltaTable> {
+        let log = DeltaLog::new(location, &self.objects, &self.roots)?;
+        DeltaTable::from_log(location, self.within_transaction(location, log)?)
+    }
+
+    #[cfg(feature = "delta")]
+    fn within_transaction(&self, location: &str, log: DeltaLog) -> Result<DeltaLog> {
+        match &self.transaction {
+            Some(transaction) => transaction.writes.tables.logs.open(location, log),
+            None => Ok(log),
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! A copy of the objects of a session without the changes of its open transaction.
+
+use std::sync::Arc;
+
+use datafusion::catalog::{MemTable, SchemaProvider, TableProvider};
+
+use super::session_catalog::SessionCatalog;
+use crate::common::error::Result;
+use crate::sql::macros::is_variable;
+
+impl SessionCatalog {
+    /// Gives a new session the committed objects of another. Tables share their batches.
+    pub(in crate::engine) async fn copy_committed(&self, from: &SessionCatalog) -> Result<()> {
+        let saved = match from.objects_at_begin() {
+            Some(saved) => saved,
+            None => Arc::new(from.save_objects().await?),
+        };
+        let (own, other) = (self.default_schema(), from.default_schema());
+        let add = |schema: &str, name: &str, old: &Arc<dyn TableProvider>, new| {
+            own.logical_types.set(&new, other.logical_types.get(old));
+            self.add_schema(schema, own.sibling(schema)).own.register_table(name.to_string(), new)
+        };
+        for (schema_name, (schema, tables)) in &saved.schemas {
+            self.add_schema(schema_name, own.sibling(schema_name));
+            for saved in tables.iter().filter(|it| it.table.is::<MemTable>()) {
+                let empty = vec![Vec::new(); saved.partitions.len()];
+                let table = MemTable::try_new(saved.table.schema(), empty)?;
+                for (partition, batches) in table.batches.iter().zip(&saved.partitions) {
+                    partition.write().await.clone_from(batches);
+                }
+                let table: Arc<dyn TableProvider> = Arc::new(table);
+                own.details.set(&table, saved.details.clone());
+                add(schema_name, &saved.name, &saved.table, table)?;
+            }
+            // A program registers its tables outside the transaction.
+            for name in schema.own.table_names() {
+                if let Some(table) =
+                    schema.own.table(&name).await?.filter(|it| !it.is::<MemTable>())
+                {
+                    add(schema_name, &name, &table, Arc::clone(&table))?;
+                }
+            }
+        }
+        own.share_hidden_tables(other);
+        own.sequences.lock().temporary.clone_from(&saved.sequences);
+        self.views.lock().clone_from(&saved.views);
+        let variables = from.temporary_macros().into_iter().filter(|(key, _)| is_variable(&key.0));
+        for (key, definition) in saved.macros.clone().into_iter().chain(variables) {
+            self.add_macro(key, definition);
+        }
+        self.set_search_path(from.search_path());
+        if from.has_udfs() {
+            self.record_udf();
+            let (state, context) = (from.context().state(), self.context());
+            state
+                .scalar_functions()
+                .values()
+                .for_each(|it| context.register_udf(it.as_ref().clone()));
+            state
+                .aggregate_functions()
+                .values()
+                .for_each(|it| context.register_udaf(it.as_ref().clone()));
+        }
+        if let Some(now) = from.snapshot() {
+            self.use_catalog(now.catalog.pending.as_ref().map_or(&now.catalog, |it| &it.committed));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,163 @@
+//! SERIAL and identity columns. Each is a column whose default draws from a sequence of its own, and
+//! that sequence is dropped once no default uses it.
+
+use std::cell::RefCell;
+use std::collections::HashSet;
+
+use datafusion::common::TableReference;
+use datafusion::sql::sqlparser::ast::{
+    ColumnDef, ColumnOption, ColumnOptionDef, DataType, GeneratedAs,
+};
+
+use super::sequences::{create_sequence, drop_sequences};
+use crate::common::error::{Error, Result};
+use crate::common::notes::NoteKind;
+use crate::engine::catalog::memory_tables::all_declarations;
+use crate::engine::catalog::names::{DEFAULT_SCHEMA, qualified_name, relation_key};
+use crate::engine::catalog::session_catalog::SessionCatalog;
+use crate::engine::catalog::temporary_tables::HIDING_SCHEMA;
+use crate::engine::planner::Planner;
+use crate::sql::ast::visit::has;
+use crate::sql::ast::{ObjectName, build};
+use crate::sql::binder::identifiers::{normalize, table_reference};
+use crate::sql::macros::type_key;
+use crate::sql::statement::create::{
+    CreateSequence, CreateTable, IfExists, SequenceOptions, is_identity,
+};
+use crate::sql::statement::table_names::as_location;
+
+/// The integer type of SERIAL and its kin, unless the user has defined a type of that name.
+fn serial_type(catalog: &SessionCatalog, column: &ColumnDef) -> Option<DataType> {
+    let name = column.data_type.to_string().to_lowercase();
+    let key = type_key(&name);
+    let data_type = match name.as_str() {
+        "smallserial" | "serial2" => DataType::SmallInt(None),
+        "serial" | "serial4" => DataType::Integer(None),
+        "bigserial" | "serial8" => DataType::BigInt(None),
+        _ => return None,
+    };
+    (!catalog.has_own_macro(&key) && !catalog.has_stored_macro(&key)).then_some(data_type)
+}
+
+pub(super) fn has_identity(catalog: &SessionCatalog, table: &CreateTable) -> bool {
+    table.columns.iter().any(|column| {
+        serial_type(catalog, column).is_some()
+            || column.options.iter().any(|it| is_identity(&it.option))
+    })
+}
+
+/// Turns the identity columns of a table into plain ones, and creates their sequences. Their names
+/// are added to `created`.
+pub(super) async fn create_sequences(
+    planner: &Planner<'_>,
+    table: &mut CreateTable,
+    created: &mut Vec<TableReference>,
+) -> Result<()> {
+    if table.query.is_some() || as_location(&table.name).is_some() {
+        return Err(Error::unsupported("an identity column in CREATE TABLE ... AS or in files")
+            .hint("create a table in memory or in a catalog first, and then use INSERT"));
+    }
+    let (catalog, reference) = (planner.catalog, table_reference(&table.name)?);
+    let schema = reference.schema().filter(|it| *it != HIDING_SCHEMA).unwrap_or(DEFAULT_SCHEMA);
+    for column in &mut table.columns {
+        let Some(options) = take_identity(planner, column)? else { continue };
+        let stem = format!("{}_{}_seq", reference.table(), normalize(&column.name));
+        let stem = stem.replace('.', "_");
+        let mut name = qualified_name(schema, build::name(&stem));
+        for number in 1.. {
+            if !catalog.has_sequence(&relation_key(&catalog.qualify_sequence(&name)?)) {
+                break;
+            }
+            name = qualified_name(schema, build::name(format!("{stem}{number}")));
+        }
+        let sequence = catalog.qualify_sequence(&name)?;
+        let (if_exists, is_temporary) = (IfExists::Fail, table.is_temporary);
+        let create =
+            CreateSequence { name: to_object_name(&sequence), if_exists, is_temporary, options };
+        create_sequence(planner, &create, true).await?;
+        created.push(sequence.clone());
+        catalog.refresh_catalog()?;
+        let default = build::call("nextval", [build::text(sequence.to_quoted_string())]);
+        let options = [ColumnOption::NotNull, ColumnOption::Default(default)];
+        column.options.extend(options.map(|option| ColumnOptionDef { name: None, option }));
+    }
+    Ok(())
+}
+
+/// Removes what makes a column an identity, and returns the options of its sequence.
+fn take_identity(planner: &Planner<'_>, column: &mut ColumnDef) -> Result<Option<SequenceOptions>> {
+    let serial = serial_type(planner.catalog, column);
+    let identity = column.options.extract_if(.., |it| is_identity(&it.option)).last();
+    if serial.is_none() && identity.is_none() {
+        return Ok(None);
+    }
+    let name = &column.name.value;
+    column.data_type = serial.unwrap_or_else(|| column.data_type.clone());
+    let type_name = column.data_type.to_string().to_lowercase();
+    let is_integer = ["smallint", "int", "integer", "bigint", "int2", "int4", "int8"];
+    if !is_integer.contains(&type_name.as_str()) {
+        return Err(Error::sql(format!(
+            "the identity column `{name}` cannot be {}",
+            column.data_type
+        ))
+        .hint("use SMALLINT, INTEGER or BIGINT"));
+    }
+    if column.options.iter().any(|it| matches!(it.option, ColumnOption::Default(_))) {
+        return Err(Error::sql(format!("the identity column `{name}` cannot have a DEFAULT"))
+            .hint("remove one of the two"));
+    }
+    let Some(ColumnOption::Generated { generated_as, sequence_options, .. }) =
+        identity.map(|it| it.option)
+    else {
+        return Ok(Some(SequenceOptions::default()));
+    };
+    if generated_as == GeneratedAs::Always {
+        let message = format!("ALWAYS is not enforced: `{name}` also takes values that are given");
+        planner.executor.notes.add(NoteKind::NotWritten, message);
+    }
+    Ok(Some(SequenceOptions::from_nodes(sequence_options.unwrap_or_default())))
+}
+
+/// The keys of the sequences that defaults use.
+async fn list_used(catalog: &SessionCatalog) -> HashSet<String> {
+    let used = RefCell::new(HashSet::new());
+    for (_, declared) in all_declarations(catalog).await {
+        for column in &declared.columns {
+            has(&column.default, |expr| {
+                let call = catalog.sequence_call(expr).ok().flatten();
+                used.borrow_mut().extend(call.map(|(_, name)| relation_key(&name)));
+                false
+            });
+        }
+    }
+    used.into_inner()
+}
+
+/// The sequences of identity columns that a default uses now.
+pub(super) async fn find_used_sequences(catalog: &SessionCatalog) -> Vec<TableReference> {
+    let owned = catalog.sequences().into_iter().filter(|(sequence, _)| sequence.is_owned);
+    let mut names: Vec<_> = owned.map(|(sequence, _)| sequence.name).collect();
+    if !names.is_empty() {
+        let used = list_used(catalog).await;
+        names.retain(|name| used.contains(&relation_key(name)));
+    }
+    names
+}
+
+/// Drops those of the sequences that no default uses. One that cannot be dropped only takes a name.
+pub(super) async fn drop_unused_sequences(planner: &Planner<'_>, names: &[TableReference]) {
+    if planner.catalog.refresh_catalog().is_err() {
+        return;
+    }
+    let used = list_used(planner.catalog).await;
+    let unused = names.iter().filter(|name| !used.contains(&relation_key(name)));
+    let unused: Vec<_> = unused.map(to_object_name).collect();
+    if !unused.is_empty() {
+        let _ = drop_sequences(&planner.quiet(), &unused, true).await;
+        let _ = planner.catalog.refresh_catalog();
+    }
+}
+
+fn to_object_name(sequence: &TableReference) -> ObjectName {
+    Vec::from_iter(sequence.to_vec().into_iter().map(build::name)).into()
+}

@@ -1,0 +1,301 @@
+//! The changes of a transaction to local directories, which wait for its commit.
+//!
+//! A statement stages its files as usual, and then moves them to a stage that lasts as long as the
+//! transaction. Listings of the transaction show them at their final paths.
+//!
+//! Invariant: until the commit, nothing is added to a directory or removed from it but stages.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fs::{self, Metadata};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::Fields;
+use parking_lot::Mutex;
+
+use super::fs_ops::Disk;
+use super::journal::check_journal;
+use super::loaded::{PART_LEN_MAX_BYTES, read_load_record};
+use super::prepared::find_columns;
+use super::stage::{STAGED_SUFFIX, Stage};
+use super::{
+    Commit, DeclarationsChange, IfExists, JOURNAL, STAGE_PREFIX, Version, files_below,
+    read_declarations,
+};
+use crate::common::commit_gate::transaction_ended;
+use crate::common::error::{Error, Result};
+use crate::common::platform::paths::canonicalize;
+use crate::storage::load_record::Load;
+use crate::storage::sandbox::without_links;
+
+/// The directories that an open transaction has changed.
+#[derive(Debug)]
+pub(crate) struct PendingDirectories(Mutex<Option<DirectoryChanges>>);
+
+/// Their state at one point of the transaction, by canonical path. Cheap to clone.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct DirectoryChanges(pub(super) BTreeMap<PathBuf, Arc<Changes>>);
+
+/// The net effect of some statements on one directory. Paths are relative to it.
+#[derive(Debug, Clone)]
+pub(super) struct Changes {
+    pub(super) workspace: Arc<Workspace>,
+    pub(super) added: BTreeSet<PathBuf>,
+    pub(super) removed: BTreeMap<PathBuf, Metadata>,
+    /// The committed files on which row changes depend; `None` without a row change.
+    pub(super) read: Option<BTreeMap<PathBuf, Metadata>>,
+    /// Set if any other commit is a conflict.
+    pub(super) made_from: Option<Version>,
+    /// Whether the committed batches and loads are forgotten.
+    pub(super) resets_markers: bool,
+    pub(super) batches: BTreeSet<String>,
+    pub(super) load: Option<Arc<Load>>,
+    pub(super) declarations: Option<DeclarationsChange>,
+}
+
+/// What a transaction keeps on disk for one directory.
+#[derive(Debug)]
+pub(super) struct Workspace {
+    pub(super) root: PathBuf,
+    /// Dropped before the directories that contain it.
+    stage: Stage,
+    /// The columns of the first Parquet file before the first write.
+    pub(super) columns: Option<Fields>,
+    _created: CreatedDirectories,
+}
+
+/// The directories that were created for a new table, innermost first. Empty ones are deleted.
+#[derive(Debug)]
+struct CreatedDirectories(Disk, Vec<PathBuf>);
+
+impl Drop for CreatedDirectories {
+    fn drop(&mut self) {
+        for directory in &self.1 {
+            let _ = self.0.0.pin(directory).and_then(fs::remove_dir);
+        }
+    }
+}
+
+impl Workspace {
+    fn new(root: &Path, disk: &Disk) -> io::Result<Self> {
+        let journal = root.join(JOURNAL);
+        check_journal(&journal)?;
+        let missing = journal.ancestors().take_while(|it| !root.is_dir() && !it.is_dir());
+        let created = CreatedDirectories(disk.clone(), missing.map(Path::to_path_buf).collect());
+        disk.create_dir_all(&journal)?;
+        let (root, stage) = (canonicalize(root)?, Stage::new(disk, &journal, STAGE_PREFIX)?);
+        Ok(Workspace { columns: find_columns(&root, &disk.0)?, root, stage, _created: created })
+    }
+
+    pub(super) fn staged_path(&self, file: &Path) -> PathBuf {
+        let mut path = self.stage.path.join(file).into_os_string();
+        path.push(STAGED_SUFFIX);
+        path.into()
+    }
+}
+
+impl Default for PendingDirectories {
+    fn default() -> Self {
+        PendingDirectories(Mutex::new(Some(DirectoryChanges::default())))
+    }
+}
+
+impl PendingDirectories {
+    pub(crate) fn changes(&self) -> DirectoryChanges {
+        self.0.lock().clone().unwrap_or_default()
+    }
+
+    pub(in crate::output) fn restore(&self, changes: DirectoryChanges) {
+        *self.0.lock() = Some(changes);
+    }
+
+    /// Later writes fail. Dropping the result undoes the earlier ones.
+    pub(in crate::output) fn end(&self) -> DirectoryChanges {
+        self.0.lock().take().unwrap_or_default()
+    }
+
+    /// The changes so far to a directory that a statement is about to write to.
+    pub(super) fn open(&self, target: &Path, disk: &Disk) -> Result<Arc<Changes>> {
+        let (all, fail) = (self.changes(), |error| Error::cannot_write(target, &error));
+        let root = without_links(target).ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
+        if let Some(changes) = all.0.get(&root) {
+            return Ok(Arc::clone(changes));
+        }
+        if let Some(other) = all.find_overlap(&root) {
+            let (root, other) = (root.display(), other.display());
+            return Err(Error::unsupported(format!(
+                "writing to {other} and {root} in a transaction"
+            ))
+            .hint("name the outer directory in all statements"));
+        }
+        Ok(Arc::new(Changes {
+            workspace: Arc::new(Workspace::new(&root, disk).map_err(fail)?),
+            added: BTreeSet::new(),
+            removed: BTreeMap::new(),
+            read: None,
+            made_from: None,
+            resets_markers: false,
+            batches: BTreeSet::new(),
+            load: None,
+            declarations: None,
+        }))
+    }
+}
+
+impl DirectoryChanges {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// A changed directory that is a canonical path, contains it or lies in it.
+    pub(in crate::output) fn find_overlap(&self, path: &Path) -> Option<&PathBuf> {
+        self.0.keys().find(|root| root.starts_with(path) || path.starts_with(root))
+    }
+
+    /// The changes to the directory that contains a path, and the rest of the path.
+    fn locate(&self, path: &Path) -> Option<(&Changes, PathBuf)> {
+        let path = (!self.is_empty()).then(|| without_links(&Path::new(".").join(path)))??;
+        let below = |root| Some(path.strip_prefix(root).ok()?.to_path_buf());
+        self.0.iter().find_map(|(root, changes)| Some((changes.as_ref(), below(root)?)))
+    }
+
+    fn get(&self, directory: &Path) -> Option<&Changes> {
+        self.locate(directory).filter(|(_, rest)| rest == Path::new("")).map(|(it, _)| it)
+    }
+
+    /// Where a new file is stored until the commit, or the new files below a directory.
+    pub(crate) fn find_staged(&self, path: &Path) -> Option<PathBuf> {
+        let (changes, path) = self.locate(path)?;
+        Some(match *changes.added_below(&path).next()? == path {
+            true => changes.workspace.staged_path(&path),
+            false => changes.workspace.stage.path.join(&path),
+        })
+    }
+
+    /// The names of the new files in a directory, and of its subdirectories that have some.
+    pub(crate) fn staged_names(&self, directory: &Path) -> BTreeSet<String> {
+        let Some((changes, path)) = self.locate(directory) else { return BTreeSet::new() };
+        let names = changes.added_below(&path).filter_map(|it| it.iter().nth(path.iter().count()));
+        names.map(|name| name.to_string_lossy().into_owned()).collect()
+    }
+
+    pub(crate) fn is_removed(&self, file: &Path) -> bool {
+        self.locate(file).is_some_and(|(changes, path)| changes.removed.contains_key(&path))
+    }
+
+    /// The declarations of a directory, as the transaction sees them.
+    pub(crate) fn read_declarations(&self, directory: &Path) -> io::Result<Option<String>> {
+        match self.get(directory).and_then(|changes| changes.declarations.as_ref()) {
+            Some(change) => Ok(change.after.clone()),
+            None => read_declarations(directory),
+        }
+    }
+
+    /// The parts of its load record.
+    pub(crate) fn read_load_record(&self, directory: &Path) -> io::Result<HashSet<String>> {
+        let changes = self.get(directory);
+        let load = changes.and_then(|changes| changes.load.as_deref());
+        let mut parts = match load.and_then(|load| load.base.clone()) {
+            Some(base) => base,
+            None if changes.is_some_and(|changes| changes.resets_markers) => HashSet::new(),
+            None => read_load_record(directory)?,
+        };
+        parts.extend(load.into_iter().flat_map(|load| load.added.encode(PART_LEN_MAX_BYTES)));
+        Ok(parts)
+    }
+}
+
+impl Changes {
+    fn added_below<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = &'a PathBuf> {
+        self.added.range(path.to_path_buf()..).take_while(move |file| file.starts_with(path))
+    }
+
+    fn add_load(&mut self, load: &Load) {
+        let earlier = self.load.take();
+        let first = earlier.as_deref().unwrap_or(load);
+        let (base, mut added) = (first.base.clone(), first.added.clone());
+        if earlier.is_some() {
+            added.extend(&load.added);
+        }
+        self.load = Some(Arc::new(Load { base: base.filter(|_| !self.resets_markers), added }));
+    }
+}
+
+impl Commit {
+    /// Makes the write a part of its transaction, which had these changes when it began.
+    pub(super) fn defer(&self, pending: &PendingDirectories, before: &Changes) -> io::Result<()> {
+        self.check_staged()?;
+        let made_from = match &self.made_from {
+            None if self.if_exists != IfExists::Append => Some(Version::of(&self.target)?),
+            version => version.clone(),
+        };
+        let removed = self.find_removed(before)?;
+        self.announce_removal(&Vec::from_iter(removed.keys().cloned()));
+
+        let mut all = pending.0.lock();
+        let all = all.as_mut().ok_or_else(|| io::Error::other(transaction_ended()))?;
+        let mut changes = all.0.get(&self.target).map_or(before, Arc::as_ref).clone();
+        let is_current = |path: &PathBuf| {
+            changes.added.contains(path)
+                || !changes.removed.contains_key(path) && self.target.join(path).exists()
+        };
+        if !self.read.iter().all(|(path, _)| is_current(path)) {
+            let message = "another statement changed the directory after it was read";
+            return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
+        }
+        if !self.read.is_empty() {
+            let read = changes.read.get_or_insert_default();
+            for (path, then) in self.read.iter().filter(|(path, _)| !changes.added.contains(path)) {
+                read.entry(path.clone()).or_insert_with(|| then.clone());
+            }
+        }
+        for (path, then) in removed {
+            if !changes.added.remove(&path) {
+                changes.removed.insert(path, then);
+            }
+        }
+        for (folder, name) in &self.files {
+            let path = Path::new(folder).join(name);
+            changes.workspace.stage.create_dir_all(Path::new(folder))?;
+            let staged = changes.workspace.staged_path(&path);
+            self.disk.rename(&self.staged_path(folder, name), &staged)?;
+            changes.added.insert(path);
+        }
+        if self.resets_markers {
+            (changes.resets_markers, changes.load, changes.batches) = (true, None, BTreeSet::new());
+        }
+        changes.made_from = changes.made_from.or(made_from);
+        changes.batches.extend(self.batch.clone());
+        self.load.iter().for_each(|load| changes.add_load(load));
+        if let Some(change) = &self.declarations {
+            changes.declarations.get_or_insert_with(|| change.clone()).after = change.after.clone();
+        }
+        self.gate.pass().map_err(io::Error::other)?;
+        all.0.insert(self.target.clone(), Arc::new(changes));
+        Ok(())
+    }
+
+    /// The committed and the staged files that the write removes.
+    fn find_removed(&self, changes: &Changes) -> io::Result<BTreeMap<PathBuf, Metadata>> {
+        let folders = match self.if_exists {
+            IfExists::Overwrite => vec![PathBuf::new()],
+            IfExists::ReplacePartitions => {
+                self.find_replaced_partitions(&[&self.target, &changes.workspace.stage.path])?
+            }
+            IfExists::Append | IfExists::Error => Vec::new(),
+        };
+        let mut removed = BTreeMap::from_iter(self.replaced.iter().cloned());
+        for folder in folders {
+            let mut committed = Vec::new();
+            files_below(&self.target, &folder, &mut committed)?;
+            for path in committed.into_iter().filter(|it| !changes.removed.contains_key(it)) {
+                removed.insert(path.clone(), self.target.join(path).symlink_metadata()?);
+            }
+            for path in changes.added_below(&folder) {
+                removed.insert(path.clone(), changes.workspace.staged_path(path).metadata()?);
+            }
+        }
+        Ok(removed)
+    }
+}

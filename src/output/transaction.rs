@@ -1,0 +1,107 @@
+//! The writes of a transaction to directories and Delta tables. Each location gets one commit.
+
+use std::path::Path;
+
+use super::commit::{DirectoryChanges, PendingDirectories, PreparedDirectory};
+#[cfg(feature = "delta")]
+use super::delta::pending::{PendingTables, PreparedTable};
+use crate::common::commit_gate::CommitGate;
+use crate::common::error::Result;
+use crate::common::notes::Notes;
+use crate::common::platform::paths::path_text;
+#[cfg(feature = "delta")]
+use crate::storage::delta::pending::SavedLogs;
+use crate::storage::sandbox::Sandbox;
+
+/// Dropping it undoes the writes.
+#[derive(Debug, Default)]
+pub(crate) struct PendingWrites {
+    pub(crate) directories: PendingDirectories,
+    #[cfg(feature = "delta")]
+    pub(crate) tables: PendingTables,
+}
+
+/// The writes up to a savepoint.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SavedWrites {
+    directories: DirectoryChanges,
+    #[cfg(feature = "delta")]
+    tables: SavedLogs,
+}
+
+/// The commit of one location, which had no conflict when it was prepared.
+pub(crate) enum PreparedWrite {
+    Directory(Box<PreparedDirectory>),
+    #[cfg(feature = "delta")]
+    Table(Box<PreparedTable>),
+}
+
+impl PendingWrites {
+    pub(crate) fn save(&self) -> SavedWrites {
+        SavedWrites {
+            directories: self.directories.changes(),
+            #[cfg(feature = "delta")]
+            tables: self.tables.logs.save(),
+        }
+    }
+
+    pub(crate) fn restore(&self, saved: SavedWrites) {
+        self.directories.restore(saved.directories);
+        #[cfg(feature = "delta")]
+        self.tables.restore(&saved.tables);
+    }
+
+    /// Whether a canonical path is a changed directory, or overlaps with one.
+    pub(crate) fn has_changed_directory(&self, path: &Path) -> bool {
+        self.directories.changes().find_overlap(path).is_some()
+    }
+
+    /// Ends the transaction without its writes. Statements that still run fail.
+    pub(crate) fn roll_back(&self) {
+        self.directories.end();
+        #[cfg(feature = "delta")]
+        self.tables.roll_back();
+    }
+
+    /// Ends the transaction, and checks all its locations for conflicts.
+    pub(crate) fn prepare(&self, roots: &Sandbox, gate: &CommitGate) -> Result<Vec<PreparedWrite>> {
+        let directories = self.directories.end().prepare(roots, gate)?.into_iter();
+        let writes = directories.map(|it| PreparedWrite::Directory(Box::new(it)));
+        // Their writers take no locks, so they come first, soon after their check.
+        #[cfg(feature = "delta")]
+        let writes = (self.tables.prepare()?.into_iter())
+            .map(|it| PreparedWrite::Table(Box::new(it)))
+            .chain(writes);
+        Ok(writes.collect())
+    }
+}
+
+impl PreparedWrite {
+    /// Its location, for messages.
+    pub(crate) fn shown(&self) -> String {
+        match self {
+            PreparedWrite::Directory(directory) => path_text(directory.path()),
+            #[cfg(feature = "delta")]
+            PreparedWrite::Table(table) => table.shown().to_string(),
+        }
+    }
+
+    /// Its directory, if any commit since the transaction first read that is a conflict.
+    pub(crate) fn exclusive_directory(&self) -> Option<&Path> {
+        match self {
+            PreparedWrite::Directory(directory) if directory.is_exclusive() => {
+                Some(directory.path())
+            }
+            _ => None,
+        }
+    }
+
+    #[cfg_attr(not(feature = "delta"), expect(unused_variables))]
+    pub(crate) fn commit(self, notes: &Notes) -> Result<()> {
+        match self {
+            PreparedWrite::Directory(directory) => directory.commit(),
+            #[cfg(feature = "delta")]
+            PreparedWrite::Table(table) => table.commit(notes),
+        }
+    }
+}
