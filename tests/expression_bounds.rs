@@ -111,3 +111,11 @@ fn a_long_computation_stops_with_its_statement() {
         assert!((0..100).any(|_| engine.query("SELECT 1").is_ok()), "{sql} still runs");
     }
 }
+
+#[test]
+fn a_nested_loop_join_of_long_lists_works_in_small_batches() {
+    let join =
+        "FROM (SELECT range(20000 + y) l FROM range(2) t(y)), range(300) t(x) WHERE l[x] >= 5";
+    let answer = engine().query(&format!("SELECT count(*), sum(len(l)) {join}")).expect("joins");
+    assert_eq!(rows(&answer), [["588", "11760294"]]);
+}

@@ -171,6 +171,9 @@ fn a_new_table_exists_only_after_the_commit() {
         lake.run(script);
         assert_eq!(lake.rows(), "1,2,1/20,3,2", "{kind}");
         assert_eq!(code(&other, &lake.expand("FROM #")), ErrorCode::UndefinedFile, "{kind}");
+        if kind.contains("delta") {
+            assert_eq!(lake.code("COPY INTO '{dir}/next' FROM #"), ErrorCode::FeatureNotSupported);
+        }
         lake.run("ROLLBACK");
         assert!(!lake.dir.path().join("t").exists(), "{kind}");
         lake.run(&format!("{script}; COMMIT; COPY INTO # FROM '{{dir}}/raw'"));
@@ -260,6 +263,50 @@ fn a_transaction_reads_one_version_or_fails() {
         run(&other, &lake.expand("INSERT INTO # VALUES (7, 7, 0)"));
         assert_eq!(lake.code("COMMIT"), ErrorCode::SerializationFailure, "{kind}");
     }
+}
+
+#[test]
+fn a_commit_to_a_part_of_what_was_read_is_a_conflict() {
+    let (session, other) = (open(None), open(None));
+    let reads = ["FROM #", "FROM '{dir}/t/*/*.parquet'", "FROM '{dir}/**/*.parquet'"];
+    let commits = [
+        "UPDATE '{dir}/t/k=1' SET n = 5",
+        "COPY (SELECT 1 AS id, 1 AS n) TO '{dir}/t/k=1/' (OVERWRITE)",
+        "COPY (SELECT 1 AS id, 1 AS n) TO '{dir}/t/k=3/' (APPEND)",
+        "UPDATE # SET n = 5",
+    ];
+    for (read, commit) in reads.iter().flat_map(|read| commits.map(|commit| (read, commit))) {
+        for between in ["", "VACUUM # DRY RUN;", "OPTIMIZE #;"] {
+            let lake = Lake::new(KINDS[1], &session);
+            lake.run(&format!("BEGIN; CREATE TEMP TABLE seen AS {read}"));
+            run(&other, &lake.expand(commit));
+            let write = format!("{between} COPY seen TO # ({{kind}}, OVERWRITE); COMMIT");
+            assert_eq!(lake.code(&write), ErrorCode::SerializationFailure, "{read}; {commit}");
+            let _ = session.query("ROLLBACK");
+        }
+    }
+}
+
+#[test]
+fn an_append_conflicts_with_another_layout() {
+    let (session, other) = (open(None), open(None));
+    let mut layouts = vec!["FORMAT csv", "FORMAT csv, PARTITION_BY (k)", "FORMAT jsonl"];
+    layouts.extend(kinds().take(3));
+    for (own, concurrent) in
+        layouts[..5].iter().flat_map(|own| layouts.iter().map(move |it| (own, it)))
+    {
+        let lake = Lake::empty(KINDS[0], &session);
+        lake.run(&format!("BEGIN; COPY ({ROWS}) TO # ({own}, APPEND)"));
+        let rows = if concurrent.contains("delta") { "LIMIT 0" } else { "" };
+        run(&other, &lake.expand(&format!("COPY ({ROWS} {rows}) TO # ({concurrent}, APPEND)")));
+        assert_eq!(lake.code("COMMIT"), ErrorCode::SerializationFailure, "{own}; {concurrent}");
+    }
+    let lake = Lake::new(KINDS[1], &session);
+    lake.run("BEGIN; INSERT INTO # VALUES (5, 5, 5)");
+    let repartition =
+        "BEGIN; COPY (SELECT *, 1 AS j FROM #) TO # (PARTITION_BY (j), OVERWRITE); COMMIT";
+    run(&other, &lake.expand(repartition));
+    assert_eq!(lake.code("COMMIT"), ErrorCode::SerializationFailure);
 }
 
 #[test]

@@ -70,3 +70,19 @@ fn only_too_many_partitions_need_the_spill_directory() {
         assert_eq!(target.exists(), !spills, "{key}");
     }
 }
+
+#[test]
+fn a_session_spills_to_its_temp_directory() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let [spill, own, target] = ["spill", "own", "t"].map(|name| directory.path().join(name));
+    let engine = limited().spill_dir(&spill).build().expect("opens");
+    fs::remove_dir_all(&spill).expect("removed");
+    fs::write(&spill, "").expect("written");
+    engine.query(&format!("SET temp_directory = '{}'", own.display())).expect("sets");
+    engine.query(&copy(&rows("i % 20"), &target)).expect("spills");
+    fs::remove_dir_all(&target).expect("removed");
+    engine.query("RESET temp_directory").expect("resets");
+    assert!(engine.query(&copy(&rows("i % 20"), &target)).is_err());
+    drop(engine);
+    assert_eq!(fs::read_dir(own).expect("exists").count(), 0);
+}

@@ -263,6 +263,8 @@ fn an_identity_column_has_a_sequence_for_as_long_as_it_exists() {
                 code(&session, &format!("INSERT INTO {table} VALUES (NULL, 0)")),
                 ErrorCode::NotNullViolation
             );
+            let restart = format!("TRUNCATE {table} RESTART IDENTITY");
+            assert_eq!(code(&session, &restart), ErrorCode::FeatureNotSupported);
             assert_eq!(run(&session, &format!("DROP TABLE {table}; {sequences}")), "q", "{table}");
         }
         assert!(session.query("CREATE TABLE t (id SERIAL)").is_err());

@@ -32,7 +32,7 @@ impl FileTransaction {
     /// Fails if another writer has changed anything that it has read.
     pub(crate) fn check_reads(&self) -> Result<()> {
         #[cfg(feature = "delta")]
-        self.writes.tables.logs.check_unchanged()?;
+        self.writes.tables.logs.check_unchanged(None)?;
         self.listings.check_unchanged(None)
     }
 }
@@ -47,28 +47,43 @@ impl StorageContext {
         self.transaction.as_ref().map(|it| it.writes.directories.changes()).unwrap_or_default()
     }
 
-    /// The context for maintenance of a location, which takes effect at once. The transaction then
-    /// reads the latest version of it.
-    pub(crate) fn leave_transaction(&self, location: &str) -> Result<StorageContext> {
-        let Some(transaction) = &self.transaction else { return Ok(self.clone()) };
-        let path = without_links(Path::new(location)).filter(|_| !object_store::is_url(location));
-        let is_changed =
-            path.as_ref().is_some_and(|it| transaction.writes.has_changed_directory(it));
-        #[cfg(feature = "delta")]
-        let (logs, log) =
-            (&transaction.writes.tables.logs, DeltaLog::new(location, &self.objects, &self.roots)?);
-        #[cfg(feature = "delta")]
-        let is_changed = is_changed || logs.has_commits(log.url());
-        if is_changed {
+    /// The context for maintenance of a location, which takes effect at once. If that `may_commit`,
+    /// the transaction reads the latest version from then on.
+    pub(crate) fn leave_transaction(
+        &self,
+        location: &str,
+        may_commit: bool,
+    ) -> Result<StorageContext> {
+        let outside = StorageContext { transaction: None, ..self.clone() };
+        let Some(transaction) = self.transaction.as_ref().filter(|_| may_commit) else {
+            return Ok(outside);
+        };
+        let is_changed = || {
             let shown = object_store::shown(location);
-            return Err(Error::sql(format!("{shown} has changes that are not committed"))
+            Error::sql(format!("{shown} has changes that are not committed"))
                 .with_code(ErrorCode::ActiveTransaction)
-                .hint("run OPTIMIZE and VACUUM after the COMMIT"));
-        }
+                .hint("run OPTIMIZE and VACUUM after the COMMIT")
+        };
         #[cfg(feature = "delta")]
-        logs.forget(log.url());
-        path.iter().for_each(|path| transaction.listings.forget(path));
-        Ok(StorageContext { transaction: None, ..self.clone() })
+        {
+            let logs = &transaction.writes.tables.logs;
+            let log = DeltaLog::new(location, &self.objects, &self.roots)?;
+            if logs.has_commits(log.url()) {
+                return Err(is_changed());
+            }
+            logs.check_unchanged(Some(log.url()))?;
+            logs.forget(log.url());
+        }
+        if let Some(path) =
+            without_links(Path::new(location)).filter(|_| !object_store::is_url(location))
+        {
+            if transaction.writes.has_changed_directory(&path) {
+                return Err(is_changed());
+            }
+            transaction.listings.check_unchanged(Some(&path))?;
+            transaction.listings.forget(&path);
+        }
+        Ok(outside)
     }
 
     /// The log at a location as a statement sees it, if that is the root of a table.

@@ -144,3 +144,17 @@ fn maintenance_respects_the_writer_that_takes_its_version() {
         assert_eq!((bucket.run(ROWS), data_file_count(&bucket)), (rows.into(), file_count));
     }
 }
+
+#[test]
+fn a_transaction_makes_one_version_and_leaves_no_other_files() {
+    let (bucket, raw) = (Bucket::default(), tempfile::tempdir().expect("a directory"));
+    std::fs::write(raw.path().join("a.csv"), "a\n1\n").expect("written");
+    let changes = format!(
+        "BEGIN; COPY INTO 's3://b/t' FROM '{}' (FORMAT delta); UPDATE 's3://b/t' SET a = a + 1",
+        raw.path().display()
+    );
+    bucket.run(&format!("{changes}; ROLLBACK"));
+    assert_eq!(bucket.keys(), [""; 0]);
+    assert_eq!(bucket.run(&format!("{changes}; COMMIT; FROM 's3://b/t'")), "2");
+    assert_eq!(bucket.keys().len(), 2, "{:?}", bucket.keys());
+}

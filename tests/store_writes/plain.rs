@@ -102,3 +102,21 @@ fn a_table_below_the_directory_is_not_overwritten() {
     let error = bucket.engine(|_| None).query(&copy("('c', 3)", "OVERWRITE")).expect_err("a table");
     assert_eq!(error.code(), ErrorCode::FeatureNotSupported);
 }
+
+#[test]
+fn a_transaction_changes_plain_objects_only_at_once_and_on_request() {
+    let bucket = Bucket::default();
+    bucket.run("BEGIN; COPY (SELECT 1 AS a) TO 's3://b/t/' (FORMAT parquet); ROLLBACK");
+    let copy = |option| format!("COPY (SELECT 2 AS a) TO 's3://b/t/' ({option})");
+    for change in ["INSERT INTO 's3://b/t/' VALUES (2)".into(), copy("APPEND"), copy("OVERWRITE")] {
+        let (engine, before) = (bucket.engine(|_| None), bucket.keys());
+        let code = |sql: &str| engine.query(sql).map(drop).expect_err(sql).code();
+        assert_eq!(code(&format!("BEGIN; {change}")), swath::ErrorCode::FeatureNotSupported);
+        assert_eq!(bucket.keys(), before);
+        let allowed = format!("ROLLBACK; SET swath.immediate_file_writes = on; BEGIN; {change}");
+        let answer = engine.query(&allowed).expect("writes");
+        assert!(answer.notes().iter().any(|note| note.kind == swath::NoteKind::Committed));
+        assert_eq!(code("ROLLBACK"), swath::ErrorCode::FeatureNotSupported);
+        assert_ne!(bucket.keys(), before);
+    }
+}

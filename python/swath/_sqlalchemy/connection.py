@@ -114,7 +114,9 @@ class Connection(dbapi.Connection):
         names = {name.lower() for each in statements for name in each.table_names()}
         replaced = names if any(map(_REPLACES_ROWS.search, texts)) else set()
         with turns.lock:
-            if turns.owner is not self and (writes or is_control or begins):
+            # Any other statement that reads would see the changes of the owner.
+            is_setting = not names and not any(map(native._open_session().only_reads, statements))
+            if turns.owner is not self and (writes or is_control or begins or not (only_reads or is_setting)):
                 self._wait(is_exclusive=begins or is_control)
             self._check_unchanged(replaced)
             if is_transactional and only_reads:
@@ -130,6 +132,8 @@ class Connection(dbapi.Connection):
             turns.outside_count += is_outside
         try:
             with self._ending() if is_control else contextlib.nullcontext():
+                if any(re.match("COMMIT|END", text) for text in texts):
+                    turns.versions.update(self._replaced)
                 yield native
             with turns.lock:
                 (self._replaced if turns.owner is self else turns.versions).update(replaced)

@@ -348,6 +348,7 @@ impl DeltaTable {
         let source = Arc::new(match location {
             FileLocation::Local(path) => {
                 places.roots.check(&path)?;
+                let path = self.0.version.staged_path(file).unwrap_or(path);
                 let metadata = std::fs::metadata(&path).map_err(|error| match error.kind() {
                     std::io::ErrorKind::NotFound => missing(),
                     _ => Error::io("read file metadata", &name, &error),

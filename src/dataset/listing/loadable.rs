@@ -18,6 +18,9 @@ use crate::formats::source_file::SourceFile;
 use crate::storage::load_record::FileEntry;
 use crate::storage::object_store::is_url;
 use crate::storage::sandbox::without_links;
+use crate::storage::table_format::TableFormat;
+
+const LOGGED_TABLE: &str = "a table with a log, such as Delta Lake";
 
 pub(crate) struct LoadableFile {
     pub(crate) file: Arc<SourceFile>,
@@ -48,7 +51,16 @@ pub(crate) fn list_loadable(
     let (mut files, mut directories) = (Vec::new(), HashMap::new());
     // One by one, because an empty location must not hide the files of the others.
     for location in locations.chunks(1) {
+        let is_table =
+            |path: String| TableFormat::of_root(Path::new(&path), &places.roots).is_some();
         let mut listing = match list(location, places) {
+            // The data files of a table that the transaction has created are not in place yet.
+            Err(_)
+                if places.transaction.is_some()
+                    && resolve(&location[0], places).is_ok_and(is_table) =>
+            {
+                return Err(not_loadable(LOGGED_TABLE));
+            }
             Err(error)
                 if error.code() == ErrorCode::UndefinedFile && may_fill(&location[0], places) =>
             {
@@ -58,7 +70,7 @@ pub(crate) fn list_loadable(
             listing => listing?,
         };
         if options.requires_log() || listing.find_table(location, places)?.is_some() {
-            return Err(not_loadable("a table with a log, such as Delta Lake"));
+            return Err(not_loadable(LOGGED_TABLE));
         }
         if let Some(format) = options.format.format {
             listing.skip_other_formats(format, location);

@@ -16,7 +16,7 @@ use super::Listing;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::identity::DirectoryId;
 use crate::common::platform::paths::canonicalize;
-use crate::formats::source_file::SourceFile;
+use crate::formats::source_file::{Identity, SourceFile};
 use crate::output::commit::State;
 
 /// The canonical directory at which a walk starts, and the pattern below it.
@@ -29,8 +29,11 @@ pub(crate) struct FirstListings(Mutex<Vec<FirstListing>>);
 #[derive(Debug)]
 struct FirstListing {
     patterns: Patterns,
-    /// The journals at, below and above its start, by canonical path.
+    /// The journal of each directory that it has entered, and those above its start, by canonical
+    /// path. Having none is the default state.
     journals: BTreeMap<PathBuf, State>,
+    /// An overwrite replaces a directory by another one.
+    inodes: BTreeMap<PathBuf, (u64, u64)>,
     files: HashSet<u64>,
     /// Whether a later listing has found another version.
     is_outdated: bool,
@@ -42,6 +45,12 @@ impl FirstListing {
             (canonicalize(path).unwrap_or_else(|_| path.clone()), state.clone())
         };
         let mut journals: BTreeMap<_, _> = listing.folders.journals.iter().map(canonical).collect();
+        let entered = listing.folders.inodes.iter();
+        let inodes: BTreeMap<_, _> =
+            entered.filter_map(|(path, inode)| Some((canonicalize(path).ok()?, *inode))).collect();
+        for directory in inodes.keys() {
+            journals.entry(directory.clone()).or_default();
+        }
         let is_partition = |path: &&Path| {
             path.file_name().is_some_and(|name| name.as_encoded_bytes().contains(&b'='))
         };
@@ -52,7 +61,13 @@ impl FirstListing {
             }
         }
         let files = listing.files.iter().filter_map(|file| committed_id(file, listing)).collect();
-        FirstListing { patterns: listing.patterns.clone(), journals, files, is_outdated: false }
+        FirstListing {
+            patterns: listing.patterns.clone(),
+            journals,
+            inodes,
+            files,
+            is_outdated: false,
+        }
     }
 
     /// One of the directories that pass a test, if it has had a commit since.
@@ -64,7 +79,13 @@ impl FirstListing {
         let mut replaced = starts.filter(|(start, id)| {
             is_relevant(start) && id.is_some() && DirectoryId::read(start).ok() != **id
         });
+        let is_replaced = |(path, inode): &(&PathBuf, &(u64, u64))| {
+            is_relevant(path)
+                && path.metadata().is_ok_and(|it| Identity::of(path, &it).inode != **inode)
+        };
         let changed = self.journals.iter().find(has_commit).map(|(path, _)| path);
+        let changed =
+            changed.or_else(|| self.inodes.iter().find(is_replaced).map(|(path, _)| path));
         changed.or_else(|| replaced.next().map(|(start, _)| start))
     }
 }

@@ -193,7 +193,7 @@ impl ExtensionOptions for Settings {
             "Place of NULLs in a sort key without NULLS FIRST or NULLS LAST",
             "Add notes that name the optimizer rules that changed a plan, and its operators",
             "In JSON output and exports, write values of type JSON as they are, not as strings",
-            "In a transaction, commit a change of a directory or a Delta table at once instead of refusing it",
+            "In a transaction, commit a write that has no rollback at once instead of refusing it",
         ];
         let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
         let direction = if self.default_order.is_descending { "desc" } else { "asc" };

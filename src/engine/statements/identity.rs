@@ -24,6 +24,7 @@ use crate::sql::macros::type_key;
 use crate::sql::statement::create::{
     CreateSequence, CreateTable, IfExists, SequenceOptions, is_identity,
 };
+use crate::sql::statement::declarations::Declarations;
 use crate::sql::statement::table_names::as_location;
 
 /// The integer type of SERIAL and its kin, unless the user has defined a type of that name.
@@ -118,19 +119,36 @@ fn take_identity(planner: &Planner<'_>, column: &mut ColumnDef) -> Result<Option
     Ok(Some(SequenceOptions::from_nodes(sequence_options.unwrap_or_default())))
 }
 
-/// The keys of the sequences that defaults use.
-async fn list_used(catalog: &SessionCatalog) -> HashSet<String> {
+/// The keys of the sequences that the defaults of a table use.
+fn list_used_by(catalog: &SessionCatalog, declared: &Declarations) -> HashSet<String> {
     let used = RefCell::new(HashSet::new());
-    for (_, declared) in all_declarations(catalog).await {
-        for column in &declared.columns {
-            has(&column.default, |expr| {
-                let call = catalog.sequence_call(expr).ok().flatten();
-                used.borrow_mut().extend(call.map(|(_, name)| relation_key(&name)));
-                false
-            });
-        }
+    for column in &declared.columns {
+        has(&column.default, |expr| {
+            let call = catalog.sequence_call(expr).ok().flatten();
+            used.borrow_mut().extend(call.map(|(_, name)| relation_key(&name)));
+            false
+        });
     }
     used.into_inner()
+}
+
+async fn list_used(catalog: &SessionCatalog) -> HashSet<String> {
+    let tables = all_declarations(catalog).await;
+    tables.iter().flat_map(|(_, declared)| list_used_by(catalog, declared)).collect()
+}
+
+/// Refuses RESTART IDENTITY where it would have an effect, which a rollback could not undo.
+pub(super) fn check_no_identity(catalog: &SessionCatalog, declared: &Declarations) -> Result<()> {
+    let used = list_used_by(catalog, declared);
+    if catalog
+        .sequences()
+        .iter()
+        .any(|(it, _)| it.is_owned && used.contains(&relation_key(&it.name)))
+    {
+        return Err(Error::unsupported("RESTART IDENTITY")
+            .hint("to number the rows from the start, use CREATE OR REPLACE TABLE"));
+    }
+    Ok(())
 }
 
 /// The sequences of identity columns that a default uses now.

@@ -34,6 +34,7 @@ use super::catalog::stored::{enter_catalog, lock_written_table};
 use super::planner::materialized_view::{plan_refresh, refresh_view};
 use super::planner::statement::{Mode, Statement};
 use super::planner::{Planned, Planner, Request};
+use super::write::immediate::report_immediate_write;
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::sql::ast::Query;
@@ -91,7 +92,7 @@ pub(super) async fn dispatch(
         Box::pin(identity::drop_unused_sequences(planner, &sequences)).await;
     }
     if is_immediate {
-        transaction::report_immediate_write(planner);
+        report_immediate_write(planner);
     }
     if let Some(outcome) = outcome::describe_outcome(&statement.parsed, &planned) {
         planner.executor.notes.set_outcome(outcome);

@@ -12,8 +12,11 @@ use crate::engine::catalog::stored::lock_tables;
 use crate::engine::catalog::transaction::{Modes, TransactionStatus};
 use crate::engine::planner::statement::{Mode, Statement};
 use crate::engine::planner::{Planned, Planner};
-use crate::engine::table::find_table;
+use crate::engine::table::memory::MemoryTable;
+use crate::engine::table::names_files;
 use crate::engine::table::stored::merge_small_files;
+use crate::engine::write::immediate::check_immediate_write;
+use crate::sql::binder::identifiers::view_key;
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::transaction::TransactionControl;
 
@@ -162,31 +165,20 @@ pub(in crate::engine) fn enter_transaction(
     }
 }
 
-/// Whether a statement in a transaction changes a table that a rollback cannot restore. Fails unless
+/// Whether a statement in a transaction changes a table that a program stores itself. Fails unless
 /// the session allows that.
 pub(super) async fn is_immediate_write(
     planner: &Planner<'_>,
     statement: &SqlStatement,
 ) -> Result<bool> {
-    if planner.catalog.transaction_status() == TransactionStatus::Idle {
+    let (SqlStatement::Change(_) | SqlStatement::CopyInto(_), Some(name)) =
+        (statement, statement.written_table())
+    else {
         return Ok(false);
-    }
-    let is_immediate = match (statement, statement.written_table()) {
-        (SqlStatement::Change(_) | SqlStatement::CopyInto(_), Some(name)) => {
-            find_table(planner, name).await.is_ok_and(|table| !table.is_transactional())
-        }
-        _ => false,
     };
-    if is_immediate && !planner.executor.runtime.settings().immediate_file_writes {
-        return Err(Error::unsupported("changing this kind of table in a transaction")
-            .hint("a directory in an object store and a table of a program have no rollback")
-            .hint("to let it commit at once: SET swath.immediate_file_writes = on"));
-    }
-    Ok(is_immediate)
-}
-
-pub(super) fn report_immediate_write(planner: &Planner<'_>) {
-    planner.catalog.record_immediate_write();
-    let message = "the statement is already committed: ROLLBACK cannot undo it";
-    planner.executor.notes.add(NoteKind::Committed, message.to_string());
+    let is_foreign = planner.catalog.transaction_status() != TransactionStatus::Idle
+        && !names_files(planner, name)
+        && planner.catalog.stored_kind(&view_key(name)).is_none()
+        && MemoryTable::find(planner, name).await.is_ok_and(|it| it.as_foreign().is_some());
+    Ok(is_foreign && check_immediate_write(planner, "a registered table")?)
 }

@@ -63,10 +63,6 @@ impl MemoryTable {
 
 #[async_trait(?Send)]
 impl Table for MemoryTable {
-    fn is_transactional(&self) -> bool {
-        self.as_foreign().is_none()
-    }
-
     async fn scan(&self, _: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
         Ok(Arc::clone(&self.provider))
     }

@@ -52,11 +52,6 @@ pub(super) trait Table {
     async fn change(&self, planner: &Planner<'_>, verb: Verb) -> Result<ChangeTarget>;
 
     async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged>;
-
-    /// Whether its changes can wait for the commit of a transaction.
-    fn is_transactional(&self) -> bool {
-        true
-    }
 }
 
 pub(super) struct AppendTarget {

@@ -6,6 +6,7 @@ mod append_check;
 #[cfg(feature = "delta")]
 mod delta;
 mod existing_files;
+pub(super) mod immediate;
 pub(super) mod load;
 pub(super) mod options;
 pub(super) mod plan;

@@ -9,6 +9,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use futures::{Stream, StreamExt, TryStreamExt};
 use tokio::sync::mpsc;
 
+use super::immediate::{check_immediate_write, report_immediate_write};
 use super::replaced_rows::ReplacedRows;
 use super::type_guard::{TypeGuard, plan_type_guard};
 use super::{Directory, DirectoryKind, Target, append_check, partition_positions};
@@ -21,6 +22,7 @@ use crate::engine::runtime::allocations::spawn_blocking;
 use crate::engine::runtime::executor::Executor;
 use crate::engine::runtime::shared::{blocking, done};
 use crate::exec::write_spill::WriteSpill;
+use crate::output::commit::IfExists;
 use crate::output::partition::writer::StagedFiles;
 use crate::output::{
     OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
@@ -59,6 +61,11 @@ impl Target {
         if self.is_stdout() {
             runtime.check_unrestricted("write to the standard output of the process")?;
         }
+        // A new directory is an export, like a single file.
+        let changes_objects = self.if_exists() != IfExists::Error
+            && matches!(&self.folder, Some(Directory { kind: DirectoryKind::Store(_), .. }));
+        let is_immediate =
+            changes_objects && check_immediate_write(planner, "plain files in an object store")?;
         let read_set = planner.inherited.read_set.clone().unwrap_or_default();
         self.record_inputs(&read_set);
         self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
@@ -102,6 +109,9 @@ impl Target {
             Some(writer) => fill(writer, batches).await?,
             None => Unpublished::Duplicate,
         };
+        if is_immediate {
+            report_immediate_write(planner);
+        }
         Ok(staged)
     }
 }

@@ -16,7 +16,7 @@ use super::journal::Journal;
 use super::origins::{FROM, PATCH, origin_key_of};
 use super::replace::STEM_LEN_MAX_BYTES;
 use super::turn::{Turn, dataset_root};
-use super::{Commit, JOURNAL, Version};
+use super::{Commit, JOURNAL, Version, bump_all};
 use crate::common::error::{Error, Result};
 use crate::common::platform::files::common_permissions;
 use crate::common::platform::paths::{canonicalize, path_text};
@@ -163,14 +163,15 @@ impl Commit {
                 held.push(Journal::lock(folder, &self.disk, &self.gate)?);
             }
         }
-        held.extend(self.lock_dataset()?);
+        let datasets = self.lock_dataset()?;
         self.publish_through_journal()?;
+        bump_all(&datasets);
         // The name of an empty directory is a deleted value. The lock keeps other commits from
         // moving files into one.
         if let Ok(_journal) = Journal::lock(&self.target, &self.disk, &self.gate) {
             self.remove_empty(&folders);
         }
-        drop(held);
+        drop((held, datasets));
         Ok(())
     }
 }

@@ -298,8 +298,13 @@ impl Commit {
             let deferred = self.defer(&writes.directories, earlier);
             return deferred.map(|()| true).map_err(|error| self.to_error(&error));
         }
-        let done = self.lock_dataset().and_then(|_held| {
-            if self.is_beside() { self.publish_by_rename() } else { self.publish_through_journal() }
+        let done = self.lock_dataset().and_then(|held| {
+            let done = if self.is_beside() {
+                self.publish_by_rename()
+            } else {
+                self.publish_through_journal()
+            };
+            done.inspect(|_| bump_all(&held))
         });
         done.map_err(|error| self.to_error(&error))
     }
@@ -562,6 +567,14 @@ impl Version {
         };
         let files = files.into_iter().map(with_state).collect();
         Ok(Version { folder: found, journal, files })
+    }
+}
+
+/// Tells the transactions that have read some datasets of a commit to one of their partitions.
+fn bump_all(datasets: &[Journal]) {
+    for journal in datasets {
+        // The commit has taken effect.
+        let _ = journal.bump();
     }
 }
 

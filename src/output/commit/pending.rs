@@ -11,13 +11,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::Fields;
 use parking_lot::Mutex;
 
 use super::fs_ops::Disk;
 use super::journal::check_journal;
 use super::loaded::{PART_LEN_MAX_BYTES, read_load_record};
-use super::prepared::find_columns;
+use super::prepared::Shape;
 use super::stage::{STAGED_SUFFIX, Stage};
 use super::{
     Commit, DeclarationsChange, IfExists, JOURNAL, STAGE_PREFIX, Version, files_below,
@@ -60,8 +59,8 @@ pub(super) struct Workspace {
     pub(super) root: PathBuf,
     /// Dropped before the directories that contain it.
     stage: Stage,
-    /// The columns of the first Parquet file before the first write.
-    pub(super) columns: Option<Fields>,
+    /// As it was before the first write.
+    pub(super) shape: Shape,
     _created: CreatedDirectories,
 }
 
@@ -85,7 +84,7 @@ impl Workspace {
         let created = CreatedDirectories(disk.clone(), missing.map(Path::to_path_buf).collect());
         disk.create_dir_all(&journal)?;
         let (root, stage) = (canonicalize(root)?, Stage::new(disk, &journal, STAGE_PREFIX)?);
-        Ok(Workspace { columns: find_columns(&root, &disk.0)?, root, stage, _created: created })
+        Ok(Workspace { shape: Shape::of(&root, &disk.0)?, root, stage, _created: created })
     }
 
     pub(super) fn staged_path(&self, file: &Path) -> PathBuf {

@@ -1,14 +1,15 @@
 //! The commit of a transaction to a local directory: conflict detection, and one journal entry.
 //!
-//! An append can follow any commit that keeps the columns and the declarations. A row change can
+//! An append can follow any commit that keeps the columns, the layout and the declarations. A row change can
 //! follow appends. Anything else can follow no commit.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::Fields;
+use datafusion::arrow::datatypes::{FieldRef, Fields};
 
 use super::journal::done_name;
 use super::loaded::list_parts;
@@ -22,7 +23,9 @@ use crate::common::platform::paths::path_text;
 use crate::formats::compression::Compression;
 use crate::formats::parquet;
 use crate::formats::source_file::SourceFile;
+use crate::output::key_and_value;
 use crate::storage::sandbox::Sandbox;
+use crate::storage::table_format::TableFormat;
 
 /// Changes that had no conflict when they were checked.
 pub(crate) struct PreparedDirectory {
@@ -105,16 +108,12 @@ impl Commit {
                 let mut names = names.filter_map(|path| path.file_name()?.to_str());
                 names.any(|name| name.contains(PATCH) || name.contains(COMPACTED))
             }
-            None => match (&changes.workspace.columns, find_columns(&self.target, &self.disk.0)?) {
-                (Some(old), Some(new)) => !old.iter().all(|old| {
-                    new.find(old.name()).is_some_and(|(_, new)| {
-                        parquet::viewed(new.data_type()) == parquet::viewed(old.data_type())
-                            || old.data_type().is_null()
-                    })
-                }),
-                (old, new) => old.is_some() != new.is_some(),
-            },
+            None => !changes
+                .workspace
+                .shape
+                .admits(&Shape::of(&self.target, &self.disk.0)?, &changes.added),
         };
+        let is_conflict = is_conflict || TableFormat::of_root(&self.target, &self.disk.0).is_some();
         if is_conflict { Err(conflict("another writer has changed it")) } else { Ok(()) }
     }
 
@@ -133,15 +132,50 @@ fn conflict(message: &str) -> io::Error {
     io::Error::new(io::ErrorKind::ResourceBusy, message)
 }
 
-/// The columns of the first Parquet file in a directory that can be read.
-pub(super) fn find_columns(root: &Path, roots: &Sandbox) -> io::Result<Option<Fields>> {
-    let mut files = Vec::new();
-    files_below(root, Path::new(""), &mut files)?;
-    files.retain(|path| path.extension().is_some_and(|it| it == "parquet"));
-    files.sort();
-    Ok(files.into_iter().map(|path| root.join(path)).find_map(|path| {
-        let (name, metadata) = (path_text(&path), path.metadata().ok()?);
-        let file = Arc::new(SourceFile::within(roots.clone(), name, path, &metadata));
-        Some(parquet::inspect(&file, Compression::None).ok()?.parquet()?.schema.fields().clone())
-    }))
+/// What appended files must agree with.
+#[derive(Debug)]
+pub(super) struct Shape {
+    /// Those of the first Parquet file that can be read.
+    columns: Option<Fields>,
+    /// The partition keys and the extension of each kind of file.
+    layouts: BTreeSet<(Vec<String>, OsString)>,
+}
+
+impl Shape {
+    pub(super) fn of(root: &Path, roots: &Sandbox) -> io::Result<Self> {
+        let mut files = Vec::new();
+        files_below(root, Path::new(""), &mut files)?;
+        files.retain(|path| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"_")));
+        files.sort();
+        let parquet =
+            files.iter().filter(|path| path.extension().is_some_and(|it| it == "parquet"));
+        let columns = parquet.map(|path| root.join(path)).find_map(|path| {
+            let (name, metadata) = (path_text(&path), path.metadata().ok()?);
+            let file = Arc::new(SourceFile::within(roots.clone(), name, path, &metadata));
+            Some(
+                parquet::inspect(&file, Compression::None).ok()?.parquet()?.schema.fields().clone(),
+            )
+        });
+        Ok(Shape { columns, layouts: files.iter().map(|path| layout_of(path)).collect() })
+    }
+
+    /// Whether files that were made for this shape can be added to a directory of another.
+    fn admits(&self, now: &Shape, added: &BTreeSet<PathBuf>) -> bool {
+        let own: BTreeSet<_> = added.iter().map(|path| layout_of(path)).collect();
+        let is_kept = |old: &FieldRef| {
+            let new = now.columns.as_ref().and_then(|columns| columns.find(old.name()));
+            new.is_some_and(|(_, new)| {
+                parquet::viewed(new.data_type()) == parquet::viewed(old.data_type())
+                    || old.data_type().is_null()
+            })
+        };
+        self.layouts.is_empty() == now.layouts.is_empty()
+            && now.layouts.difference(&self.layouts).all(|layout| own.contains(layout))
+            && self.columns.iter().flatten().all(is_kept)
+    }
+}
+
+fn layout_of(file: &Path) -> (Vec<String>, OsString) {
+    let keys = file.iter().filter_map(|name| Some(key_and_value(name.to_str()?)?.0.to_lowercase()));
+    (keys.collect(), file.extension().unwrap_or_default().to_os_string())
 }

@@ -72,6 +72,7 @@ pub(crate) struct FilteredChange {
     pub others: Vec<TableWithJoins>,
     pub selection: Option<Expr>,
     pub is_truncate: bool,
+    pub restarts_identity: bool,
 }
 
 /// A WHEN clause of a MERGE, or all of an UPDATE or a DELETE.

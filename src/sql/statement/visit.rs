@@ -137,7 +137,7 @@ traverse! { visitor;
                     part(clause, visitor)?;
                 }
             }
-            ChangeKind::Filtered(FilteredChange { clause, others, selection, is_truncate: _ }) => {
+            ChangeKind::Filtered(FilteredChange { clause, others, selection, is_truncate: _, restarts_identity: _ }) => {
                 part(clause, visitor)?;
                 part(others, visitor)?;
                 part(selection, visitor)?;

@@ -114,9 +114,9 @@ impl PendingLogs {
         all
     }
 
-    /// Fails if a table has a later version than the one that was read.
-    pub(crate) fn check_unchanged(&self) -> Result<()> {
-        for log in self.all().values() {
+    /// Fails if this table, or any, has a later version than the one that was read.
+    pub(crate) fn check_unchanged(&self, table: Option<&Url>) -> Result<()> {
+        for log in self.all().values().filter(|log| table.is_none_or(|it| it == log.base.url())) {
             let (mut latest, name) = (log.base.clone(), log.base.shown());
             latest.refresh()?;
             if latest.version() != log.base.version() {

@@ -1,6 +1,7 @@
 //! One version of a Delta Lake table: its columns and its data files, without the kernel's types.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, AsArray};
@@ -225,9 +226,12 @@ impl TableVersion {
             .with_code(ErrorCode::BadFileFormat)
             .at(Place::file(self.log.name())));
         }
-        let pending = self.log.pending();
-        let staged = pending.and_then(|log| log.new_files.lock().get(&file.path)?.staged.clone());
-        Ok((staged.map_or(location, FileLocation::Local), name))
+        Ok((location, name))
+    }
+
+    /// Where a local file is until its transaction commits.
+    pub(crate) fn staged_path(&self, file: &DataFile) -> Option<PathBuf> {
+        self.log.pending()?.new_files.lock().get(&file.path)?.staged.clone()
     }
 
     /// The positions of the deleted rows of a file, in ascending order.

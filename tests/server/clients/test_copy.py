@@ -76,6 +76,8 @@ def test_binary_uuid_and_json_are_decoded_in_both_forms(connection):
         ("int[][]", "{{1}}", "{{1.5}}"),
         ("jsonb", "1", "{bad"),
         ("uuid", "{" + "A" * 32 + "}", "nope"),
+        ("jsonb[]", "{1}", "{nope}"),
+        ("uuid[]", "{" + "A" * 32 + "}", "{nope}"),
         ("real", "-Infinity", "1e50"),
     ],
 )

@@ -84,3 +84,15 @@ def test_hidden_files_are_not_served(serve, directory):
         assert fetch(client, query("FROM read_text('.*')"), token).num_rows == 0
         with pytest.raises(flight.FlightUnauthorizedError, match="hidden"):
             fetch(client, query("FROM read_text('.env')"), token)
+
+
+def test_listings_have_schemas_and_primary_keys(writable):
+    with writable.connect() as connection:
+        connection.execute("CREATE SCHEMA s; CREATE TABLE s.u (a INT, b INT, PRIMARY KEY (b, a)); CREATE VIEW s.v AS FROM s.u")
+    with flight.connect(writable.flight_url) as client:
+        token = log_in(client)
+        assert fetch(client, command("GetDbSchemas"), token)["db_schema_name"].to_pylist() == ["public", "s"]
+        assert fetch(client, command("GetTables", field(2, b"s")), token)["table_name"].to_pylist() == ["u", "v"]
+        keys = fetch(client, command("GetPrimaryKeys", field(3, b"u")), token).to_pylist()
+        assert [(key["column_name"], key["key_sequence"]) for key in keys] == [("b", 1), ("a", 2)]
+        assert not len(fetch(client, command("GetPrimaryKeys", field(2, b"public") + field(3, b"u")), token))

@@ -8,6 +8,8 @@ DRIVER = os.environ.get("SWATH_JDBC_JAR", "/usr/share/java/postgresql.jar")
 
 
 def test_jdbc(writable):
+    with writable.connect() as connection:
+        connection.execute("ALTER TABLE items ADD PRIMARY KEY (id)")
     done = subprocess.run(
         [
             "java",
@@ -27,12 +29,12 @@ def test_jdbc(writable):
         "zone: 9",
         "schemas: public",
         "catalogs: swath",
-        "tables: items pairs queries sales cheap",
+        "tables: items_pkey items pairs queries sales cheap",
         "views: cheap",
         "columns: id int4 NO price numeric YES tags _text YES",
-        "keys:",
+        "keys: id",
         "references:",
-        "indexes:",
+        "indexes: items_pkey",
         "functions:",
         "types: true",
         "keywords: true",

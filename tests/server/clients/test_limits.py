@@ -237,3 +237,13 @@ def test_sigterm_cancels_statements_after_the_drain_timeout(serve):
     assert server.stop() == 0
     assert b"shutting down" in result_of(busy).error_message
     busy.close()
+
+
+def test_a_statement_that_ignores_its_timeout_keeps_its_slot(serve):
+    server = serve("--max-running", "1", "--timeout", "500ms")
+    stuck = "SELECT repeat('a', 2000000 + x) LIKE '%' || repeat('a_', 5000) || 'b%' FROM range(1) t(x)"
+    with server.connect() as connection:
+        with pytest.raises(errors.QueryCanceled):
+            connection.execute(stuck)
+        with pytest.raises(errors.QueryCanceled, match="waiting for other statements"):
+            connection.execute("SELECT 1")

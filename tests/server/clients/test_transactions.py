@@ -76,3 +76,16 @@ def test_concurrent_transfers_keep_the_sum(writable):
             assert reader.execute("SELECT sum(n) FROM accounts").fetchone() == (40,)
         balances = reader.execute("SELECT n FROM accounts ORDER BY id").fetchall()
         assert balances == [(5,), (5,), (5,), (25,)]
+
+
+@pytest.mark.parametrize("kind", ["parquet", "delta"])
+def test_a_block_reads_and_undoes_its_changes_of_files(writable, kind):
+    with writable.connect(autocommit=False) as writer, writable.connect() as reader:
+        reader.execute(f"COPY (SELECT 1 AS a) TO 'lake/' (FORMAT {kind})")
+        for end, expected in [(writer.rollback, [(1,)]), (writer.commit, [(2,), (3,)])]:
+            writer.execute("INSERT INTO 'lake' VALUES (2)")
+            writer.execute("UPDATE 'lake' SET a = a + 1")
+            assert writer.execute("FROM 'lake' ORDER BY a").fetchall() == [(2,), (3,)]
+            assert reader.execute("FROM 'lake'").fetchall() == [(1,)]
+            end()
+            assert reader.execute("FROM 'lake' ORDER BY a").fetchall() == expected

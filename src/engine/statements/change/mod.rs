@@ -54,6 +54,9 @@ pub(super) async fn run_change(
     let table = find_table(planner, &statement.table).await?;
     let ChangeTarget { definition: table, rows, writer } =
         table.change(planner, statement.verb()).await?;
+    if matches!(&statement.kind, ChangeKind::Filtered(it) if it.restarts_identity) {
+        super::identity::check_no_identity(planner.catalog, &table.declared)?;
+    }
     let side = target_side(planner, statement, &table);
     let change = BoundChange { statement, request, table, rows, side };
     let changes = match &statement.kind {

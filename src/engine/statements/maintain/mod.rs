@@ -67,7 +67,8 @@ async fn run_command(
     let path = resolve_location(&planner.executor, &location)?;
     let planner = &mut planner.clone();
     if matches!(command, Command::Optimize | Command::Vacuum { .. }) {
-        planner.executor.places = planner.executor.places.leave_transaction(&path)?;
+        let may_commit = !matches!(command, Command::Vacuum { is_dry_run: true, .. });
+        planner.executor.places = planner.executor.places.leave_transaction(&path, may_commit)?;
     }
     if *command == Command::Optimize {
         let counts = blocking(planner, move |executor| optimize(&path, executor)).await?;

@@ -24,7 +24,6 @@ use crate::sql::locations::sources::Source;
 use crate::sql::statement::alter::AlterOperation;
 use crate::sql::statement::change::Verb;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
-use crate::storage::object_store::is_url;
 use crate::storage::table_format::check_outside_table;
 
 pub(super) struct Directory(pub(super) Location);
@@ -44,10 +43,6 @@ pub(super) fn define_directory(
 
 #[async_trait(?Send)]
 impl Table for Directory {
-    fn is_transactional(&self) -> bool {
-        !is_url(&self.0.path.to_string_lossy())
-    }
-
     async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
         Ok(open_whole(&planner.quiet(), &self.0.source).await?.into_provider())
     }

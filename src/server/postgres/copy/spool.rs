@@ -223,7 +223,8 @@ fn check_value(text: &str, data_type: &DataType, logical_type: Option<&str>) -> 
     let expected = match (data_type, logical_type) {
         (DataType::List(element), _) => {
             let mut items = split_array(text).into_iter().flatten().flatten();
-            return items.try_for_each(|item| check_value(&item, element.data_type(), None));
+            let own = logical_type.and_then(|it| it.strip_prefix("{\"List\":")?.strip_suffix('}'));
+            return items.try_for_each(|item| check_value(&item, element.data_type(), own));
         }
         (_, Some(JSON)) if serde_json::from_str::<IgnoredAny>(text).is_err() => "JSON",
         (_, Some(UUID)) if !is_uuid(text) => "a UUID",

@@ -185,6 +185,7 @@ fn parse_filter(
         others: others.unwrap_or_default(),
         selection: parser.parse_where()?,
         is_truncate: false,
+        restarts_identity: false,
     };
     Ok(Change { alias, ..Change::new(table, ChangeKind::Filtered(change)) })
 }

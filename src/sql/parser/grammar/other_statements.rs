@@ -345,14 +345,14 @@ fn convert_index(index: ast::CreateIndex) -> Result<Statement> {
 }
 
 fn convert_truncate(truncate: ast::Truncate) -> Result<Statement> {
-    // No table has identity columns, child tables or enforced foreign keys.
+    // No table has child tables or enforced foreign keys.
     let ast::Truncate {
         mut table_names,
         partitions,
         if_exists,
         on_cluster,
         table: _,
-        identity: _,
+        identity,
         cascade: _,
     } = truncate;
     let is_plain = table_names.len() == 1 && partitions.is_none() && on_cluster.is_none();
@@ -369,6 +369,13 @@ fn convert_truncate(truncate: ast::Truncate) -> Result<Statement> {
         action: Action::Delete,
         assignments: Vec::new(),
     };
-    let change = FilteredChange { clause, others: Vec::new(), selection: None, is_truncate: true };
+    let restarts_identity = identity == Some(ast::TruncateIdentityOption::Restart);
+    let change = FilteredChange {
+        clause,
+        others: Vec::new(),
+        selection: None,
+        is_truncate: true,
+        restarts_identity,
+    };
     Ok(Statement::Change(Box::new(Change::new(name, ChangeKind::Filtered(change)))))
 }
