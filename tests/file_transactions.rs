@@ -31,7 +31,7 @@ const CHANGES: &[&str] = &[
     "COPY (SELECT 8 AS id, 8 AS n, 1 AS k) TO # (APPEND, BATCH 'b')",
     "COPY (SELECT 9 AS id, 9 AS n, 9 AS k) TO # ({kind}, OVERWRITE)",
     "COPY (FROM # WHERE id <> 2 UNION ALL SELECT 30, 3, 0) TO # ({kind}, OVERWRITE)",
-    "COPY (SELECT 7 AS id, 7 AS n, 7 AS k UNION ALL SELECT 3, 3, 1) TO # (REPLACE_PARTITIONS)",
+    "COPY (SELECT 7 AS id, 7 AS n, 7 AS k UNION ALL SELECT 3, 3, 1) TO # ({kind}, REPLACE_PARTITIONS)",
     "ALTER TABLE # ADD COLUMN c INT DEFAULT 4; UPDATE # SET n = n + c; ALTER TABLE # DROP COLUMN c",
     "ALTER TABLE # ALTER n SET DEFAULT 6; INSERT INTO # (id, k) VALUES (11, 0)",
 ];

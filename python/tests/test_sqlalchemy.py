@@ -131,8 +131,13 @@ def test_a_block_that_is_not_committed_is_lost_with_a_warning(engine, tmp_path):
         connection.execute(INSERT)
         connection.exec_driver_sql(f"DELETE FROM '{tmp_path}/d' WHERE true")
     assert [note.filename for note in notes] == [__file__]
-    with pytest.raises((sa.exc.IntegrityError, pd.errors.DatabaseError)):
-        pd.DataFrame({"a": [0]}).to_sql("t", engine, index=False, if_exists="delete_rows")
+    for invalid in (0, object()):
+        with pytest.raises((sa.exc.IntegrityError, sa.exc.ProgrammingError, pd.errors.DatabaseError)):
+            pd.DataFrame({"a": [invalid]}).to_sql("t", engine, index=False, if_exists="delete_rows")
+    with pytest.raises(sa.exc.OperationalError, match="cannot commit"), engine.begin() as connection:
+        connection.execute(INSERT)
+        with pytest.raises(sa.exc.IntegrityError):
+            connection.exec_driver_sql("INSERT INTO t VALUES (0)")
     with engine.connect() as connection:
         connection.execute(INSERT)
         connection.rollback()

@@ -53,6 +53,8 @@ class Connection(dbapi.Connection):
         # Since its last commit: the versions of the tables that it has read, and those that it has changed.
         self._read: dict[str, int] = {}
         self._replaced: set[str] = set()
+        # The engine does not know of a write that has failed on its parameters.
+        self._has_failed = False
         with _turns_lock:
             if native not in _turns:
                 # SQLAlchemy puts every statement in a transaction, also those that have no rollback.
@@ -60,15 +62,15 @@ class Connection(dbapi.Connection):
             self._turns = _turns.setdefault(native, _Turns())
 
     def commit(self) -> None:
-        is_unwinding = sys.exc_info()[0] is not None
         with self._ending():
+            if self._has_failed and self._is_in_transaction():
+                super().rollback()
+                # pandas commits while the error of a write is raised, and that error says more.
+                if sys.exc_info()[0] is None:
+                    message = "cannot commit: a write of the transaction failed"
+                    raise _error(message, "the transaction was rolled back", "in_failed_sql_transaction", "25P02")
             self._turns.versions.update(self._replaced)
-            try:
-                super().commit()
-            except TransactionException as error:
-                # pandas commits after a write has failed, and the error of that write says more.
-                if not (is_unwinding and error.code == "failed_transaction"):
-                    raise
+            super().commit()
 
     def rollback(self) -> None:
         with self._ending():
@@ -94,7 +96,7 @@ class Connection(dbapi.Connection):
                 yield
             finally:
                 if not self._is_in_transaction():
-                    self._read, self._replaced = {}, set()
+                    self._read, self._replaced, self._has_failed = {}, set(), False
                     self._release()
 
     def _release(self) -> None:
@@ -137,6 +139,10 @@ class Connection(dbapi.Connection):
                 yield native
             with turns.lock:
                 (self._replaced if turns.owner is self else turns.versions).update(replaced)
+            self._has_failed &= not any(text.startswith("ROLLBACK") for text in texts)
+        except (Error, TypeError, ValueError):
+            self._has_failed |= writes and turns.owner is self
+            raise
         finally:
             with turns.lock:
                 turns.outside_count -= is_outside
@@ -148,13 +154,13 @@ class Connection(dbapi.Connection):
         seconds = 0 if turns.owner and turns.owner_thread == threading.get_ident() else WAIT_SECONDS
         if not turns.lock.wait_for(lambda: not turns.owner and not (is_exclusive and turns.outside_count), seconds):
             hint = "commit or roll back the other connection first"
-            raise _conflict("another connection of this engine has a write in progress", hint)
+            raise _error("another connection of this engine has a write in progress", hint)
 
     def _check_unchanged(self, names: set[str]) -> None:
         for name in sorted(names & self._read.keys()):
             if self._read[name] != self._turns.versions[name]:
                 hint = "roll back, and run the transaction again"
-                raise _conflict(f"another connection has changed `{name}` after this transaction read it", hint)
+                raise _error(f"another connection has changed `{name}` after this transaction read it", hint)
 
     def _begin(self, is_implicit: bool) -> None:
         if is_implicit:
@@ -163,7 +169,7 @@ class Connection(dbapi.Connection):
         self._turns.owner = self
 
 
-def _conflict(message: str, hint: str) -> TransactionException:
+def _error(message: str, hint: str, code: str = "serialization_failure", sqlstate: str = "40001") -> Error:
     error = TransactionException(message, [hint])
-    error.code, error.sqlstate = "serialization_failure", "40001"
+    error.code, error.sqlstate = code, sqlstate
     return error

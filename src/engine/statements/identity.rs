@@ -5,13 +5,9 @@ use std::cell::RefCell;
 use std::collections::HashSet;
 
 use datafusion::common::TableReference;
-use datafusion::sql::sqlparser::ast::{
-    ColumnDef, ColumnOption, ColumnOptionDef, DataType, GeneratedAs,
-};
 
 use super::sequences::{create_sequence, drop_sequences};
 use crate::common::error::{Error, Result};
-use crate::common::notes::NoteKind;
 use crate::engine::catalog::memory_tables::all_declarations;
 use crate::engine::catalog::names::{DEFAULT_SCHEMA, qualified_name, relation_key};
 use crate::engine::catalog::session_catalog::SessionCatalog;
@@ -21,30 +17,17 @@ use crate::sql::ast::visit::has;
 use crate::sql::ast::{ObjectName, build};
 use crate::sql::binder::identifiers::{normalize, table_reference};
 use crate::sql::macros::type_key;
-use crate::sql::statement::create::{
-    CreateSequence, CreateTable, IfExists, SequenceOptions, is_identity,
-};
+use crate::sql::statement::create::{CreateSequence, CreateTable, IfExists};
 use crate::sql::statement::declarations::Declarations;
+use crate::sql::statement::identity;
 use crate::sql::statement::table_names::as_location;
 
-/// The integer type of SERIAL and its kin, unless the user has defined a type of that name.
-fn serial_type(catalog: &SessionCatalog, column: &ColumnDef) -> Option<DataType> {
-    let name = column.data_type.to_string().to_lowercase();
-    let key = type_key(&name);
-    let data_type = match name.as_str() {
-        "smallserial" | "serial2" => DataType::SmallInt(None),
-        "serial" | "serial4" => DataType::Integer(None),
-        "bigserial" | "serial8" => DataType::BigInt(None),
-        _ => return None,
-    };
-    (!catalog.has_own_macro(&key) && !catalog.has_stored_macro(&key)).then_some(data_type)
+fn has_type(catalog: &SessionCatalog, name: &str) -> bool {
+    catalog.has_own_macro(&type_key(name)) || catalog.has_stored_macro(&type_key(name))
 }
 
 pub(super) fn has_identity(catalog: &SessionCatalog, table: &CreateTable) -> bool {
-    table.columns.iter().any(|column| {
-        serial_type(catalog, column).is_some()
-            || column.options.iter().any(|it| is_identity(&it.option))
-    })
+    identity::has_identity(table, &|name| has_type(catalog, name))
 }
 
 /// Turns the identity columns of a table into plain ones, and creates their sequences. Their names
@@ -61,7 +44,9 @@ pub(super) async fn create_sequences(
     let (catalog, reference) = (planner.catalog, table_reference(&table.name)?);
     let schema = reference.schema().filter(|it| *it != HIDING_SCHEMA).unwrap_or(DEFAULT_SCHEMA);
     for column in &mut table.columns {
-        let Some(options) = take_identity(planner, column)? else { continue };
+        let options =
+            identity::take_identity(column, &|it| has_type(catalog, it), &planner.executor.notes)?;
+        let Some(options) = options else { continue };
         let stem = format!("{}_{}_seq", reference.table(), normalize(&column.name));
         let stem = stem.replace('.', "_");
         let mut name = qualified_name(schema, build::name(&stem));
@@ -78,45 +63,9 @@ pub(super) async fn create_sequences(
         create_sequence(planner, &create, true).await?;
         created.push(sequence.clone());
         catalog.refresh_catalog()?;
-        let default = build::call("nextval", [build::text(sequence.to_quoted_string())]);
-        let options = [ColumnOption::NotNull, ColumnOption::Default(default)];
-        column.options.extend(options.map(|option| ColumnOptionDef { name: None, option }));
+        identity::draw_from(column, sequence.to_quoted_string());
     }
     Ok(())
-}
-
-/// Removes what makes a column an identity, and returns the options of its sequence.
-fn take_identity(planner: &Planner<'_>, column: &mut ColumnDef) -> Result<Option<SequenceOptions>> {
-    let serial = serial_type(planner.catalog, column);
-    let identity = column.options.extract_if(.., |it| is_identity(&it.option)).last();
-    if serial.is_none() && identity.is_none() {
-        return Ok(None);
-    }
-    let name = &column.name.value;
-    column.data_type = serial.unwrap_or_else(|| column.data_type.clone());
-    let type_name = column.data_type.to_string().to_lowercase();
-    let is_integer = ["smallint", "int", "integer", "bigint", "int2", "int4", "int8"];
-    if !is_integer.contains(&type_name.as_str()) {
-        return Err(Error::sql(format!(
-            "the identity column `{name}` cannot be {}",
-            column.data_type
-        ))
-        .hint("use SMALLINT, INTEGER or BIGINT"));
-    }
-    if column.options.iter().any(|it| matches!(it.option, ColumnOption::Default(_))) {
-        return Err(Error::sql(format!("the identity column `{name}` cannot have a DEFAULT"))
-            .hint("remove one of the two"));
-    }
-    let Some(ColumnOption::Generated { generated_as, sequence_options, .. }) =
-        identity.map(|it| it.option)
-    else {
-        return Ok(Some(SequenceOptions::default()));
-    };
-    if generated_as == GeneratedAs::Always {
-        let message = format!("ALWAYS is not enforced: `{name}` also takes values that are given");
-        planner.executor.notes.add(NoteKind::NotWritten, message);
-    }
-    Ok(Some(SequenceOptions::from_nodes(sequence_options.unwrap_or_default())))
 }
 
 /// The keys of the sequences that the defaults of a table use.

@@ -4,7 +4,7 @@ use std::fmt;
 
 use datafusion::sql::sqlparser::ast::{
     ColumnDef, ColumnOption, DataType, EnumMember, Expr, Ident, MacroDefinition, ObjectName, Query,
-    SequenceOptions as SequenceNode, TableConstraint, Value,
+    TableConstraint,
 };
 
 use super::table_names::as_location;
@@ -256,36 +256,6 @@ pub(crate) struct SequenceOptions {
     pub max: Option<String>,
     pub increment: Option<String>,
     pub cycles: bool,
-}
-
-impl SequenceOptions {
-    /// The form that the definition of an identity column holds.
-    pub(crate) fn into_nodes(self) -> Vec<SequenceNode> {
-        let number = |text: Option<String>| Some(Expr::value(Value::Number(text?, false)));
-        let mut nodes = vec![
-            SequenceNode::MinValue(number(self.min)),
-            SequenceNode::MaxValue(number(self.max)),
-        ];
-        nodes.extend(number(self.increment).map(|it| SequenceNode::IncrementBy(it, true)));
-        nodes.extend(number(self.start).map(|it| SequenceNode::StartWith(it, true)));
-        nodes.push(SequenceNode::Cycle(!self.cycles));
-        nodes
-    }
-
-    pub(crate) fn from_nodes(nodes: Vec<SequenceNode>) -> Self {
-        let mut options = SequenceOptions::default();
-        for node in nodes {
-            match node {
-                SequenceNode::IncrementBy(value, _) => options.increment = Some(value.to_string()),
-                SequenceNode::MinValue(value) => options.min = value.map(|it| it.to_string()),
-                SequenceNode::MaxValue(value) => options.max = value.map(|it| it.to_string()),
-                SequenceNode::StartWith(value, _) => options.start = Some(value.to_string()),
-                SequenceNode::Cycle(is_negated) => options.cycles = !is_negated,
-                SequenceNode::Cache(_) => {}
-            }
-        }
-        options
-    }
 }
 
 fn join(items: impl IntoIterator<Item = impl fmt::Display>) -> String {

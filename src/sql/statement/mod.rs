@@ -12,6 +12,7 @@ pub(crate) mod create;
 pub(crate) mod declarations;
 pub(crate) mod delegated;
 pub(crate) mod explain;
+pub(crate) mod identity;
 pub(crate) mod maintain;
 pub(crate) mod merge;
 pub(crate) mod no_effect;

@@ -171,6 +171,9 @@ impl VisitorMut for Translator {
                     };
                     if column == "indkey" {
                         *index = call("server_successor", [index.clone()]);
+                    } else if column.ends_with("indoption") {
+                        // Every column of a key is ascending.
+                        *expr = Expr::value(Value::Number("0".to_string(), false));
                     }
                 }
             }
