@@ -255,7 +255,7 @@ impl FormatSpec {
                     false => general(double.abs(), self.precision.unwrap_or(6).max(1)),
                 };
                 let is_upper = matches!(self.kind, Some('E' | 'G'));
-                (double < 0.0, if is_upper { digits.to_uppercase() } else { digits })
+                (has_minus_sign(double), if is_upper { digits.to_uppercase() } else { digits })
             }
             (None, Some(_)) => match value.text.strip_prefix('-') {
                 Some(digits) => (true, digits.to_string()),
@@ -304,14 +304,19 @@ fn number_in(text: &[char]) -> Option<(usize, &[char])> {
     (number <= WIDTH_MAX).then_some((number, &text[len..]))
 }
 
+/// Negative zero has one, and NaN has none.
+fn has_minus_sign(double: f64) -> bool {
+    double.is_sign_negative() && !double.is_nan()
+}
+
 /// Whether a number is negative, and its digits with so many behind the point.
 fn fixed(number: Number, precision: usize) -> (bool, String) {
     match number {
         Number::Double(double) if double.is_finite() => {
-            (double < 0.0, format!("{:.precision$}", double.abs()))
+            (has_minus_sign(double), format!("{:.precision$}", double.abs()))
         }
         Number::Double(double) => {
-            (double < 0.0, if double.is_nan() { "nan" } else { "inf" }.to_string())
+            (has_minus_sign(double), if double.is_nan() { "nan" } else { "inf" }.to_string())
         }
         Number::Exact(units, scale) => {
             let scale = usize::try_from(scale).unwrap_or(0);
