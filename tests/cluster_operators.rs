@@ -108,6 +108,27 @@ fn a_stage_does_not_rely_on_the_join_keys_of_an_earlier_one() {
 }
 
 #[test]
+fn operators_above_a_join_of_one_partition_see_all_its_rows() {
+    let fixture = Fixture::new();
+    for join in ["INNER", "LEFT", "RIGHT", "FULL"] {
+        let joined = format!("'DIR/b.parquet' x {join} JOIN 'DIR/b.parquet' y ON x.g = y.g * 3");
+        for above in [
+            format!("SELECT x.n AS g, sum(y.g) AS v FROM {joined} GROUP BY x.n, y.n"),
+            format!("SELECT DISTINCT x.n AS g, y.n AS v FROM {joined}"),
+            format!("SELECT x.g, sum(y.g) OVER (PARTITION BY x.n) AS v FROM {joined}"),
+        ] {
+            let counts = "(SELECT g, count(*) AS c FROM 'DIR/a' GROUP BY g)";
+            fixture.check(&format!(
+                "SELECT count(*), sum(v), sum(c) FROM ({above}) FULL JOIN {counts} USING (g)"
+            ));
+            fixture.check(&format!(
+                "SELECT count(*), sum(v) FROM (FROM ({above}) UNION ALL SELECT g, k FROM 'DIR/a')"
+            ));
+        }
+    }
+}
+
+#[test]
 fn a_union_with_more_partitions_adds_no_exchange_to_a_stage() {
     let fixture = Fixture::new();
     let wide = "(SELECT sum(k) FROM (FROM 'DIR/a' UNION ALL FROM 'DIR/a' UNION ALL FROM 'DIR/a'))";

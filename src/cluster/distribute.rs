@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use datafusion::common::Result;
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
@@ -32,7 +33,7 @@ use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary,
 };
 
-use super::{equal_keys, functions, scan_codec};
+use super::{equal_keys, functions, scan_codec, stage_plan};
 use crate::common::traverse::Traverse;
 use crate::exec::window::calls::window_calls;
 
@@ -85,7 +86,10 @@ pub(super) enum Placement {
 }
 
 /// Decides where a plan runs.
-pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Placement> {
+pub(super) fn distribute(
+    plan: &Arc<dyn ExecutionPlan>,
+    options: &ConfigOptions,
+) -> Result<Placement> {
     let mut reason = None;
     let mut reads_files = false;
     plan.apply(|node| {
@@ -130,7 +134,12 @@ pub(super) fn distribute(plan: &Arc<dyn ExecutionPlan>) -> Result<Placement> {
     if !reads_files || reason.is_some() {
         return Ok(Placement::Local(reason.filter(|_| reads_files)));
     }
-    let sent = shaped(plan)?.transform_up(|node| {
+    let shaped = shaped(plan)?;
+    if stage_plan::has_exchange_within_stage(&shaped, options) {
+        let reason = "an exchange inside a stage cannot be distributed";
+        return Ok(Placement::Local(Some(reason.to_string())));
+    }
+    let sent = shaped.transform_up(|node| {
         let scan = node
             .downcast_ref::<DataSourceExec>()
             .filter(|scan| !scan.data_source().is::<MemorySourceConfig>());
@@ -267,7 +276,7 @@ fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         if keys.iter().all(|key| key.downcast_ref::<UnKnownColumn>().is_none()));
     let fetch = join.fetch();
     let plan: Arc<dyn ExecutionPlan> = if partitioning.partition_count() == 1 {
-        Arc::new(CoalescePartitionsExec::new(join).with_fetch(fetch))
+        in_one_partition(Arc::new(CoalescePartitionsExec::new(join).with_fetch(fetch)))
     } else if is_hashed {
         Arc::new(RepartitionExec::try_new(join, partitioning)?)
     } else {
@@ -277,8 +286,8 @@ fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
     Ok(Arc::new(SortExec::new(order, plan).with_preserve_partitioning(true)))
 }
 
-/// Removes the hash exchange of [`restore_properties`] from a plan whose consumer does not depend on
-/// its partitioning.
+/// Removes the hash exchange or the limit of [`restore_properties`] from a plan whose consumer does not
+/// depend on its partitioning.
 fn remove_restoring_exchange(
     plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
@@ -287,6 +296,13 @@ fn remove_restoring_exchange(
         && exchange.input().output_partitioning() == exchange.partitioning()
     {
         return Ok(Transformed::yes(Arc::clone(exchange.input())));
+    }
+    if let Some(limit) = plan.downcast_ref::<GlobalLimitExec>()
+        && (limit.skip(), limit.fetch()) == (0, None)
+        && let Some(gather) = limit.input().downcast_ref::<CoalescePartitionsExec>()
+        && gather.input().is::<HashJoinExec>()
+    {
+        return Ok(Transformed::yes(Arc::clone(limit.input())));
     }
     let mode = plan.downcast_ref::<AggregateExec>().map(|aggregate| *aggregate.mode());
     if plan.is::<ProjectionExec>()

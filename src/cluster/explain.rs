@@ -1,21 +1,16 @@
-//! EXPLAIN STAGES for a cluster: the stages that the scheduler will create, computed with
-//! Ballista's own planner.
+//! EXPLAIN STAGES for a cluster: the stages that the scheduler will create.
 
 use std::sync::Arc;
 
-use ballista_core::JobId;
 use ballista_core::execution_plans::UnresolvedShuffleExec;
-use ballista_scheduler::planner::{DefaultDistributedPlanner, DistributedPlanner};
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
-use datafusion::physical_plan::scalar_subquery::ScalarSubqueryExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 
 use super::distribute::{self, Placement};
-use crate::common::error::{Error, Result};
-use crate::common::traverse::Traverse;
+use super::stage_plan::{Stages, plan_jobs};
+use crate::common::error::Result;
 use crate::exec::stage_graph::{Exchange, StageGraph};
 use crate::explain::stages::{keys_of, order_of, stage_of};
 
@@ -27,37 +22,23 @@ type Plan = Arc<dyn ExecutionPlan>;
 /// # Errors
 /// When Ballista cannot plan them.
 pub(crate) fn stages(plan: &Plan, options: &ConfigOptions) -> Result<Option<StageGraph>> {
-    if let Placement::Local(_) = distribute::distribute(plan)? {
+    if let Placement::Local(_) = distribute::distribute(plan, options)? {
         return Ok(None);
     }
-    let plan = distribute::shaped(plan)?;
-    let options = super::job_options(options, &plan);
     let mut graph = StageGraph::default();
-    for link in distribute::subqueries(&plan).iter().flat_map(|of| &of.links) {
-        add(&link.plan, &options, &mut graph)?;
+    for stages in plan_jobs(&distribute::shaped(plan)?, options)? {
+        add(&stages, &mut graph);
     }
-    add(&plan, &options, &mut graph)?;
     Ok(Some(graph))
 }
 
 /// Adds the stages of one job.
-fn add(plan: &Plan, options: &ConfigOptions, graph: &mut StageGraph) -> Result<()> {
-    let plan = Arc::clone(plan).transform_up(|node| {
-        Ok(match node.downcast_ref::<ScalarSubqueryExec>() {
-            Some(subqueries) => Transformed::yes(Arc::clone(subqueries.input())),
-            None => Transformed::no(node),
-        })
-    });
-    let job = JobId::new("explain".to_string());
-    let mut planner = DefaultDistributedPlanner::new();
-    let stages = planner.plan_query_stages(&job, plan.data()?, options).map_err(|error| {
-        Error::internal(format!("cannot plan the statement for the cluster: {error}"))
-    })?;
+fn add(stages: &Stages, graph: &mut StageGraph) {
     let before = graph.stages.len();
     let input = |node: &Plan| {
         node.downcast_ref::<UnresolvedShuffleExec>().map(|input| before + input.stage_id)
     };
-    for writer in &stages {
+    for writer in stages {
         let Some(top) = writer.children().first().map(|top| Arc::clone(top)) else { continue };
         let exchange = match writer.shuffle_output_partitioning() {
             Some(Partitioning::Hash(keys, into)) => {
@@ -72,7 +53,6 @@ fn add(plan: &Plan, options: &ConfigOptions, graph: &mut StageGraph) -> Result<(
         };
         graph.stages.push(stage_of(&top, before + writer.stage_id(), exchange, &input));
     }
-    Ok(())
 }
 
 /// How a plan takes in the rows of a stage, if it does.

@@ -31,6 +31,7 @@ mod scan_codec;
 mod scheduler;
 mod shuffle_audit;
 mod stage_boundary;
+mod stage_plan;
 mod tls;
 mod verify;
 

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Result, internal_err};
 use datafusion::error::DataFusionError;
@@ -40,11 +41,12 @@ pub(crate) struct ClusterExec {
 /// When executors do not see the plan's files as they were seen here.
 pub(crate) async fn submit(
     plan: Arc<dyn ExecutionPlan>,
+    options: &ConfigOptions,
     cluster: &Cluster,
     notes: &Notes,
     elsewhere: &RemoteProgress,
 ) -> crate::Result<Arc<dyn ExecutionPlan>> {
-    match distribute::distribute(&plan)? {
+    match distribute::distribute(&plan, options)? {
         Placement::Local(reason) => {
             let plan = optimizer::apply_executor_rules(plan)?;
             let Some(reason) = reason else {

@@ -35,7 +35,8 @@ pub(super) async fn verify(
     notes: &Notes,
 ) -> Result<()> {
     let (sample, taken, all) = sampled(plan, share)?;
-    let Placement::Remote(sent) = distribute::distribute(&sample)? else {
+    let options = context.session_config().options();
+    let Placement::Remote(sent) = distribute::distribute(&sample, options)? else {
         return Ok(());
     };
     let (unheard, unseen) = (Notes::default(), RemoteProgress::default());

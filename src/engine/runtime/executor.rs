@@ -147,14 +147,17 @@ impl Executor {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         self.check_scan(&physical)?;
         let progress = RemoteProgress::default();
+        let context = self.runtime.task_context();
         self.cancellation.handle.watch(Some(Running {
             plan: Arc::clone(&physical),
             notes: self.notes.clone(),
-            memory: Arc::clone(self.runtime.task_context().memory_pool()),
+            memory: Arc::clone(context.memory_pool()),
             started: self.started,
             remote: progress.clone(),
         }));
-        self.remote.submit(physical, &self.notes, &progress).await
+        self.remote
+            .submit(physical, context.session_config().options(), &self.notes, &progress)
+            .await
     }
 
     /// Runs a plan while its statement is being planned. Returns the batches of each partition.

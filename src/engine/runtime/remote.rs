@@ -83,11 +83,12 @@ impl Remote {
     pub(in crate::engine) async fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
+        options: &ConfigOptions,
         notes: &Notes,
         elsewhere: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match &self.cluster {
-            Some(cluster) => crate::cluster::submit(plan, cluster, notes, elsewhere).await,
+            Some(cluster) => crate::cluster::submit(plan, options, cluster, notes, elsewhere).await,
             None => Ok(plan),
         }
     }
@@ -121,6 +122,7 @@ impl Remote {
     pub(in crate::engine) async fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
+        _options: &ConfigOptions,
         _notes: &Notes,
         _elsewhere: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {

@@ -71,7 +71,8 @@ async fn render_plan(
     if analyze {
         executor.check_scan(&physical)?;
         let progress = RemoteProgress::default();
-        physical = executor.remote.submit(physical, &executor.notes, &progress).await?;
+        physical =
+            executor.remote.submit(physical, options.options(), &executor.notes, &progress).await?;
         let context = executor.task_context(&physical);
         let pool = Arc::clone(context.memory_pool());
         run = Some(measure(execute_stream(Arc::clone(&physical), context)?, &pool).await?);
