@@ -65,8 +65,8 @@ class Builder:
             for _ in range(0 if function.is_window or is_query(function.forms[0]) else INNER_ATTEMPTS_MAX):
                 try:
                     call, is_scalar = self._call(function, found)
-                    # DuckDB truncates these to the scale of the type, and the outer call would magnify that.
-                    is_inexact = call.type.startswith("DECIMAL") and exclusions.is_interpolating(function.names)
+                    # The outer call would magnify a difference in the last digits.
+                    is_inexact = exclusions.is_inexact(function.names, call.type)
                     found += self._as_argument(call) if is_scalar and not is_inexact else []
                     break
                 except duckdb.Error:

@@ -81,6 +81,7 @@ DIFFERENCES = [
     ("any_value", "$1 IS NULL"),
     ("subtract", "has_type($1, 'TIME ZONE') AND has_type($2, 'INTERVAL') AND utc_offset($1) <> utc_offset($1 - INTERVAL 1 DAY)"),
     ("nullif", "has_type($1, 'DATE|STRUCT|TIMESTAMP') AND typeof($1) <> typeof($2)"),
+    ("nullif", "has_type($2, 'FLOAT|DOUBLE') AND typeof($1) <> typeof($2) AND abs(number($1)) > 1e3"),
     ("f?mod|fdiv|divide|wavg", "has_type($*, 'FLOAT') AND typeof($1) <> typeof($2)"),
     ("bitwise", "$1 < 0 AND $2 >= 8 AND typeof($1) <> typeof($2)"),
     ("count_if", "$0 IS NULL"),
@@ -108,6 +109,7 @@ DIFFERENCES = [
     ("epoch_(ms|us)", "has_type($1, 'INTERVAL') AND shows($1, '\\d{3} year')"),
     ("array_slice|subscript", "$4 = 0"),
     ("make_timestamptz", "$3 IS NOT NULL AND TRY(make_date($1, $2, $3)) IS NULL"),
+    ("make_date", "abs(number($1)) > 106751"),
     ("round(_even)?", "has_type($1, 'INT') AND abs(number($1)) > 100 AND $2 < 0"),
     ("arg_?m(in|ax).*", "has_type($*, 'ENUM')"),
     ("min|max", "has_type($1, 'ENUM') AND $2 IS NOT NULL"),
@@ -151,6 +153,12 @@ def is_excluded(name: str) -> bool:
 
 def is_interpolating(names: tuple[str, ...]) -> bool:
     return any(re.fullmatch(INTERPOLATING, name) for name in names)
+
+
+def is_inexact(names: tuple[str, ...], result_type: str) -> bool:
+    """Whether the last digits may differ. DuckDB truncates an interpolated decimal to the scale of its type."""
+    pattern = INTERPOLATING if result_type.startswith("DECIMAL") else f"(list_)?({STATISTICS})"
+    return any(re.fullmatch(pattern, name) for name in names)
 
 
 def conditions(names: tuple[str, ...]) -> list[str]:
