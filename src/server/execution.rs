@@ -30,8 +30,6 @@ const CLIENT_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How many batches a statement may return after a pause without a slot. A few are ready by then.
 const RESUMED_BATCHES_MAX: usize = 8;
 
-const STOP_POLL_INTERVAL: Duration = Duration::from_millis(5);
-
 /// Cancels a statement, whether it is queued or running. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Canceller {
@@ -248,9 +246,7 @@ impl Execution {
             && handle.has_running_tasks()
         {
             runtime.spawn(async move {
-                while handle.has_running_tasks() {
-                    tokio::time::sleep(STOP_POLL_INTERVAL).await;
-                }
+                handle.wait_for_tasks().await;
                 drop(slot);
             });
         }

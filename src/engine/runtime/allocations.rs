@@ -12,7 +12,7 @@ use std::time::Instant;
 use datafusion::common::runtime::{JoinSetTracer, set_join_set_tracer};
 use futures::future::BoxFuture;
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::sync::Notify;
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::common::platform::usage::machine_bytes;
@@ -31,8 +31,8 @@ pub(in crate::engine) struct Account {
     /// An estimate of what its tasks have allocated and not freed.
     pub(in crate::engine) allocated_bytes: AtomicIsize,
     /// The size of an allocation that was refused. The thread that asked for it is lost.
-    pub(in crate::engine) refused_bytes: OnceLock<usize>,
-    pub(in crate::engine) refusal: Notify,
+    /// The channel closes when the account is dropped.
+    pub(in crate::engine) refused_bytes: watch::Sender<Option<usize>>,
     /// Whether it waits for the reader of its result.
     pub(in crate::engine) is_paused: AtomicBool,
     /// Set when the statement ends, to the time by which its tasks should be gone.
@@ -42,6 +42,13 @@ pub(in crate::engine) struct Account {
 impl Account {
     pub(in crate::engine) fn held_bytes(&self) -> usize {
         self.allocated_bytes.load(Relaxed).try_into().unwrap_or(0)
+    }
+
+    /// Waits until an allocation is refused, and returns its size.
+    pub(in crate::engine) async fn refusal(&self) -> usize {
+        let mut receiver = self.refused_bytes.subscribe();
+        let bytes = receiver.wait_for(Option::is_some).await.ok().and_then(|bytes| *bytes);
+        bytes.expect("the sender is borrowed, so the channel is open")
     }
 
     pub(in crate::engine) fn has_ended(&self) -> bool {
@@ -92,8 +99,7 @@ fn refuse(account: &Account, len_bytes: usize) {
             std::thread::park();
         }
     }
-    account.refused_bytes.get_or_init(|| len_bytes);
-    account.refusal.notify_one();
+    account.refused_bytes.send_modify(|bytes| *bytes = bytes.or(Some(len_bytes)));
     match Handle::try_current().map(|handle| handle.runtime_flavor()) {
         // Another thread takes over the tasks of other statements.
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(park),

@@ -1,8 +1,8 @@
 //! The handle that cancels a statement and reports its progress.
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use datafusion::execution::memory_pool::MemoryPool;
@@ -22,7 +22,8 @@ pub struct Handle(Arc<HandleState>);
 struct HandleState {
     stop: watch::Sender<bool>,
     running: Mutex<Option<Running>>,
-    accounts: Mutex<Vec<Weak<Account>>>,
+    /// The `refused_bytes` of each account, which close when its last task has ended.
+    accounts: Mutex<Vec<watch::Receiver<Option<usize>>>>,
 }
 
 /// What progress is read from.
@@ -63,15 +64,21 @@ impl Handle {
     /// Whether a task of the statement still exists. One that ignores its cancellation can outlive
     /// the error that the statement has returned.
     pub fn has_running_tasks(&self) -> bool {
-        let accounts = self.0.accounts.lock();
-        // The thread of a refused allocation sleeps forever.
-        accounts.iter().filter_map(Weak::upgrade).any(|it| it.refused_bytes.get().is_none())
+        self.0.accounts.lock().iter().any(is_running)
     }
 
-    pub(in crate::engine) fn add_account(&self, account: &Arc<Account>) {
+    /// Waits until [`Handle::has_running_tasks`] is false.
+    pub async fn wait_for_tasks(&self) {
+        let running = || self.0.accounts.lock().iter().find(|it| is_running(it)).cloned();
+        while let Some(mut account) = running() {
+            let _ = account.wait_for(Option::is_some).await;
+        }
+    }
+
+    pub(in crate::engine) fn add_account(&self, account: &Account) {
         let mut accounts = self.0.accounts.lock();
-        accounts.retain(|known| known.strong_count() > 0);
-        accounts.push(Arc::downgrade(account));
+        accounts.retain(is_running);
+        accounts.push(account.refused_bytes.subscribe());
     }
 
     /// The stages of the statement's plan with their metrics so far, or `None` before it is
@@ -124,5 +131,36 @@ impl Handle {
         if receiver.wait_for(|cancelled| *cancelled).await.is_err() {
             std::future::pending::<()>().await;
         }
+    }
+}
+
+/// Whether an account still has tasks. The thread of a refused allocation sleeps forever, so it does not count.
+fn is_running(refused_bytes: &watch::Receiver<Option<usize>>) -> bool {
+    let is_open = refused_bytes.has_changed().is_ok();
+    is_open && refused_bytes.borrow().is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn the_wait_ends_when_each_account_is_dropped_or_refused() {
+        let handle = Handle::default();
+        let [dropped, refused] = [(); 2].map(|()| Account::default());
+        handle.add_account(&dropped);
+        handle.add_account(&refused);
+        let mut wait = Box::pin(handle.wait_for_tasks());
+        assert_eq!(wait.as_mut().now_or_never(), None);
+
+        drop(dropped);
+        assert!(handle.has_running_tasks());
+        assert_eq!(wait.as_mut().now_or_never(), None);
+
+        refused.refused_bytes.send_replace(Some(1));
+        assert!(!handle.has_running_tasks());
+        assert_eq!(wait.now_or_never(), Some(()));
     }
 }

@@ -51,9 +51,8 @@ pub(in crate::engine) async fn run_watchdog(
 pub(in crate::engine) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
     let message = tokio::select! {
         message = resident_memory_exceeded(engine, &lease.account) => message,
-        () = lease.account.refusal.notified() => {
-            let bytes = lease.account.refused_bytes.get().map_or(0, |bytes| *bytes as u64);
-            format!("a single allocation of {} exceeds the limit", format_bytes(bytes))
+        bytes = lease.account.refusal() => {
+            format!("a single allocation of {} exceeds the limit", format_bytes(bytes as u64))
         }
     };
     let error = Error::new(ErrorKind::Limit, format!("out of memory: {message}"))

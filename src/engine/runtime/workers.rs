@@ -143,7 +143,7 @@ impl Pool {
     fn load(&self) -> Load {
         let mut load = Load::default();
         // A parked thread has left the pool.
-        for account in self.accounts().filter(|account| account.refused_bytes.get().is_none()) {
+        for account in self.accounts().filter(|account| account.refused_bytes.borrow().is_none()) {
             load.overdue += usize::from(account.is_overdue());
             load.computing += usize::from(account.is_computing());
             load.open += usize::from(!account.has_ended());
@@ -260,8 +260,8 @@ mod tests {
         let [greedy, other] = [(); 2].map(|()| workers.lease().expect("a pool"));
         let allocate = async { crate::engine::granted(1 << 30, 0, std::ptr::null_mut).is_null() };
         drop(greedy.spawn(allocate));
-        pollster::block_on(greedy.account.refusal.notified());
+        assert_eq!(pollster::block_on(greedy.account.refusal()), 1 << 30);
         assert_eq!(pollster::block_on(other.spawn(async { 7 })).ok(), Some(7));
-        assert_eq!(other.account.refused_bytes.get(), None);
+        assert_eq!(*other.account.refused_bytes.borrow(), None);
     }
 }
