@@ -34,7 +34,7 @@ fn plan_job(plan: &Plan, options: &ConfigOptions) -> Result<Stages> {
             None => Transformed::no(node),
         })
     });
-    let job = JobId::new("explain".to_string());
+    let job = JobId::new("preview".to_string());
     let mut planner = DefaultDistributedPlanner::new();
     planner.plan_query_stages(&job, plan.data()?, options).map_err(|error| {
         Error::internal(format!("cannot plan the statement for the cluster: {error}"))
@@ -44,9 +44,9 @@ fn plan_job(plan: &Plan, options: &ConfigOptions) -> Result<Stages> {
 /// Whether Ballista would put an exchange inside a stage. It would see only the input of its own task,
 /// and the result would be wrong. A plan that Ballista rejects is left for the scheduler to report.
 pub(super) fn has_exchange_within_stage(plan: &Plan, options: &ConfigOptions) -> bool {
-    fn has_exchange(plan: &Plan) -> bool {
-        plan.is::<RepartitionExec>() || plan.children().into_iter().any(has_exchange)
-    }
+    let has_exchange = |plan: &Plan| {
+        plan.exists(|node| Ok(node.is::<RepartitionExec>())).is_ok_and(|is_found| is_found)
+    };
     let jobs = plan_jobs(plan, options).unwrap_or_default();
     jobs.iter().flatten().flat_map(|writer| writer.children()).any(has_exchange)
 }

@@ -107,14 +107,14 @@ class Connection(dbapi.Connection):
     @contextlib.contextmanager
     def _running(self, statements: list[Statement]) -> Iterator[_connection.Connection]:
         turns, native = self._turns, self.native
-        texts = [_connection._words(each) for each in statements]
+        normalized = [_connection._words(each) for each in statements]
         is_control = any(map(_transactions.is_control, statements))
-        writes = any(map(_connection._may_write, statements)) or any("NEXTVAL(" in text for text in texts)
+        writes = any(map(_connection._may_write, statements)) or any("NEXTVAL(" in sql for sql in normalized)
         only_reads = not writes and all(map(native._open_session().only_reads, statements))
         is_transactional = self.level in (READ_COMMITTED, SERIALIZABLE)
         begins = is_transactional and (writes or is_control or self.level == SERIALIZABLE and only_reads)
         names = {name.lower() for each in statements for name in each.table_names()}
-        replaced = names if any(map(_REPLACES_ROWS.search, texts)) else set()
+        replaced = names if any(map(_REPLACES_ROWS.search, normalized)) else set()
         with turns.lock:
             # Any other statement that reads would see the changes of the owner.
             is_setting = not names and not any(map(native._open_session().only_reads, statements))
@@ -124,7 +124,7 @@ class Connection(dbapi.Connection):
             if is_transactional and only_reads:
                 self._read = {name: turns.versions[name] for name in names} | self._read
             if turns.owner is None and (begins or is_control):
-                self._begin(is_implicit=begins and not re.match("BEGIN|START", texts[0]))
+                self._begin(is_implicit=begins and not re.match("BEGIN|START", normalized[0]))
             if turns.owner is self:
                 turns.owner_thread = threading.get_ident()
             elif turns.owner and only_reads:
@@ -134,12 +134,12 @@ class Connection(dbapi.Connection):
             turns.outside_count += is_outside
         try:
             with self._ending() if is_control else contextlib.nullcontext():
-                if any(re.match("COMMIT|END", text) for text in texts):
+                if any(re.match("COMMIT|END", sql) for sql in normalized):
                     turns.versions.update(self._replaced)
                 yield native
             with turns.lock:
                 (self._replaced if turns.owner is self else turns.versions).update(replaced)
-            self._has_failed &= not any(text.startswith("ROLLBACK") for text in texts)
+            self._has_failed &= not any(sql.startswith("ROLLBACK") for sql in normalized)
         except (Error, TypeError, ValueError):
             self._has_failed |= writes and turns.owner is self
             raise

@@ -63,7 +63,7 @@ pub(super) async fn create_sequences(
         create_sequence(planner, &create, true).await?;
         created.push(sequence.clone());
         catalog.refresh_catalog()?;
-        identity::draw_from(column, sequence.to_quoted_string());
+        identity::set_sequence_default(column, sequence.to_quoted_string());
     }
     Ok(())
 }

@@ -65,8 +65,8 @@ pub(crate) fn take_identity(
     Ok(Some(SequenceOptions::from_nodes(sequence_options.unwrap_or_default())))
 }
 
-/// Makes a column NOT NULL, with a default that draws from the sequence of this quoted name.
-pub(crate) fn draw_from(column: &mut ColumnDef, sequence: String) {
+/// Makes a column NOT NULL, with the next value of a sequence as its default. The name is quoted.
+pub(crate) fn set_sequence_default(column: &mut ColumnDef, sequence: String) {
     let default = build::call("nextval", [build::text(sequence)]);
     let options = [ColumnOption::NotNull, ColumnOption::Default(default)];
     column.options.extend(options.map(|option| ColumnOptionDef { name: None, option }));

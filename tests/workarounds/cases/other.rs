@@ -87,7 +87,7 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "exchange_within_stage",
         dependency: "ballista-scheduler",
-        files: &["src/cluster/equal_keys.rs"],
+        files: &["src/cluster/equal_keys.rs", "src/cluster/stage_plan.rs"],
         defect: "A stage that does not know an equality from an earlier stage gets an exchange of \
                  its own, which lacks the partitions of other tasks.",
         plain: ByHand {
