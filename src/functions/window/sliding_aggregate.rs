@@ -1,8 +1,9 @@
 //! Sliding window aggregation without retraction.
 //!
 //! For variance and related aggregates, DataFusion 55 subtracts the rows that leave the frame. That
-//! causes catastrophic cancellation: after a large value, the result is negative or NaN. It rejects
-//! other aggregates over sliding frames altogether.
+//! causes catastrophic cancellation: after a large value, the result is negative or NaN. Its `bit_xor`
+//! is 0 instead of NULL once the last value has left. It rejects other aggregates over sliding frames
+//! altogether.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -28,7 +29,8 @@ use crate::common::window::two_stacks::SlidingQueue;
 use crate::functions::bounds::frames::with_frame_checks;
 
 /// Aggregates whose states are a few numbers.
-const OF_STATES: [&str; 20] = [
+const OF_STATES: [&str; 21] = [
+    "bit_xor",
     "corr",
     "covar_pop",
     "covar_samp",

@@ -223,6 +223,16 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "sliding_bit_xor",
+        files: &["src/functions/window/sliding_aggregate.rs"],
+        defect: "A sliding `bit_xor` is 0 instead of NULL after the last value has left the frame.",
+        sql: "SELECT bit_xor(x) OVER (ORDER BY i ROWS 1 PRECEDING) IS NULL FROM (VALUES (1, 5), \
+              (2, NULL), (3, NULL)) t(i, x) ORDER BY i DESC LIMIT 1",
+        plain: Gives(Rows("false")),
+        right: Rows("true"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "reversed_array_agg",
         files: &["src/functions/window/sliding_aggregate.rs"],
         defect: "Next to a window with the opposite order, `array_agg` runs on reversed rows and \
