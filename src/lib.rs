@@ -85,6 +85,7 @@ pub use {arrow, chrono, datafusion, object_store};
 /// for what the fields of `cluster::ExecutorOptions` need.
 #[doc(hidden)]
 pub mod parts {
+    pub use crate::common::secrets::mask_secrets;
     pub use crate::common::zone::{Zone, array_formatter};
     pub use crate::engine::granted;
     pub use crate::formats::csv;

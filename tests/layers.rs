@@ -35,7 +35,8 @@ const ENGINE_LAYERS: [&[&str]; 8] = [
 ];
 
 /// Crates that only some modules may name.
-const OWNED: [(&str, &[&str]); 9] = [
+const OWNED: [(&str, &[&str]); 10] = [
+    ("apache_avro", &["storage"]),
     ("ballista_core", &["cluster"]),
     ("ballista_executor", &["cluster"]),
     ("ballista_scheduler", &["cluster"]),

@@ -63,6 +63,7 @@ fn notes_name_what_is_not_read() {
         ("*", "intervals", None),
         ("*", "int128", None),
         ("id", "variant", None),
+        ("v", "variant", Some("are read as JSON")),
         ("id", "stale_arrow_schema", Some("Arrow schema in the footer cannot be used")),
     ] {
         check_note(&engine, &format!("SELECT {columns} FROM '{FILES}/{file}.parquet'"), note);

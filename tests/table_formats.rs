@@ -125,7 +125,8 @@ fn detection_stays_inside_the_sandbox() {
 #[test]
 fn the_hint_of_a_refused_read_works_and_keeps_a_note() {
     let engine = swath::Engine::open().expect("an engine");
-    let error = engine.query("FROM 'testdata/directories/lake/iceberg'").expect_err("a table");
+    let error =
+        engine.query("FROM 'testdata/directories/lake/iceberg/**/*.parquet'").expect_err("a table");
     let (_, call) = error.hints()[1].split_once(": ").expect("a call");
     let answer = engine.query(&format!("FROM {call}")).expect("overridden");
     let notes: Vec<String> = answer.notes().iter().map(ToString::to_string).collect();

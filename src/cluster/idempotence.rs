@@ -43,7 +43,8 @@ fn is_idempotent_statement(statement: &Statement, has_catalog: bool) -> bool {
             is_idempotent_statement(&prepared.statement, has_catalog)
         }
         // EXECUTE can only run a statement that the same script prepares, which is checked there.
-        Statement::Prepared(_)
+        Statement::Attachment(_)
+        | Statement::Prepared(_)
         | Statement::NoEffect(_)
         | Statement::Query(_)
         | Statement::ResetVariable(_)

@@ -25,6 +25,7 @@ use super::tls::Key;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::platform::files::{sync_directory, sync_file};
 use crate::common::platform::rename::persist;
+use crate::common::secrets::mask_secrets;
 use crate::storage::object_store;
 use crate::storage::sandbox::Sandbox;
 
@@ -187,6 +188,10 @@ impl Jobs {
     }
 
     pub(super) fn submit(&self, submission: Submission) -> Result<u64> {
+        if mask_secrets(&submission.sql) != submission.sql {
+            return Err(Error::usage("the queue would store the secret in this job's ATTACH")
+                .hint("set ICEBERG_ENDPOINT with ICEBERG_TOKEN or ICEBERG_CLIENT_SECRET for the scheduler"));
+        }
         let _one = self.changing.lock();
         let id = self.records.lock().last_key_value().map_or(1, |(last, _)| last + 1);
         self.forget_oldest();

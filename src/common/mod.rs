@@ -23,6 +23,7 @@ pub(crate) mod platform;
 pub(crate) mod replaced;
 pub(crate) mod row_edits;
 pub(crate) mod scan_budget;
+pub(crate) mod secrets;
 pub(crate) mod spill_store;
 pub(crate) mod sql_type;
 pub(crate) mod string_store;

@@ -9,6 +9,7 @@ use std::path::Path;
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
 use crate::common::error::Place;
+use crate::common::secrets::mask_secrets;
 use crate::common::terminal::{escape_control, is_control};
 use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
@@ -36,7 +37,8 @@ impl SourceSnippet {
         sql: Option<&str>,
         origin: &str,
     ) -> Option<Self> {
-        match (place?, sql) {
+        let sql = sql.map(mask_secrets);
+        match (place?, sql.as_deref()) {
             (Place::Sql { line, column }, Some(sql)) => {
                 let line_number = usize::try_from(*line).ok()?;
                 let text = sql.lines().nth(line_number.checked_sub(1)?)?;

@@ -194,7 +194,7 @@ impl FileSelection {
 
     /// Whether the same read of an object store has used a listing before, so that there is no need
     /// to look for a table log again.
-    #[cfg(feature = "delta")]
+    #[cfg(any(feature = "delta", feature = "iceberg"))]
     pub(crate) fn was_listed(&self, request: &OpenRequest<'_>) -> bool {
         read_key(request).is_some_and(|key| self.0.lock().listed_reads.contains(&key))
     }

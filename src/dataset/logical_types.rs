@@ -12,6 +12,10 @@ use crate::formats::FileLayout;
 
 /// Empty for a table that does not read files.
 pub(crate) fn logical_types_of_files(table: &dyn TableProvider) -> LogicalTypes {
+    #[cfg(any(feature = "delta", feature = "iceberg"))]
+    if let Some(table) = super::table_log::as_versioned(table) {
+        return table.logical_types();
+    }
     match (dataset_of(table), table.downcast_ref::<ContentTable>()) {
         (Some(dataset), _) => dataset.logical_types(),
         (_, Some(ContentTable { content: Content::Json(_), .. })) => vec![Some(LogicalType::Json)],

@@ -6,6 +6,8 @@
 //!          -> merge the schemas by column name -> DatasetTable
 //! ```
 
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+mod data_files;
 mod declared;
 #[cfg(feature = "delta")]
 pub(crate) mod delta;
@@ -14,6 +16,8 @@ pub(crate) mod earlier_loads;
 pub(crate) mod file_selection;
 pub(crate) mod fingerprint;
 pub(crate) mod hive_partitions;
+#[cfg(feature = "iceberg")]
+pub(crate) mod iceberg;
 mod inspect;
 mod layout_cache;
 mod limit;
@@ -31,6 +35,8 @@ pub(crate) mod snapshot;
 pub(crate) mod stray_value;
 pub(crate) mod subset;
 pub(crate) mod table_functions;
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+pub(crate) mod table_log;
 pub(crate) mod transaction;
 mod unlisted;
 

@@ -19,6 +19,7 @@ use crate::formats::csv::dialect::{Ragged, one_byte};
 use crate::formats::csv::reject::OnError;
 use crate::formats::excel::{CellRange, SheetChoice};
 use crate::formats::{FileColumn, FormatOptions, InputFormat};
+use crate::storage::table_format::TableFormat;
 
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;
@@ -142,8 +143,8 @@ pub(crate) struct ReadOptions {
     pub first_schema: bool,
     /// `ignore_table_log`: the data files of a table format may be read as plain files.
     pub ignore_table_log: bool,
-    /// The location must be a Delta Lake table, as in `delta_scan`.
-    pub is_delta: bool,
+    /// The format that the location must have, as in `delta_scan`.
+    pub table_format: Option<TableFormat>,
     /// The version of a table to read, if not the latest.
     pub as_of: Option<AsOf>,
     /// The options in the call that only some formats have.
@@ -155,7 +156,10 @@ pub(crate) struct ReadOptions {
 /// Time travel: which version of a table is read.
 #[derive(Debug, Clone)]
 pub(crate) enum AsOf {
-    Version(u64),
+    /// For Iceberg, the ID of a snapshot.
+    Version(i64),
+    /// A branch or a tag.
+    Name(String),
     /// In the session time zone, unless it has an offset.
     Timestamp(String),
 }
@@ -203,7 +207,7 @@ const fn some(name: &'static str, value: &'static str, help: &'static str) -> Op
 }
 
 /// Other words for options, most of them DuckDB's.
-const SYNONYMS: [(&str, &str); 13] = [
+const SYNONYMS: [(&str, &str); 15] = [
     ("sep", "delim"),
     ("delimiter", "delim"),
     ("null", "nullstr"),
@@ -217,6 +221,8 @@ const SYNONYMS: [(&str, &str); 13] = [
     ("column_types", "types"),
     ("hive_types", "types"),
     ("store_rejects", "ignore_errors"),
+    ("snapshot_from_id", "version"),
+    ("snapshot_from_timestamp", "timestamp"),
 ];
 
 /// The options that are an error for a format that cannot skip invalid rows.
@@ -227,7 +233,7 @@ fn own_name(lower: &str) -> &str {
 }
 
 /// All options.
-pub(crate) const OPTIONS: [OptionDoc; 44] = [
+pub(crate) const OPTIONS: [OptionDoc; 45] = [
     csv("delim", "TEXT", "Field delimiter, of one or more characters; '' for none [detected]"),
     csv("quote", "BYTE", "Quote character; '' for none [detected]"),
     csv(
@@ -301,11 +307,15 @@ pub(crate) const OPTIONS: [OptionDoc; 44] = [
     ),
     any("hive_partitioning", "BOOL", "Read key=value directory names as columns [true]"),
     any("hive_types_autocast", "BOOL", "Infer the types of partition keys [true]"),
-    any("version", "NUMBER", "Version of a Delta Lake table to read [the latest]"),
+    any(
+        "version",
+        "NUMBER",
+        "Version of a Delta Lake table, or snapshot ID, branch or tag of an Iceberg table [the latest]",
+    ),
     any(
         "timestamp",
         "TEXT",
-        "Read the version of a Delta Lake table that was current at this time",
+        "Read the version of a Delta Lake or Iceberg table that was current at this time",
     ),
     any(
         "ignore_table_log",
@@ -326,6 +336,11 @@ pub(crate) const OPTIONS: [OptionDoc; 44] = [
         "compression",
         "WORD",
         "Accepted for compatibility; compression is always detected from the content",
+    ),
+    any(
+        "allow_moved_paths",
+        "BOOL",
+        "Accepted for compatibility; an Iceberg table that was moved is always read where it is",
     ),
     any(
         "auto_detect",
@@ -349,16 +364,21 @@ pub(crate) const OPTIONS: [OptionDoc; 44] = [
 impl ReadOptions {
     /// The initial options of a table function such as `read_csv`, if a format has that function.
     pub(crate) fn for_function(name: &str) -> Option<Self> {
-        let is_delta = name == "delta_scan";
-        let format = if is_delta { InputFormat::Parquet } else { InputFormat::for_function(name)? };
-        let mut options = ReadOptions { is_delta, ..ReadOptions::default() };
+        let table_format = match name {
+            "delta_scan" => Some(TableFormat::Delta),
+            "iceberg_scan" => Some(TableFormat::Iceberg),
+            _ => None,
+        };
+        let format =
+            table_format.map(|_| InputFormat::Parquet).or(InputFormat::for_function(name))?;
+        let mut options = ReadOptions { table_format, ..ReadOptions::default() };
         options.format.format = Some(format);
         Some(options)
     }
 
     /// Whether reading the location as plain files would ignore what the user asked for.
     pub(crate) fn requires_log(&self) -> bool {
-        self.is_delta || self.as_of.is_some()
+        self.table_format.is_some() || self.as_of.is_some()
     }
 
     /// Sets one option by name.
@@ -488,7 +508,7 @@ impl ReadOptions {
             "ignore_errors" if flag(name, value)? => csv.on_error = OnError::Reject,
             "null_padding" if flag(name, value)? => csv.ragged = Ragged::Pad,
             "ignore_errors" | "null_padding" => {}
-            "auto_detect" => _ = flag(name, value)?,
+            "allow_moved_paths" | "auto_detect" => _ = flag(name, value)?,
             "records" => match value {
                 OptionValue::Flag(true) => {}
                 OptionValue::Text(word) if ["auto", "true"].contains(&word.as_str()) => {}
@@ -512,10 +532,9 @@ impl ReadOptions {
                     .with_code(ErrorCode::InvalidParameterValue));
             }
             "version" => match value {
-                OptionValue::Number(number @ 0..) => {
-                    self.as_of = Some(AsOf::Version(number.unsigned_abs()));
-                }
-                _ => return Err(wrong(name, "a version number from 0", value)),
+                OptionValue::Number(number) => self.as_of = Some(AsOf::Version(*number)),
+                OptionValue::Text(name) => self.as_of = Some(AsOf::Name(name.clone())),
+                _ => return Err(wrong(name, "a version number, a branch or a tag", value)),
             },
             "timestamp" => self.as_of = Some(AsOf::Timestamp(text(name, value)?.to_string())),
             "ignore_table_log" => self.ignore_table_log = flag(name, value)?,

@@ -58,9 +58,12 @@ impl FilePruner {
                 type_unknown_bounds(&mut statistics, idx);
             }
         }
-        let count = statistics.len();
-        let statistics = PrunableStatistics::new(statistics, Arc::clone(&self.schema));
-        self.predicate.prune(&statistics).unwrap_or_else(|_| vec![true; count])
+        self.prune(&PrunableStatistics::new(statistics, Arc::clone(&self.schema)))
+    }
+
+    /// Which containers may have matching rows.
+    pub(crate) fn prune(&self, statistics: &dyn PruningStatistics) -> Vec<bool> {
+        self.predicate.prune(statistics).unwrap_or_else(|_| vec![true; statistics.num_containers()])
     }
 
     /// Which row groups must be read.
@@ -70,8 +73,7 @@ impl FilePruner {
 
     /// Which ranges must be read.
     pub(crate) fn survivors(&self, learned: &ZoneMap) -> Vec<bool> {
-        let ranges = RangeStatistics { ranges: &learned.ranges, skipper: self };
-        self.predicate.prune(&ranges).unwrap_or_else(|_| vec![true; learned.ranges.len()])
+        self.prune(&RangeStatistics { ranges: &learned.ranges, skipper: self })
     }
 }
 

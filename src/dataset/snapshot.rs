@@ -1,7 +1,7 @@
 //! Snapshots: the files of a table at one moment, with their partition values.
 //!
 //! Resolving a snapshot inspects no data file. It comes from a directory listing; the files of a
-//! Delta Lake table come from its log instead (`super::delta`).
+//! Delta Lake or Iceberg table come from its log instead (`super::table_log`).
 
 use std::sync::Arc;
 
@@ -33,7 +33,9 @@ impl Snapshot {
     /// When a location matches no file, cannot be listed, or is part of a table with a log.
     pub(super) fn from_listing(request: &OpenRequest<'_>) -> Result<Self> {
         if request.options.requires_log() {
-            return Err(no_delta_support());
+            return Err(missing_feature(
+                request.options.table_format.unwrap_or(TableFormat::Delta),
+            ));
         }
         let mut listing = request.selection.list(request)?;
         if let Some(table) = listing.find_table(request.locations, request.places)? {
@@ -87,11 +89,11 @@ impl Snapshot {
     }
 }
 
-/// The error for a statement that needs a log in a build without the `delta` feature.
-pub(crate) fn no_delta_support() -> Error {
-    Error::sql("this build of swath does not support Delta Lake")
+/// The error for a statement that needs a table format that this build lacks.
+pub(crate) fn missing_feature(format: TableFormat) -> Error {
+    Error::sql(format!("this build of swath does not support {format}"))
         .with_code(ErrorCode::FeatureNotSupported)
-        .hint("build it with the `delta` feature")
+        .hint(format!("build it with the `{}` feature", format.short_name()))
 }
 
 fn table_error(Table { format, root }: &Table, locations: &[String]) -> Error {
@@ -100,14 +102,13 @@ fn table_error(Table { format, root }: &Table, locations: &[String]) -> Error {
         [one] => one.clone(),
         all => format!("[{}]", all.join(", ")),
     };
-    let alternative = match format {
-        TableFormat::Delta if cfg!(feature = "delta") => {
-            format!(
-                "read the table by its root, and filter with WHERE: FROM delta_scan({})",
-                quote_literal(root)
-            )
-        }
-        _ => format!("export the current rows to Parquet with a tool that supports {format}"),
+    let alternative = match TableFormat::READABLE.contains(format) {
+        true => format!(
+            "read the table by its root, and filter with WHERE: FROM {}_scan({})",
+            format.short_name(),
+            quote_literal(root)
+        ),
+        false => format!("export the current rows to Parquet with a tool that supports {format}"),
     };
     Error::data(format!(
         "cannot read the {format} table {root} as plain files: they include deleted and outdated rows"

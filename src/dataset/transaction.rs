@@ -1,4 +1,4 @@
-//! What a transaction has read of directories and Delta tables, and what it has written to them.
+//! What a transaction has read of directories and tables with a log, and what it has written to them.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,6 +10,8 @@ use crate::output::commit::DirectoryChanges;
 use crate::output::transaction::{PendingWrites, PreparedWrite};
 #[cfg(feature = "delta")]
 use crate::storage::delta::{DeltaLog, write::DeltaTable};
+#[cfg(feature = "iceberg")]
+use crate::storage::iceberg::{PinnedTables, TableSource, TableState};
 use crate::storage::object_store;
 use crate::storage::sandbox::{Sandbox, without_links};
 
@@ -17,6 +19,8 @@ use crate::storage::sandbox::{Sandbox, without_links};
 pub(crate) struct FileTransaction {
     pub(crate) writes: Arc<PendingWrites>,
     pub(super) listings: FirstListings,
+    #[cfg(feature = "iceberg")]
+    iceberg_tables: PinnedTables,
 }
 
 impl FileTransaction {
@@ -33,6 +37,8 @@ impl FileTransaction {
     pub(crate) fn check_reads(&self) -> Result<()> {
         #[cfg(feature = "delta")]
         self.writes.tables.logs.check_unchanged(None)?;
+        #[cfg(feature = "iceberg")]
+        self.iceberg_tables.check_unchanged()?;
         self.listings.check_unchanged(None)
     }
 }
@@ -96,8 +102,22 @@ impl StorageContext {
     /// The latest version that a statement sees of a table, which need not exist.
     #[cfg(feature = "delta")]
     pub(crate) fn open_delta_table(&self, location: &str) -> Result<DeltaTable> {
-        let log = DeltaLog::new(location, &self.objects, &self.roots)?;
-        DeltaTable::from_log(location, self.within_transaction(location, log)?)
+        DeltaTable::from_log(location, self.delta_log(location)?)
+    }
+
+    /// The log at a location as a statement sees it, which need not exist.
+    #[cfg(feature = "delta")]
+    pub(super) fn delta_log(&self, location: &str) -> Result<DeltaLog> {
+        self.within_transaction(location, DeltaLog::new(location, &self.objects, &self.roots)?)
+    }
+
+    /// The metadata of a table as a statement sees it.
+    #[cfg(feature = "iceberg")]
+    pub(super) fn load_iceberg_table(&self, source: &TableSource) -> Result<Arc<TableState>> {
+        match &self.transaction {
+            Some(open) => open.iceberg_tables.load(source, &self.objects, &self.roots),
+            None => source.load(&self.objects, &self.roots).map(Arc::new),
+        }
     }
 
     #[cfg(feature = "delta")]

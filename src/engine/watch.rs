@@ -7,9 +7,9 @@ use super::results::answer::Answer;
 use super::runtime::handle::Handle;
 use super::{Session, Statement};
 use crate::common::error::{ErrorKind, Result};
-#[cfg(feature = "delta")]
-use crate::dataset::delta;
 use crate::dataset::listing;
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+use crate::dataset::table_log::TableLog;
 use crate::sql::params::Params;
 
 /// How long a stop may go unnoticed.
@@ -106,19 +106,16 @@ impl Watch {
 
     /// Which files there are, and in which state.
     fn state(&self) -> Result<u64> {
-        let mut hasher = DefaultHasher::new();
+        let (mut hasher, places) = (DefaultHasher::new(), self.session.runtime.places());
         for source in self.session.resolver().sources(&self.statement, &self.params)? {
-            #[cfg(feature = "delta")]
-            if delta::hash_state(
-                &source.locations,
-                &source.options,
-                self.session.runtime.places(),
-                &mut hasher,
-            ) {
+            #[cfg(any(feature = "delta", feature = "iceberg"))]
+            if let Ok(Some(log)) = TableLog::find(&source.locations, &source.options, places)
+                && log.hash_state(places, &mut hasher).is_ok()
+            {
                 continue;
             }
             // That nothing is there is a state too.
-            let listing = listing::list(&source.locations, self.session.runtime.places());
+            let listing = listing::list(&source.locations, places);
             for file in listing.iter().flat_map(|listing| &listing.files) {
                 (&file.name, file.state()).hash(&mut hasher);
             }

@@ -120,7 +120,7 @@ pub(crate) fn run(
                 if line.trim().is_empty() {
                     continue;
                 }
-                let _ = editor.add_history_entry(line.trim());
+                let _ = editor.add_history_entry(crate::common::secrets::mask_secrets(line.trim()));
                 // At once: a terminal may be closed while something runs.
                 if let Some(Err(error)) = history.map(|path| editor.append_history(path)) {
                     history = None;

@@ -39,6 +39,23 @@ pub(crate) enum TableFormat {
 impl TableFormat {
     pub(crate) const ALL: [Self; 3] = [Self::Delta, Self::Iceberg, Self::Hudi];
 
+    /// Those that this build reads. A table with two logs is read by the first.
+    pub(crate) const READABLE: &[Self] = &[
+        #[cfg(feature = "delta")]
+        Self::Delta,
+        #[cfg(feature = "iceberg")]
+        Self::Iceberg,
+    ];
+
+    /// The name of the Cargo feature that reads it, and with `_scan` that of its table function.
+    pub(crate) fn short_name(self) -> &'static str {
+        match self {
+            Self::Delta => "delta",
+            Self::Iceberg => "iceberg",
+            Self::Hudi => "hudi",
+        }
+    }
+
     /// The directory in the root of a table that holds its log.
     pub(crate) fn log_directory(self) -> &'static str {
         match self {
@@ -51,6 +68,29 @@ impl TableFormat {
     /// The format of the table whose root is a local directory.
     pub(crate) fn of_root(directory: &Path, roots: &Sandbox) -> Option<Self> {
         Self::ALL.into_iter().find(|format| format.is_root(directory, roots))
+    }
+
+    /// The first of some formats of which a path or URL is the root of a table. A directory that
+    /// may not be listed is none.
+    ///
+    /// # Errors
+    /// When an object store fails.
+    pub(crate) fn find_at(
+        location: &str,
+        formats: &[Self],
+        objects: &Objects,
+        roots: &Sandbox,
+    ) -> Result<Option<Self>> {
+        if object_store::is_web(location) {
+            return Ok(None);
+        }
+        if !object_store::is_url(location) {
+            return Ok(formats.iter().copied().find(|it| it.is_root(Path::new(location), roots)));
+        }
+        let (_, key) = object_store::bucket_and_key(location)?;
+        let own = format!("{}/", key.trim_end_matches('/'));
+        let candidates = formats.iter().map(|format| (own.trim_start_matches('/'), *format));
+        Ok(Table::probe(location, candidates.collect(), objects)?.map(|table| table.format))
     }
 
     /// The format of the table whose log contains a file, and the start of the path up to the log.
@@ -100,7 +140,7 @@ impl fmt::Display for TableFormat {
 
 /// Whether a file is named like `v3.metadata.json`, `00003-<uuid>.metadata.json` or
 /// `<uuid>.metadata.json`. Other programs use the suffix too, as in `report.pdf.metadata.json`.
-fn is_iceberg_metadata(name: &str) -> bool {
+pub(crate) fn is_iceberg_metadata(name: &str) -> bool {
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     let stem = name.split('.').next().unwrap_or_default();
     let version = stem.split('-').next().unwrap_or_default();
@@ -133,7 +173,7 @@ impl Table {
         let candidates = parents(key)
             .take(PREFIXES_MAX)
             .flat_map(|parent| TableFormat::ALL.map(|format| (parent, format)))
-            .chain([(own.as_str(), TableFormat::Delta)]);
+            .chain([TableFormat::Delta, TableFormat::Iceberg].map(|it| (own.as_str(), it)));
         Table::probe(url, candidates.collect(), objects)
     }
 
@@ -271,6 +311,16 @@ pub(crate) fn check_outside_table(target: &Path, objects: &Objects, roots: &Sand
 pub(crate) fn check_no_table_below(directory: &Path, roots: &Sandbox) -> Result<()> {
     let table = Table::below(directory, roots);
     table.map_or(Ok(()), |table| Err(refusal(directory, "it contains", &table)))
+}
+
+/// The error for a version that a table does not have.
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+pub(crate) fn time_travel_error(table: &str, message: String) -> Error {
+    let quoted = crate::common::units::quote_literal(table);
+    Error::sql(message)
+        .with_code(ErrorCode::InvalidParameterValue)
+        .at(crate::common::error::Place::file(table))
+        .hint(format!("to list the versions: FROM history({quoted})"))
 }
 
 fn refusal(target: &Path, relation: &str, Table { format, root }: &Table) -> Error {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::stats::Precision;
 use datafusion::common::{ColumnStatistics, Statistics};
 use datafusion::datasource::TableType;
@@ -14,7 +13,6 @@ use datafusion::physical_plan::ExecutionPlan;
 
 use super::DeltaTable;
 use super::statistics::file_statistics;
-use crate::common::error::Error;
 use crate::common::forward_scan::forward_scan;
 use crate::dataset::Dataset;
 use crate::dataset::provider::{DatasetTable, depends_only_on, matching_partitions};
@@ -46,11 +44,12 @@ impl DeltaTable {
             let values: Vec<_> =
                 table.files.iter().map(|file| file.partition_values.clone()).collect();
             let (fields, filters) = (self.partition_fields().into(), on_partitions.iter());
-            let matches = matching_partitions(state, fields, &values, filters, &table.notes)?;
+            let matches =
+                matching_partitions(state, fields, &values, filters, &table.opener.notes)?;
             positions.retain(|idx| matches[*idx]);
         }
         let Some(pruner) =
-            FilePruner::from_filters(state, &on_rows, &table.schema, Default::default())?
+            FilePruner::from_filters(state, &on_rows, &table.opener.schema, Default::default())?
         else {
             return Ok(positions);
         };
@@ -75,7 +74,7 @@ impl DeltaTable {
         let mut all = file_statistics(&files, &table.version.columns, wanted);
         for (statistics, file) in all.iter_mut().zip(files) {
             let columns = &mut statistics.column_statistics;
-            columns.resize(table.schema.fields().len(), ColumnStatistics::new_unknown());
+            columns.resize(table.opener.schema.fields().len(), ColumnStatistics::new_unknown());
             for (idx, value) in table.version.partition_columns.iter().zip(&file.partition_values) {
                 columns[*idx] = ColumnStatistics::new_unknown();
                 if !value.is_null() {
@@ -89,7 +88,7 @@ impl DeltaTable {
 
     fn estimate_statistics(&self) -> Statistics {
         let table = self.0.as_ref();
-        let row_len = VALUE_LEN_BYTES * table.schema.fields().len().max(1) as u64;
+        let row_len = VALUE_LEN_BYTES * table.opener.schema.fields().len().max(1) as u64;
         let row_count = table.files.iter().fold(0_u64, |sum, file| {
             sum.saturating_add(live_row_count(file).unwrap_or(file.len_bytes / row_len))
         });
@@ -98,11 +97,16 @@ impl DeltaTable {
         let sample: Vec<usize> =
             (0..count).filter(|idx| idx % step == 0 || idx + 1 == count).collect();
         let all: Vec<usize> = (0..table.version.columns.len()).collect();
-        let merged =
-            Statistics::try_merge_iter(&self.logged_statistics(&sample, &all), &table.schema);
+        let merged = Statistics::try_merge_iter(
+            &self.logged_statistics(&sample, &all),
+            &table.opener.schema,
+        );
         Statistics {
             num_rows: Precision::Inexact(usize::try_from(row_count).unwrap_or(usize::MAX)),
-            ..merged.map_or_else(|_| Statistics::new_unknown(&table.schema), Statistics::to_inexact)
+            ..merged.map_or_else(
+                |_| Statistics::new_unknown(&table.opener.schema),
+                Statistics::to_inexact,
+            )
         }
     }
 
@@ -113,13 +117,10 @@ impl DeltaTable {
         limit: Option<usize>,
     ) -> crate::Result<Dataset> {
         let table = self.clone();
-        let opened = SpawnedTask::spawn_blocking(move || {
-            let mut opened = None;
-            (table.0.run_untimed)(&mut || opened = Some(table.open_for_scan(&positions, limit)));
-            opened.map(|opened| opened.map_err(|error| table.retry_if_latest(error)))
-        });
-        let failed = || Error::internal("the task that opens data files failed");
-        opened.await.ok().flatten().ok_or_else(failed)?
+        let open = move || {
+            table.open_for_scan(&positions, limit).map_err(|error| table.retry_if_latest(error))
+        };
+        self.0.opener.run_blocking(open).await
     }
 
     /// Opens the files at `positions`, or only the first ones if these have `limit` rows.
@@ -150,7 +151,7 @@ fn live_row_count(file: &DataFile) -> Option<u64> {
 
 impl TableProvider for DeltaTable {
     fn schema(&self) -> SchemaRef {
-        Arc::clone(&self.0.schema)
+        Arc::clone(&self.0.opener.schema)
     }
 
     fn table_type(&self) -> TableType {
@@ -188,11 +189,7 @@ impl DeltaTable {
         filters.retain(|filter| !self.is_partition_filter(filter));
         let row_limit = limit.filter(|_| filters.is_empty());
         let dataset = self.open_untimed(positions, row_limit).await?;
-        // The dataset has its partition columns last.
-        let all: Vec<usize> = (0..self.0.schema.fields().len()).collect();
-        let names = projection.unwrap_or(&all).iter().map(|idx| self.0.schema.field(*idx).name());
-        let projection =
-            names.map(|name| dataset.schema.index_of(name)).collect::<Result<_, _>>()?;
+        let projection = self.0.opener.project(&dataset, projection)?;
         DatasetTable::new(Arc::new(dataset))
             .with_parquet_file_count(self.0.files.len())
             .scan(state, Some(&projection), &filters, limit)

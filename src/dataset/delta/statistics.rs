@@ -54,7 +54,8 @@ pub(super) fn file_statistics(
             column_statistics: vec![ColumnStatistics::new_unknown(); columns.len()],
         })
         .collect();
-    for &idx in wanted {
+    // The statistics of a VARIANT are not those of its JSON.
+    for &idx in wanted.iter().filter(|idx| columns[**idx].logical_type.is_none()) {
         let (name, data_type) = (&columns[idx].physical_name, &columns[idx].data_type);
         let mins =
             parse_bounds(logged.iter().map(|it| it.min_values.get(name).copied()), data_type);

@@ -2,9 +2,7 @@
 
 use super::DeltaTable;
 use crate::common::error::Result;
-use crate::dataset::layout_cache::Layouts;
 use crate::dataset::{Dataset, DatasetFile};
-use crate::formats::{FormatOptions, InputFormat};
 use crate::storage::delta::DataFile;
 
 impl DeltaTable {
@@ -21,9 +19,7 @@ impl DeltaTable {
 
     /// A file with its layout as stored, and its deleted rows. Blocks.
     pub(crate) fn open_stored(&self, file: &DataFile) -> Result<(DatasetFile, Vec<u64>)> {
-        let format =
-            FormatOptions { format: Some(InputFormat::Parquet), ..FormatOptions::default() };
-        let layouts = Layouts::load(&self.0.layouts, None, "", &[], &format);
+        let layouts = self.0.opener.layouts();
         self.open_file(file, &layouts).map_err(|error| self.retry_if_superseded(error))
     }
 }

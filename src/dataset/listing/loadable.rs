@@ -51,6 +51,10 @@ pub(crate) fn list_loadable(
     let (mut files, mut directories) = (Vec::new(), HashMap::new());
     // One by one, because an empty location must not hide the files of the others.
     for location in locations.chunks(1) {
+        #[cfg(feature = "iceberg")]
+        if places.attachments.find_table(&location[0])?.is_some() {
+            return Err(not_loadable(LOGGED_TABLE));
+        }
         let is_table =
             |path: String| TableFormat::of_root(Path::new(&path), &places.roots).is_some();
         let mut listing = match list(location, places) {

@@ -275,6 +275,9 @@ pub(crate) struct StorageContext {
     pub objects: Objects,
     /// The transaction of the statement, if it has one.
     pub transaction: Option<Arc<FileTransaction>>,
+    /// The Iceberg catalogs of the session.
+    #[cfg(feature = "iceberg")]
+    pub attachments: crate::storage::iceberg::Attachments,
 }
 
 impl StorageContext {

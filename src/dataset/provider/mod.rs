@@ -237,9 +237,9 @@ pub(crate) fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
     if let Some(with_ids) = table.downcast_ref::<super::row_ids::RowIdTable>() {
         return file_bytes(with_ids.table.as_ref());
     }
-    #[cfg(feature = "delta")]
-    if let Some(table) = table.downcast_ref::<super::delta::DeltaTable>() {
-        return Some(table.len_bytes());
+    #[cfg(any(feature = "delta", feature = "iceberg"))]
+    if let Some(table) = super::table_log::as_versioned(table) {
+        return Some(table.file_totals().1);
     }
     let files = &table.downcast_ref::<DatasetTable>()?.dataset.files;
     Some(files.iter().map(|file| file.source.identity.len).sum())
@@ -247,9 +247,9 @@ pub(crate) fn file_bytes(table: &dyn TableProvider) -> Option<u64> {
 
 /// The number of files of a table; `None` if it is not stored in files.
 pub(crate) fn file_count(table: &dyn TableProvider) -> Option<usize> {
-    #[cfg(feature = "delta")]
-    if let Some(table) = table.downcast_ref::<super::delta::DeltaTable>() {
-        return Some(table.files().len());
+    #[cfg(any(feature = "delta", feature = "iceberg"))]
+    if let Some(table) = super::table_log::as_versioned(table) {
+        return Some(table.file_totals().0);
     }
     Some(table.downcast_ref::<DatasetTable>()?.dataset.files.len())
 }

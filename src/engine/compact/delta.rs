@@ -79,7 +79,10 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
         uses_zone_maps: false,
         id: 0,
         locations: &[location.to_string()],
-        options: ReadOptions { as_of: Some(AsOf::Version(version)), ..ReadOptions::default() },
+        options: ReadOptions {
+            as_of: Some(AsOf::Version(version.cast_signed())),
+            ..ReadOptions::default()
+        },
         places: job.places(),
         mismatches: &Default::default(),
         spelling: &HashMap::new(),
@@ -95,8 +98,9 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
         in_flight: &Default::default(),
     };
     let run = Arc::new(|work: &mut dyn FnMut()| work());
-    let reader = TableReader::open(&request, &UTC.into(), run)?;
-    reader.ok_or_else(|| Error::data("the log of the Delta table was deleted"))
+    let log = request.places.find_delta_log(&request.locations[0])?;
+    let log = log.ok_or_else(|| Error::data("the log of the Delta table was deleted"))?;
+    TableReader::open(&log, &request, &UTC.into(), run)
 }
 
 /// The positions of the small files of each partition that has several, or one with deleted rows.

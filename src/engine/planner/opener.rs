@@ -12,15 +12,15 @@ use super::open::reads_stdin;
 use crate::common::error::{Error, Place, Result, TypeMismatch};
 use crate::common::notes::{FileNote, NoteKind, NoteTag, Notes};
 use crate::common::scan_budget::ScanBudget;
-#[cfg(feature = "delta")]
-use crate::dataset::delta::{self, DeltaTable};
 use crate::dataset::file_selection::ScanHints;
 use crate::dataset::listing::StorageContext;
 use crate::dataset::options::ReadOptions;
 use crate::dataset::provider::DatasetTable;
 use crate::dataset::schema_merge::{TypeMismatches, format_widening_note};
-use crate::dataset::snapshot::no_delta_support;
+use crate::dataset::snapshot::missing_feature;
 use crate::dataset::table_functions::{check, files, sniff, sniff_csv};
+#[cfg(any(feature = "delta", feature = "iceberg"))]
+use crate::dataset::table_log::TableLog;
 use crate::dataset::{Dataset, LayoutCache, OpenRequest};
 use crate::engine::runtime::executor::Executor;
 use crate::engine::runtime::read_set::ReadSet;
@@ -30,6 +30,7 @@ use crate::formats::csv::reject::OnError;
 use crate::formats::source_file::SourceFile;
 use crate::sql::locations::sources::{Purpose, Source};
 use crate::sql::types::type_names;
+use crate::storage::table_format::TableFormat;
 
 #[derive(Default)]
 pub(in crate::engine) struct DatasetOpener {
@@ -206,11 +207,13 @@ impl DatasetOpener {
             return Ok(function.open(files, &request)?);
         }
         let thread_count = request.thread_count;
-        #[cfg(feature = "delta")]
+        #[cfg(any(feature = "delta", feature = "iceberg"))]
         {
             let zone = request.zone.clone().unwrap_or_else(|| type_names::UTC.into());
             if source.purpose == Purpose::History {
-                let history = delta::history_table(&source.locations, request.places, &zone)?;
+                let log =
+                    TableLog::require(&source.locations, &ReadOptions::default(), request.places)?;
+                let history = log.history(request.places, &zone)?;
                 return Ok((memory_table(history)?, Vec::new()));
             }
             let timer = executor.timer.clone();
@@ -219,8 +222,10 @@ impl DatasetOpener {
                 work();
             });
             if !executor.files.was_listed(&request)
-                && let Some(table) = DeltaTable::open(&request, &zone, run_untimed)?
+                && let Some(log) =
+                    TableLog::find(&source.locations, &source.options, request.places)?
             {
+                let table = log.open(&request, &zone, run_untimed)?;
                 if source.purpose != Purpose::Read {
                     return Ok(dataset_table(
                         source.purpose,
@@ -228,8 +233,8 @@ impl DatasetOpener {
                         thread_count,
                     )?);
                 }
-                let stored = table.version().columns.iter().map(|it| it.name.clone()).collect();
-                return Ok((Arc::new(table), stored));
+                let stored = table.column_names();
+                return Ok((table, stored));
             }
         }
         let dataset = Arc::new(Dataset::open(request)?);
@@ -264,7 +269,7 @@ fn dataset_table(
             return Err(Error::internal("a listing was opened as a dataset").into());
         }
         Purpose::SniffCsv => sniff_csv::sniff_csv_table(&dataset)?,
-        Purpose::History => return Err(no_delta_support().into()),
+        Purpose::History => return Err(missing_feature(TableFormat::Delta).into()),
         Purpose::Sniff => sniff::sniff_table(&dataset)?,
         Purpose::Rejects => check::rejects_table(&check::pass(&dataset, thread_count))?,
         Purpose::Check => check::findings_table(&dataset, thread_count)?,

@@ -17,7 +17,7 @@ use crate::engine::catalog::definitions::Object;
 use crate::engine::catalog::session_catalog::{SessionCatalog, View};
 use crate::engine::runtime::session_runtime::SessionRuntime;
 use crate::functions::bounds::Bounds;
-use crate::sql::ast::{Expr as SqlExpr, Query, build};
+use crate::sql::ast::{Expr as SqlExpr, ObjectName, Query, build};
 use crate::sql::desugar::derived_tables::expand_table_names;
 use crate::sql::error_span::StatementCasts;
 use crate::sql::locations::relative::anchor_locations;
@@ -200,6 +200,7 @@ impl Resolver<'_> {
                     reads_materialized
                         && self.view_definition(name).is_some_and(|view| view.is_materialized)
                 },
+                attached: &|name| self.attached_location(name),
                 has_search_path: !self.catalog.search_path().is_empty(),
                 rejecting: &|locations| self.opener.reject_options(locations),
                 defaults: &engine.options.csv_options,
@@ -207,6 +208,19 @@ impl Resolver<'_> {
                 next_id: &mut || engine.next_id.fetch_add(1, Ordering::Relaxed),
             },
         )
+    }
+
+    /// The location of a table in an attached database.
+    #[cfg(feature = "iceberg")]
+    fn attached_location(&self, name: &ObjectName) -> Option<String> {
+        use crate::sql::binder::identifiers::{name_parts, normalize};
+        let parts = Vec::from_iter(name_parts(name).iter().map(normalize));
+        self.runtime.places().attachments.location_of(&parts)
+    }
+
+    #[cfg(not(feature = "iceberg"))]
+    fn attached_location(&self, _name: &ObjectName) -> Option<String> {
+        None
     }
 
     /// Parses the name of a SQL type, which may be one that `named` defines.

@@ -32,6 +32,8 @@ pub(in crate::engine) struct SessionRuntime {
     spare_state: SpareState,
     engine: Arc<Inner>,
     options: SessionOptions,
+    /// Those of the engine, with the attached databases of this session.
+    places: StorageContext,
     /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
     lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
     /// Those that `SET temp_directory` has chosen. Running statements may still use earlier ones.
@@ -51,8 +53,14 @@ impl SessionRuntime {
     pub(in crate::engine) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
         let context = SessionContext::new_with_state(session_state(&engine, &options));
         let remote = Mutex::new(engine.options.remote.clone());
+        let places = StorageContext {
+            #[cfg(feature = "iceberg")]
+            attachments: Default::default(),
+            ..engine.options.places.clone()
+        };
         SessionRuntime {
             context,
+            places,
             spare_state: SpareState::default(),
             engine,
             options,
@@ -72,6 +80,8 @@ impl SessionRuntime {
         self.lowered_memory.lock().clone_from(&other.lowered_memory.lock());
         self.spill_directories.lock().clone_from(&other.spill_directories.lock());
         *self.remote.lock() = other.remote();
+        #[cfg(feature = "iceberg")]
+        self.places.attachments.copy_from(&other.places.attachments);
         self.set_preserves_insertion_order(other.preserves_insertion_order());
     }
 
@@ -261,7 +271,7 @@ impl SessionRuntime {
 
     /// Where locations are looked up outside a transaction. A statement uses those of its executor.
     pub(in crate::engine) fn places(&self) -> &StorageContext {
-        &self.engine.options.places
+        &self.places
     }
 
     pub(in crate::engine) fn settings(&self) -> Settings {

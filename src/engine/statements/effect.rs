@@ -17,7 +17,7 @@ use crate::sql::statement::{ObjectKind, Statement as SqlStatement};
 pub enum Effect {
     /// Nothing, apart from caches.
     Read,
-    /// A setting, a variable, a prepared statement or the transaction of the session.
+    /// A setting, a variable, a prepared statement, an attached database or the transaction of the session.
     Setting,
     /// A temporary view or macro.
     Temporary,
@@ -42,7 +42,8 @@ pub(in crate::engine) fn effect_of(catalog: &SessionCatalog, statement: &SqlStat
         | SqlStatement::Summarize(_) => Effect::Read,
         SqlStatement::Maintenance(maintenance) if maintenance.command.only_reads() => Effect::Read,
         _ if statement.only_inspects() => Effect::Read,
-        SqlStatement::Prepared(_)
+        SqlStatement::Attachment(_)
+        | SqlStatement::Prepared(_)
         | SqlStatement::ResetVariable(_)
         | SqlStatement::Set(..)
         | SqlStatement::SetVariable(..)

@@ -1,6 +1,8 @@
 //! Statement dispatch: one handler for each kind of statement.
 
 mod alter;
+#[cfg(feature = "iceberg")]
+mod attach;
 mod change;
 mod changed_table;
 mod copied_record;
@@ -67,6 +69,8 @@ pub(super) async fn dispatch(
     planner.resolver().bind_locations(&mut statement.parsed, params)?;
     // Before a name is taken or a table is locked.
     check_read_only(planner.catalog, &planner.executor.runtime, &statement.parsed)?;
+    #[cfg(feature = "iceberg")]
+    attach::check_attached_write(planner, &statement.parsed)?;
     planner.catalog.resolve_names(&mut statement.parsed).await?;
     let _table_lock =
         lock_written_table(planner.catalog, &mut planner.executor, &statement.parsed).await?;
@@ -162,6 +166,13 @@ async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<
         SqlStatement::Show(name) => Box::pin(show::show(planner, name, request)).await,
         SqlStatement::ShowCreate(name) => Box::pin(show::show_create(planner, name, request)).await,
         SqlStatement::ShowTables => show::show_tables(catalog),
+        SqlStatement::ShowTablesIn(name) => Box::pin(show::show_tables_in(planner, name)).await,
+        #[cfg(feature = "iceberg")]
+        SqlStatement::Attachment(action) => Box::pin(attach::run_attachment(planner, action)).await,
+        #[cfg(not(feature = "iceberg"))]
+        SqlStatement::Attachment(_) => Err(crate::dataset::snapshot::missing_feature(
+            crate::storage::table_format::TableFormat::Iceberg,
+        )),
         SqlStatement::Prepared(action) => Box::pin(plan_prepared(planner, action, request)).await,
         // Statistics are read when a query is planned, so this only checks the names.
         SqlStatement::Analyze(query) => {

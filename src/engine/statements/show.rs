@@ -7,15 +7,24 @@ use crate::engine::planner::definitions::{create_statement, standard_setting};
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::sql::ast::{Ident, ObjectName, build};
 use crate::sql::binder::identifiers::view_key;
-use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::delegated::Delegated;
 use crate::sql::statement::setting::StandardSetting;
+use crate::sql::statement::{Statement as SqlStatement, filtered_show_tables};
 
 pub(super) fn show_tables(catalog: &SessionCatalog) -> Result<Planned> {
     let mut names = names_in_path(catalog).unwrap_or_else(|| catalog.listed_table_names());
     // The shell's name for the last result.
     names.retain(|name| name != "_");
     Planned::from_strings([("name", names)])
+}
+
+#[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
+pub(super) async fn show_tables_in(planner: &Planner<'_>, name: &ObjectName) -> Result<Planned> {
+    #[cfg(feature = "iceberg")]
+    if let Some(tables) = super::attach::show_attached_tables(planner, name).await? {
+        return Ok(tables);
+    }
+    Err(filtered_show_tables())
 }
 
 /// The tables and views in the schemas of the search path, if the session has one.

@@ -139,7 +139,7 @@ impl Target {
             options.partition_by = existing_keys(&path, &changes).unwrap_or_default();
         }
         let format = match stored.options.format.format {
-            _ if stored.options.is_delta => Some("delta"),
+            _ if stored.options.table_format == Some(TableFormat::Delta) => Some("delta"),
             None | Some(InputFormat::Parquet) => None,
             Some(_) if first_data_file(&path, &changes).is_some() => None,
             Some(InputFormat::Json) => Some("jsonl"),

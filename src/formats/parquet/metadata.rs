@@ -16,7 +16,9 @@ use parquet::file::metadata::{
 
 use super::sanitize::sanitize_statistics;
 use super::schema::FileSchema;
-use super::{ParquetLayout, describe_unsupported, periods, range_index, validate_metadata};
+use super::{
+    ParquetLayout, describe_unsupported, periods, range_index, validate_metadata, variant,
+};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::formats::compression::Compression;
@@ -97,7 +99,9 @@ fn type_notes(types: &FileSchema, file_name: &str) -> Vec<FileNote> {
         );
         FileNote::new(NoteKind::Widened, message)
     });
-    unsupported.chain(unusable_hint).collect()
+    let variants = types.arrow.fields().iter().filter(|field| variant::has_variants(field));
+    let variants = variants.map(|field| variant::json_note(field.name()));
+    unsupported.chain(variants).chain(unusable_hint).collect()
 }
 
 /// The footer, and the leaf columns whose bounds it marks as inexact.

@@ -7,8 +7,11 @@
 mod arrow_hint;
 mod bloom_filter;
 mod buffer_pool;
+#[cfg(feature = "iceberg")]
+mod column_reader;
 pub(crate) mod decode;
 mod diagnose;
+mod field_defaults;
 mod int96;
 mod metadata;
 pub(crate) mod original;
@@ -23,6 +26,7 @@ mod table_view;
 mod thrift;
 pub(crate) mod uuid;
 mod validate_metadata;
+pub(crate) mod variant;
 
 use std::collections::{BTreeMap, HashSet};
 use std::fmt;

@@ -22,7 +22,7 @@ use parquet::file::reader::ChunkReader;
 use super::metadata::catch_decoder_errors;
 use super::raw_types::{decode_column, decoded_type, map_leaves};
 use super::validate_metadata::check_pages;
-use super::{ParquetLayout, inspect, int96};
+use super::{ParquetLayout, inspect, int96, variant};
 use crate::common::error::Error;
 use crate::formats::FormatDetails;
 use crate::formats::compression::Compression;
@@ -58,9 +58,11 @@ impl Original {
         self.indexed.is_some()
     }
 
-    /// The name of the type that makes a column unreadable, if any.
-    pub(crate) fn unsupported_type(&self, column: &str) -> Option<&String> {
-        self.layout.types.unsupported.get(column)
+    /// The name of the type in a column for which no values can be written, if any.
+    pub(crate) fn unsupported_type(&self, column: &str) -> Option<&str> {
+        let stored = self.layout.schema.fields().find(column);
+        let variant = stored.filter(|(_, field)| variant::has_variants(field)).map(|_| "VARIANT");
+        self.layout.types.unsupported.get(column).map(String::as_str).or(variant)
     }
 
     pub(crate) fn read_chunk(&self, group: usize, leaf: usize) -> Result<Bytes> {
@@ -145,7 +147,9 @@ impl Original {
 }
 
 /// A column as its values are: decoded, without dictionaries, and with strings and bytes as views.
+/// A VARIANT keeps its stored leaves.
 pub(crate) fn value_field(field: &FieldRef) -> FieldRef {
+    let field = &variant::unmark(field);
     let decoded = Arc::new(field.as_ref().clone().with_data_type(decoded_type(field)));
     map_leaf_types(&decoded, |leaf| {
         let values = if let DataType::Dictionary(_, values) = leaf { &**values } else { leaf };

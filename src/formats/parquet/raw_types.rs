@@ -1,19 +1,23 @@
 //! Types that the `parquet` crate reads as plain bytes, and that swath decodes: intervals with
-//! months, days and milliseconds, and the 128-bit integers of Polars.
+//! months, days and milliseconds, and the 128-bit integers of Polars. [`super::variant`] and
+//! [`super::field_defaults`] decode structs in the same way.
 //!
-//! The leaf fields that hold them are marked in the Arrow schema of the footer that the crate gets,
+//! The fields that hold them are marked in the Arrow schema of the footer that the crate gets,
 //! so the mark reaches the expression adapter of a scan with the schema of the file.
 
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
     Array, ArrayData, ArrayRef, Decimal256Array, FixedSizeBinaryArray, IntervalMonthDayNanoArray,
-    make_array,
+    UInt32Array, make_array,
 };
+use datafusion::arrow::compute::take;
 use datafusion::arrow::datatypes::{
     DataType, Field, FieldRef, IntervalMonthDayNano, IntervalUnit, i256,
 };
 use datafusion::arrow::error::ArrowError;
+
+use super::{field_defaults, variant};
 
 const MARK: &str = "swath:raw_type";
 /// DECIMAL(38, 0) would not hold the largest values.
@@ -91,16 +95,32 @@ fn decode_interval(bytes: &[u8]) -> Option<IntervalMonthDayNano> {
 
 /// Whether a column of a file has values that must go through [`decode_column`].
 pub(crate) fn has_raw_values(field: &FieldRef) -> bool {
-    RawType::from_mark(field).is_some() || children(field.data_type()).iter().any(has_raw_values)
+    RawType::from_mark(field).is_some()
+        || variant::is_marked(field)
+        || field_defaults::is_marked(field)
+        || children(field.data_type()).iter().any(has_raw_values)
 }
 
 /// The type of a column of a file after [`decode_column`].
 pub(super) fn decoded_type(field: &FieldRef) -> DataType {
-    let decoded = map_leaves(field, &mut |leaf| match RawType::from_mark(leaf) {
-        Some(raw) => Arc::new(Field::new(leaf.name(), raw.data_type(), leaf.is_nullable())),
-        None => Arc::clone(leaf),
+    if let Some(raw) = RawType::from_mark(field) {
+        return raw.data_type();
+    }
+    if variant::is_marked(field) {
+        return DataType::Utf8View;
+    }
+    let decoded = map_children(field, &mut |child| match has_raw_values(child) {
+        true => Arc::new(Field::new(child.name(), decoded_type(child), child.is_nullable())),
+        false => Arc::clone(child),
     });
-    decoded.data_type().clone()
+    match decoded.data_type() {
+        DataType::Struct(stored) if field_defaults::is_marked(field) => {
+            let defaults = field_defaults::find_defaults(field);
+            let added = defaults.iter().flat_map(|default| default.schema_ref().fields());
+            DataType::Struct(stored.iter().chain(added).cloned().collect())
+        }
+        other => other.clone(),
+    }
 }
 
 /// Decodes the marked values of a column, which the file describes with `field`.
@@ -115,33 +135,49 @@ fn decode_data(data: ArrayData, field: &FieldRef) -> Result<ArrayData, ArrowErro
     if let Some(raw) = RawType::from_mark(field) {
         return Ok(raw.decode(&FixedSizeBinaryArray::from(data)));
     }
+    if variant::is_marked(field) {
+        return variant::decode(&make_array(data), field);
+    }
     if !has_raw_values(field) {
         return Ok(data);
     }
     let parts = data.child_data().iter().zip(children(field.data_type()));
     let parts = parts.map(|(part, field)| decode_data(part.clone(), field));
-    let parts = parts.collect::<Result<Vec<_>, _>>()?;
+    let mut parts = parts.collect::<Result<Vec<_>, _>>()?;
+    for default in field_defaults::find_defaults(field) {
+        let first_row = UInt32Array::from(vec![0; data.offset() + data.len()]);
+        parts.push(take(default.column(0), &first_row, None)?.to_data());
+    }
     data.into_builder().data_type(decoded_type(field)).child_data(parts).build()
 }
 
 /// Replaces the leaves of a column, which `map` gets in the order of the file's leaf columns.
 pub(super) fn map_leaves(field: &FieldRef, map: &mut dyn FnMut(&FieldRef) -> FieldRef) -> FieldRef {
+    match children(field.data_type()) {
+        [] => map(field),
+        _ => map_children(field, &mut |child| map_leaves(child, map)),
+    }
+}
+
+/// Replaces the fields of a struct, the item of a list or the entries of a map.
+pub(super) fn map_children(
+    field: &FieldRef,
+    map: &mut dyn FnMut(&FieldRef) -> FieldRef,
+) -> FieldRef {
     let data_type = match field.data_type() {
-        DataType::Struct(fields) => {
-            DataType::Struct(fields.iter().map(|field| map_leaves(field, map)).collect())
-        }
-        DataType::List(item) => DataType::List(map_leaves(item, map)),
-        DataType::LargeList(item) => DataType::LargeList(map_leaves(item, map)),
-        DataType::ListView(item) => DataType::ListView(map_leaves(item, map)),
-        DataType::LargeListView(item) => DataType::LargeListView(map_leaves(item, map)),
-        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(map_leaves(item, map), *len),
-        DataType::Map(entries, is_sorted) => DataType::Map(map_leaves(entries, map), *is_sorted),
-        _ => return map(field),
+        DataType::Struct(fields) => DataType::Struct(fields.iter().map(map).collect()),
+        DataType::List(item) => DataType::List(map(item)),
+        DataType::LargeList(item) => DataType::LargeList(map(item)),
+        DataType::ListView(item) => DataType::ListView(map(item)),
+        DataType::LargeListView(item) => DataType::LargeListView(map(item)),
+        DataType::FixedSizeList(item, len) => DataType::FixedSizeList(map(item), *len),
+        DataType::Map(entries, is_sorted) => DataType::Map(map(entries), *is_sorted),
+        _ => return Arc::clone(field),
     };
     Arc::new(field.as_ref().clone().with_data_type(data_type))
 }
 
-fn children(data_type: &DataType) -> &[FieldRef] {
+pub(super) fn children(data_type: &DataType) -> &[FieldRef] {
     match data_type {
         DataType::Struct(fields) => &fields[..],
         DataType::List(child)

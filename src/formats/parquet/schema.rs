@@ -26,12 +26,13 @@ use parquet::schema::types::{
 use super::arrow_hint::{ArrowHint, HintedType};
 use super::raw_types::{RawType, decoded_type, map_leaves};
 use super::table_view::rebuild;
-use super::{int96, viewed};
+use super::{int96, variant, viewed};
 use crate::common::logical_type;
 use crate::common::nested_types::list_item;
 
 const DECIMAL_LEN_MAX_BYTES: i32 = 32;
 
+#[derive(Clone)]
 pub(super) struct FileSchema {
     /// The columns as the `parquet` crate reads them.
     pub(super) arrow: SchemaRef,
@@ -87,8 +88,12 @@ impl FileSchema {
         };
         let mut pairs = with_hint(file, hint.map(|hint| hint.encoded.clone()));
         let mut arrow = parquet_to_arrow_schema(&described, Some(&pairs))?;
-        if raw_types.iter().any(Option::is_some) {
-            let marked = mark_leaves(&arrow, &raw_types);
+        let mut variant_leaves = Vec::new();
+        variant::find_first_leaves(stored.root_schema(), false, &mut variant_leaves);
+        let has_variants = variant_leaves.contains(&true);
+        if has_variants || raw_types.iter().any(Option::is_some) {
+            let (marked, mut rest) = (mark_leaves(&arrow, &raw_types), &variant_leaves[..]);
+            let marked = Vec::from_iter(marked.iter().map(|field| variant::mark(field, &mut rest)));
             pairs = with_hint(file, Some(encode_arrow_schema(&Schema::new(marked.clone()))));
             arrow = Schema::new_with_metadata(marked, arrow.metadata().clone());
         }
@@ -99,10 +104,11 @@ impl FileSchema {
             .iter()
             .filter_map(|column| Some((column.name().to_string(), unsupported_type(column)?)));
         let is_replaced = is_stripped.contains(&true)
+            || has_variants
             || hint.map(|hint| hint.encoded.as_str()) != stored_hint(file);
         let mut leaves = stored.columns().iter();
         let logical_types = arrow.fields().iter().filter_map(|field| {
-            let own = annotated_type(field.data_type(), &mut leaves)?;
+            let own = annotated_type(field, &mut leaves)?;
             Some((field.name().clone(), own))
         });
         Ok(FileSchema {
@@ -113,6 +119,15 @@ impl FileSchema {
             replacement: is_replaced.then_some((described, pairs)),
             arrow: Arc::new(arrow),
         })
+    }
+
+    /// The same schema with other metadata on its fields.
+    pub(super) fn with_marks(&self, file: &FileMetaData, marked: Vec<FieldRef>) -> Self {
+        let described = self.replacement.as_ref().map(|(described, _)| Arc::clone(described));
+        let arrow = Arc::new(Schema::new(marked));
+        let pairs = with_hint(file, Some(encode_arrow_schema(&arrow)));
+        let replacement = Some((described.unwrap_or_else(|| file.schema_descr_ptr()), pairs));
+        FileSchema { arrow, replacement, ..self.clone() }
     }
 
     /// The footer from which the `parquet` crate reads the columns as [`FileSchema::arrow`].
@@ -173,21 +188,24 @@ fn raw_type(column: &ColumnDescriptor, hinted: Option<HintedType>) -> Option<Raw
 
 /// The logical type that the annotations of a column give it. Takes its leaves from `leaves`.
 fn annotated_type(
-    data_type: &DataType,
+    field: &FieldRef,
     leaves: &mut std::slice::Iter<'_, ColumnDescPtr>,
 ) -> Option<logical_type::LogicalType> {
     use logical_type::LogicalType as Own;
+    let data_type = field.data_type();
     match data_type {
-        DataType::Struct(fields) => Own::new_struct(
-            fields.iter().map(|field| (field.name(), annotated_type(field.data_type(), leaves))),
-        ),
+        DataType::Struct(fields) => {
+            let own = fields.iter().map(|field| (field.name(), annotated_type(field, leaves)));
+            let own = Own::new_struct(own);
+            if variant::is_marked(field) { Some(Own::Json) } else { own }
+        }
         DataType::Map(entries, _) => {
             let DataType::Struct(fields) = entries.data_type() else { return None };
-            let key = annotated_type(fields.first()?.data_type(), leaves);
-            Own::new_map(key, annotated_type(fields.get(1)?.data_type(), leaves))
+            let key = annotated_type(fields.first()?, leaves);
+            Own::new_map(key, annotated_type(fields.get(1)?, leaves))
         }
         _ if let Some(item) = list_item(data_type) => {
-            annotated_type(item.data_type(), leaves).map(Own::into_list)
+            annotated_type(item, leaves).map(Own::into_list)
         }
         _ => {
             let leaf = leaves.next()?;
@@ -207,7 +225,9 @@ fn annotated_type(
 fn unsupported_type(node: &Type) -> Option<String> {
     let info = node.get_basic_info();
     match (node, info.logical_type_ref()) {
-        (_, Some(LogicalType::Variant(_))) => Some("VARIANT".to_string()),
+        (_, Some(LogicalType::Variant(_))) if !has_variant_layout(node) => {
+            Some("VARIANT with unknown fields".to_string())
+        }
         (Type::GroupType { fields, .. }, _) => {
             fields.iter().find_map(|field| unsupported_type(field))
         }
@@ -225,6 +245,12 @@ fn unsupported_type(node: &Type) -> Option<String> {
                 .then(|| format!("DECIMAL({precision},{scale})"))
         }
     }
+}
+
+fn has_variant_layout(node: &Type) -> bool {
+    let Type::GroupType { fields, .. } = node else { return false };
+    fields.iter().any(|field| field.name() == "metadata" && field.is_primitive())
+        && fields.iter().all(|field| variant::PARTS.contains(&field.name()))
 }
 
 /// A copy of a node in which some leaves have only their physical type.

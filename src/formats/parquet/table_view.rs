@@ -10,14 +10,14 @@ use std::sync::Arc;
 
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
 use parquet::arrow::arrow_reader::RowSelection;
-use parquet::basic::Repetition;
+use parquet::basic::{LogicalType, Repetition};
 use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 use serde::{Deserialize, Serialize};
 
-use super::ParquetLayout;
 use super::metadata::catch_decoder_errors;
 use super::schema::{FileSchema, with_schema};
+use super::{ParquetLayout, field_defaults, variant};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::formats::{FileColumn, FileLayout, FormatDetails, Found};
 use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
@@ -39,11 +39,12 @@ impl TableView {
         let stored =
             layout.parquet().ok_or_else(|| invalid("a data file is not a Parquet file"))?;
         if self.deleted_rows.last().is_some_and(|row| *row >= stored.row_count()) {
-            return Err(invalid("the deletion vector names a row that the file does not have"));
+            return Err(invalid("the table deletes a row that the file does not have"));
         }
         let mut viewed_layout = ParquetLayout { range_index: None, ..stored.clone() };
         if let Some(mapping) = &self.mapping {
             catch_decoder_errors(name, || viewed_layout.rename_columns(mapping))?;
+            viewed_layout.add_field_defaults(mapping);
         }
         viewed_layout.view = Some(self);
         let columns = viewed_layout.schema.fields().iter().map(|field| FileColumn {
@@ -103,7 +104,11 @@ impl ParquetLayout {
 
     fn rename_columns(&mut self, mapping: &ColumnMapping) -> ParquetResult<()> {
         let root = self.metadata.file_metadata().schema_descr().root_schema_ptr();
-        let schema = Arc::new(SchemaDescriptor::new(rename(&root, root.name(), mapping)?));
+        let renamed = rename(&root, root.name(), mapping)?;
+        if is_unchanged(&root, &renamed) {
+            return Ok(());
+        }
+        let schema = Arc::new(SchemaDescriptor::new(renamed));
         let is_shared = Arc::ptr_eq(&self.metadata, &self.sanitized);
         // The key-value metadata is dropped, because it may hold an Arrow schema with the stored names.
         self.metadata = with_schema(&self.metadata, &schema, None);
@@ -115,6 +120,32 @@ impl ParquetLayout {
         });
         Ok(())
     }
+
+    /// The defaults of whole columns are constants of the scan instead.
+    fn add_field_defaults(&mut self, mapping: &ColumnMapping) {
+        let ColumnMapping::Struct(columns) = mapping else { return };
+        if !columns.iter().any(|column| column.mapping.has_defaults()) {
+            return;
+        }
+        let marked = Vec::from_iter(self.schema.fields().iter().map(|field| {
+            let column = columns.iter().find(|column| column.name == *field.name());
+            column.map_or_else(|| Arc::clone(field), |it| field_defaults::mark(field, &it.mapping))
+        }));
+        if marked[..] != self.schema.fields()[..] {
+            self.types = Arc::new(self.types.with_marks(self.metadata.file_metadata(), marked));
+            self.schema = Arc::clone(&self.types.arrow);
+            self.sanitized = self.types.readable_footer(Arc::clone(&self.sanitized));
+        }
+    }
+}
+
+/// Whether [`rename`] has left all names and annotations as they were.
+fn is_unchanged(stored: &Type, renamed: &Type) -> bool {
+    let children =
+        |node| if let &Type::GroupType { ref fields, .. } = node { &fields[..] } else { &[] };
+    stored.name() == renamed.name()
+        && variant::is_annotated(stored) == variant::is_annotated(renamed)
+        && children(stored).iter().zip(children(renamed)).all(|(old, new)| is_unchanged(old, new))
 }
 
 /// A node of a Parquet schema under a new name, with the names of the table for the fields in it.
@@ -144,6 +175,12 @@ fn rename(node: &TypePtr, name: &str, mapping: &ColumnMapping) -> ParquetResult<
             let pair = pair.map(|(part, mapping)| keep_name(part, mapping));
             vec![rebuild(entries, entries.name(), pair.collect::<ParquetResult<_>>()?)?]
         }
+        (ColumnMapping::Variant, [_, ..]) => {
+            let group = Type::group_type_builder(name)
+                .with_repetition(node.get_basic_info().repetition())
+                .with_logical_type(Some(LogicalType::variant(None)));
+            return group.with_fields(children.to_vec()).build().map(Arc::new);
+        }
         _ => children.to_vec(),
     };
     rebuild(node, name, children)
@@ -160,6 +197,8 @@ fn rename_fields(stored: &[TypePtr], fields: &[MappedField]) -> ParquetResult<Ve
         let field = fields.iter().find(|field| match &field.stored_as {
             StoredAs::Name(name) => name == node.name(),
             StoredAs::FieldId(wanted) => id(node).map(i64::from) == Some(*wanted),
+            StoredAs::NameInAnyCase(name) => name.to_lowercase() == node.name().to_lowercase(),
+            StoredAs::Absent => false,
         });
         match field {
             Some(field) => rename(node, &field.name, &field.mapping),

@@ -25,7 +25,7 @@ use crate::functions::annotation;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::{flow, result, walk_mut};
-use crate::sql::binder::identifiers::view_key;
+use crate::sql::binder::identifiers::{name_parts, view_key};
 use crate::sql::desugar::derived_tables;
 use crate::sql::parser::markers::{ANSWER_OF, is_marker};
 use crate::sql::statement::Statement;
@@ -70,13 +70,14 @@ pub(crate) const TABLE_FUNCTIONS: [&str; TABLE_FUNCTION_COUNT] = {
     }
     names
 };
-const BEFORE_READ_FUNCTIONS: [&str; 13] = [
+const BEFORE_READ_FUNCTIONS: [&str; 14] = [
     "check",
     "delta_scan",
     "files",
     "generate_series",
     "glob",
     "history",
+    "iceberg_scan",
     "json_each",
     "json_tree",
     "parquet_file_metadata",
@@ -111,7 +112,7 @@ pub(crate) enum Purpose {
     Partitions,
     /// What the footers of its Parquet files say: `parquet_metadata('path')`.
     Parquet,
-    /// The commits of a Delta Lake table: `history('path')`.
+    /// The commits of a Delta Lake or Iceberg table: `history('path')`.
     History,
     /// The rows of the materialized view whose name stands in the place of the location.
     MaterializedView,
@@ -151,6 +152,8 @@ pub(crate) struct Context<'a> {
     pub view: &'a dyn Fn(&str) -> Result<Option<Query>>,
     /// Whether a view is read from its stored rows instead of being replaced by its query.
     pub is_materialized: &'a dyn Fn(&str) -> bool,
+    /// The location of a table in an attached database.
+    pub attached: &'a dyn Fn(&ObjectName) -> Option<String>,
     /// Whether USE or `SET search_path` is in effect.
     pub has_search_path: bool,
     /// The options under which locations have had rows rejected.
@@ -262,7 +265,7 @@ impl Binder<'_> {
     }
 
     fn replace(&mut self, table: &mut TableFactor) -> Result<()> {
-        super::view_location::inline_location(table, &|name| {
+        super::view_location::inline_location(table, self.context.attached, &|name| {
             let is_other =
                 self.ctes.contains(&Ident::new(name)) || (self.context.is_materialized)(name);
             (self.context.view)(name).ok()?.filter(|_| !is_other)
@@ -303,6 +306,10 @@ impl Binder<'_> {
                 let is_bare = purpose == Purpose::Rejects && args.args.len() == 1;
                 let earlier = is_bare.then(|| (self.context.rejecting)(&locations)).flatten();
                 (locations, earlier.unwrap_or(options))
+            }
+            None if let Some(location) = (self.context.attached)(name) => {
+                *alias = alias.take().or_else(|| name_parts(name).pop().map(build::alias));
+                (vec![location], ReadOptions::default())
             }
             None => match self.location_of(name)? {
                 Some(location) => (vec![location], self.defaults(ReadOptions::default())?),
@@ -582,6 +589,7 @@ mod tests {
         let context = Context {
             is_materialized: &|_| false,
             has_search_path: false,
+            attached: &|_| None,
             rejecting: &|_| None,
             table_exists: &|name| name == "known",
             view: &|_| Ok(None),

@@ -38,21 +38,32 @@ pub(crate) fn find_location(
     None
 }
 
-/// Replaces the view in `delta_scan((SELECT * FROM v))` and `history(...)` by its location.
+/// Replaces the name in `read_parquet((SELECT * FROM name), version => ...)`, which is time travel,
+/// and in `history(...)` by its location. Older catalogs have `delta_scan` for the former.
 pub(super) fn inline_location(
     table: &mut TableFactor,
+    attached: &dyn Fn(&ObjectName) -> Option<String>,
     view: &dyn Fn(&str) -> Option<Query>,
 ) -> Result<()> {
     if let TableFactor::Table { name, alias, args: Some(args), .. } = table
-        && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) = args.args.first_mut()
+        && let [FunctionArg::Unnamed(FunctionArgExpr::Expr(first)), options @ ..] =
+            &mut args.args[..]
         && let Expr::Subquery(query) = &*first
-        && matches!(name.to_string().as_str(), "delta_scan" | "history")
+        && match (name.to_string().as_str(), &*options) {
+            ("read_parquet", [FunctionArg::Named { name, .. }]) => {
+                matches!(name.value.as_str(), "version" | "timestamp")
+            }
+            (function, _) => matches!(function, "delta_scan" | "history"),
+        }
         && let Some((subject, None)) = only_table(query)
     {
-        let location = find_location(subject, view).ok_or_else(|| {
-            Error::sql(format!("{subject} is not a Delta table, so it has no versions"))
-                .hint("name the location of a Delta table, or a view that is only FROM 'location'")
-        })?;
+        let location =
+            attached(subject).or_else(|| find_location(subject, view)).ok_or_else(|| {
+                Error::sql(format!(
+                    "{subject} is not a Delta table or an Iceberg table, so it has no versions"
+                ))
+                .hint("name the location of such a table, or a view that is only FROM 'location'")
+            })?;
         *alias = alias.take().or_else(|| name_parts(subject).pop().map(build::alias));
         *first = build::text(location);
     }

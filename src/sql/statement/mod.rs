@@ -6,6 +6,7 @@
 pub(crate) mod alter;
 pub(crate) mod alteration;
 pub(crate) mod assigned_fields;
+pub(crate) mod attach;
 pub(crate) mod change;
 pub(crate) mod copy;
 pub(crate) mod create;
@@ -30,6 +31,7 @@ mod visit;
 use datafusion::sql::sqlparser::ast::{DataType, Expr, Ident, ObjectName, Query};
 
 use self::alter::{AlterTable, Comment, CreateIndex, Rename};
+use self::attach::Attachment;
 use self::change::Change;
 use self::copy::{CopyInto, CopyTo};
 use self::create::{CreateMacro, CreateSequence, CreateTable, CreateType, CreateView};
@@ -40,6 +42,7 @@ use self::prepare::{Prepared, PreparedAction};
 use self::setting::StandardSetting;
 use self::transaction::TransactionControl;
 use super::locations::external_table::ExternalTable;
+use crate::common::error::Error;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Statement {
@@ -74,6 +77,10 @@ pub(crate) enum Statement {
     Show(Vec<Ident>),
     ShowCreate(ObjectName),
     ShowTables,
+    /// SHOW TABLES FROM an attached database or one of its namespaces.
+    ShowTablesIn(ObjectName),
+    /// ATTACH or DETACH.
+    Attachment(Attachment),
     /// PREPARE, EXECUTE or DEALLOCATE.
     Prepared(PreparedAction),
     /// With a query that names its table and columns, if it has a table.
@@ -115,6 +122,11 @@ pub(crate) enum Dependents {
     Restrict,
 }
 
+pub(crate) fn filtered_show_tables() -> Error {
+    Error::unsupported("SHOW TABLES with a filter")
+        .hint("use SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'")
+}
+
 impl From<Query> for Statement {
     fn from(query: Query) -> Self {
         Statement::Query(Box::new(query))
@@ -145,6 +157,7 @@ impl Statement {
         use Statement::{Describe, Show, ShowCreate, ShowTables};
         match self {
             Statement::Delegated(delegated) => delegated.kind == DelegatedKind::Show,
+            Statement::ShowTablesIn(_) => true,
             other => matches!(other, Describe(_) | Show(_) | ShowCreate(_) | ShowTables),
         }
     }

@@ -7,13 +7,14 @@ use crate::common::error::{Error, Result};
 pub(crate) const CHECKPOINT: &str = "checkpoint";
 
 /// DuckDB's extensions, and whether this build has what they provide.
-const EXTENSIONS: [(&str, bool); 9] = [
+const EXTENSIONS: [(&str, bool); 10] = [
     ("aws", cfg!(feature = "cloud")),
     ("azure", cfg!(feature = "cloud")),
     ("core_functions", true),
     ("delta", cfg!(feature = "delta")),
     ("excel", cfg!(feature = "excel")),
     ("httpfs", cfg!(feature = "cloud")),
+    ("iceberg", cfg!(feature = "iceberg")),
     ("icu", true),
     ("json", true),
     ("parquet", true),

@@ -110,6 +110,8 @@ traverse! { visitor;
             | Statement::Show(_)
             | Statement::ShowCreate(_)
             | Statement::ShowTables
+            | Statement::ShowTablesIn(_)
+            | Statement::Attachment(_)
             | Statement::Prepared(PreparedAction::Forget(_))
             | Statement::RefreshView(_)
             | Statement::Transaction(_)

@@ -4,9 +4,9 @@
 //! file exactly one succeeds. That decides who commits each version.
 
 use std::fs;
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, Write};
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
@@ -22,18 +22,12 @@ use super::pending::PendingLog;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::platform::files::{default_permissions, sync_file};
 use crate::common::platform::rename::persist;
+use crate::storage::file_location::FileLocation;
 use crate::storage::object_store::{Object, Objects};
 use crate::storage::sandbox::Sandbox;
 
-/// Where a URL of the kernel leads.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum FileLocation {
-    Local(PathBuf),
-    /// A URL whose key is not percent-encoded.
-    Object(String),
-}
-
 impl FileLocation {
+    /// Where a URL of the kernel leads.
     pub(crate) fn from_url(url: &Url) -> crate::Result<Self> {
         let invalid = || {
             Error::data("invalid path in the Delta Lake log")
@@ -87,27 +81,14 @@ impl Storage {
             return Ok(range
                 .map_or_else(|| bytes.clone(), |it| bytes.slice(clamp(it.start)..clamp(it.end))));
         }
-        match self.locate(url)? {
-            FileLocation::Local(path) => {
-                self.read_local(&path, range).map_err(|error| io_error("read", &path, &error))
-            }
-            FileLocation::Object(url) => {
-                let bytes = self.objects.get_bytes(&url, range).map_err(to_kernel)?;
-                bytes.ok_or(KernelError::FileNotFound(url))
-            }
-        }
-    }
-
-    fn read_local(&self, path: &Path, range: Option<Range<u64>>) -> io::Result<Bytes> {
-        let (mut file, mut bytes) = (self.sandbox.open(path)?, Vec::new());
-        match range {
-            Some(range) => {
-                file.seek(SeekFrom::Start(range.start))?;
-                file.take(range.end.saturating_sub(range.start)).read_to_end(&mut bytes)?
-            }
-            None => file.read_to_end(&mut bytes)?,
-        };
-        Ok(bytes.into())
+        let location = FileLocation::from_url(url).map_err(to_kernel)?;
+        let bytes = location.read(range, &self.objects, &self.sandbox).map_err(to_kernel)?;
+        bytes.ok_or_else(|| {
+            KernelError::FileNotFound(match location {
+                FileLocation::Local(path) => path.display().to_string(),
+                FileLocation::Object(url) => url,
+            })
+        })
     }
 
     /// Writes a temporary file and renames it.

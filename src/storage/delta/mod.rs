@@ -31,13 +31,12 @@ use delta_kernel::{Engine, FileMeta, KernelError, Snapshot, SnapshotRef};
 use url::Url;
 
 use self::engine::LogEngine;
-pub(crate) use self::io::FileLocation;
 use self::io::Storage;
 use self::pending::PendingLog;
 pub(crate) use self::version::{DataFile, TableColumn, TableVersion};
 use super::object_store::{self, Objects};
 use super::sandbox::Sandbox;
-use super::table_format::TableFormat;
+use super::table_format::{TableFormat, time_travel_error};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 
 /// The log of a Delta Lake table, which need not exist yet.
@@ -83,18 +82,8 @@ impl DeltaLog {
         objects: &Objects,
         sandbox: &Sandbox,
     ) -> Result<Option<Self>> {
-        let exists = if object_store::is_web(location) {
-            false
-        } else if object_store::is_url(location) {
-            let (_, key) = object_store::bucket_and_key(location)?;
-            let log =
-                format!("{}/{}", key.trim_end_matches('/'), TableFormat::Delta.log_directory());
-            let listed =
-                objects.probe_prefixes(location, &[log.trim_start_matches('/').into()], 1)?;
-            listed.iter().any(|names| !names.is_empty())
-        } else {
-            TableFormat::Delta.is_root(Path::new(location), sandbox)
-        };
+        let exists =
+            TableFormat::find_at(location, &[TableFormat::Delta], objects, sandbox)?.is_some();
         exists.then(|| DeltaLog::new(location, objects, sandbox)).transpose()
     }
 
@@ -139,7 +128,7 @@ impl DeltaLog {
         } else {
             return None;
         };
-        Some(self.time_travel_error(message))
+        Some(time_travel_error(&self.name, message))
     }
 
     /// The version that was current at a time, in milliseconds since 1970.
@@ -151,18 +140,13 @@ impl DeltaLog {
             Err(KernelError::LogHistory(error))
                 if matches!(*error, LogHistoryError::TimestampOutOfRange { .. }) =>
             {
-                Err(self.time_travel_error("the table has no version as old as `timestamp`".into()))
+                Err(time_travel_error(
+                    &self.name,
+                    "the table has no version as old as `timestamp`".into(),
+                ))
             }
             Err(error) => Err(self.error(error)),
         }
-    }
-
-    fn time_travel_error(&self, message: String) -> Error {
-        let table = crate::common::units::quote_literal(&self.name);
-        Error::sql(message)
-            .with_code(ErrorCode::InvalidParameterValue)
-            .at(Place::file(&self.name))
-            .hint(format!("to list the versions: FROM history({table})"))
     }
 
     /// The commit files with their versions, oldest first.

@@ -14,12 +14,14 @@ use delta_kernel::schema::{DataType as DeltaType, PrimitiveType, StructField, St
 use delta_kernel::table_features::ColumnMappingMode;
 use delta_kernel::{KernelError, KernelResult, SnapshotRef};
 
-use super::{DeltaLog, FileLocation, partition_values};
+use super::{DeltaLog, partition_values};
 use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::logical_type::LogicalType;
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::platform::paths::path_text;
 use crate::common::units::format_counted;
 use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
+use crate::storage::file_location::FileLocation;
 
 /// The schema of a table at one version.
 #[derive(Debug)]
@@ -42,6 +44,8 @@ pub(crate) struct TableColumn {
     /// Its name in the statistics and partition values of the log.
     pub physical_name: String,
     pub data_type: DataType,
+    /// Set if it contains VARIANT values, which are read as JSON.
+    pub logical_type: Option<LogicalType>,
     delta_type: DeltaType,
 }
 
@@ -92,6 +96,7 @@ impl TableVersion {
                 name: field.name().clone(),
                 physical_name: field.physical_name(mode).to_string(),
                 data_type,
+                logical_type: logical_type(field.data_type()),
                 delta_type: field.data_type().clone(),
             })
         };
@@ -107,8 +112,10 @@ impl TableVersion {
             .iter()
             .map(position)
             .collect::<Result<_>>()?;
-        let mapping =
-            (mode != ColumnMappingMode::None).then(|| Arc::new(map_struct(&schema, mode)));
+        // Spark 4.0 does not annotate the VARIANT columns of its files.
+        let has_variants = columns.iter().any(|column| column.logical_type.is_some());
+        let mapping = (mode != ColumnMappingMode::None || has_variants)
+            .then(|| Arc::new(map_struct(&schema, mode)));
         let (log, zone) = (log.clone(), Arc::clone(zone));
         Ok(TableVersion { log, snapshot, zone, columns, partition_columns, mapping })
     }
@@ -276,7 +283,7 @@ fn nested_arrow_type(delta_type: &DeltaType, zone: &Arc<str>) -> Result<DataType
                 Field::new_struct("entries", vec![key, field("value", &map.value_type)?], false);
             return Ok(DataType::Map(Arc::new(entries), false));
         }
-        DeltaType::Variant(_) => return Err("variantType"),
+        DeltaType::Variant(_) => return Ok(DataType::Utf8View),
     };
     Ok(match primitive {
         PrimitiveType::String => DataType::Utf8,
@@ -303,14 +310,32 @@ fn nested_arrow_type(delta_type: &DeltaType, zone: &Arc<str>) -> Result<DataType
     })
 }
 
+fn logical_type(delta_type: &DeltaType) -> Option<LogicalType> {
+    match delta_type {
+        DeltaType::Variant(_) => Some(LogicalType::Json),
+        DeltaType::Struct(fields) => LogicalType::new_struct(
+            fields.fields().map(|it| (it.name(), logical_type(it.data_type()))),
+        ),
+        DeltaType::Array(array) => logical_type(&array.element_type).map(LogicalType::into_list),
+        DeltaType::Map(map) => {
+            LogicalType::new_map(logical_type(&map.key_type), logical_type(&map.value_type))
+        }
+        DeltaType::Primitive(_) => None,
+    }
+}
+
 fn map_struct(fields: &StructType, mode: ColumnMappingMode) -> ColumnMapping {
     let mapped = fields.fields().map(|field| MappedField {
         name: field.name().clone(),
         stored_as: match field.column_mapping_id().filter(|_| mode == ColumnMappingMode::Id) {
             Some(id) => StoredAs::FieldId(id),
+            None if mode == ColumnMappingMode::None => {
+                StoredAs::NameInAnyCase(field.name().clone())
+            }
             None => StoredAs::Name(field.physical_name(mode).to_string()),
         },
         mapping: map_type(field.data_type(), mode),
+        default: None,
     });
     ColumnMapping::Struct(mapped.collect())
 }
@@ -324,6 +349,7 @@ fn map_type(delta_type: &DeltaType, mode: ColumnMappingMode) -> ColumnMapping {
         DeltaType::Map(map) => ColumnMapping::Map(Box::new(
             [&map.key_type, &map.value_type].map(|it| map_type(it, mode)),
         )),
-        _ => ColumnMapping::Scalar,
+        DeltaType::Variant(_) => ColumnMapping::Variant,
+        DeltaType::Primitive(_) => ColumnMapping::Scalar,
     }
 }

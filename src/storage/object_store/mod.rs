@@ -23,7 +23,7 @@ mod download;
 mod list;
 mod read;
 mod sequential;
-#[cfg(feature = "delta")]
+#[cfg(any(feature = "delta", feature = "iceberg"))]
 mod small_objects;
 mod trace;
 mod write;
@@ -49,6 +49,8 @@ use crate::common::platform::paths::has_drive;
 pub(crate) use blocks::Lease;
 pub(crate) use budget::Charge;
 use budget::ReadBudget;
+#[cfg(feature = "iceberg")]
+pub(crate) use connect::service::{ServiceClient, ServiceRequest};
 pub(crate) use list::{Entries, Scope};
 pub(crate) use read::{Object, is_same_state};
 pub(crate) use sequential::ObjectReader;

@@ -20,8 +20,6 @@ use regex::bytes::{Captures, Regex};
 use crate::common::error::Result;
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 use crate::dataset::Dataset;
-#[cfg(feature = "delta")]
-use crate::dataset::delta::DeltaTable;
 use crate::dataset::provider::DatasetTable;
 use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::exec::aggregate_cache::{Digest, digest, environment_key, hash_memory_scan};
@@ -129,10 +127,9 @@ impl Hasher for PlanHasher<'_> {
 
 /// What the rows of a table depend on besides its schema; `None` if that is not known.
 async fn table_version(table: &dyn TableProvider, state: &SessionState) -> Result<Option<String>> {
-    #[cfg(feature = "delta")]
-    if let Some(table) = table.downcast_ref::<DeltaTable>() {
-        let (version, files) = (table.version(), table.files());
-        return Ok(Some(format!("{} {:?} {files:?}", version.log().url(), version.mapping)));
+    #[cfg(any(feature = "delta", feature = "iceberg"))]
+    if let Some(table) = crate::dataset::table_log::as_versioned(table) {
+        return Ok(Some(table.fingerprint()));
     }
     if let Some(table) = table.downcast_ref::<DatasetTable>() {
         return Ok(dataset_version(table.dataset()));

@@ -7,7 +7,7 @@ use datafusion::arrow::array::{Int64Array, StringArray};
 
 use super::{blocking, count_row, evaluate, result_rows};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::dataset::delta::parse_timestamp_ms;
+use crate::dataset::table_log::parse_timestamp_ms;
 use crate::engine::planner::{Planned, Planner, Request};
 use crate::engine::runtime::executor::Executor;
 use crate::sql::statement::maintain::Command;

@@ -13,7 +13,7 @@ use crate::common::error::{Error, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::dataset::Dataset;
 use crate::formats::Found;
-use crate::formats::parquet::{ParquetLayout, raw_types, uuid};
+use crate::formats::parquet::{ParquetLayout, raw_types, uuid, variant};
 use crate::output::commit::{find_foreign_directory, has_declarations};
 use crate::sql::binder::identifiers::is_same_name;
 
@@ -83,6 +83,10 @@ pub(super) fn find_lossy_column(
                 return Some(format!("new files cannot keep the Parquet type of column `{name}`"));
             }
         }
+    }
+    let mut kept = stored_fields(dataset).filter(|field| !is_replaced(field.name()));
+    if let Some(name) = kept.find(|field| variant::has_variants(field)).map(|field| field.name()) {
+        return Some(format!("new files cannot keep the VARIANT values of column `{name}`"));
     }
     let mut first_types = HashMap::new();
     for field in

@@ -47,10 +47,9 @@ use crate::sql::locations::view_location::only_table;
 use crate::sql::statement::declarations::Declarations;
 use crate::sql::statement::table_names::as_location;
 use crate::sql::types::logical::LogicalTypes;
-#[cfg(feature = "delta")]
-use crate::storage::delta::DeltaLog;
 use crate::storage::load_record::Load;
 use crate::storage::object_store::{self, Objects};
+use crate::storage::table_format::TableFormat;
 
 /// A location, or a view that is nothing but one.
 #[derive(Clone)]
@@ -82,17 +81,30 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
         None => name.to_string(),
     };
     let places = &planner.executor.places;
+    #[cfg(feature = "iceberg")]
+    if source.options.table_format == Some(TableFormat::Iceberg)
+        || places.attachments.find_table(location)?.is_some()
+    {
+        return Err(read_only_iceberg(&shown));
+    }
     let path = PathBuf::from(match object_store::is_url(location) {
         true => Objects::check_writable(location).map(|()| location.clone())?,
         false => listing::resolve(location, places)?,
     });
     places.roots.check_target(&path)?;
     let location = Location { name: name.clone(), shown, source, path };
-    #[cfg(feature = "delta")]
-    if DeltaLog::find(&location.path.to_string_lossy(), &places.objects, &places.roots)?.is_some() {
-        return Ok(Box::new(delta::DeltaLocation(location)));
+    let (path, formats) = (location.path.to_string_lossy(), TableFormat::READABLE);
+    match TableFormat::find_at(&path, formats, &places.objects, &places.roots)? {
+        #[cfg(feature = "delta")]
+        Some(TableFormat::Delta) => Ok(Box::new(delta::DeltaLocation(location))),
+        Some(TableFormat::Iceberg) => Err(read_only_iceberg(&location.shown)),
+        _ => Ok(Box::new(directory::Directory(location))),
     }
-    Ok(Box::new(directory::Directory(location)))
+}
+
+/// `table` is a name or a quoted location.
+pub(in crate::engine) fn read_only_iceberg(table: &str) -> Error {
+    refusal(table, "Iceberg tables and catalogs are read-only")
 }
 
 impl Location {

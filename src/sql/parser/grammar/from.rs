@@ -1,5 +1,5 @@
 //! The tables of a FROM clause: names, locations, calls and subqueries, with their aliases and the
-//! version of a Delta table.
+//! version of a table with a log.
 
 use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, FunctionArgOperator, Ident, ObjectName, SetExpr,
@@ -126,7 +126,7 @@ fn parse_named_table(parser: &mut Parser<'_>) -> Parse<TableFactor> {
     let mut table = match version {
         Some(version) => {
             let args = vec![build::argument(table_argument(name)), version];
-            build::table(build::object_name("delta_scan"), Some(args), alias)
+            build::table(build::object_name("read_parquet"), Some(args), alias)
         }
         None => build::table(name, args, alias),
     };
@@ -151,7 +151,7 @@ fn starts_at_clause(parser: &Parser<'_>) -> bool {
         && *parser.ahead(3) == Token::RArrow
 }
 
-/// `AT (unit => value)` or `[FOR] unit AS OF literal`, as a named argument of `delta_scan`.
+/// `AT (unit => value)` or `[FOR] unit AS OF literal`, as a named argument of `read_parquet`.
 fn parse_version(parser: &mut Parser<'_>) -> Parse<Option<FunctionArg>> {
     use Keyword::{AS, FOR, OF};
     let unit_at = usize::from(parser.is_ahead(0, FOR));

@@ -7,6 +7,7 @@
 //! between alternatives, so a syntax error is reported where it is.
 
 mod alter;
+mod attach;
 mod call;
 mod copy;
 mod create;

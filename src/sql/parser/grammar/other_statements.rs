@@ -21,7 +21,7 @@ use crate::sql::statement::no_effect::{self, CHECKPOINT};
 use crate::sql::statement::prepare::PreparedAction;
 use crate::sql::statement::setting::StandardSetting;
 use crate::sql::statement::table_names::without_main;
-use crate::sql::statement::{Dependents, DropObjects, ObjectKind, Statement};
+use crate::sql::statement::{Dependents, DropObjects, ObjectKind, Statement, filtered_show_tables};
 
 pub(super) fn parse_other(outer: &mut DFParser<'_>) -> Checked<Statement> {
     let (start, parser) = (position(&outer.parser), &mut outer.parser);
@@ -190,18 +190,21 @@ fn convert(statement: ast::Statement) -> Result<Statement> {
             external: _,
         } => {
             let ast::ShowStatementOptions {
-                show_in: None,
+                show_in,
                 starts_with: None,
                 limit: None,
                 limit_from: None,
                 filter_position: None,
             } = show_options
             else {
-                return Err(Error::unsupported("SHOW TABLES with a filter").hint(
-                    "use SELECT table_name FROM information_schema.tables WHERE table_name LIKE 'x%'",
-                ));
+                return Err(filtered_show_tables());
             };
-            Statement::ShowTables
+            match show_in {
+                Some(ast::ShowStatementIn { parent_name, clause: _, parent_type: _ }) => {
+                    Statement::ShowTablesIn(parent_name.ok_or_else(filtered_show_tables)?)
+                }
+                None => Statement::ShowTables,
+            }
         }
         Node::ShowVariable { variable } => Statement::Show(variable),
         Node::Truncate(truncate) => convert_truncate(truncate)?,
@@ -224,7 +227,7 @@ fn refusal(statement: &ast::Statement) -> Option<Error> {
     let (feature, hint) = match statement {
         ShowDatabases { .. } => (
             "listing databases",
-            "there is only one database; to read a file from any location: FROM 'path'",
+            "there is one database besides the attached ones; to read a file from any location: FROM 'path'",
         ),
         Pragma { .. } => {
             ("this PRAGMA", "use SET name = value to change a setting, and SHOW ALL to list them")

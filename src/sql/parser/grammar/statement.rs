@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::types::parse_type;
 use super::{
-    Checked, alter, copy, create, dml, explain, inspect, maintain, nest, other_statements,
+    Checked, alter, attach, copy, create, dml, explain, inspect, maintain, nest, other_statements,
     position, query, refuse,
 };
 use crate::common::error::{Error, Result};
@@ -36,12 +36,14 @@ pub(in crate::sql::parser) fn parse_statement(outer: &mut DFParser<'_>) -> Check
     }
     let statement = match keyword {
         Keyword::ALTER => alter::parse_alter(parser)?,
+        Keyword::ATTACH => Some(attach::parse_attach(parser)?),
         Keyword::CALL if !is_word(parser.ahead(1), CHECKPOINT) => {
             Some(inspect::parse_call(parser)?)
         }
         Keyword::COPY => Some(copy::parse_copy(parser)?),
         Keyword::CREATE => create::parse_create(parser)?,
         Keyword::DESC | Keyword::DESCRIBE => Some(inspect::parse_describe(parser)?),
+        Keyword::DETACH => Some(attach::parse_detach(parser)?),
         Keyword::DROP => create::parse_drop(parser)?,
         Keyword::EXPLAIN => return explain::parse_explain(outer),
         Keyword::PRAGMA | Keyword::RESET | Keyword::SET | Keyword::SHOW => {

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, resolve_bucket_region};
+use object_store::aws::{
+    AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, resolve_bucket_region,
+};
 use object_store::{Certificate, ClientOptions, ObjectStore};
 
 use super::aws_credentials::{Provider, Source, check_header_safe};
@@ -35,20 +37,63 @@ enum Identity {
 }
 
 pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStore>> {
+    Ok(Arc::new(build_store(root, registry, None)?.0))
+}
+
+/// The region of another service of AWS: the given one, or else the configured one.
+#[cfg(feature = "iceberg")]
+pub(super) fn service_region(registry: &Inner, given: Option<&str>) -> Result<String> {
+    let (settings, profile) = load_settings(registry)?;
+    Ok(choose_region(given, &settings, &profile)?.unwrap_or(DEFAULT_REGION).to_string())
+}
+
+/// The credentials that sign the requests to S3, for another service.
+#[cfg(feature = "iceberg")]
+pub(super) fn find_credentials(
+    registry: &Inner,
+    region: &str,
+) -> Result<object_store::aws::AwsCredentialProvider> {
+    // Building a store sends no request to its bucket.
+    match build_store("s3://unused", registry, Some(region))? {
+        (store, true) => Ok(Arc::clone(store.credentials())),
+        (_, false) => Err(unusable_credentials("SigV4 needs AWS credentials")
+            .hint(super::credentials_hint("s3://"))),
+    }
+}
+
+fn load_settings(registry: &Inner) -> Result<(Settings, Profile)> {
     let settings = Settings::new(registry, "aws_", is_credential);
-    let transport = Transport::new(registry)?;
     let profile = match registry.reads_env || settings.first(&PROFILE_NAMES).is_some() {
         true => Profile::load(&settings)?,
         false => Profile::default(),
     };
+    Ok((settings, profile))
+}
+
+fn choose_region<'a>(
+    given: Option<&'a str>,
+    settings: &'a Settings,
+    profile: &'a Profile,
+) -> Result<Option<&'a str>> {
+    let configured =
+        settings.first(&["aws_region", "aws_default_region"]).or(profile.get("region"));
+    match given.or(configured) {
+        Some(region) if !is_region(region) => {
+            Err(invalid_setting(format!("invalid AWS region {region:?}"))
+                .hint("set AWS_REGION to a name such as eu-west-1"))
+        }
+        region => Ok(region),
+    }
+}
+
+/// The store of a bucket, and whether it signs its requests.
+fn build_store(root: &str, registry: &Inner, region: Option<&str>) -> Result<(AmazonS3, bool)> {
+    let (settings, profile) = load_settings(registry)?;
+    let transport = Transport::new(registry)?;
     let identity = choose_identity(&settings, &profile)?;
     let endpoint = settings.first(&["aws_endpoint_url_s3", "aws_endpoint_url", "aws_endpoint"]);
     let endpoint = endpoint.or(profile.s3_endpoint()).map(endpoint_url).transpose()?;
-    let region = settings.first(&["aws_region", "aws_default_region"]).or(profile.get("region"));
-    if let Some(region) = region.filter(|region| !is_region(region)) {
-        return Err(invalid_setting(format!("invalid AWS region {region:?}"))
-            .hint("set AWS_REGION to a name such as eu-west-1"));
-    }
+    let region = choose_region(region, &settings, &profile)?;
     let mut options = client_options(endpoint.as_deref());
     if let Some(path) = settings.get("aws_ca_bundle").or(profile.get("ca_bundle")) {
         options = read_certificates(path)?
@@ -64,15 +109,15 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
         }
         builder = builder.with_config(key, value);
     }
-    builder = match identity {
-        Identity::Anonymous => builder.with_skip_signature(true),
-        Identity::Configured => builder,
+    let (mut builder, is_signed) = match identity {
+        Identity::Anonymous => (builder.with_skip_signature(true), false),
+        Identity::Configured => (builder, true),
         Identity::Provided(source) => {
             let region = region.unwrap_or(DEFAULT_REGION);
             let create = || Provider::new(source, region, &options, transport.timeout);
             match registry.aws_credentials.get_or_load(create)? {
-                Some(provider) => builder.with_credentials(provider),
-                None => builder.with_skip_signature(true),
+                Some(provider) => (builder.with_credentials(provider), true),
+                None => (builder.with_skip_signature(true), false),
             }
         }
     };
@@ -91,7 +136,7 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
     let store = builder.with_http_connector(connector.clone()).build();
     let store = store.map_err(|error| misconfigured(root, &error))?;
     connector.sign_with(store.credentials());
-    Ok(Arc::new(store))
+    Ok((store, is_signed))
 }
 
 /// Takes the first source of credentials that is configured. There is no fallback from a source
@@ -146,7 +191,7 @@ fn require_together(settings: &Settings, one: &str, other: &str) -> Result<bool>
         .hint(format!("set {missing}, or unset {present}")))
 }
 
-fn is_credential(name: &str) -> bool {
+pub(super) fn is_credential(name: &str) -> bool {
     let single = [
         KEY_ID,
         SECRET,

@@ -129,7 +129,7 @@ fn names_identity(key: Key) -> bool {
     )
 }
 
-fn is_credential(name: &str) -> bool {
+pub(super) fn is_credential(name: &str) -> bool {
     matches!(name, CONNECTION_STRING | AUTH_MODE | "azure_storage_key" | "azure_skip_signature")
         || name.parse().is_ok_and(names_identity)
 }

@@ -17,6 +17,9 @@ const DEFAULT_CREDENTIALS: &str = match cfg!(windows) {
     false => ".config/gcloud/application_default_credentials.json",
 };
 
+/// An OAuth2 access token, such as a catalog vends.
+const BEARER_TOKEN: &str = "google_bearer_token";
+
 pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStore>> {
     let settings = Settings::new(registry, "google_", is_credential);
     let transport = Transport::new(registry)?;
@@ -33,6 +36,14 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
     }
     if let Some(endpoint) = endpoint {
         builder = builder.with_config(Key::BaseUrl, endpoint);
+    }
+    if let Some(token) = settings.get(BEARER_TOKEN).filter(|_| !has_key) {
+        if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(super::unusable_credentials("GOOGLE_BEARER_TOKEN has invalid characters"));
+        }
+        has_key = true;
+        let credential = GcpCredential { bearer: token.to_string() };
+        builder = builder.with_credentials(Arc::new(StaticCredentialProvider::new(credential)));
     }
     if settings.finds_credentials
         && !has_key
@@ -65,7 +76,7 @@ fn is_key(key: Key) -> bool {
     matches!(key, Key::ServiceAccount | Key::ServiceAccountKey | Key::ApplicationCredentials)
 }
 
-fn is_credential(name: &str) -> bool {
-    matches!(name, "google_instance_role" | "google_skip_signature")
+pub(super) fn is_credential(name: &str) -> bool {
+    matches!(name, BEARER_TOKEN | "google_instance_role" | "google_skip_signature")
         || name.parse().is_ok_and(is_key)
 }

@@ -18,6 +18,8 @@ mod azure;
 mod environment;
 #[cfg(feature = "cloud")]
 mod google;
+#[cfg(feature = "iceberg")]
+pub(super) mod service;
 #[cfg(feature = "cloud")]
 mod settings;
 #[cfg(feature = "cloud")]

@@ -14,8 +14,8 @@ use url::Url;
 
 use crate::common::error::{Error, Result};
 use crate::common::platform::paths::canonicalize;
-use crate::storage::delta::FileLocation;
 use crate::storage::delta::write::DeltaTable;
+use crate::storage::file_location::FileLocation;
 use crate::storage::object_store::bucket_and_key;
 use crate::storage::table_format::TableFormat;
 

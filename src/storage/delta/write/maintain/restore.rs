@@ -21,6 +21,7 @@ use crate::storage::delta::paths::file_id;
 use crate::storage::delta::write::actions::now_ms;
 use crate::storage::delta::write::features::{supports, writer_features};
 use crate::storage::delta::write::{DeltaTable, LiveFile, Operation};
+use crate::storage::table_format::time_travel_error;
 
 /// The properties that describe the log itself, which does not go back.
 const KEPT_PROPERTIES: [&str; 4] = [
@@ -168,6 +169,6 @@ impl DeltaTable {
     }
 
     fn cannot_restore(&self, version: u64, cause: &str) -> Error {
-        self.log.time_travel_error(format!("cannot restore version {version}: {cause}"))
+        time_travel_error(self.log.name(), format!("cannot restore version {version}: {cause}"))
     }
 }

@@ -1,0 +1,210 @@
+//! Opens the data files that the log of a table has chosen, as an ordinary dataset.
+
+use std::sync::{Arc, OnceLock};
+
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
+use datafusion::common::runtime::SpawnedTask;
+
+use super::file_selection::FileSelection;
+use super::hive_partitions::Partitions;
+use super::layout_cache::Layouts;
+use super::listing::StorageContext;
+use super::options::ReadOptions;
+use super::provider::{FILE_ROW_NUMBER, FILENAME, table_schema};
+use super::{Dataset, DatasetFile, LayoutCache, OpenRequest, REQUESTS_MAX, in_parallel};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::notes::Notes;
+use crate::formats::column_cache::ColumnCache;
+use crate::formats::csv::Depth;
+use crate::formats::csv::decode::ColumnSpec;
+use crate::formats::parquet::{InFlight, TableView};
+use crate::formats::source_file::SourceFile;
+use crate::formats::{FormatOptions, InputFormat};
+use crate::storage::file_location::FileLocation;
+use crate::storage::object_store::Objects;
+use crate::storage::table_format::TableFormat;
+
+/// Runs work that opens files, which does not count as planning time.
+pub(crate) type UntimedRunner = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
+
+/// What a statement needs to open the files of a table later, when it is scanned.
+pub(super) struct DataFileOpener {
+    /// The declared columns, then `filename` and `file_row_number` if requested.
+    pub schema: SchemaRef,
+    pub options: ReadOptions,
+    pub places: StorageContext,
+    pub notes: Notes,
+    id: u64,
+    format: FormatOptions,
+    layouts: Arc<LayoutCache>,
+    thread_count: usize,
+    in_flight: InFlight,
+    column_cache: Option<ColumnCache>,
+    run_untimed: UntimedRunner,
+}
+
+impl DataFileOpener {
+    /// `columns` are those that the log of the table `name` declares.
+    pub(super) fn new(
+        request: &OpenRequest<'_>,
+        (format, name): (TableFormat, &str),
+        mut columns: Vec<Field>,
+        run_untimed: UntimedRunner,
+    ) -> Result<Self> {
+        let mut options = request.options.clone();
+        let overrides_types = !options.types.is_empty() || !options.types_in_order.is_empty();
+        if overrides_types || options.no_partitions || options.string_partitions {
+            let message = format!("the columns and types of the {format} table come from its log");
+            return Err(Error::sql(message)
+                .with_code(ErrorCode::FeatureNotSupported)
+                .at(Place::file(name))
+                .hint("remove the options for types and partitions, and use CAST in the query"));
+        }
+        options.report_ignored(&[InputFormat::Parquet].into(), request.notes);
+        let has = |name: &str| columns.iter().any(|it| it.name().eq_ignore_ascii_case(name));
+        options.filename &= !has(FILENAME);
+        options.file_row_number &= !has(FILE_ROW_NUMBER);
+        let added = table_schema(&[], &Partitions::default(), &options);
+        columns.extend(added.fields().iter().map(|field| field.as_ref().clone()));
+        Ok(DataFileOpener {
+            schema: Arc::new(Schema::new(columns)),
+            options,
+            places: request.places.clone(),
+            notes: request.notes.clone(),
+            id: request.id,
+            format: FormatOptions {
+                format: Some(InputFormat::Parquet),
+                ..FormatOptions::default()
+            },
+            layouts: Arc::clone(request.layouts),
+            thread_count: request.thread_count,
+            in_flight: request.in_flight.clone(),
+            column_cache: request.column_cache.clone(),
+            run_untimed,
+        })
+    }
+
+    /// Runs work that opens files on a thread that may block.
+    pub(super) async fn run_blocking<T: Send + 'static>(
+        &self,
+        mut work: impl FnMut() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let run_untimed = Arc::clone(&self.run_untimed);
+        let task = SpawnedTask::spawn_blocking(move || {
+            let mut done = None;
+            run_untimed(&mut || done = Some(work()));
+            done
+        });
+        let failed = || Error::internal("the task that opens data files failed");
+        task.await.ok().flatten().ok_or_else(failed)?
+    }
+
+    /// Reads one file for each of `items`, in parallel. Blocks.
+    pub(super) fn read_each<I: Sync, T: Send>(
+        &self,
+        items: &[I],
+        is_remote: bool,
+        read: impl Fn(&I) -> Result<T> + Sync,
+    ) -> Result<Vec<T>> {
+        let thread_count =
+            if is_remote { REQUESTS_MAX } else { self.thread_count.min(items.len() / 2) };
+        let failed = || {
+            Err(Error::data("cannot decode a file of the table")
+                .with_code(ErrorCode::BadFileFormat))
+        };
+        let done = in_parallel(items.len(), thread_count, |idx| read(&items[idx]));
+        done.into_iter().map(|result| result.unwrap_or_else(failed)).collect()
+    }
+
+    pub(super) fn layouts(&self) -> Layouts<'_> {
+        Layouts::load(&self.layouts, None, "", &[], &self.format)
+    }
+
+    /// A file with its layout as stored; `None` if it does not exist. The caller has checked a
+    /// local path against the sandbox. Blocks.
+    pub(super) fn open_file(
+        &self,
+        (location, name): (FileLocation, &str),
+        objects: &Objects,
+        layouts: &Layouts<'_>,
+    ) -> Result<Option<DatasetFile>> {
+        let source = match location {
+            FileLocation::Local(path) => match std::fs::metadata(&path) {
+                Ok(found) => {
+                    Some(SourceFile::within(self.places.roots.clone(), name, path, &found))
+                }
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
+                Err(error) => return Err(Error::io("read file metadata", name, &error)),
+            },
+            FileLocation::Object(url) => objects.find(&url)?.map(SourceFile::object),
+        };
+        Ok(source.map(Arc::new).map(|source| DatasetFile {
+            layout: layouts.of(&source, Depth::Head, false),
+            source,
+            is_seen: true,
+            partition_values: Vec::new(),
+            learned: None,
+            statistics: OnceLock::new(),
+        }))
+    }
+
+    /// A dataset of files that have the partition values `constants`, among the first
+    /// `column_count` columns. These come last in it.
+    pub(super) fn build_dataset(
+        &self,
+        files: Vec<DatasetFile>,
+        (column_count, constants): (usize, &[usize]),
+        partition_count: usize,
+    ) -> Dataset {
+        let stored = (0..column_count).filter(|idx| !constants.contains(idx));
+        let stored = stored.map(|idx| self.schema.field(idx));
+        let columns =
+            Vec::from_iter(stored.map(|it| ColumnSpec::new(it.name(), it.data_type().clone())));
+        let partitions = Partitions {
+            fields: constants.iter().map(|idx| self.schema.field(*idx).clone()).collect(),
+            values: files.iter().map(|file| file.partition_values.clone()).collect(),
+            count: partition_count,
+            ..Partitions::default()
+        };
+        Dataset {
+            id: self.id,
+            files,
+            skipped: Vec::new(),
+            schema: table_schema(&columns, &partitions, &self.options),
+            columns,
+            partitions,
+            options: self.options.clone(),
+            notes: self.notes.clone(),
+            in_flight: self.in_flight.clone(),
+            cache: None,
+            column_cache: self.column_cache.clone(),
+            selection: FileSelection::default(),
+        }
+    }
+
+    /// The positions in a dataset of some columns of the table, or of all.
+    pub(super) fn project(
+        &self,
+        dataset: &Dataset,
+        projection: Option<&Vec<usize>>,
+    ) -> datafusion::error::Result<Vec<usize>> {
+        let all = Vec::from_iter(0..self.schema.fields().len());
+        let names = projection.unwrap_or(&all).iter().map(|idx| self.schema.field(*idx).name());
+        Ok(names.map(|name| dataset.schema.index_of(name)).collect::<Result<_, _>>()?)
+    }
+}
+
+impl DatasetFile {
+    /// The file as its table sees it. Consecutive calls share their converted schema, so they should
+    /// not run in parallel.
+    pub(super) fn with_view(mut self, view: TableView) -> Self {
+        let apply = |stored: Arc<_>| Arc::new(view).apply(&stored, &self.source.name).map(Arc::new);
+        self.layout = self.layout.and_then(apply);
+        self
+    }
+}
+
+/// The spelling that a statement already uses for the name of a column.
+pub(super) fn spell_column(request: &OpenRequest<'_>, name: &str) -> String {
+    request.spelling.get(&name.to_lowercase()).map_or(name, String::as_str).to_string()
+}

@@ -1,0 +1,220 @@
+//! Tables with a log: which format a location has, and the calls that all formats answer.
+
+use std::hash::Hasher;
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::compute::kernels::cast_utils::string_to_datetime;
+use datafusion::arrow::datatypes::TimeUnit;
+use datafusion::catalog::TableProvider;
+
+use super::data_files::UntimedRunner;
+use super::listing::{self, StorageContext};
+use super::options::ReadOptions;
+use super::snapshot::missing_feature;
+use super::{Dataset, OpenRequest};
+use crate::common::error::{Error, ErrorCode, Place, Result};
+use crate::common::logical_type::LogicalTypes;
+use crate::common::zone::Zone;
+use crate::formats::InputFormat;
+#[cfg(feature = "delta")]
+use crate::storage::delta::DeltaLog;
+#[cfg(feature = "iceberg")]
+use crate::storage::iceberg::TableSource;
+use crate::storage::object_store;
+use crate::storage::table_format::TableFormat;
+use crate::values::parse::{DateOrder, Notation, with_all_parts};
+
+/// One version of a table with a log.
+pub(crate) trait VersionedTable: TableProvider {
+    /// Its columns without the virtual ones.
+    fn column_names(&self) -> Vec<String>;
+
+    fn logical_types(&self) -> LogicalTypes;
+
+    /// The number of its data files, and their bytes. These may be estimates.
+    fn file_totals(&self) -> (usize, u64);
+
+    /// What its rows depend on besides its schema.
+    fn fingerprint(&self) -> String;
+
+    /// All files as a dataset, for the functions that describe files. Blocks.
+    fn open_all_files(&self) -> Result<Dataset>;
+}
+
+pub(crate) fn as_versioned(table: &dyn TableProvider) -> Option<&dyn VersionedTable> {
+    #[cfg(feature = "delta")]
+    if let Some(table) = table.downcast_ref::<super::delta::DeltaTable>() {
+        return Some(table);
+    }
+    #[cfg(feature = "iceberg")]
+    if let Some(table) = table.downcast_ref::<super::iceberg::IcebergTable>() {
+        return Some(table);
+    }
+    None
+}
+
+/// The log of a table. All its methods block.
+pub(crate) enum TableLog {
+    #[cfg(feature = "delta")]
+    Delta(Box<DeltaLog>),
+    #[cfg(feature = "iceberg")]
+    Iceberg(TableSource),
+}
+
+impl TableLog {
+    /// The log of the table that `locations` names; `None` if they name plain files.
+    pub(crate) fn find(
+        locations: &[String],
+        options: &ReadOptions,
+        places: &StorageContext,
+    ) -> Result<Option<Self>> {
+        match options.requires_log() {
+            true => Self::require(locations, options, places).map(Some),
+            false => Self::detect(locations, options, places, false),
+        }
+    }
+
+    /// The same where plain files are an error.
+    pub(crate) fn require(
+        locations: &[String],
+        options: &ReadOptions,
+        places: &StorageContext,
+    ) -> Result<Self> {
+        if let Some(format) = options.table_format.filter(|it| !TableFormat::READABLE.contains(it))
+        {
+            return Err(missing_feature(format));
+        }
+        let [location] = locations else {
+            return Err(Error::sql("a Delta Lake or Iceberg table is named by one path")
+                .hint("combine tables with UNION ALL"));
+        };
+        if let Some(log) = Self::detect(locations, options, places, true)? {
+            return Ok(log);
+        }
+        places.roots.check_target(location.as_ref())?;
+        let (message, hint) = match options.table_format {
+            Some(TableFormat::Delta) => (
+                "not a Delta Lake table: there is no _delta_log directory",
+                "name the directory that contains _delta_log",
+            ),
+            _ => (
+                "not a Delta Lake table or an Iceberg table",
+                "name the directory that contains _delta_log or metadata",
+            ),
+        };
+        let error = Error::data(message).with_code(ErrorCode::UndefinedFile);
+        Err(error.at(Place::file(object_store::shown(location))).hint(hint))
+    }
+
+    fn detect(
+        locations: &[String],
+        options: &ReadOptions,
+        places: &StorageContext,
+        is_required: bool,
+    ) -> Result<Option<Self>> {
+        let wants_parquet = options.format.format.is_none_or(|it| it == InputFormat::Parquet);
+        let ([location], true, false) = (locations, wants_parquet, options.ignore_table_log) else {
+            return Ok(None);
+        };
+        let is_url = object_store::is_url(location);
+        let path = if is_url { location.clone() } else { listing::resolve(location, places)? };
+        #[cfg(feature = "iceberg")]
+        if options.table_format != Some(TableFormat::Delta) {
+            if let Some(table) = places.attachments.find_table(location)? {
+                return Ok(Some(TableLog::Iceberg(TableSource::Catalog(table))));
+            }
+            // Otherwise a metadata file is read as the JSON that it is.
+            let source = TableSource::from_path(path.clone());
+            let is_file = is_required && matches!(source, TableSource::MetadataFile(_));
+            if is_file || options.table_format == Some(TableFormat::Iceberg) {
+                return Ok(Some(TableLog::Iceberg(source)));
+            }
+        }
+        if is_url && !is_required && !may_be_directory(location) {
+            return Ok(None);
+        }
+        let formats =
+            options.table_format.as_ref().map_or(TableFormat::READABLE, std::slice::from_ref);
+        Ok(match TableFormat::find_at(&path, formats, &places.objects, &places.roots)? {
+            #[cfg(feature = "delta")]
+            Some(TableFormat::Delta) => Some(TableLog::Delta(Box::new(places.delta_log(&path)?))),
+            #[cfg(feature = "iceberg")]
+            Some(TableFormat::Iceberg) => Some(TableLog::Iceberg(TableSource::from_path(path))),
+            _ => None,
+        })
+    }
+
+    /// Reads the version that a request asks for. Instants get the time zone `zone`.
+    pub(crate) fn open(
+        &self,
+        request: &OpenRequest<'_>,
+        zone: &Arc<str>,
+        run_untimed: UntimedRunner,
+    ) -> Result<Arc<dyn VersionedTable>> {
+        Ok(match self {
+            #[cfg(feature = "delta")]
+            TableLog::Delta(log) => {
+                Arc::new(super::delta::DeltaTable::open(log, request, zone, run_untimed)?)
+            }
+            #[cfg(feature = "iceberg")]
+            TableLog::Iceberg(source) => {
+                Arc::new(super::iceberg::IcebergTable::open(source, request, zone, run_untimed)?)
+            }
+        })
+    }
+
+    /// The result of `history('path')`.
+    #[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
+    pub(crate) fn history(&self, places: &StorageContext, zone: &str) -> Result<RecordBatch> {
+        match self {
+            #[cfg(feature = "delta")]
+            TableLog::Delta(log) => super::delta::history_table(log, zone),
+            #[cfg(feature = "iceberg")]
+            TableLog::Iceberg(source) => {
+                super::iceberg::history_table(&*places.load_iceberg_table(source)?, zone)
+            }
+        }
+    }
+
+    /// Hashes something that changes whenever the table does.
+    #[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
+    pub(crate) fn hash_state(
+        &self,
+        places: &StorageContext,
+        hasher: &mut impl Hasher,
+    ) -> Result<()> {
+        match self {
+            #[cfg(feature = "delta")]
+            TableLog::Delta(log) => log.hash_state(hasher),
+            #[cfg(feature = "iceberg")]
+            TableLog::Iceberg(source) => {
+                hasher.write(places.load_iceberg_table(source)?.commit_key().as_bytes());
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Whether it is worth a request to look for a log below a URL.
+fn may_be_directory(url: &str) -> bool {
+    let extension = url.rsplit_once('.').map(|(_, extension)| extension.to_lowercase());
+    !url.contains(['*', '?', '[', '{'])
+        && !extension.is_some_and(|extension| InputFormat::is_known_extension(&extension))
+}
+
+/// The time of a time travel, which is in `zone` unless it has an offset.
+pub(crate) fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
+    let parse = || {
+        let moment = Notation::default().moment(text.as_bytes(), DateOrder::Iso)?;
+        if moment.zoned {
+            return Some(moment.in_unit(TimeUnit::Nanosecond)?.div_euclid(1_000_000));
+        }
+        let local = string_to_datetime(&zone.parse::<Zone>().ok()?, &with_all_parts(text)?);
+        Some(local.ok()?.timestamp_millis())
+    };
+    parse().ok_or_else(|| {
+        Error::invalid_cast(text, "TIMESTAMP")
+            .hint("for example: timestamp => '2024-03-01 12:00:00'")
+    })
+}

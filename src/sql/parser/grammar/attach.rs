@@ -1,0 +1,79 @@
+//! ATTACH and DETACH. No error quotes the value of an option, which may be a secret.
+
+use datafusion::sql::sqlparser::keywords::Keyword::{AS, DATABASE, EXISTS, IF, NOT};
+use datafusion::sql::sqlparser::parser::Parser;
+use datafusion::sql::sqlparser::tokenizer::Token;
+
+use super::{Checked, position, refuse};
+use crate::common::error::{Error, ErrorCode};
+use crate::sql::parser::cursor::Cursor;
+use crate::sql::statement::Statement;
+use crate::sql::statement::attach::{AttachOptions, Attachment};
+
+const USAGE: &str = "ATTACH 'warehouse' AS name (TYPE iceberg, ENDPOINT 'https://host/path')";
+
+/// `ATTACH [DATABASE] [IF NOT EXISTS] 'warehouse' [AS name] (option [value], ...)`
+pub(super) fn parse_attach(parser: &mut Parser<'_>) -> Checked<Statement> {
+    let start = position(parser);
+    parser.advance_token();
+    let _ = parser.parse_keyword(DATABASE);
+    let if_not_exists = parser.parse_keywords(&[IF, NOT, EXISTS]);
+    let warehouse = parser.parse_literal_string()?;
+    let name = parser.after(&[AS], Parser::parse_identifier)?.map(|name| name.value);
+    let mut options =
+        if parser.consume_token(&Token::LParen) { parse_options(parser)? } else { vec![] };
+    let mut take = |name: &str| {
+        let taken = options.extract_if(.., |(own, _)| own == name).last();
+        taken.map(|(_, value)| value.to_lowercase())
+    };
+    if take("type").as_deref() != Some("iceberg") {
+        let error = Error::unsupported("ATTACH of anything but an Iceberg catalog");
+        return refuse(error.hint(format!("use {USAGE}, or read a file: FROM 'path'")), start);
+    }
+    if take("read_only").is_some_and(|value| value != "true") {
+        return refuse(Error::unsupported("writing to an Iceberg catalog"), start);
+    }
+    let name = name.unwrap_or_else(|| warehouse.clone());
+    let options = AttachOptions(options);
+    Ok(Statement::Attachment(Attachment::Attach { name, warehouse, options, if_not_exists }))
+}
+
+/// The options up to the closing parenthesis. One without a value is true.
+fn parse_options(parser: &mut Parser<'_>) -> Checked<Vec<(String, String)>> {
+    let expected = |what: &str, parser: &Parser<'_>| {
+        let error = Error::sql(format!("expected {what}")).with_code(ErrorCode::SyntaxError);
+        refuse(error.hint(format!("use {USAGE}")), position(parser))
+    };
+    let mut options = Vec::new();
+    loop {
+        let Token::Word(name) = parser.ahead(0).clone() else {
+            return expected("the name of an option", parser);
+        };
+        parser.advance_token();
+        let value = match parser.ahead(0) {
+            Token::SingleQuotedString(text) => Some(text.clone()),
+            Token::Word(word) if word.quote_style.is_none() => Some(word.value.clone()),
+            Token::Comma | Token::RParen => None,
+            _ => return expected("a value in single quotes", parser),
+        };
+        if value.is_some() {
+            parser.advance_token();
+        }
+        options.push((name.value.to_lowercase(), value.unwrap_or_else(|| "true".into())));
+        if parser.consume_token(&Token::RParen) {
+            return Ok(options);
+        }
+        if !parser.consume_token(&Token::Comma) {
+            return expected(", or )", parser);
+        }
+    }
+}
+
+/// `DETACH [DATABASE] [IF EXISTS] name`
+pub(super) fn parse_detach(parser: &mut Parser<'_>) -> Checked<Statement> {
+    parser.advance_token();
+    let _ = parser.parse_keyword(DATABASE);
+    let if_exists = parser.parse_keywords(&[IF, EXISTS]);
+    let name = parser.parse_identifier()?.value;
+    Ok(Statement::Attachment(Attachment::Detach { name, if_exists }))
+}
