@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::common::runtime::SpawnedTask;
+use datafusion::logical_expr::Expr;
 
 use super::file_selection::FileSelection;
 use super::hive_partitions::Partitions;
@@ -180,6 +181,14 @@ impl DataFileOpener {
             column_cache: self.column_cache.clone(),
             selection: FileSelection::default(),
         }
+    }
+
+    /// Hides the notes about the columns that no scan uses.
+    pub(super) fn use_columns(&self, projection: Option<&Vec<usize>>, filters: &[Expr]) {
+        let fields = self.schema.fields().iter().enumerate();
+        let projected = fields.filter(|(idx, _)| projection.is_none_or(|all| all.contains(idx)));
+        self.notes.use_columns(projected.map(|(_, field)| field.name().as_str()));
+        self.notes.use_columns(filters.iter().flat_map(Expr::column_refs).map(|it| it.name()));
     }
 
     /// The positions in a dataset of some columns of the table, or of all.

@@ -184,6 +184,7 @@ impl DeltaTable {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
+        self.0.opener.use_columns(projection, filters);
         let positions = self.prune(state, filters)?;
         let mut filters = filters.to_vec();
         filters.retain(|filter| !self.is_partition_filter(filter));

@@ -38,8 +38,8 @@ use crate::common::units::unique_names;
 use crate::formats::parquet::{ParquetLayout, TableView, variant};
 use crate::storage::column_mapping::ColumnMapping;
 use crate::storage::iceberg::{
-    ContentFile, Field, Manifest, Snapshot, SnapshotChoice, TableFiles, TableSource, TableState,
-    Transform, invalid, map_columns, unsupported,
+    ContentFile, Field, Manifest, NameMapping, Snapshot, SnapshotChoice, TableFiles, TableSource,
+    TableState, Transform, invalid, map_columns, unsupported,
 };
 use crate::storage::table_format::TableFormat;
 
@@ -68,17 +68,23 @@ struct Inner {
 struct Mappings {
     by_id: Arc<ColumnMapping>,
     by_name: Option<Arc<ColumnMapping>>,
+    names: Option<NameMapping>,
 }
 
 impl Mappings {
     fn new(state: &TableState, columns: &[Field], zone: &Arc<str>) -> Result<Self> {
-        let map = |names| {
+        let map = |names: Option<&NameMapping>| {
             let mapping = map_columns(columns, names, zone);
             mapping.map(Arc::new).map_err(|reason| invalid(&state.metadata_file, reason))
         };
         let names = state.name_mapping()?;
         let by_name = names.as_ref().map(|names| map(Some(names))).transpose()?;
-        Ok(Mappings { by_id: map(None)?, by_name })
+        Ok(Mappings { by_id: map(None)?, by_name, names })
+    }
+
+    /// Whether a field is NULL in imported files because the name mapping omits it.
+    fn omits(&self, id: i32) -> bool {
+        self.names.as_ref().is_some_and(|names| names.get(&id).is_none_or(Vec::is_empty))
     }
 
     fn apply(&self, file: DatasetFile, deleted_rows: Vec<u64>) -> DatasetFile {

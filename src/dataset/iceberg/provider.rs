@@ -149,6 +149,7 @@ impl IcebergTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let (opener, pruner) = (&self.0.opener, Pruner::new(self, state, filters)?);
+        opener.use_columns(projection, filters);
         let (table, manifests) = (self.clone(), pruner.prune_manifests());
         let (mut data, deletes) =
             opener.run_blocking(move || table.read_manifests(&manifests)).await?;

@@ -118,7 +118,8 @@ impl IcebergTable {
 
     pub(super) fn file_bounds(&self, file: &ContentFile, leaf: &Leaf) -> Bounds {
         // Some writers do not count the rows in which a struct around the field is NULL.
-        let null_count = file.null_count(leaf.id).filter(|_| !leaf.is_nested);
+        let is_reliable = !leaf.is_nested && !self.0.mappings.omits(leaf.id);
+        let null_count = file.null_count(leaf.id).filter(|_| is_reliable);
         let (has_no_nulls, is_all_null) =
             (null_count == Some(0), null_count == Some(file.row_count));
         let mut bounds = Bounds { has_no_nulls, is_all_null, ..Bounds::default() };

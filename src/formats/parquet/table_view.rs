@@ -141,8 +141,9 @@ impl ParquetLayout {
 
 /// Whether [`rename`] has left all names and annotations as they were.
 fn is_unchanged(stored: &Type, renamed: &Type) -> bool {
-    let children =
-        |node| if let &Type::GroupType { ref fields, .. } = node { &fields[..] } else { &[] };
+    fn children(node: &Type) -> &[TypePtr] {
+        if node.is_group() { node.get_fields() } else { &[] }
+    }
     stored.name() == renamed.name()
         && variant::is_annotated(stored) == variant::is_annotated(renamed)
         && children(stored).iter().zip(children(renamed)).all(|(old, new)| is_unchanged(old, new))

@@ -32,7 +32,7 @@ pub(crate) use self::manifest::{Content, ContentFile, Manifest};
 use self::metadata::TableMetadata;
 pub(crate) use self::metadata::{PartitionField, Snapshot, SnapshotChoice};
 pub(crate) use self::rest::Attachments;
-pub(crate) use self::schema::{Field, Primitive, Type, map_columns};
+pub(crate) use self::schema::{Field, NameMapping, Primitive, Type, map_columns};
 pub(crate) use self::source::{PinnedTables, TableSource};
 pub(crate) use self::transform::{Transform, find_bucket};
 use crate::common::error::{Error, ErrorCode, Place};
