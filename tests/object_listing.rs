@@ -82,7 +82,8 @@ impl Bucket {
         let prefix = |request: String| {
             Some(request.split(['?', '&']).find_map(|one| one.strip_prefix("prefix="))?.to_string())
         };
-        let is_of_data = |request: &String| !request.contains("_delta_log");
+        let is_of_data =
+            |request: &String| !["_delta_log", "metadata"].iter().any(|log| request.contains(log));
         let recursive = requests.filter(|request| !request.contains("delimiter"));
         recursive.filter(is_of_data).filter_map(prefix).collect()
     }

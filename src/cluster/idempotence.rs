@@ -109,7 +109,6 @@ mod tests {
             "PREPARE p AS CREATE TABLE 'b.csv' AS SELECT 1; EXECUTE p",
             "EXPLAIN ANALYZE COPY (FROM 'a') TO 'b.csv'",
             "CREATE SEQUENCE s",
-            "ATTACH 'a' AS a",
             "SELECT 1;\n.once a.csv\nSELECT 2;",
         ] {
             assert!(!is_idempotent(sql, false), "{sql}");

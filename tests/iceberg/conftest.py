@@ -13,9 +13,7 @@ CORPORA = pathlib.Path(__file__).resolve().parents[3] / "shared" / "corpora"
 # swath decodes the first itself, and leaves the second to DataFusion.
 CODECS = ["snappy", "brotli"]
 # How many random tables each test builds, and from which seed on.
-SEEDS = range(int(os.environ.get("SWATH_FIRST_SEED", "1")), 1 << 62)[
-    : int(os.environ.get("SWATH_SEEDS", "3"))
-]
+SEEDS = range(int(os.environ.get("SWATH_FIRST_SEED", "1")), 1 << 62)[: int(os.environ.get("SWATH_SEEDS", "3"))]
 
 
 class Swath:
@@ -35,19 +33,9 @@ class Swath:
         script.write_text(sql)
         command = [PROGRAM, "--format", "csv", *flags, "-f", str(script)]
         done = subprocess.run(
-            command,
-            cwd=self.directory,
-            env=self.environment,
-            capture_output=True,
-            text=True,
-            timeout=300,
-            check=False,
+            command, cwd=self.directory, env=self.environment, capture_output=True, text=True, timeout=300, check=False
         )
-        assert (
-            done.returncode >= 0
-            and "panicked" not in done.stderr
-            and "internal error" not in done.stderr
-        ), done
+        assert done.returncode >= 0 and "panicked" not in done.stderr and "internal error" not in done.stderr, done
         return done
 
     def lines(self, sql, *flags):
@@ -63,15 +51,9 @@ class Swath:
 
     def tables(self, queries, *flags):
         """The result of each query, all from one process."""
-        copies = (
-            f"COPY ({query}) TO 'result{idx}.parquet';\n"
-            for idx, query in enumerate(queries)
-        )
+        copies = (f"COPY ({query}) TO 'result{idx}.parquet';\n" for idx, query in enumerate(queries))
         self.lines("".join(copies), *flags)
-        return [
-            pq.read_table(self.directory / f"result{idx}.parquet")
-            for idx in range(len(queries))
-        ]
+        return [pq.read_table(self.directory / f"result{idx}.parquet") for idx in range(len(queries))]
 
 
 def bag(rows):

@@ -12,23 +12,15 @@ import uuid
 from .conftest import corpus
 
 # Functions and options of DuckDB's extension that swath does not have.
-NOT_SCANS = re.compile(
-    r"(?i)iceberg_(metadata|snapshots|\w+_stats|table_prop)|duckdb_logs|explain|version_name_format"
-)
-SETUP = re.compile(
-    r"(?i)set timezone|set variable|create (or replace )?view|create table oracle"
-)
+NOT_SCANS = re.compile(r"(?i)iceberg_(metadata|snapshots|\w+_stats|table_prop)|duckdb_logs|explain|version_name_format")
+SETUP = re.compile(r"(?i)set timezone|set variable|create (or replace )?view|create table oracle")
 # DuckDB casts an expected value to the type of its column, which is FLOAT for these.
 AS_FLOAT = {"3.141592653589793": "3.1415927", "2.718281828459045": "2.7182817"}
 
 
 def read_records(path):
     """The queries of a sqllogictest file with their rows, each after the statements that it needs."""
-    text = re.sub(
-        r"(\{WORKING_DIRECTORY\}|__WORKING_DIRECTORY__)/|my_datalake\.default\.",
-        "",
-        path.read_text(),
-    )
+    text = re.sub(r"(\{WORKING_DIRECTORY\}|__WORKING_DIRECTORY__)/|my_datalake\.default\.", "", path.read_text())
     setup = []
     for record in re.split(r"\n\s*\n", re.sub(r"(?m)^#.*\n", "", text)):
         head, _, body = record.strip("\n").partition("\n")
@@ -36,16 +28,8 @@ def read_records(path):
         sql = sql.strip().rstrip(";")
         if head.startswith("statement ok") and SETUP.match(sql):
             setup.append(sql)
-        elif (
-            head.startswith("query")
-            and "----" in body
-            and not NOT_SCANS.search(sql)
-            and "${" not in sql
-        ):
-            yield (
-                ";\n".join([*setup, sql]),
-                [row.split("\t") for row in rows.strip("\n").splitlines()],
-            )
+        elif head.startswith("query") and "----" in body and not NOT_SCANS.search(sql) and "${" not in sql:
+            yield (";\n".join([*setup, sql]), [row.split("\t") for row in rows.strip("\n").splitlines()])
 
 
 def name_metadata_files(sql, root):
@@ -61,9 +45,7 @@ def name_metadata_files(sql, root):
 
 
 def print_blob(value):
-    return "".join(
-        chr(byte) if 32 <= byte < 127 else f"\\x{byte:02X}" for byte in value
-    )
+    return "".join(chr(byte) if 32 <= byte < 127 else f"\\x{byte:02X}" for byte in value)
 
 
 def normalize(value):
@@ -72,11 +54,7 @@ def normalize(value):
     if value.startswith(("{", "[")):
         value = re.sub(r"\bNULL\b|'", "", value).replace("=", ": ")
         # A UUID inside a nested value is a BLOB in swath.
-        value = re.sub(
-            r"\w{8}(-\w{4}){3}-\w{12}",
-            lambda it: print_blob(uuid.UUID(it[0]).bytes),
-            value,
-        )
+        value = re.sub(r"\w{8}(-\w{4}){3}-\w{12}", lambda it: print_blob(uuid.UUID(it[0]).bytes), value)
     value = re.sub(r"(?<=\d)T(?=\d\d:)", " ", value)
     value = re.sub(r"(?<=[+-]\d\d):00\b", "", re.sub(r"(?<=\d)Z\b", "+00", value))
     try:
@@ -94,21 +72,12 @@ def test_the_tables_of_duckdb_iceberg(swath):
     for path in sorted(root.glob("test/sql/local/**/*.test")):
         for sql, expected in read_records(path):
             used = set(re.findall(r"data/persistent/\w+", sql))
-            if not used or re.search(
-                r"(?i)data/generated|\{TEST_DIR\}|\bdescribe\b", sql
-            ):
+            if not used or re.search(r"(?i)data/generated|\{TEST_DIR\}|\bdescribe\b", sql):
                 continue
             done = swath.run(name_metadata_files(sql, root))
-            found = [
-                list(map(normalize, row or [""]))
-                for row in csv.reader(io.StringIO(done.stdout))
-            ][1:]
-            if done.returncode != 0 or sorted(found) != sorted(
-                list(map(normalize, row)) for row in expected
-            ):
-                failures.append(
-                    f"{path.name}: {sql}\n{expected}\n{found}\n{done.stderr}"
-                )
+            found = [list(map(normalize, row or [""])) for row in csv.reader(io.StringIO(done.stdout))][1:]
+            if done.returncode != 0 or sorted(found) != sorted(list(map(normalize, row)) for row in expected):
+                failures.append(f"{path.name}: {sql}\n{expected}\n{found}\n{done.stderr}")
             tables, count = tables | used, count + 1
     print(f"{count} queries on {len(tables)} tables")
     assert count > 50 and not failures, "\n".join(failures)
@@ -118,9 +87,7 @@ def parse_variant(text):
     """The JSON of a value as Iceberg's Java library prints it, and the rest of the text."""
     if text.startswith("null"):
         return None, text[4:]
-    if found := re.match(
-        r"Variant\(metadata=VariantMetadata\(dict=\{[^}]*\}\), value=", text
-    ):
+    if found := re.match(r"Variant\(metadata=VariantMetadata\(dict=\{[^}]*\}\), value=", text):
         value, rest = parse_variant(text[found.end() :])
         return value, rest[1:]
     if found := re.match(r"Variant\(type=(\w+), value=([^)]*)\)", text):
@@ -137,31 +104,16 @@ def parse_variant(text):
         value, text = parse_variant(text)
         items.append(value if key is None else (key, value))
         text = text.removeprefix(", ")
-    return (dict(items) if opening[0].endswith("{") else items), text[
-        1 if opening[0] == "[" else 2 :
-    ]
+    return (dict(items) if opening[0].endswith("{") else items), text[1 if opening[0] == "[" else 2 :]
 
 
 def test_the_variant_files_of_parquet_testing(swath):
     root, queries, expected = corpus("parquet-testing/shredded_variant"), [], []
     for case in json.loads((root / "cases.json").read_text()):
         # The others are invalid on purpose.
-        if (
-            "parquet_file" in case
-            and "error_message" not in case
-            and "notes" not in case
-        ):
-            queries.append(
-                f"SELECT var::VARCHAR AS v FROM '{root / case['parquet_file']}' ORDER BY id"
-            )
-            expected.append(
-                parse_variant(case.get("variants") or f"[{case['variant']}]")[0]
-            )
+        if "parquet_file" in case and "error_message" not in case and "notes" not in case:
+            queries.append(f"SELECT var::VARCHAR AS v FROM '{root / case['parquet_file']}' ORDER BY id")
+            expected.append(parse_variant(case.get("variants") or f"[{case['variant']}]")[0])
     print(f"{len(queries)} files")
-    for query, values, found in zip(
-        queries, expected, swath.tables(queries), strict=True
-    ):
-        assert [
-            json.loads(it or "null", parse_float=decimal.Decimal)
-            for it in found["v"].to_pylist()
-        ] == values, query
+    for query, values, found in zip(queries, expected, swath.tables(queries), strict=True):
+        assert [json.loads(it or "null", parse_float=decimal.Decimal) for it in found["v"].to_pylist()] == values, query

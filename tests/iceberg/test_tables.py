@@ -19,14 +19,7 @@ def test_each_spelling_reads_the_same_rows(swath):
     numbers(swath.directory / "t", location="s3://elsewhere/old")
     file = "t/metadata/v3.metadata.json"
     view = "CREATE VIEW v AS FROM 't';"
-    for table in [
-        "'t'",
-        "'t/'",
-        "read_parquet('t')",
-        "iceberg_scan('t')",
-        f"iceberg_scan('{file}')",
-        "v",
-    ]:
+    for table in ["'t'", "'t/'", "read_parquet('t')", "iceberg_scan('t')", f"iceberg_scan('{file}')", "v"]:
         assert swath.lines(f"{view} {SUM} {table}", "--fatal-notes") == ["6,23"], table
     for table in [
         "'t' AT (VERSION => 2)",
@@ -38,13 +31,8 @@ def test_each_spelling_reads_the_same_rows(swath):
     ]:
         assert swath.lines(f"{view} {SUM} {table}") == ["8,36"], table
     assert swath.lines(f"SELECT \"format-version\" FROM '{file}'") == ["3"]
-    assert [line[:12] for line in swath.lines("DESCRIBE HISTORY 't' LIMIT 2")] == [
-        "3,1970-01-04",
-        "2,1970-01-03",
-    ]
-    assert swath.lines(
-        "SELECT parse_filename(filename), file_row_number FROM 't' WHERE id = 8"
-    ) == ["2.parquet,3"]
+    assert [line[:12] for line in swath.lines("DESCRIBE HISTORY 't' LIMIT 2")] == ["3,1970-01-04", "2,1970-01-03"]
+    assert swath.lines("SELECT parse_filename(filename), file_row_number FROM 't' WHERE id = 8") == ["2.parquet,3"]
     assert swath.lines("SELECT count(*) FROM files('t')") == ["2"]
     for table, message in [
         ("'t' AT (VERSION => 9)", "snapshot 9 does not exist"),
@@ -66,26 +54,15 @@ def test_the_current_metadata_is_never_guessed_silently(swath):
     (metadata / "version-hint.text").unlink()
     done = swath.run(f"{SUM} 't'")
     assert "6,23" in done.stdout and "has no version hint" in done.stderr
-    (metadata / "00003-5f2c1b1e-7c1d-4c59-9d53-0a4c1f0e8b11.metadata.json").write_bytes(
-        latest
-    )
+    (metadata / "00003-5f2c1b1e-7c1d-4c59-9d53-0a4c1f0e8b11.metadata.json").write_bytes(latest)
     assert "cannot tell which" in swath.error("FROM 't'")
 
 
 @pytest.mark.parametrize("codec", CODECS)
 def test_fields_that_were_added_have_their_defaults(swath, codec):
     def columns(point, item, *more):
-        items = {
-            "type": "list",
-            "element-id": 5,
-            "element": {"type": "struct", "fields": item},
-        }
-        return [
-            field(1, "id", "int"),
-            field(2, "point", point),
-            field(4, "items", items),
-            *more,
-        ]
+        items = {"type": "list", "element-id": 5, "element": {"type": "struct", "fields": item}}
+        return [field(1, "id", "int"), field(2, "point", point), field(4, "items", items), *more]
 
     x, y, default = field(3, "x", "int"), field(6, "y", "int"), "initial-default"
     table = Table(swath.directory / "t", columns([x], [y]), compression=codec)
@@ -100,49 +77,24 @@ def test_fields_that_were_added_have_their_defaults(swath, codec):
     )
     table.write([{"id": 3, "point": {"x": 3}, "items": [{"y": 4}]}])
     table.commit()
-    query = (
-        "SELECT id, point.label, items[1].z, items[2] IS NULL, added, pair.n FROM 't'"
-    )
-    assert swath.lines(f"{query} ORDER BY id") == [
-        "1,a,5,true,7,8",
-        "2,,,true,7,8",
-        "3,,,true,,",
-    ]
-    assert swath.lines("SELECT id FROM 't' WHERE point.label = 'a' AND added = 7") == [
-        "1"
-    ]
-    assert swath.lines(
-        "SELECT min(added), count(added), count(point.label) FROM 't'"
-    ) == ["7,2,1"]
+    query = "SELECT id, point.label, items[1].z, items[2] IS NULL, added, pair.n FROM 't'"
+    assert swath.lines(f"{query} ORDER BY id") == ["1,a,5,true,7,8", "2,,,true,7,8", "3,,,true,,"]
+    assert swath.lines("SELECT id FROM 't' WHERE point.label = 'a' AND added = 7") == ["1"]
+    assert swath.lines("SELECT min(added), count(added), count(point.label) FROM 't'") == ["7,2,1"]
 
 
 @pytest.mark.parametrize(
     ("change", "message"),
     [
         (lambda it: it.more.update({"format-version": 4}), "feature: format version 4"),
-        (
-            lambda it: it.files[0].update(file_format="ORC"),
-            "feature: files in the format ORC",
-        ),
-        (
-            lambda it: it.files[-1].update(file_format="AVRO"),
-            "feature: files in the format AVRO",
-        ),
+        (lambda it: it.files[0].update(file_format="ORC"), "feature: files in the format ORC"),
+        (lambda it: it.files[-1].update(file_format="AVRO"), "feature: files in the format AVRO"),
         (lambda it: it.files[0].update(key_metadata=b"key"), "feature: encryption"),
-        (
-            lambda it: it.schemas.append([field(9, "g", "geometry")]),
-            "feature: the type geometry of column `g`",
-        ),
+        (lambda it: it.schemas.append([field(9, "g", "geometry")]), "feature: the type geometry of column `g`"),
         (lambda it: it.files.append(it.files[0]), "twice"),
         (lambda it: it.files[-1].update(equality_ids=[1]), "lacks its key `id`"),
-        (
-            lambda it: it.write_vector(it.files[1]["file_path"], [0]),
-            "two deletion vectors",
-        ),
-        (
-            lambda it: it.write_vector(it.files[0]["file_path"], [5]),
-            "row 5 is deleted, but does not exist",
-        ),
+        (lambda it: it.write_vector(it.files[1]["file_path"], [0]), "two deletion vectors"),
+        (lambda it: it.write_vector(it.files[0]["file_path"], [5]), "row 5 is deleted, but does not exist"),
     ],
 )
 def test_what_cannot_be_read_is_refused_by_name(swath, change, message):
@@ -182,22 +134,13 @@ def test_every_write_is_refused(swath):
 def test_damaged_files_are_errors_and_no_panics(swath, seed):
     r, table = random.Random(seed), numbers(swath.directory / "t")
     used = [path for path in table.root.glob("metadata/*.avro") if int(path.stem) > 10]
-    used += [
-        table.root / "metadata/v3.metadata.json",
-        *table.root.glob("data/*.puffin"),
-    ]
+    used += [table.root / "metadata/v3.metadata.json", *table.root.glob("data/*.puffin")]
     for path in r.choices(used, k=8):
         intact = path.read_bytes()
         at = r.randrange(len(intact))
         path.write_bytes(intact[:at] + bytes([r.randrange(256)]) + intact[at + 1 :])
         swath.run(f"{SUM} 't'")
-        path.write_bytes(
-            intact[
-                : min(at, 20)
-                if path.suffix == ".puffin"
-                else r.choice([at, len(intact) - 1])
-            ]
-        )
+        path.write_bytes(intact[: min(at, 20) if path.suffix == ".puffin" else r.choice([at, len(intact) - 1])])
         done = swath.run(f"{SUM} 't'")
         # An Avro file that ends with its header is a valid empty one.
         is_empty = path.suffix == ".avro" and path.read_bytes().endswith(intact[-16:])
@@ -205,42 +148,26 @@ def test_damaged_files_are_errors_and_no_panics(swath, seed):
         path.write_bytes(intact)
     metadata = table.metadata()
     for key in r.sample(sorted(metadata), 3):
-        (table.root / "metadata/v3.metadata.json").write_text(
-            json.dumps(metadata | {key: r.choice([7, [7], {}])})
-        )
+        (table.root / "metadata/v3.metadata.json").write_text(json.dumps(metadata | {key: r.choice([7, [7], {}])}))
         assert "Iceberg" in swath.error(f"{SUM} 't'"), key
 
 
 def test_the_sandbox_applies_to_the_files_that_a_table_names(swath):
     outside = numbers(swath.directory / "outside")
     inside = Table(swath.directory / "inside", outside.schemas[0])
-    for path in [
-        outside.files[0]["file_path"],
-        f"{inside.location}/../outside/data/1.parquet",
-        "s3://b/a.parquet",
-    ]:
+    for path in [outside.files[0]["file_path"], f"{inside.location}/../outside/data/1.parquet", "s3://b/a.parquet"]:
         inside.files = []
         inside.add(path, 5)
         inside.commit()
-        assert "outside the allowed directories" in swath.error(
-            "FROM 'inside'", "--allow-dir", "inside"
-        )
+        assert "outside the allowed directories" in swath.error("FROM 'inside'", "--allow-dir", "inside")
 
 
 def test_caches_and_views_follow_the_commits(swath):
     table = numbers(swath.directory / "t")
-    swath.lines(
-        "CREATE MATERIALIZED VIEW m AS SELECT count(*) AS n, sum(id) AS total FROM 't'",
-        "--catalog",
-        "db",
-    )
+    swath.lines("CREATE MATERIALIZED VIEW m AS SELECT count(*) AS n, sum(id) AS total FROM 't'", "--catalog", "db")
     for expected, key in [("6,23", 0), ("4,18", 1), ("2,11", 3)]:
         for _ in range(2):
-            assert (
-                swath.lines(f"{SUM} 't'", "--reuse")
-                == swath.lines("FROM m", "--catalog", "db")
-                == [expected]
-            )
+            assert swath.lines(f"{SUM} 't'", "--reuse") == swath.lines("FROM m", "--catalog", "db") == [expected]
         table.delete_keys([{"k": key}], [field(2, "k", "int")], [2])
         table.commit()
 
@@ -249,9 +176,7 @@ def test_a_table_is_converted_and_spills(swath):
     numbers(swath.directory / "t")
     swath.lines("COPY (FROM 't') TO 'delta' (FORMAT delta, PARTITION_BY (k))")
     assert swath.lines(f"{SUM} delta_scan('delta')") == ["6,23"]
-    query = (
-        "SELECT a.k, sum(b.id) FROM 't' a JOIN 't' b USING (k) GROUP BY 1 ORDER BY 1"
-    )
+    query = "SELECT a.k, sum(b.id) FROM 't' a JOIN 't' b USING (k) GROUP BY 1 ORDER BY 1"
     assert swath.lines(f"SET swath.frugal = true; {query}") == ["0,10", "1,14", "3,22"]
 
 
@@ -270,13 +195,7 @@ def start(swath):
         with log.open("w") as file:
             environment = swath.environment | {"SWATH_PASSWORD": "secret"}
             started.append(
-                subprocess.Popen(
-                    [PROGRAM, *arguments],
-                    cwd=swath.directory,
-                    env=environment,
-                    stdout=file,
-                    stderr=file,
-                )
+                subprocess.Popen([PROGRAM, *arguments], cwd=swath.directory, env=environment, stdout=file, stderr=file)
             )
         while ready not in log.read_text():
             assert started[-1].poll() is None, log.read_text()
@@ -291,34 +210,15 @@ def start(swath):
 
 def test_a_cluster_applies_deletes_and_defaults(swath, start):
     table, port = numbers(swath.directory / "t"), free_port()
-    table.schemas.append(
-        [
-            field(1, "renamed", "long"),
-            field(3, "added", "int", **{"initial-default": 2}),
-        ]
-    )
+    table.schemas.append([field(1, "renamed", "long"), field(3, "added", "int", **{"initial-default": 2})])
     table.save()
-    start(
-        "cluster",
-        "up",
-        "--executors",
-        "1",
-        "--port",
-        str(port),
-        "--jobs",
-        "jobs",
-        ready="Ctrl-C",
-    )
+    start("cluster", "up", "--executors", "1", "--port", str(port), "--jobs", "jobs", ready="Ctrl-C")
     address = f"df://127.0.0.1:{port}"
-    done = swath.run(
-        "SELECT added, sum(renamed) FROM 't' GROUP BY 1", "--cluster", address
-    )
+    done = swath.run("SELECT added, sum(renamed) FROM 't' GROUP BY 1", "--cluster", address)
     assert (done.stdout.split()[1:], done.stderr) == (["2,23"], "")
     attach = "ATTACH '' AS lake (TYPE iceberg, ENDPOINT 'http://127.0.0.1:1', TOKEN 'hunter2')"
     command = [PROGRAM, "submit", "--cluster", address, attach]
-    done = subprocess.run(
-        command, env=swath.environment, capture_output=True, text=True, check=False
-    )
+    done = subprocess.run(command, env=swath.environment, capture_output=True, text=True, check=False)
     assert "ICEBERG_TOKEN" in done.stderr and "hunter2" not in done.stderr
 
 
@@ -327,9 +227,7 @@ def test_a_transaction_of_a_server_reads_one_snapshot(swath, start):
 
     table, port = numbers(swath.directory / "t"), free_port()
     log = start("serve", "--listen", f"127.0.0.1:{port}", ready=str(port))
-    with psycopg.connect(
-        f"postgresql://swath:secret@127.0.0.1:{port}/swath"
-    ) as connection:
+    with psycopg.connect(f"postgresql://swath:secret@127.0.0.1:{port}/swath") as connection:
         assert connection.execute(f"{SUM} t").fetchall() == [(6, 23)]
         table.write([{"id": 100}])
         table.commit()
@@ -337,7 +235,5 @@ def test_a_transaction_of_a_server_reads_one_snapshot(swath, start):
         connection.commit()
         assert connection.execute(f"{SUM} t").fetchall() == [(7, 123)]
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
-            connection.execute(
-                "ATTACH '' AS lake (TYPE iceberg, ENDPOINT 'http://127.0.0.1:1', TOKEN 'hunter2')"
-            )
+            connection.execute("ATTACH '' AS lake (TYPE iceberg, ENDPOINT 'http://127.0.0.1:1', TOKEN 'hunter2')")
     assert "ATTACH" in log.read_text() and "hunter2" not in log.read_text()

@@ -18,18 +18,10 @@ VALUES = {
     "1e300": 1e300,
     "'q\"é'": 'q"é',
 }
-ROWS = " UNION ALL ".join(
-    f"SELECT {idx} AS id, ({sql})::VARIANT AS v" for idx, sql in enumerate(VALUES)
-)
+ROWS = " UNION ALL ".join(f"SELECT {idx} AS id, ({sql})::VARIANT AS v" for idx, sql in enumerate(VALUES))
 
 
-@pytest.fixture(
-    params=[
-        f"COMPRESSION {CODECS[1]}",
-        "SHREDDING {v: 'STRUCT(a INTEGER, b VARCHAR[])'}",
-    ],
-    ids=["a", "b"],
-)
+@pytest.fixture(params=[f"COMPRESSION {CODECS[1]}", "SHREDDING {v: 'STRUCT(a INTEGER, b VARCHAR[])'}"], ids=["a", "b"])
 def file(swath, request):
     (swath.directory / "d").mkdir()
     path = swath.directory / "d" / "a.parquet"
@@ -40,13 +32,8 @@ def file(swath, request):
 def check_values(swath, table, value="v"):
     (found,) = swath.tables([f"SELECT {value}::VARCHAR AS v FROM {table} ORDER BY id"])
     assert list(map(json.loads, found["v"].to_pylist())) == list(VALUES.values())
-    done = swath.run(
-        f"SELECT to_json([{value}]) ->> '$[0].c.d', id FROM {table} WHERE {value} ->> 'a' = 'text'"
-    )
-    assert (
-        done.stdout.splitlines()[1:] == ["1.5,1"]
-        and "are read as JSON: dates" in done.stderr
-    )
+    done = swath.run(f"SELECT to_json([{value}]) ->> '$[0].c.d', id FROM {table} WHERE {value} ->> 'a' = 'text'")
+    assert done.stdout.splitlines()[1:] == ["1.5,1"] and "are read as JSON: dates" in done.stderr
     assert swath.lines(f"SELECT sum(id) FROM {table}", "--fatal-notes") == ["15"]
 
 
@@ -58,12 +45,8 @@ def without_annotation(path, is_nested):
     if is_nested:
         values = pa.StructArray.from_arrays([values], fields=[own])
         own = pa.field("s", values.type, metadata={"PARQUET:field_id": "3"})
-    schema = pa.schema(
-        [pa.field("id", pa.int32(), metadata={"PARQUET:field_id": "1"}), own]
-    )
-    pq.write_table(
-        pa.table([stored["id"], values], schema=schema), path, store_schema=False
-    )
+    schema = pa.schema([pa.field("id", pa.int32(), metadata={"PARQUET:field_id": "1"}), own])
+    pq.write_table(pa.table([stored["id"], values], schema=schema), path, store_schema=False)
 
 
 def test_parquet(swath, file):
@@ -76,10 +59,7 @@ def test_parquet(swath, file):
 def test_iceberg(swath, file, is_nested):
     without_annotation(file, is_nested)
     column = field(2, "v", "variant")
-    table = Table(
-        swath.directory / "t",
-        [field(1, "id", "int"), field(3, "s", [column]) if is_nested else column],
-    )
+    table = Table(swath.directory / "t", [field(1, "id", "int"), field(3, "s", [column]) if is_nested else column])
     table.add(str(file), len(VALUES))
     table.commit()
     check_values(swath, "'t'", "s.v" if is_nested else "v")
@@ -117,18 +97,10 @@ def test_delta(swath, file):
         },
     }
     (file.parent / "_delta_log").mkdir()
-    (file.parent / f"_delta_log/{0:020}.json").write_text(
-        "\n".join(json.dumps(dict([it])) for it in actions.items())
-    )
+    (file.parent / f"_delta_log/{0:020}.json").write_text("\n".join(json.dumps(dict([it])) for it in actions.items()))
     check_values(swath, "'d'")
-    assert swath.lines(
-        "SELECT id FROM 'd' WHERE v::VARCHAR = '1e+300' OR v::VARCHAR = '1e300'"
-    ) == ["4"]
-    for sql in [
-        "DELETE FROM 'd' WHERE id = 1",
-        "UPDATE 'd' SET id = 9",
-        "INSERT INTO 'd' (id) VALUES (9)",
-    ]:
+    assert swath.lines("SELECT id FROM 'd' WHERE v::VARCHAR = '1e+300' OR v::VARCHAR = '1e300'") == ["4"]
+    for sql in ["DELETE FROM 'd' WHERE id = 1", "UPDATE 'd' SET id = 9", "INSERT INTO 'd' (id) VALUES (9)"]:
         assert "has the type `variant`" in swath.error(sql)
 
 
@@ -145,13 +117,9 @@ def test_a_change_keeps_the_values_exactly_or_is_refused(swath, file):
         "MERGE INTO 'd' t USING (SELECT 9 AS id) s ON t.id = s.id WHEN NOT MATCHED THEN INSERT (id) VALUES (9)",
     ]:
         assert "`v`" in swath.error(sql), sql
-    swath.lines(
-        "UPDATE 'd' SET id = id + 10 WHERE id = 5; DELETE FROM 'd' WHERE v ->> 'a' = 'text'"
-    )
+    swath.lines("UPDATE 'd' SET id = id + 10 WHERE id = 5; DELETE FROM 'd' WHERE v ->> 'a' = 'text'")
     expected = [before[0], *before[2:5], (15, *before[5][1:])]
     assert stored() == expected
-    (file.parent / "copy.parquet").write_bytes(
-        next(file.parent.glob("*.parquet")).read_bytes()
-    )
+    (file.parent / "copy.parquet").write_bytes(next(file.parent.glob("*.parquet")).read_bytes())
     assert swath.lines("OPTIMIZE 'd'")[0].startswith("2,1,")
     assert stored() == sorted(expected * 2)

@@ -191,7 +191,15 @@ impl TableState {
         choice: SnapshotChoice<'_>,
     ) -> Result<(Option<&Snapshot>, &[Field])> {
         let (metadata, file) = (&self.metadata, self.metadata_file.as_str());
-        let not_found = |message: String| -> Error { time_travel_error(&self.name, message) };
+        let not_found = |message: String| -> Error {
+            let error = time_travel_error(&self.name, message);
+            match self.is_attached {
+                true => error
+                    .without_hints()
+                    .hint(format!("to list the versions: DESCRIBE HISTORY {}", self.name)),
+                false => error,
+            }
+        };
         let (id, is_branch) = match choice {
             SnapshotChoice::Current | SnapshotChoice::Named(MAIN_BRANCH) => {
                 (metadata.current_snapshot_id, true)

@@ -42,6 +42,8 @@ use crate::common::error::{Error, ErrorCode, Place};
 pub(crate) struct TableState {
     /// The table as messages show it.
     pub name: String,
+    /// Whether `name` is a name in an attached catalog, and not a location.
+    is_attached: bool,
     /// The metadata file, which is replaced by each commit.
     pub metadata_file: String,
     pub metadata: TableMetadata,

@@ -59,7 +59,14 @@ impl TableSource {
         let metadata = TableMetadata::parse(&decompress(bytes, &file)?, &file)?;
         let root = root.filter(|_| !has_separate_metadata(&metadata));
         files.moved = root.map(|root| (metadata.location.clone(), root.to_string()));
-        Ok(TableState { name: shown(path), metadata_file: file, metadata, files, note })
+        Ok(TableState {
+            name: shown(path),
+            is_attached: false,
+            metadata_file: file,
+            metadata,
+            files,
+            note,
+        })
     }
 
     /// The same for all spellings of one table.

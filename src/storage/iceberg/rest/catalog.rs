@@ -163,7 +163,7 @@ impl RestCatalog {
             }
             files.vended.push((credential.prefix, objects.with_credentials(settings)?));
         }
-        Ok(TableState { name, metadata_file, metadata, files, note: None })
+        Ok(TableState { name, is_attached: true, metadata_file, metadata, files, note: None })
     }
 
     /// The namespaces and names of the tables in a namespace, or in all if that is empty. Sorted.
