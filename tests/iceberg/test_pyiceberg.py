@@ -20,7 +20,7 @@ from .conftest import SEEDS, bag
 EPOCH = datetime.datetime(1970, 1, 1)
 WORDS = ["", "a", "ab", "abc", "b", "b c", "é", "éa", "z%20", "x/y=z", "\U0010ffff", "a" * 20, "a" * 20 + "b"]
 TIME_TRANSFORMS = ["identity", "bucket[3]", "year", "month", "day"]
-# Each primitive type with its random values and its transforms.
+# Each primitive type with its random values, and the transforms that pyiceberg can write for it.
 PRIMITIVES = {
     "int": (lambda r: r.randint(-12, 12), ["identity", "bucket[4]", "truncate[5]"]),
     "long": (lambda r: r.choice([r.randint(-12, 12), 2**40]), ["identity", "bucket[3]", "truncate[10]"]),
@@ -30,10 +30,10 @@ PRIMITIVES = {
     "boolean": (lambda r: r.random() < 0.5, ["identity"]),
     "decimal(9, 2)": (lambda r: decimal.Decimal(r.randint(-4, 4) * 64).scaleb(-2), ["bucket[3]", "truncate[50]"]),
     "date": (lambda r: (EPOCH + datetime.timedelta(r.choice([-400, -1, 0, 30, 31, 19000]))).date(), TIME_TRANSFORMS),
-    "time": (lambda r: datetime.time(r.randint(0, 2), 0, 0, r.choice([0, 1])), ["bucket[3]"]),
+    "time": (lambda r: datetime.time(r.randint(0, 2), 0, 0, r.choice([0, 1])), []),
     "timestamp": (lambda r: moment(r), [*TIME_TRANSFORMS, "hour"]),
     "timestamptz": (lambda r: moment(r).replace(tzinfo=datetime.UTC), [*TIME_TRANSFORMS, "hour"]),
-    "binary": (lambda r: r.choice([b"", b"\x00", b"\xff", b"\xff\xff", b"ab"]), ["bucket[3]", "truncate[1]"]),
+    "binary": (lambda r: r.choice([b"", b"\x00", b"\xff", b"\xff\xff", b"ab"]), ["bucket[3]"]),
 }
 PRIMITIVES["decimal(20, 2)"] = PRIMITIVES["decimal(9, 2)"]
 PROMOTIONS = {"int": "long", "float": "double", "decimal(9, 2)": "decimal(20, 2)"}
