@@ -333,7 +333,7 @@ fn serve(role: Role) -> Result<()> {
             let parent = limits.work_dir.clone().unwrap_or_else(std::env::temp_dir);
             std::fs::create_dir_all(&parent)
                 .map_err(|error| Error::cannot_write(&parent, &error))?;
-            let folder = SpillDirectory::below(&parent);
+            let directory = SpillDirectory::below(&parent);
             let options = ExecutorOptions {
                 scheduler: scheduler.trim_start_matches("df://").to_string(),
                 listen,
@@ -346,7 +346,7 @@ fn serve(role: Role) -> Result<()> {
                     .as_deref()
                     .map(|size| parse_bytes(size).map(|bytes| bytes as u64))
                     .transpose()?,
-                work_dir: folder.path().to_path_buf(),
+                work_dir: directory.path().to_path_buf(),
                 places: Places {
                     roots: Sandbox::of_flags(&limits.allowed_dirs)?,
                     objects: Objects::default().with_env(),
@@ -369,7 +369,7 @@ fn serve(role: Role) -> Result<()> {
                     () = parent_gone => Ok(()),
                 }
             });
-            let _ = std::fs::remove_dir_all(folder.path());
+            let _ = std::fs::remove_dir_all(directory.path());
             // Tasks that are left have nobody who waits for them.
             runtime.shutdown_background();
             done
@@ -379,12 +379,12 @@ fn serve(role: Role) -> Result<()> {
 }
 
 fn submit(sql: String, output: Option<String>, at: &At) -> Result<()> {
-    let folder = std::env::current_dir().map_err(|error| {
+    let directory = std::env::current_dir().map_err(|error| {
         Error::usage(format!("cannot determine the current directory: {error}"))
             .with_code(ErrorCode::IoError)
     })?;
     let cluster = at.cluster()?;
-    let submission = Submission { sql, folder, output };
+    let submission = Submission { sql, directory, output };
     let id = runtime()?.block_on(cluster.submit_job(submission))?;
     say(&id.to_string());
     Ok(())
@@ -538,10 +538,10 @@ fn up(
     let listen = SocketAddr::from(([127, 0, 0, 1], port));
     let words = |words: &[&str]| words.iter().map(ToString::to_string).collect::<Vec<_>>();
     let mut arguments = words(&["scheduler", "--listen", &listen.to_string()]);
-    if let Some(folder) = jobs {
-        arguments.extend(words(&["--jobs", &folder.to_string_lossy()]));
-        for folder in &limits.allowed_dirs {
-            arguments.extend(words(&["--allow-dir", &folder.to_string_lossy()]));
+    if let Some(directory) = jobs {
+        arguments.extend(words(&["--jobs", &directory.to_string_lossy()]));
+        for directory in &limits.allowed_dirs {
+            arguments.extend(words(&["--allow-dir", &directory.to_string_lossy()]));
         }
     }
     let key: Vec<String> = match key_file(key.cluster_key.as_deref()) {
@@ -561,12 +561,12 @@ fn up(
         arguments.extend(words(&["--name", &number.to_string(), "--cores", &share.to_string()]));
         arguments.extend(words(&["--memory", &memory]));
         arguments.extend(key.clone());
-        for (flag, folders) in [
+        for (flag, directories) in [
             ("--work-dir", limits.work_dir.as_slice()),
             ("--allow-dir", limits.allowed_dirs.as_slice()),
         ] {
-            for folder in folders {
-                arguments.extend(words(&[flag, &folder.to_string_lossy()]));
+            for directory in directories {
+                arguments.extend(words(&[flag, &directory.to_string_lossy()]));
             }
         }
         executors.push(Part::start(arguments)?);

@@ -178,12 +178,12 @@ impl Drop for Sweep<'_> {
 
 /// `swath cache stats` and `swath cache clear`.
 fn run_cache_command(what: &str) -> Result<()> {
-    let folder = cache_dir().ok_or_else(|| {
+    let directory = cache_dir().ok_or_else(|| {
         Error::usage("cannot determine the cache directory").hint("set XDG_CACHE_HOME or HOME")
     })?;
     let stores = [
-        ("file statistics", MetadataCache::new(&folder).store().clone()),
-        ("partial aggregates", AggregateCache::new(&folder).store().clone()),
+        ("file statistics", MetadataCache::new(&directory).store().clone()),
+        ("partial aggregates", AggregateCache::new(&directory).store().clone()),
     ];
     match what {
         "stats" => {
@@ -191,15 +191,15 @@ fn run_cache_command(what: &str) -> Result<()> {
                 let DiskCacheStats { entry_count, len_bytes } = store.stats();
                 let entries =
                     format!("{entry_count} {}", if entry_count == 1 { "entry" } else { "entries" });
-                let folder = store.folder().display();
-                let line = format!("{of}: {entries}, {} in {folder}\n", format_bytes(len_bytes));
+                let directory = store.directory().display();
+                let line = format!("{of}: {entries}, {} in {directory}\n", format_bytes(len_bytes));
                 let _ = std::io::stdout().write_all(line.as_bytes());
             }
             Ok(())
         }
         "clear" => stores.iter().try_for_each(|(_, store)| {
             store.clear().map_err(|error| {
-                Error::data(format!("cannot delete {}: {error}", store.folder().display()))
+                Error::data(format!("cannot delete {}: {error}", store.directory().display()))
                     .with_code(ErrorCode::IoError)
             })
         }),
@@ -258,10 +258,10 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
             Error::usage(format!("--csv-{}: {}", name.replace('_', "-"), error.message()))
         })?;
     }
-    if let (Some(folder), false) = (cache_dir(), args.no_cache) {
-        builder = builder.cache_dir(&folder);
+    if let (Some(directory), false) = (cache_dir(), args.no_cache) {
+        builder = builder.cache_dir(&directory);
         if args.reuse {
-            builder = builder.reuse(folder);
+            builder = builder.reuse(directory);
         }
     }
     if let Some(home) = home() {

@@ -38,14 +38,14 @@ pub(super) fn run(
     if let Some(error) = args.sql.first().and_then(|word| database_argument(word, engine)) {
         return Err(failed(&error, None));
     }
-    let (own_texts, is_check, own_format) = match task {
-        Some(Task::Statements { texts, format }) => (Some(texts), false, format),
-        Some(Task::Check { texts }) => (Some(texts), true, None),
+    let (subcommand_sql, is_check, subcommand_format) = match task {
+        Some(Task::Statements { sql, format }) => (Some(sql), false, format),
+        Some(Task::Check { sql }) => (Some(sql), true, None),
         _ => (None, false, None),
     };
-    let checked_count = own_texts.as_ref().filter(|_| is_check).map_or(0, Vec::len);
-    let is_verb = own_texts.is_some();
-    let scripts = scripts(args, own_texts).map_err(|error| failed(&error, None))?;
+    let checked_count = subcommand_sql.as_ref().filter(|_| is_check).map_or(0, Vec::len);
+    let is_subcommand = subcommand_sql.is_some();
+    let scripts = scripts(args, subcommand_sql).map_err(|error| failed(&error, None))?;
     if scripts.iter().any(|script| shell::has_commands(&script.text)) {
         if args.output.is_some() {
             let error = Error::sql("-o cannot be combined with dot-commands");
@@ -67,7 +67,7 @@ pub(super) fn run(
     let output = args.output.as_deref().filter(|_| last.is_some());
     let last = last.unwrap_or(statements.len() - 1);
     // Among rows that a program reads, a count of those that were written would be one more.
-    let has_data = is_verb && !std::io::stdout().is_terminal()
+    let has_data = is_subcommand && !std::io::stdout().is_terminal()
         || settings.format.is_some_and(OutputFormat::is_data)
             && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
     let control = |sql: &str| match args.single_transaction {
@@ -91,7 +91,7 @@ pub(super) fn run(
             format: settings
                 .format
                 .filter(|_| idx == last || args.format.is_some())
-                .or(own_format.filter(|_| args.output.is_none())),
+                .or(subcommand_format.filter(|_| args.output.is_none())),
             table: settings.table.clone(),
             stage_page: args.explain_html.as_deref().filter(|_| idx == last),
             kept: None,
@@ -112,7 +112,7 @@ pub(super) fn run(
 /// The error for `swath sales.duckdb`, which is how other programs open a database.
 fn database_argument(word: &str, engine: &Engine) -> Option<Error> {
     let path = Path::new(word);
-    if !path.is_file() || engine.default_session().roots().check(path).is_err() {
+    if !path.is_file() || engine.default_session().sandbox().check(path).is_err() {
         return None;
     }
     let mut head = [0; 16];
@@ -155,7 +155,7 @@ fn last_with_rows(args: &Args, statements: &[(Statement, &Script)]) -> Result<Op
 fn scripts(args: &Args, of_verb: Option<Vec<String>>) -> Result<Vec<Script>> {
     let [sql, commands, files] = &args.places;
     let mut given: Vec<(usize, String)> = match of_verb {
-        Some(texts) => texts.into_iter().map(|text| (0, text)).collect(),
+        Some(statements) => statements.into_iter().map(|text| (0, text)).collect(),
         None => sql.iter().copied().zip(args.sql.iter().cloned()).collect(),
     };
     given.extend(commands.iter().copied().zip(args.commands.iter().cloned()));

@@ -293,8 +293,8 @@ fn engine(args: &Args, limits: &Limits) -> Result<Engine> {
         false => std::path::absolute(path).unwrap_or_else(|_| path.to_path_buf()),
     };
     let directory = absolute(args.directory.as_deref().unwrap_or(Path::new(".")));
-    let mut roots = vec![directory.clone()];
-    roots.extend(args.allowed_dirs.iter().map(|path| absolute(path)));
+    let mut allowed = vec![directory.clone()];
+    allowed.extend(args.allowed_dirs.iter().map(|path| absolute(path)));
     let mut builder = Engine::builder()
         .credentials_from_env()
         .whole_process()
@@ -344,9 +344,9 @@ fn engine(args: &Args, limits: &Limits) -> Result<Engine> {
         Error::usage(format!("cannot serve the directory {}: {error}", directory.display()))
             .hint("to serve an object store, add --allow-dir s3://bucket/prefix")
     })?;
-    let engine = builder.roots_without_hidden(&roots)?.build()?;
+    let engine = builder.roots_without_hidden(&allowed)?.build()?;
     // Hidden credentials count too: a directory that has them, such as a home, is not one to serve.
-    let served = Sandbox::new(&roots)?;
+    let served = Sandbox::new(&allowed)?;
     match secrets.iter().find(|path| served.holds(path)) {
         Some(path) => Err(Error::usage(format!(
             "clients could read the credentials in {}",

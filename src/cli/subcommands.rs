@@ -36,9 +36,9 @@ const SUBCOMMANDS: [(&str, &str, &str); 12] = [
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Task {
     /// Statements, and what they are shown as if nothing else is asked for.
-    Statements { texts: Vec<String>, format: Option<OutputFormat> },
+    Statements { sql: Vec<String>, format: Option<OutputFormat> },
     /// The same; each row that they find is something wrong.
-    Check { texts: Vec<String> },
+    Check { sql: Vec<String> },
     /// The location of a dataset to compact.
     Compact(String),
     /// A statement to watch.
@@ -63,26 +63,26 @@ pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Optio
     let for_each = |sql: &str| -> Vec<String> {
         rest.iter().map(|path| sql.replace("{}", &quote_literal(path))).collect()
     };
-    let statements = |sql: &str| Task::Statements { texts: for_each(sql), format: None };
+    let statements = |sql: &str| Task::Statements { sql: for_each(sql), format: None };
     Ok(Some(match (*name, rest) {
         ("schema", [_, ..]) => statements(inspect_queries::SCHEMA),
         ("head", [_, ..]) => statements("SELECT * FROM {} LIMIT 10"),
         ("summarize", [_, ..]) => statements("SUMMARIZE SELECT * FROM {}"),
         ("files", [_, ..]) => statements(inspect_queries::FILES),
         ("sniff", [_, ..]) => Task::Statements {
-            texts: for_each(inspect_queries::SNIFF),
+            sql: for_each(inspect_queries::SNIFF),
             format: Some(OutputFormat::Line),
         },
-        ("check", [_, ..]) => Task::Check { texts: for_each(inspect_queries::CHECK) },
+        ("check", [_, ..]) => Task::Check { sql: for_each(inspect_queries::CHECK) },
         ("convert", [from, to]) if to == "-" || to == "/dev/stdout" => Task::Statements {
-            texts: vec![format!("SELECT * FROM {}", quote_literal(from))],
+            sql: vec![format!("SELECT * FROM {}", quote_literal(from))],
             format: Some(OutputFormat::Csv),
         },
         ("convert", [from, to]) => {
             let (from, to) = (quote_literal(from), quote_literal(to));
             let format = format.map(|name| format!(" (FORMAT {name})")).unwrap_or_default();
             Task::Statements {
-                texts: vec![format!("COPY (SELECT * FROM {from}) TO {to}{format}")],
+                sql: vec![format!("COPY (SELECT * FROM {from}) TO {to}{format}")],
                 format: None,
             }
         }
@@ -215,7 +215,7 @@ mod tests {
         assert_eq!(
             task(&["schema", "it's"]).expect("fine"),
             Some(Task::Statements {
-                texts: vec!["DESCRIBE SELECT * FROM 'it''s'".into()],
+                sql: vec!["DESCRIBE SELECT * FROM 'it''s'".into()],
                 format: None
             })
         );

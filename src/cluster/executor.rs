@@ -36,12 +36,12 @@ use tokio::sync::watch;
 
 use super::flight_actions::Busy;
 use super::scan_codec::{self, Layouts};
-use super::{FRUGAL_JOB_NAME, dynamic_filters, stage_boundary};
+use super::{LOW_MEMORY_JOB_NAME, dynamic_filters, stage_boundary};
 use crate::common::error::{Error, ErrorKind};
 use crate::common::notes::{Notes, Record};
 use crate::dataset::listing::StorageContext;
 use crate::exec::resources::RuntimeResources;
-use crate::exec::spill::Frugal;
+use crate::exec::spill::LowMemoryMode;
 use crate::formats::file_source::READ_BYTES;
 use crate::formats::parquet::InFlight;
 use crate::optimizer;
@@ -58,7 +58,7 @@ pub(super) struct Host {
     /// What errors call it.
     pub(super) name: String,
     /// Where the files of tasks lie.
-    pub(super) places: StorageContext,
+    pub(super) storage: StorageContext,
     pub(super) layouts: Layouts,
     /// The memory limit of all tasks together.
     pub(super) memory_bytes: Option<usize>,
@@ -67,8 +67,8 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(name: String, places: StorageContext, memory_bytes: Option<usize>) -> Self {
-        Host { name, places, memory_bytes, layouts: Layouts::default(), work: Mutex::default() }
+    pub(super) fn new(name: String, storage: StorageContext, memory_bytes: Option<usize>) -> Self {
+        Host { name, storage, memory_bytes, layouts: Layouts::default(), work: Mutex::default() }
     }
 
     /// What is done here for a job, or for all of them.
@@ -158,8 +158,12 @@ impl TaskEngine {
     fn task_config(&self, job: &SessionConfig) -> Result<SessionConfig> {
         let mut config = job.clone();
         let ballista = job.ballista_config();
-        if ballista.settings().get(BALLISTA_JOB_NAME).is_some_and(|name| name == FRUGAL_JOB_NAME) {
-            config.set_extension(Arc::new(Frugal));
+        if ballista
+            .settings()
+            .get(BALLISTA_JOB_NAME)
+            .is_some_and(|name| name == LOW_MEMORY_JOB_NAME)
+        {
+            config.set_extension(Arc::new(LowMemoryMode));
         }
         let options = config.options_mut();
         // The client has sized this reservation for its own memory.

@@ -55,7 +55,8 @@ pub(crate) struct Submission {
     /// The statements.
     pub sql: String,
     /// The folder that relative paths begin in.
-    pub folder: PathBuf,
+    #[serde(rename = "folder")]
+    pub directory: PathBuf,
     /// Where the rows go; by default the scheduler keeps them.
     pub output: Option<String>,
 }
@@ -117,7 +118,7 @@ pub(super) struct Terms {
     /// The address of the scheduler that keeps them.
     pub(super) scheduler: String,
     /// The folders that they may touch.
-    pub(super) roots: Sandbox,
+    pub(super) sandbox: Sandbox,
     /// What the cluster asks them for.
     pub(super) key: Key,
     /// Whether the environment that they inherit may name a catalog.
@@ -127,7 +128,7 @@ pub(super) struct Terms {
 /// The jobs of a scheduler.
 #[derive(Debug)]
 pub(super) struct Jobs {
-    folder: PathBuf,
+    directory: PathBuf,
     records: Mutex<BTreeMap<u64, JobRecord>>,
     /// Held from reading a record until its change is kept: one change at a time.
     changing: Mutex<()>,
@@ -141,13 +142,14 @@ fn now() -> u64 {
 
 impl Jobs {
     /// The jobs that a folder holds; those that were running wait again.
-    pub(super) fn open(folder: &Path) -> Result<Self> {
-        std::fs::create_dir_all(folder).map_err(|error| Error::cannot_write(folder, &error))?;
-        let folder =
-            std::path::absolute(folder).map_err(|error| Error::cannot_write(folder, &error))?;
+    pub(super) fn open(directory: &Path) -> Result<Self> {
+        std::fs::create_dir_all(directory)
+            .map_err(|error| Error::cannot_write(directory, &error))?;
+        let directory = std::path::absolute(directory)
+            .map_err(|error| Error::cannot_write(directory, &error))?;
         let mut records = BTreeMap::new();
-        let listing = std::fs::read_dir(&folder)
-            .map_err(|error| Error::io("list directory", &folder.to_string_lossy(), &error))?;
+        let listing = std::fs::read_dir(&directory)
+            .map_err(|error| Error::io("list directory", &directory.to_string_lossy(), &error))?;
         for entry in listing.flatten() {
             if entry.path().extension().is_none_or(|extension| extension != "json") {
                 continue;
@@ -160,15 +162,15 @@ impl Jobs {
             records.insert(record.id, record);
         }
         let records = Mutex::new(records);
-        Ok(Jobs { folder, records, changing: Mutex::default(), changed: Notify::new() })
+        Ok(Jobs { directory, records, changing: Mutex::default(), changed: Notify::new() })
     }
 
     fn record_path(&self, id: u64) -> PathBuf {
-        self.folder.join(format!("{id}.json"))
+        self.directory.join(format!("{id}.json"))
     }
 
     fn result_path(&self, id: u64) -> PathBuf {
-        self.folder.join(format!("{id}.arrow"))
+        self.directory.join(format!("{id}.arrow"))
     }
 
     /// Writes a job's file as a whole, and then remembers it.
@@ -177,12 +179,12 @@ impl Jobs {
         let cannot = |error: std::io::Error| Error::cannot_write(&path, &error);
         let text = serde_json::to_string(&record)
             .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?;
-        let mut file = tempfile::NamedTempFile::new_in(&self.folder).map_err(cannot)?;
+        let mut file = tempfile::NamedTempFile::new_in(&self.directory).map_err(cannot)?;
         file.write_all(text.as_bytes()).and_then(|()| sync_file(file.as_file())).map_err(cannot)?;
         persist(file, &path, true).map_err(cannot)?;
         // If a power failure undid the rename, a job that has started would look new. Not every
         // system can sync a directory.
-        let _ = sync_directory(&self.folder);
+        let _ = sync_directory(&self.directory);
         self.records.lock().insert(record.id, record);
         Ok(())
     }
@@ -359,16 +361,16 @@ impl Jobs {
 
     /// Runs a job once; its exit code and what it said, or None if it was cancelled.
     async fn attempt(&self, record: &JobRecord, terms: &Terms) -> Result<Option<(i32, String)>> {
-        let Terms { scheduler, roots, key, .. } = terms;
+        let Terms { scheduler, sandbox, key, .. } = terms;
         let cannot = |error: std::io::Error| {
             Error::data(format!("cannot run the job: {error}")).with_code(ErrorCode::IoError)
         };
         let program = crate::common::command_line::new_process().map_err(cannot)?;
-        let Submission { sql, folder, output } = &record.submission;
+        let Submission { sql, directory, output } = &record.submission;
         if let Some(output) = output {
             let checked = match object_store::is_url(output) {
-                true => roots.check_url(output),
-                false => roots.check(&folder.join(output)),
+                true => sandbox.check_url(output),
+                false => sandbox.check(&directory.join(output)),
             };
             if let Err(error) = checked {
                 return Ok(Some((error.kind().exit_code().into(), format!("error: {error}\n"))));
@@ -380,15 +382,15 @@ impl Jobs {
             Some(output) => command.arg("-o").arg(output),
             None => command.arg("--rows-if-any").arg("-o").arg(self.result_path(record.id)),
         };
-        for folder in roots.paths() {
-            command.arg("--allow-dir").arg(folder);
+        for directory in sandbox.paths() {
+            command.arg("--allow-dir").arg(directory);
         }
         if let Some(path) = key.path() {
             command.arg("--cluster-key").arg(path);
         }
         command
             .arg(format!("--command={sql}"))
-            .current_dir(folder)
+            .current_dir(directory)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::piped());
@@ -435,7 +437,7 @@ mod tests {
     use super::*;
 
     fn submission() -> Submission {
-        Submission { sql: "SELECT 1".into(), folder: "/".into(), output: None }
+        Submission { sql: "SELECT 1".into(), directory: "/".into(), output: None }
     }
 
     #[test]

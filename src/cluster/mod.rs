@@ -45,7 +45,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use datafusion::prelude::SessionConfig;
 
-use crate::exec::spill::Frugal;
+use crate::exec::spill::LowMemoryMode;
 
 pub use self::address::Running;
 pub(crate) use self::broadcast::physical_rules;
@@ -65,9 +65,9 @@ pub const PORT_DEFAULT: u16 = 50050;
 const MESSAGE_LEN_MAX: usize = 256 << 20;
 /// The interval at which executors send heartbeats.
 const HEARTBEAT_SECONDS: u64 = 2;
-/// The name of a job that runs with [`Frugal`]. A scheduler forwards only the settings that it
+/// The name of a job that runs with [`LowMemoryMode`]. A scheduler forwards only the settings that it
 /// knows, and those of all releases know the job name.
-const FRUGAL_JOB_NAME: &str = "swath-frugal";
+const LOW_MEMORY_JOB_NAME: &str = "swath-frugal";
 
 /// Disables the optimizations that only work within one process, for planning a cluster query.
 pub fn configure(options: &mut ConfigOptions) {
@@ -119,7 +119,11 @@ fn job_settings(config: &SessionConfig, plan: &Arc<dyn ExecutionPlan>) -> Vec<Ke
     let is_sent = |key: &str| {
         key.starts_with("datafusion.execution.") || key.starts_with("datafusion.optimizer.")
     };
-    let name = if config.get_extension::<Frugal>().is_some() { FRUGAL_JOB_NAME } else { "swath" };
+    let name = if config.get_extension::<LowMemoryMode>().is_some() {
+        LOW_MEMORY_JOB_NAME
+    } else {
+        "swath"
+    };
     job_options(config.options(), plan)
         .entries()
         .into_iter()

@@ -131,7 +131,7 @@ impl FileVersion {
     }
 
     fn find_local(&self, host: &Host) -> crate::Result<SourceFile> {
-        host.places.roots.check(self.address.as_ref())?;
+        host.storage.sandbox.check(self.address.as_ref())?;
         let metadata = std::fs::metadata(&self.address).map_err(|error| {
             Error::data(format!("executor {} cannot access {}: {error}", host.name, self.address))
                 .with_code(ErrorCode::IoError)
@@ -139,18 +139,18 @@ impl FileVersion {
                 .hint("executors read the same paths as the client: share the directory with them")
         })?;
         let path = self.address.clone().into();
-        Ok(SourceFile::within(host.places.roots.clone(), self.name.clone(), path, &metadata))
+        Ok(SourceFile::within(host.storage.sandbox.clone(), self.name.clone(), path, &metadata))
     }
 
     fn find_object(&self, host: &Host) -> crate::Result<SourceFile> {
-        host.places.roots.check_url(&self.address)?;
+        host.storage.sandbox.check_url(&self.address)?;
         let cannot_see = |why: &str| {
             Error::data(format!("executor {} cannot access {}: {why}", host.name, self.address))
                 .with_code(ErrorCode::IoError)
                 .at(Place::file(&self.name))
                 .hint("executors read object store credentials from their own environment")
         };
-        match host.places.objects.find(&self.address) {
+        match host.storage.objects.find(&self.address) {
             Ok(Some(object)) => Ok(SourceFile::object(object)),
             Ok(None) => Err(cannot_see("the object does not exist")),
             Err(error) => Err(cannot_see(error.message())

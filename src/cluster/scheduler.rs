@@ -123,13 +123,13 @@ pub(crate) async fn serve_scheduler(
             .max_encoding_message_size(MESSAGE_LEN_MAX)
             .max_decoding_message_size(MESSAGE_LEN_MAX),
     );
-    let roots = Sandbox::of_flags(&options.allowed_dirs)?;
+    let sandbox = Sandbox::of_flags(&options.allowed_dirs)?;
     // Otherwise the first job would wait for this.
     drop(functions::registry());
     started(Running { address });
     if let Some(jobs) = kept {
         let key = options.key.clone();
-        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, roots, key, has_catalog })));
+        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, sandbox, key, has_catalog })));
     }
     let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
     let server = options.key.asked_by(tonic::transport::Server::builder());

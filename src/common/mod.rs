@@ -2,7 +2,7 @@
 
 pub(crate) mod calendar;
 pub(crate) mod command_line;
-pub(crate) mod commit_gate;
+pub(crate) mod commit_point;
 pub(crate) mod comparison_key;
 pub(crate) mod cpu;
 pub(crate) mod error;

@@ -113,10 +113,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_few_texts_do_not_take_all_others_along() {
-        let texts: StringViewArray =
+    fn a_few_strings_do_not_take_all_others_along() {
+        let strings: StringViewArray =
             (0..1000).map(|number| Some(format!("a text that is long: {number}"))).collect();
-        let few: ArrayRef = Arc::new(texts.slice(500, 2));
+        let few: ArrayRef = Arc::new(strings.slice(500, 2));
         let compact = compact(&few, 2.0);
         assert_eq!(&compact, &few);
         let held = |array: &ArrayRef| {

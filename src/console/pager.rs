@@ -235,11 +235,11 @@ fn start() -> Option<Child> {
 /// Whether a program of this name can be started: a shell would say that there is none when the answer is
 /// already gone.
 fn is_program(name: &str) -> bool {
-    let folders = std::env::var_os("PATH").unwrap_or_default();
-    let is_there = |folder: std::path::PathBuf| {
-        folder.join(name).is_file() || folder.join(format!("{name}.exe")).is_file()
+    let directories = std::env::var_os("PATH").unwrap_or_default();
+    let is_there = |directory: std::path::PathBuf| {
+        directory.join(name).is_file() || directory.join(format!("{name}.exe")).is_file()
     };
-    std::path::Path::new(name).is_file() || std::env::split_paths(&folders).any(is_there)
+    std::path::Path::new(name).is_file() || std::env::split_paths(&directories).any(is_there)
 }
 
 #[cfg(test)]

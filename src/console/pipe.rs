@@ -19,8 +19,8 @@ impl Pipe {
     ///
     /// # Errors
     /// When there is no shell to run it, or it may not be run.
-    pub(crate) fn open(line: &str, roots: &Sandbox) -> Result<Self> {
-        let child = external_command(line, roots)?.stdin(Stdio::piped()).spawn();
+    pub(crate) fn open(line: &str, sandbox: &Sandbox) -> Result<Self> {
+        let child = external_command(line, sandbox)?.stdin(Stdio::piped()).spawn();
         let child = child.map_err(|error| {
             Error::usage(format!("cannot run `{line}`: {error}")).with_code(ErrorCode::IoError)
         })?;
@@ -54,8 +54,8 @@ impl Pipe {
 ///
 /// # Errors
 /// When there are roots, of which other programs know nothing.
-pub(crate) fn external_command(line: &str, roots: &Sandbox) -> Result<Command> {
-    if roots.is_confined() {
+pub(crate) fn external_command(line: &str, sandbox: &Sandbox) -> Result<Command> {
+    if sandbox.is_confined() {
         return Err(Error::usage(
             "cannot run external programs: they could access files outside the allowed directories",
         )

@@ -214,7 +214,7 @@ impl StatementRunner<'_> {
     ) -> Result<T, Failure> {
         match self.destination {
             Destination::Command(line) => {
-                let pipe = Pipe::open(line, self.session.roots())?;
+                let pipe = Pipe::open(line, self.session.sandbox())?;
                 let result = work(pipe.stdin());
                 match (&result, pipe.close()) {
                     // It has seen enough, unless it failed.
@@ -393,7 +393,7 @@ impl StatementRunner<'_> {
             _ => return self.to_file(answer, path),
         };
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
-        let file = OutputFile::behind(path, self.session.objects(), self.session.roots())?;
+        let file = OutputFile::behind(path, self.session.objects(), self.session.sandbox())?;
         let schema = std::sync::Arc::clone(answer.schema());
         let out = Box::new(io::BufWriter::new(file.handle()));
         let writer = format.writer(out, &schema, &self.whole_table(), true).map_err(fail)?;

@@ -33,7 +33,7 @@ pub(super) struct DataFileOpener {
     /// The declared columns, then `filename` and `file_row_number` if requested.
     pub schema: SchemaRef,
     pub options: ReadOptions,
-    pub places: StorageContext,
+    pub storage: StorageContext,
     pub notes: Notes,
     id: u64,
     format: FormatOptions,
@@ -70,7 +70,7 @@ impl DataFileOpener {
         Ok(DataFileOpener {
             schema: Arc::new(Schema::new(columns)),
             options,
-            places: request.places.clone(),
+            storage: request.storage.clone(),
             notes: request.notes.clone(),
             id: request.id,
             format: FormatOptions {
@@ -132,7 +132,7 @@ impl DataFileOpener {
         let source = match location {
             FileLocation::Local(path) => match std::fs::metadata(&path) {
                 Ok(found) => {
-                    Some(SourceFile::within(self.places.roots.clone(), name, path, &found))
+                    Some(SourceFile::within(self.storage.sandbox.clone(), name, path, &found))
                 }
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
                 Err(error) => return Err(Error::io("read file metadata", name, &error)),

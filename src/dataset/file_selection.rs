@@ -177,7 +177,7 @@ impl FileSelection {
         };
         let mut listing = match reused {
             Some(listing) => listing,
-            None => listing::list_with(locations, request.places, &remote)?,
+            None => listing::list_with(locations, request.storage, &remote)?,
         };
         let unlisted = std::mem::take(&mut listing.unlisted);
         let mut inner = self.0.lock();

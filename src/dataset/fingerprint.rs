@@ -7,7 +7,7 @@ use std::sync::Arc;
 use twox_hash::XxHash64;
 
 use super::hive_partitions::keys_in;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, Result};
 use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
@@ -33,7 +33,7 @@ impl Fingerprint {
     pub(crate) fn read(
         file: &Arc<SourceFile>,
         options: &FormatOptions,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
     ) -> Result<Self> {
         let sheet = find_sheet(file, options).unwrap_or_default();
         // Equal files in different partitions have different rows.
@@ -45,9 +45,9 @@ impl Fingerprint {
         let content = match checksum {
             Some(checksum) => hash(format!("{} {} {checksum}", hasher.finish(), file.identity.len)),
             None => match Compression::detect(&file.head(SIGNATURE_LEN_BYTES)?) {
-                Compression::None => hash_bytes(file, Compression::None, hasher, gate)?,
-                compression => hash_bytes(file, compression, hasher.clone(), gate)
-                    .or_else(|_| hash_bytes(file, Compression::None, hasher, gate))?,
+                Compression::None => hash_bytes(file, Compression::None, hasher, commit_point)?,
+                compression => hash_bytes(file, compression, hasher.clone(), commit_point)
+                    .or_else(|_| hash_bytes(file, Compression::None, hasher, commit_point))?,
             },
         };
         Ok(Fingerprint { content, sheet: hash(&sheet) as u16 })
@@ -58,13 +58,13 @@ fn hash_bytes(
     file: &Arc<SourceFile>,
     compression: Compression,
     mut hasher: XxHash64,
-    gate: &CommitGate,
+    commit_point: &CommitPoint,
 ) -> Result<u64> {
     let fail = |error: io::Error| Error::io("read", &file.name, &error);
     let mut reader = compression.decode(file.read_all()?).map_err(fail)?;
     let mut buffer = vec![0; file.identity.len.clamp(4096, BUFFER_LEN_BYTES) as usize];
     loop {
-        gate.check()?;
+        commit_point.check()?;
         match reader.read(&mut buffer).map_err(fail)? {
             0 => return Ok(hasher.finish()),
             len => hasher.write(&buffer[..len]),

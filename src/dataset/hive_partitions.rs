@@ -188,7 +188,7 @@ pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
     let mut found: Vec<Vec<Option<usize>>> = Vec::with_capacity(paths.len());
     for path in paths {
         let mut ids = Vec::new();
-        for name in path.rsplit_once('/').map_or("", |(folders, _)| folders).split('/') {
+        for name in path.rsplit_once('/').map_or("", |(directories, _)| directories).split('/') {
             if name.contains('=')
                 && let Some((key, id)) = *decoded.entry(name).or_insert_with(|| decode(name))
             {
@@ -211,8 +211,8 @@ pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
 
 /// The decoded `key=value` directories of a path, without the file name.
 pub(crate) fn keys_in(path: &str) -> Vec<(String, Option<String>)> {
-    let folders = path.rsplit_once('/').map_or("", |(folders, _)| folders);
-    folders.split('/').filter_map(key_and_value).filter(|(key, _)| !key.is_empty()).collect()
+    let directories = path.rsplit_once('/').map_or("", |(directories, _)| directories);
+    directories.split('/').filter_map(key_and_value).filter(|(key, _)| !key.is_empty()).collect()
 }
 
 /// Whether a path has a `key=value` directory with this key.

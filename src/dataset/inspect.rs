@@ -218,8 +218,8 @@ fn merge_columns(
     request: &OpenRequest<'_>,
 ) -> Result<Vec<ColumnSpec>> {
     let mut misfits = request.mismatches.clone();
-    for (column, texts) in entries.iter().flatten().flat_map(|entry| &entry.misfits) {
-        misfits.entry(column.clone()).or_default().extend(texts.iter().cloned());
+    for (column, strings) in entries.iter().flatten().flat_map(|entry| &entry.misfits) {
+        misfits.entry(column.clone()).or_default().extend(strings.iter().cloned());
     }
     let layouts = untype_null_columns(readable);
     let files = readable.iter().zip(&layouts).map(|((name, _), layout)| (*name, layout.as_ref()));

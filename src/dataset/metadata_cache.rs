@@ -36,8 +36,8 @@ pub(crate) struct Entry {
 
 impl MetadataCache {
     /// A cache in a folder, which is made when there is something to keep.
-    pub(crate) fn new(folder: impl Into<PathBuf>) -> Self {
-        MetadataCache { store: DiskCache::new(folder.into().join("learned"), LEN_MAX_BYTES) }
+    pub(crate) fn new(directory: impl Into<PathBuf>) -> Self {
+        MetadataCache { store: DiskCache::new(directory.into().join("learned"), LEN_MAX_BYTES) }
     }
 
     /// The files of the cache.
@@ -93,8 +93,8 @@ fn key(file: &SourceFile, options: &str) -> Option<String> {
 
 /// A location may be relative to the folder that the process works in.
 fn layouts_key(location: &str) -> Option<String> {
-    let folder = std::env::current_dir().ok()?;
-    Some(format!("layouts {LAYOUTS_VERSION}\n{}\n{location}", folder.to_str()?))
+    let directory = std::env::current_dir().ok()?;
+    Some(format!("layouts {LAYOUTS_VERSION}\n{}\n{location}", directory.to_str()?))
 }
 
 #[cfg(test)]

@@ -129,7 +129,7 @@ pub(crate) struct OpenRequest<'a> {
     /// What the user said.
     pub options: ReadOptions,
     /// Where locations are looked up.
-    pub places: &'a StorageContext,
+    pub storage: &'a StorageContext,
     /// Values that did not fit the inferred types in an earlier attempt.
     pub mismatches: &'a TypeMismatches,
     /// Spellings of column names that the statement uses elsewhere, by lower-case name.

@@ -38,7 +38,7 @@ impl Snapshot {
             ));
         }
         let mut listing = request.selection.list(request)?;
-        if let Some(table) = listing.find_table(request.locations, request.places)? {
+        if let Some(table) = listing.find_table(request.locations, request.storage)? {
             if !request.options.ignore_table_log {
                 return Err(table_error(&table, request.locations));
             }

@@ -10,7 +10,7 @@ use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Schema};
 
 use super::{Dataset, DatasetFile, provider};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::Place;
 use crate::common::logical_type::LogicalType;
 use crate::common::notes::Notes;
@@ -88,12 +88,12 @@ impl Dataset {
     }
 
     /// A file, other than a stream, that has a string in a VARCHAR column. The line is known if
-    /// the string is the first stray value of that file. Blocks on I/O until `gate` is closed.
+    /// the string is the first stray value of that file. Blocks on I/O until `commit_point` is closed.
     pub(crate) fn find_string(
         &self,
         column: &ColumnSpec,
         text: &str,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
     ) -> Option<StrayValue> {
         let request = read_request(column, Arc::new(Rejects::counted(None)));
         let has_text = |batch: RecordBatch| {
@@ -101,7 +101,7 @@ impl Dataset {
                 .is_ok_and(|values| values.as_string_view().iter().any(|value| value == Some(text)))
         };
         self.files_to_search(column).filter(|file| !file.source.is_stream()).find_map(|file| {
-            let layout = file.layout.as_ref().ok().filter(|_| gate.check().is_ok())?;
+            let layout = file.layout.as_ref().ok().filter(|_| commit_point.check().is_ok())?;
             let row_groups: Vec<Option<usize>> = match layout.parquet() {
                 Some(footer) => (0..footer.metadata.num_row_groups()).map(Some).collect(),
                 None => vec![None],
@@ -111,7 +111,7 @@ impl Dataset {
                 layout.format.reader().open(&file.source, layout, part, &request).ok()
             };
             let batches = row_groups.into_iter().map_while(open).flatten().map_while(Result::ok);
-            let mut batches = batches.take_while(|_| gate.check().is_ok());
+            let mut batches = batches.take_while(|_| commit_point.check().is_ok());
             batches.any(has_text).then(|| {
                 let stray = majority_of(column)
                     .and_then(|it| search_file(&file.source, layout, &it, &|_| true));

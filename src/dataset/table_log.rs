@@ -67,11 +67,11 @@ impl TableLog {
     pub(crate) fn find(
         locations: &[String],
         options: &ReadOptions,
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Result<Option<Self>> {
         match options.requires_log() {
-            true => Self::require(locations, options, places).map(Some),
-            false => Self::detect(locations, options, places, false),
+            true => Self::require(locations, options, storage).map(Some),
+            false => Self::detect(locations, options, storage, false),
         }
     }
 
@@ -79,7 +79,7 @@ impl TableLog {
     pub(crate) fn require(
         locations: &[String],
         options: &ReadOptions,
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Result<Self> {
         if let Some(format) = options.table_format.filter(|it| !TableFormat::READABLE.contains(it))
         {
@@ -89,10 +89,10 @@ impl TableLog {
             return Err(Error::sql("a Delta Lake or Iceberg table is named by one path")
                 .hint("combine tables with UNION ALL"));
         };
-        if let Some(log) = Self::detect(locations, options, places, true)? {
+        if let Some(log) = Self::detect(locations, options, storage, true)? {
             return Ok(log);
         }
-        places.roots.check_target(location.as_ref())?;
+        storage.sandbox.check_target(location.as_ref())?;
         let (message, hint) = match options.table_format {
             Some(TableFormat::Delta) => (
                 "not a Delta Lake table: there is no _delta_log directory",
@@ -110,7 +110,7 @@ impl TableLog {
     fn detect(
         locations: &[String],
         options: &ReadOptions,
-        places: &StorageContext,
+        storage: &StorageContext,
         is_required: bool,
     ) -> Result<Option<Self>> {
         let wants_parquet = options.format.format.is_none_or(|it| it == InputFormat::Parquet);
@@ -118,10 +118,10 @@ impl TableLog {
             return Ok(None);
         };
         let is_url = object_store::is_url(location);
-        let path = if is_url { location.clone() } else { listing::resolve(location, places)? };
+        let path = if is_url { location.clone() } else { listing::resolve(location, storage)? };
         #[cfg(feature = "iceberg")]
         if options.table_format != Some(TableFormat::Delta) {
-            if let Some(table) = places.attachments.find_table(location)? {
+            if let Some(table) = storage.attachments.find_table(location)? {
                 return Ok(Some(TableLog::Iceberg(TableSource::Catalog(table))));
             }
             // Otherwise a metadata file is read as the JSON that it is.
@@ -136,9 +136,9 @@ impl TableLog {
         }
         let formats =
             options.table_format.as_ref().map_or(TableFormat::READABLE, std::slice::from_ref);
-        Ok(match TableFormat::find_at(&path, formats, &places.objects, &places.roots)? {
+        Ok(match TableFormat::find_at(&path, formats, &storage.objects, &storage.sandbox)? {
             #[cfg(feature = "delta")]
-            Some(TableFormat::Delta) => Some(TableLog::Delta(Box::new(places.delta_log(&path)?))),
+            Some(TableFormat::Delta) => Some(TableLog::Delta(Box::new(storage.delta_log(&path)?))),
             #[cfg(feature = "iceberg")]
             Some(TableFormat::Iceberg) => Some(TableLog::Iceberg(TableSource::from_path(path))),
             _ => None,
@@ -166,13 +166,13 @@ impl TableLog {
 
     /// The result of `history('path')`.
     #[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
-    pub(crate) fn history(&self, places: &StorageContext, zone: &str) -> Result<RecordBatch> {
+    pub(crate) fn history(&self, storage: &StorageContext, zone: &str) -> Result<RecordBatch> {
         match self {
             #[cfg(feature = "delta")]
             TableLog::Delta(log) => super::delta::history_table(log, zone),
             #[cfg(feature = "iceberg")]
             TableLog::Iceberg(source) => {
-                super::iceberg::history_table(&*places.load_iceberg_table(source)?, zone)
+                super::iceberg::history_table(&*storage.load_iceberg_table(source)?, zone)
             }
         }
     }
@@ -181,7 +181,7 @@ impl TableLog {
     #[cfg_attr(not(feature = "iceberg"), expect(unused_variables))]
     pub(crate) fn hash_state(
         &self,
-        places: &StorageContext,
+        storage: &StorageContext,
         hasher: &mut impl Hasher,
     ) -> Result<()> {
         match self {
@@ -189,7 +189,7 @@ impl TableLog {
             TableLog::Delta(log) => log.hash_state(hasher),
             #[cfg(feature = "iceberg")]
             TableLog::Iceberg(source) => {
-                hasher.write(places.load_iceberg_table(source)?.commit_key().as_bytes());
+                hasher.write(storage.load_iceberg_table(source)?.commit_key().as_bytes());
                 Ok(())
             }
         }

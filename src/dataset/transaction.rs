@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::listing::{FirstListings, StorageContext};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::commit::DirectoryChanges;
 use crate::output::transaction::{PendingWrites, PreparedWrite};
@@ -25,8 +25,12 @@ pub(crate) struct FileTransaction {
 
 impl FileTransaction {
     /// Ends the transaction, and returns a commit for each location unless one has a conflict.
-    pub(crate) fn prepare(&self, roots: &Sandbox, gate: &CommitGate) -> Result<Vec<PreparedWrite>> {
-        let writes = self.writes.prepare(roots, gate)?;
+    pub(crate) fn prepare(
+        &self,
+        sandbox: &Sandbox,
+        commit_point: &CommitPoint,
+    ) -> Result<Vec<PreparedWrite>> {
+        let writes = self.writes.prepare(sandbox, commit_point)?;
         for directory in writes.iter().filter_map(PreparedWrite::exclusive_directory) {
             self.listings.check_unchanged(Some(directory))?;
         }
@@ -73,7 +77,7 @@ impl StorageContext {
         #[cfg(feature = "delta")]
         {
             let logs = &transaction.writes.tables.logs;
-            let log = DeltaLog::new(location, &self.objects, &self.roots)?;
+            let log = DeltaLog::new(location, &self.objects, &self.sandbox)?;
             if logs.has_commits(log.url()) {
                 return Err(is_changed());
             }
@@ -95,7 +99,7 @@ impl StorageContext {
     /// The log at a location as a statement sees it, if that is the root of a table.
     #[cfg(feature = "delta")]
     pub(crate) fn find_delta_log(&self, location: &str) -> Result<Option<DeltaLog>> {
-        let log = DeltaLog::find(location, &self.objects, &self.roots)?;
+        let log = DeltaLog::find(location, &self.objects, &self.sandbox)?;
         log.map(|log| self.within_transaction(location, log)).transpose()
     }
 
@@ -108,15 +112,15 @@ impl StorageContext {
     /// The log at a location as a statement sees it, which need not exist.
     #[cfg(feature = "delta")]
     pub(super) fn delta_log(&self, location: &str) -> Result<DeltaLog> {
-        self.within_transaction(location, DeltaLog::new(location, &self.objects, &self.roots)?)
+        self.within_transaction(location, DeltaLog::new(location, &self.objects, &self.sandbox)?)
     }
 
     /// The metadata of a table as a statement sees it.
     #[cfg(feature = "iceberg")]
     pub(super) fn load_iceberg_table(&self, source: &TableSource) -> Result<Arc<TableState>> {
         match &self.transaction {
-            Some(open) => open.iceberg_tables.load(source, &self.objects, &self.roots),
-            None => source.load(&self.objects, &self.roots).map(Arc::new),
+            Some(open) => open.iceberg_tables.load(source, &self.objects, &self.sandbox),
+            None => source.load(&self.objects, &self.sandbox).map(Arc::new),
         }
     }
 

@@ -43,7 +43,7 @@ impl EngineBuilder {
     /// When threads cannot be started or the spill directory or the catalog cannot be used.
     pub fn build(self) -> Result<Engine> {
         let inner = self.start()?;
-        let is_confined = inner.options.places.roots.is_confined();
+        let is_confined = inner.options.storage.sandbox.is_confined();
         let catalog = inner.options.catalog.as_deref().map(|path| Catalog::open(path, is_confined));
         let catalog = catalog.transpose()?;
         let session = Session::new(Arc::clone(&inner), catalog.as_ref(), SessionOptions::default());

@@ -236,7 +236,7 @@ impl Session {
 
     /// The object stores that the session reads and writes.
     pub fn objects(&self) -> &Objects {
-        &self.runtime.places().objects
+        &self.runtime.storage().objects
     }
 
     /// Checks that a result may be written to a path or URL.
@@ -244,19 +244,19 @@ impl Session {
     /// # Errors
     /// When it is outside the allowed directories.
     pub fn check_target(&self, target: &std::path::Path) -> Result<()> {
-        self.runtime.places().roots.check_target(target)
+        self.runtime.storage().sandbox.check_target(target)
     }
 
     /// Creates a file for a result.
     #[cfg(feature = "shell")]
     pub(crate) fn output(&self, target: &std::path::Path) -> Result<crate::output::OutputFile> {
-        crate::output::OutputFile::create(target, self.objects(), self.roots())
+        crate::output::OutputFile::create(target, self.objects(), self.sandbox())
     }
 
     /// The directories that statements are confined to.
     #[cfg(feature = "shell")]
-    pub(crate) fn roots(&self) -> &crate::storage::sandbox::Sandbox {
-        &self.runtime.places().roots
+    pub(crate) fn sandbox(&self) -> &crate::storage::sandbox::Sandbox {
+        &self.runtime.storage().sandbox
     }
 
     /// The approximate size limit of a Parquet row group, which is held in memory until it is
@@ -312,7 +312,7 @@ impl Session {
 
     /// The directory that `~` expands to in locations.
     pub fn home(&self) -> Option<PathBuf> {
-        self.runtime.places().home.clone()
+        self.runtime.storage().home.clone()
     }
 
     /// Starts one statement, and returns when its first batch is ready.

@@ -134,10 +134,10 @@ impl Session {
     /// When the directory is outside the allowed ones, holds something other than a catalog, or has
     /// a newer format version.
     pub fn open_catalog(&self, directory: impl AsRef<Path>) -> Result<()> {
-        let roots = &self.runtime.places().roots;
-        roots.check(directory.as_ref())?;
+        let sandbox = &self.runtime.storage().sandbox;
+        sandbox.check(directory.as_ref())?;
         self.catalog.check_no_transaction("open a catalog")?;
-        self.catalog.use_catalog(&Catalog::open(directory.as_ref(), roots.is_confined())?);
+        self.catalog.use_catalog(&Catalog::open(directory.as_ref(), sandbox.is_confined())?);
         Ok(())
     }
 

@@ -106,16 +106,16 @@ impl Watch {
 
     /// Which files there are, and in which state.
     fn state(&self) -> Result<u64> {
-        let (mut hasher, places) = (DefaultHasher::new(), self.session.runtime.places());
+        let (mut hasher, storage) = (DefaultHasher::new(), self.session.runtime.storage());
         for source in self.session.resolver().sources(&self.statement, &self.params)? {
             #[cfg(any(feature = "delta", feature = "iceberg"))]
-            if let Ok(Some(log)) = TableLog::find(&source.locations, &source.options, places)
-                && log.hash_state(places, &mut hasher).is_ok()
+            if let Ok(Some(log)) = TableLog::find(&source.locations, &source.options, storage)
+                && log.hash_state(storage, &mut hasher).is_ok()
             {
                 continue;
             }
             // That nothing is there is a state too.
-            let listing = listing::list(&source.locations, places);
+            let listing = listing::list(&source.locations, storage);
             for file in listing.iter().flat_map(|listing| &listing.files) {
                 (&file.name, file.state()).hash(&mut hasher);
             }

@@ -33,7 +33,7 @@ use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 
 use super::expr::cancelable::cancelable;
 use super::hash_join::{SharedHashJoinExec, find_alternatives};
-use super::spill::{Frugal, MemoryBudget, stream_source};
+use super::spill::{LowMemoryMode, MemoryBudget, stream_source};
 use crate::functions::bounds::Bounds;
 use crate::functions::bounds::size::{Views, array_bytes, largest_value_bytes};
 
@@ -102,7 +102,7 @@ async fn choose(original: Plan, context: Arc<TaskContext>) -> Result<ChosenJoin>
         // The operator concatenates the batches.
         let len_bytes = memory.size() + 2 * counter.count_batch(&batch);
         batches.push(Ok(batch));
-        if Frugal::is_on(&context) || !memory.try_resize(len_bytes) {
+        if LowMemoryMode::is_on(&context) || !memory.try_resize(len_bytes) {
             memory.resize(0);
             let left =
                 stream_source(&schema, vec![stream::iter(batches).chain(input).boxed()], None)?;

@@ -31,7 +31,7 @@ use datafusion::physical_plan::{
 use futures::{StreamExt, TryStreamExt};
 
 use super::hash_aggregate::group_ids::GroupIds;
-use super::spill::{Batches, Frugal, MemoryBudget};
+use super::spill::{Batches, LowMemoryMode, MemoryBudget};
 use crate::common::normalized_key::normalize;
 use crate::common::string_view;
 
@@ -258,7 +258,7 @@ struct TopNState {
     kept_rows: usize,
     seen_rows: usize,
     memory: MemoryBudget,
-    is_frugal: bool,
+    is_low_memory: bool,
 }
 
 impl TopNState {
@@ -275,7 +275,7 @@ impl TopNState {
             kept_rows: 0,
             seen_rows: 0,
             memory: MemoryBudget::shared("PartitionedTopNExec", context),
-            is_frugal: Frugal::is_on(context),
+            is_low_memory: LowMemoryMode::is_on(context),
         })
     }
 
@@ -297,7 +297,7 @@ impl TopNState {
             || (self.kept_rows as f64) < self.seen_rows as f64 * KEPT_SHARE_MAX;
         // A large count with many small groups leaves most words unused.
         let is_dense = self.smallest.len() <= 4 * self.seen_rows.max(TRIAL_ROWS);
-        Ok(is_selective && is_dense && !self.is_frugal && self.memory.try_resize(self.size()))
+        Ok(is_selective && is_dense && !self.is_low_memory && self.memory.try_resize(self.size()))
     }
 
     fn insert(&mut self, batch: RecordBatch) -> Result<()> {
@@ -457,6 +457,6 @@ mod tests {
             batches.expect("rows").iter().map(RecordBatch::num_rows).sum::<usize>()
         };
         assert_eq!(row_count(SessionConfig::new()), 6);
-        assert_eq!(row_count(SessionConfig::new().with_extension(Arc::new(Frugal))), 42);
+        assert_eq!(row_count(SessionConfig::new().with_extension(Arc::new(LowMemoryMode))), 42);
     }
 }

@@ -60,7 +60,7 @@ pub(crate) struct RuntimeResources {
 /// # Errors
 /// When the folder for spilling cannot be used.
 pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<RuntimeResources> {
-    let (folder, disk) = spill_to(spill_dir)?;
+    let (directory, disk) = spill_to(spill_dir)?;
     let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), CONSUMERS_NAMED);
     let pool: Arc<dyn MemoryPool> = Arc::new(pool);
     let column_cache = ColumnCache::new(memory_bytes / COLUMN_CACHE_PART, Arc::clone(&pool));
@@ -70,7 +70,7 @@ pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<R
         .with_disk_manager_builder(disk)
         .build_arc()?;
     hide_local_filesystem(&environment);
-    Ok(RuntimeResources { environment, column_cache, spill_directory: folder })
+    Ok(RuntimeResources { environment, column_cache, spill_directory: directory })
 }
 
 /// A new spill directory below the given one or that of the system, and its manager.
@@ -80,10 +80,10 @@ pub(crate) fn spill_to(parent: Option<&Path>) -> Result<(SpillDirectory, DiskMan
             Error::usage(format!("cannot create the spill directory {}: {error}", dir.display()))
         })?;
     }
-    let folder = SpillDirectory::below(parent.unwrap_or(&std::env::temp_dir()));
-    let mode = DiskManagerMode::Custom(Arc::new(SpillFiles(folder.path.clone())));
+    let directory = SpillDirectory::below(parent.unwrap_or(&std::env::temp_dir()));
+    let mode = DiskManagerMode::Custom(Arc::new(SpillFiles(directory.path.clone())));
     let disk = DiskManagerBuilder::default().with_max_spill_merge_fan_in(MERGED_RUNS_MAX);
-    Ok((folder, disk.with_mode(mode)))
+    Ok((directory, disk.with_mode(mode)))
 }
 
 /// Hides the local file system from DataFusion. Only our readers and writers, which enforce the
@@ -172,16 +172,16 @@ impl SpillDirectory {
                 Err(_) => return SpillDirectory { path, lock: None },
                 Ok(()) => {}
             }
-            let folder = match open_directory_lock(&path) {
-                Ok(folder) => folder,
+            let directory = match open_directory_lock(&path) {
+                Ok(directory) => directory,
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 Err(_) => return SpillDirectory { path, lock: None },
             };
-            match folder.try_lock() {
+            match directory.try_lock() {
                 // Someone may have swept it before it was locked.
                 Ok(()) if !path.exists() => {}
                 Err(TryLockError::WouldBlock) => {}
-                Ok(()) => return SpillDirectory { path, lock: Some(folder) },
+                Ok(()) => return SpillDirectory { path, lock: Some(directory) },
                 // A file system without locks.
                 Err(TryLockError::Error(_)) => return SpillDirectory { path, lock: None },
             }
@@ -203,13 +203,13 @@ impl Drop for SpillDirectory {
 }
 
 /// Deletes a folder into which threads that were given up may still spill.
-pub(crate) fn remove_spilled(folder: &Path) {
+pub(crate) fn remove_spilled(directory: &Path) {
     // Under another name it gets no more files, and is still swept if this process is killed.
-    let aside = folder.with_added_extension("gone");
-    let _ = std::fs::remove_dir_all(if std::fs::rename(folder, &aside).is_ok() {
+    let aside = directory.with_added_extension("gone");
+    let _ = std::fs::remove_dir_all(if std::fs::rename(directory, &aside).is_ok() {
         &aside
     } else {
-        folder
+        directory
     });
 }
 
@@ -223,7 +223,8 @@ fn sweep(parent: &Path) {
             name.to_str().and_then(|name| name.strip_prefix(SPILL_PREFIX)?.split('-').next());
         let is_ours = process.is_some_and(|process| process.parse::<u32>().is_ok());
         if is_ours
-            && open_directory_lock(&entry.path()).is_ok_and(|folder| folder.try_lock().is_ok())
+            && open_directory_lock(&entry.path())
+                .is_ok_and(|directory| directory.try_lock().is_ok())
         {
             // Another process may be sweeping too.
             let _ = std::fs::remove_dir_all(entry.path());
@@ -241,8 +242,8 @@ mod tests {
         let own = SpillDirectory::below(dir.path());
         let dead = dir.path().join("swath-spill-999999999-1");
         let other = dir.path().join("swath-spill-notes");
-        for folder in [&dead, &other] {
-            std::fs::create_dir_all(folder.join("inner")).expect("made");
+        for directory in [&dead, &other] {
+            std::fs::create_dir_all(directory.join("inner")).expect("made");
         }
         let next = SpillDirectory::below(dir.path());
         assert!(!dead.exists());

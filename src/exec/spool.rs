@@ -25,7 +25,7 @@ use datafusion::physical_plan::{
 };
 
 use super::array_bounds::{ArrayBounds, Comparison};
-use super::spill::{Frugal, RowWriter, SpilledRows, with_columns};
+use super::spill::{LowMemoryMode, RowWriter, SpilledRows, with_columns};
 use crate::common::forward_scan::forward_scan;
 use crate::common::row_edits::{POSITION_BITS, ROW_ID};
 use crate::common::string_view::compact_batch;
@@ -46,7 +46,7 @@ impl SpoolWriter {
         SpoolWriter {
             parts: Vec::new(),
             reservation: MemoryConsumer::new("Spool").register(context.memory_pool()),
-            memory_bytes: if Frugal::is_on(context) { 0 } else { memory_bytes },
+            memory_bytes: if LowMemoryMode::is_on(context) { 0 } else { memory_bytes },
             disk: RowWriter::new(context, SpillMetrics::new(&ExecutionPlanMetricsSet::new(), 0)),
         }
     }

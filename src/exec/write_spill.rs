@@ -6,7 +6,7 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, SpillMetrics};
 
-use super::spill::{Frugal, RowWriter, SpilledRows};
+use super::spill::{LowMemoryMode, RowWriter, SpilledRows};
 use crate::common::error::{Error, Result};
 use crate::common::spill_store::{SpillRun, SpillStore, SpilledBatches};
 
@@ -15,7 +15,7 @@ pub(crate) struct WriteSpill(pub(crate) Arc<TaskContext>);
 
 impl SpillStore for WriteSpill {
     fn is_forced(&self) -> bool {
-        Frugal::is_on(&self.0)
+        LowMemoryMode::is_on(&self.0)
     }
 
     fn create_run(&self) -> Box<dyn SpillRun> {

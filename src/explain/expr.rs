@@ -103,8 +103,8 @@ pub(crate) fn to_sql(text: &str) -> String {
 
 /// Several expressions.
 pub(crate) fn list<T: ToString>(exprs: impl IntoIterator<Item = T>) -> String {
-    let texts: Vec<_> = exprs.into_iter().map(|expr| to_sql(&expr.to_string())).collect();
-    texts.join(", ")
+    let strings: Vec<_> = exprs.into_iter().map(|expr| to_sql(&expr.to_string())).collect();
+    strings.join(", ")
 }
 
 /// An order, as ORDER BY has it.

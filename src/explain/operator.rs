@@ -131,9 +131,9 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         ("Gather".into(), gather.fetch().map(show_rows).unwrap_or_default())
     } else if let Some(series) = plan.downcast_ref::<LazyMemoryExec>() {
         let generators = series.generators().iter();
-        let texts = generators.map(|generator| generator.read().to_string());
+        let strings = generators.map(|generator| generator.read().to_string());
         let bare = |text: String| text.split(", batch_size").next().unwrap_or_default().to_string();
-        ("Generate".into(), texts.map(bare).collect::<Vec<_>>().join("; "))
+        ("Generate".into(), strings.map(bare).collect::<Vec<_>>().join("; "))
     } else if let Some(repeated) = plan.downcast_ref::<RecursiveCteExec>() {
         ("Recursive CTE".into(), repeated.cte_name().to_string())
     } else if let Some(last) = plan.downcast_ref::<WorkTableScanExec>() {

@@ -143,7 +143,7 @@ impl SourceFile {
 
     /// A file on a local disk that is opened only where it lies in one of the roots.
     pub fn within(
-        roots: Sandbox,
+        sandbox: Sandbox,
         name: impl Into<String>,
         path: PathBuf,
         metadata: &Metadata,
@@ -152,7 +152,7 @@ impl SourceFile {
         SourceFile {
             name: name.into(),
             identity: Identity::new(metadata, inode),
-            bytes: Bytes::Local(path, roots),
+            bytes: Bytes::Local(path, sandbox),
             changed_ns: inode.changed_ns,
             listed_ns: now_ns(),
             small: OnceLock::new(),
@@ -391,8 +391,8 @@ impl SourceFile {
     /// Opens a file that is looked at later.
     fn open_unchecked(self: &Arc<Self>) -> Result<OpenFile> {
         let bytes = match &self.bytes {
-            Bytes::Local(path, roots) => OpenBytes::Local(
-                roots.open(path).map_err(|error| Error::io("open file", &self.name, &error))?,
+            Bytes::Local(path, sandbox) => OpenBytes::Local(
+                sandbox.open(path).map_err(|error| Error::io("open file", &self.name, &error))?,
             ),
             Bytes::Object(object) => OpenBytes::Object(Arc::clone(object), Mutex::default()),
             Bytes::Private(bytes) => OpenBytes::Private(bytes.clone()),

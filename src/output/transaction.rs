@@ -5,7 +5,7 @@ use std::path::Path;
 use super::commit::{DirectoryChanges, PendingDirectories, PreparedDirectory};
 #[cfg(feature = "delta")]
 use super::delta::pending::{PendingTables, PreparedTable};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::Result;
 use crate::common::notes::Notes;
 use crate::common::platform::paths::path_text;
@@ -64,8 +64,12 @@ impl PendingWrites {
     }
 
     /// Ends the transaction, and checks all its locations for conflicts.
-    pub(crate) fn prepare(&self, roots: &Sandbox, gate: &CommitGate) -> Result<Vec<PreparedWrite>> {
-        let directories = self.directories.end().prepare(roots, gate)?.into_iter();
+    pub(crate) fn prepare(
+        &self,
+        sandbox: &Sandbox,
+        commit_point: &CommitPoint,
+    ) -> Result<Vec<PreparedWrite>> {
+        let directories = self.directories.end().prepare(sandbox, commit_point)?.into_iter();
         let writes = directories.map(|it| PreparedWrite::Directory(Box::new(it)));
         // Their writers take no locks, so they come first, soon after their check.
         #[cfg(feature = "delta")]

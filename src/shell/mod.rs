@@ -85,8 +85,8 @@ pub(crate) fn run(
     }
     editor.set_helper(Some(EditorHelper::new(Completion::new(shell.session.clone()))));
     if let Some(path) = &files.history {
-        if let Some(folder) = path.parent() {
-            let _ = std::fs::create_dir_all(folder);
+        if let Some(directory) = path.parent() {
+            let _ = std::fs::create_dir_all(directory);
         }
         // No history yet is no error.
         let _ = editor.load_history(path);

@@ -26,12 +26,12 @@ pub(crate) fn archive_prefixes(path: &str) -> impl Iterator<Item = &str> {
 pub(super) fn check_outside_archive(
     target: &str,
     objects: &Objects,
-    roots: &Sandbox,
+    sandbox: &Sandbox,
 ) -> Result<()> {
     for prefix in archive_prefixes(target) {
         let is_archive = match object_store::is_url(target) {
             true => prefix == target || objects.is_known_to_exist(prefix)?,
-            false => roots.holds(Path::new(prefix)) && !Path::new(prefix).is_dir(),
+            false => sandbox.holds(Path::new(prefix)) && !Path::new(prefix).is_dir(),
         };
         if is_archive {
             let target = object_store::shown(target);

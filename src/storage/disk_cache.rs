@@ -48,7 +48,7 @@ pub struct DiskCache(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    folder: PathBuf,
+    directory: PathBuf,
     len_max_bytes: u64,
     made_count: AtomicU64,
     waiting: Mutex<Waiting>,
@@ -94,9 +94,9 @@ pub struct DiskCacheStats {
 
 impl DiskCache {
     /// A store in a folder, which is made when there is something to keep.
-    pub fn new(folder: impl Into<PathBuf>, len_max_bytes: u64) -> Self {
+    pub fn new(directory: impl Into<PathBuf>, len_max_bytes: u64) -> Self {
         DiskCache(Arc::new(Inner {
-            folder: folder.into(),
+            directory: directory.into(),
             len_max_bytes,
             made_count: AtomicU64::new(0),
             waiting: Mutex::default(),
@@ -163,15 +163,15 @@ impl DiskCache {
     /// When the folder cannot be deleted.
     pub fn clear(&self) -> io::Result<()> {
         *self.waiting() = Waiting::default();
-        match std::fs::remove_dir_all(&self.0.folder) {
+        match std::fs::remove_dir_all(&self.0.directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             result => result,
         }
     }
 
     /// Where it lies.
-    pub fn folder(&self) -> &Path {
-        &self.0.folder
+    pub fn directory(&self) -> &Path {
+        &self.0.directory
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
@@ -181,10 +181,11 @@ impl DiskCache {
     /// The packs that are there now.
     fn packs(&self) -> MutexGuard<'_, Packs> {
         let mut packs = self.0.packs.lock();
-        let changed = std::fs::metadata(&self.0.folder).and_then(|folder| folder.modified()).ok();
+        let changed =
+            std::fs::metadata(&self.0.directory).and_then(|directory| directory.modified()).ok();
         if changed != packs.listed {
             *packs = Packs { listed: changed, ..Packs::default() };
-            let paths = std::fs::read_dir(&self.0.folder).into_iter().flatten().flatten();
+            let paths = std::fs::read_dir(&self.0.directory).into_iter().flatten().flatten();
             let (mut files, singles): (Vec<_>, Vec<_>) =
                 paths.map(|entry| entry.path()).partition(|path| is_pack(path));
             packs.singles.extend(singles);
@@ -213,7 +214,7 @@ impl DiskCache {
         parts.push(index);
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let name = format!("{PACK_PREFIX}{:024x}-{:x}", now.as_nanos(), std::process::id());
-        self.write(&self.0.folder.join(name), &parts)?;
+        self.write(&self.0.directory.join(name), &parts)?;
         // What the pack has in a newer state, and what it has taken in.
         let single = fresh.into_iter().map(|hash| self.place(hash));
         for path in single.chain(old) {
@@ -237,8 +238,8 @@ impl DiskCache {
 
     /// Writes a file as a whole.
     fn write(&self, path: &Path, parts: &[Vec<u8>]) -> io::Result<()> {
-        make_private(&self.0.folder)?;
-        let mut staged = tempfile::NamedTempFile::new_in(&self.0.folder)?;
+        make_private(&self.0.directory)?;
+        let mut staged = tempfile::NamedTempFile::new_in(&self.0.directory)?;
         for part in parts {
             staged.write_all(part)?;
         }
@@ -267,7 +268,7 @@ impl DiskCache {
     }
 
     fn files(&self) -> Vec<(PathBuf, u64, SystemTime)> {
-        let Ok(listing) = std::fs::read_dir(&self.0.folder) else { return Vec::new() };
+        let Ok(listing) = std::fs::read_dir(&self.0.directory) else { return Vec::new() };
         listing
             .filter_map(|entry| {
                 let entry = entry.ok()?;
@@ -278,7 +279,7 @@ impl DiskCache {
     }
 
     fn place(&self, hash: u128) -> PathBuf {
-        self.0.folder.join(format!("{hash:032x}"))
+        self.0.directory.join(format!("{hash:032x}"))
     }
 }
 
@@ -287,7 +288,7 @@ impl Drop for Inner {
         // Statements flush what they keep; this is for those that were stopped.
         let waiting = std::mem::take(self.waiting.get_mut());
         if !waiting.entries.is_empty() {
-            let store = DiskCache::new(self.folder.clone(), self.len_max_bytes);
+            let store = DiskCache::new(self.directory.clone(), self.len_max_bytes);
             *store.waiting() = waiting;
             store.flush();
         }
@@ -376,11 +377,11 @@ fn head(key: &str, body: &[u8]) -> String {
 }
 
 /// Makes a folder that nobody else can look into: it tells what files hold.
-fn make_private(folder: &Path) -> io::Result<()> {
-    if folder.is_dir() {
+fn make_private(directory: &Path) -> io::Result<()> {
+    if directory.is_dir() {
         return Ok(());
     }
-    create_private_directory(folder)
+    create_private_directory(directory)
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub struct Sandbox(Option<Arc<Allowed>>);
 
 #[derive(Debug, Default)]
 struct Allowed {
-    folders: Vec<Root>,
+    directories: Vec<Root>,
     /// Folders in object stores.
     urls: Vec<String>,
     excludes_hidden: bool,
@@ -49,7 +49,7 @@ impl Allowed {
 
     /// The root that allows a path without links, and the rest of the path.
     fn locate<'a>(&self, path: &'a Path, origin: Origin) -> Option<(&Root, &'a Path)> {
-        self.folders.iter().find_map(|root| {
+        self.directories.iter().find_map(|root| {
             let inner = path.strip_prefix(&root.path).ok()?;
             (!inner.iter().any(|name| self.excludes(name, origin))).then_some((root, inner))
         })
@@ -76,35 +76,41 @@ impl Sandbox {
     ///
     /// # Errors
     /// When a path is not a directory.
-    pub fn new(folders: &[PathBuf]) -> Result<Self> {
-        Sandbox::from_folders(folders, Allowed::default())
+    pub fn new(directories: &[PathBuf]) -> Result<Self> {
+        Sandbox::from_directories(directories, Allowed::default())
     }
 
     /// [`Sandbox::new`] without the local files and directories whose names start with a period.
-    pub(crate) fn without_hidden(folders: &[PathBuf]) -> Result<Self> {
-        Sandbox::from_folders(folders, Allowed { excludes_hidden: true, ..Allowed::default() })
+    pub(crate) fn without_hidden(directories: &[PathBuf]) -> Result<Self> {
+        Sandbox::from_directories(
+            directories,
+            Allowed { excludes_hidden: true, ..Allowed::default() },
+        )
     }
 
-    fn from_folders(folders: &[PathBuf], mut allowed: Allowed) -> Result<Self> {
-        for folder in folders {
-            match folder.to_str().filter(|folder| folder.contains("://") && !has_drive(folder)) {
+    fn from_directories(directories: &[PathBuf], mut allowed: Allowed) -> Result<Self> {
+        for directory in directories {
+            match directory
+                .to_str()
+                .filter(|directory| directory.contains("://") && !has_drive(directory))
+            {
                 Some(url) => allowed.urls.push(url.trim_end_matches('/').to_string()),
-                None => allowed.folders.push(Root::new(folder)?),
+                None => allowed.directories.push(Root::new(directory)?),
             }
         }
         Ok(Sandbox(Some(allowed.into())))
     }
 
     /// The folders of `--allow-dir`: without any, all.
-    pub(crate) fn of_flags(folders: &[PathBuf]) -> Result<Self> {
-        if folders.is_empty() { Ok(Sandbox::default()) } else { Sandbox::new(folders) }
+    pub(crate) fn of_flags(directories: &[PathBuf]) -> Result<Self> {
+        if directories.is_empty() { Ok(Sandbox::default()) } else { Sandbox::new(directories) }
     }
 
     /// The folders, by names that mean the same to a process that works elsewhere.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
         self.0.iter().flat_map(|allowed| {
-            let folders = allowed.folders.iter().map(|root| root.path.as_path());
-            folders.chain(allowed.urls.iter().map(Path::new))
+            let directories = allowed.directories.iter().map(|root| root.path.as_path());
+            directories.chain(allowed.urls.iter().map(Path::new))
         })
     }
 
@@ -165,22 +171,22 @@ impl Sandbox {
 
     fn holds_for(&self, path: &Path, origin: Origin) -> bool {
         let Some(allowed) = &self.0 else { return true };
-        let roots = || allowed.folders.iter().map(|root| &root.path);
+        let sandbox = || allowed.directories.iter().map(|root| &root.path);
         // Resolving the path of a share would send the user's credentials to its server.
         if is_share_or_device(path)
-            && !roots().any(|root| is_share_or_device(root) && path.starts_with(root))
+            && !sandbox().any(|root| is_share_or_device(root) && path.starts_with(root))
         {
             return false;
         }
         let is_inside = |path: &PathBuf| allowed.locate(path, origin).is_some();
         // A way through another folder and back would tell whether that is there.
-        let is_known = |folder: PathBuf| {
-            is_inside(&folder)
-                || roots().any(|root| root.starts_with(&folder))
-                || std::env::current_dir().is_ok_and(|here| here.starts_with(&folder))
+        let is_known = |directory: PathBuf| {
+            is_inside(&directory)
+                || sandbox().any(|root| root.starts_with(&directory))
+                || std::env::current_dir().is_ok_and(|here| here.starts_with(&directory))
         };
         let mut left = path.ancestors().filter(|way| way.ends_with("..")).filter_map(Path::parent);
-        left.all(|folder| without_links(&folder.join(".")).is_some_and(is_known))
+        left.all(|directory| without_links(&directory.join(".")).is_some_and(is_known))
             && without_links(path).is_some_and(|path| is_inside(&path))
     }
 
@@ -211,13 +217,13 @@ impl Sandbox {
     /// A path for calls that do not follow a link at its end, such as to rename; fails as [`Sandbox::open`] does.
     pub(crate) fn pin(&self, path: &Path) -> io::Result<Pinned> {
         let Some(allowed) = &self.0 else { return Ok(Pinned::by_name(path.to_path_buf())) };
-        let (folder, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
+        let (directory, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
         // Joining a name such as `C:a` would replace the directory.
         if self.conceals(name) && !is_metadata(name) || has_drive(&name.to_string_lossy()) {
             return Err(denied());
         }
-        let folder = canonicalize(folder.join("."))?;
-        let (root, inner) = allowed.locate(&folder, Origin::Engine).ok_or_else(denied)?;
+        let directory = canonicalize(directory.join("."))?;
+        let (root, inner) = allowed.locate(&directory, Origin::Engine).ok_or_else(denied)?;
         root.directory.pin(inner, Path::new(name))
     }
 
@@ -225,8 +231,8 @@ impl Sandbox {
         let allowed = self.0.iter();
         let names: Vec<_> = allowed
             .flat_map(|allowed| {
-                let folders = allowed.folders.iter().map(|root| root.name.as_str());
-                folders.chain(allowed.urls.iter().map(String::as_str))
+                let directories = allowed.directories.iter().map(|root| root.name.as_str());
+                directories.chain(allowed.urls.iter().map(String::as_str))
             })
             .collect();
         let except =
@@ -250,10 +256,10 @@ fn climbs(url: &str) -> bool {
 }
 
 impl Root {
-    fn new(folder: &Path) -> Result<Self> {
-        let name = folder.display().to_string();
+    fn new(given: &Path) -> Result<Self> {
+        let name = given.display().to_string();
         let fail = |error: io::Error| Error::io("open the allowed directory", &name, &error);
-        let path = canonicalize(folder).map_err(fail)?;
+        let path = canonicalize(given).map_err(fail)?;
         if !path.is_dir() {
             return Err(Error::usage(format!("{name} is not a directory"))
                 .hint("specify a directory that statements may access"));
@@ -267,12 +273,12 @@ impl Root {
 pub(crate) fn without_links(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let mut rest = Vec::new();
-    for folder in path.ancestors() {
-        match canonicalize(folder) {
+    for directory in path.ancestors() {
+        match canonicalize(directory) {
             Ok(found) => return Some(rest.iter().rev().fold(found, |path, name| path.join(name))),
             // A link to nothing: what is written through it goes who knows where.
-            Err(_) if folder.is_symlink() => return None,
-            Err(_) => rest.push(folder.file_name()?.to_os_string()),
+            Err(_) if directory.is_symlink() => return None,
+            Err(_) => rest.push(directory.file_name()?.to_os_string()),
         }
     }
     None
@@ -295,31 +301,31 @@ mod tests {
         symlink(&outside, inside.join("out")).expect("linked");
         symlink("../inner/new", inside.join("new")).expect("linked");
         symlink(inside.join("deep/f"), inside.join("link")).expect("linked");
-        let roots = Sandbox::new(std::slice::from_ref(&inside)).expect("a folder");
+        let sandbox = Sandbox::new(std::slice::from_ref(&inside)).expect("a folder");
         for path in ["deep/f", "link", "deep/../link", "."] {
-            assert!(roots.open(&inside.join(path)).is_ok(), "{path}");
-            assert!(roots.check(&inside.join(path)).is_ok(), "{path}");
+            assert!(sandbox.open(&inside.join(path)).is_ok(), "{path}");
+            assert!(sandbox.check(&inside.join(path)).is_ok(), "{path}");
         }
-        assert!(roots.check(&inside.join("deep/new/file")).is_ok());
+        assert!(sandbox.check(&inside.join("deep/new/file")).is_ok());
         let strays = ["out/f", "../inner/f", "deep/../../inner/f", "new", "..", "gone/../../x"];
         for path in strays {
-            assert!(roots.open(&inside.join(path)).is_err(), "{path}");
-            assert!(roots.check(&inside.join(path)).is_err(), "{path}");
+            assert!(sandbox.open(&inside.join(path)).is_err(), "{path}");
+            assert!(sandbox.check(&inside.join(path)).is_err(), "{path}");
         }
-        assert!(roots.check(Path::new("/nothing/here")).is_err());
+        assert!(sandbox.check(Path::new("/nothing/here")).is_err());
     }
 
     /// A folder that turns into a link between two looks never lets anything out.
     #[test]
-    fn swapping_a_folder_for_a_link_lets_nothing_out() {
+    fn swapping_a_directory_for_a_link_lets_nothing_out() {
         let dir = tempfile::tempdir().expect("a folder");
         let inside = dir.path().join("in");
-        for folder in ["in/a", "in/b", "out"] {
-            fs::create_dir_all(dir.path().join(folder)).expect("made");
-            fs::write(dir.path().join(folder).join("f"), folder).expect("written");
+        for directory in ["in/a", "in/b", "out"] {
+            fs::create_dir_all(dir.path().join(directory)).expect("made");
+            fs::write(dir.path().join(directory).join("f"), directory).expect("written");
         }
         symlink(dir.path().join("out"), inside.join("link")).expect("linked");
-        let roots = Sandbox::new(std::slice::from_ref(&inside)).expect("a folder");
+        let sandbox = Sandbox::new(std::slice::from_ref(&inside)).expect("a folder");
         let done = std::sync::atomic::AtomicBool::new(false);
         let swap = || {
             use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -332,7 +338,7 @@ mod tests {
             scope.spawn(swap);
             let mut opened_count = 0;
             for _ in 0..100_000 {
-                if let Ok(file) = roots.open(&inside.join("a/f")) {
+                if let Ok(file) = sandbox.open(&inside.join("a/f")) {
                     let text = io::read_to_string(file).expect("reads");
                     assert_eq!(text, "in/a");
                     opened_count += 1;

@@ -66,8 +66,8 @@ impl TableFormat {
     }
 
     /// The format of the table whose root is a local directory.
-    pub(crate) fn of_root(directory: &Path, roots: &Sandbox) -> Option<Self> {
-        Self::ALL.into_iter().find(|format| format.is_root(directory, roots))
+    pub(crate) fn of_root(directory: &Path, sandbox: &Sandbox) -> Option<Self> {
+        Self::ALL.into_iter().find(|format| format.is_root(directory, sandbox))
     }
 
     /// The first of some formats of which a path or URL is the root of a table. A directory that
@@ -79,13 +79,13 @@ impl TableFormat {
         location: &str,
         formats: &[Self],
         objects: &Objects,
-        roots: &Sandbox,
+        sandbox: &Sandbox,
     ) -> Result<Option<Self>> {
         if object_store::is_web(location) {
             return Ok(None);
         }
         if !object_store::is_url(location) {
-            return Ok(formats.iter().copied().find(|it| it.is_root(Path::new(location), roots)));
+            return Ok(formats.iter().copied().find(|it| it.is_root(Path::new(location), sandbox)));
         }
         let (_, key) = object_store::bucket_and_key(location)?;
         let own = format!("{}/", key.trim_end_matches('/'));
@@ -117,9 +117,9 @@ impl TableFormat {
     }
 
     /// Whether a local directory is the root of a table of this format.
-    pub(crate) fn is_root(self, directory: &Path, roots: &Sandbox) -> bool {
+    pub(crate) fn is_root(self, directory: &Path, sandbox: &Sandbox) -> bool {
         let log = directory.join(self.log_directory());
-        if !roots.holds_metadata(&log) || !log.is_dir() {
+        if !sandbox.holds_metadata(&log) || !log.is_dir() {
             return false;
         }
         let mut entries = fs::read_dir(log).into_iter().flatten().flatten();
@@ -234,13 +234,13 @@ impl Table {
 
     /// Finds a table at any depth in a local directory. Links below it are not followed, because
     /// deleting a link leaves its target unchanged.
-    fn below(directory: &Path, roots: &Sandbox) -> Option<Self> {
+    fn below(directory: &Path, sandbox: &Sandbox) -> Option<Self> {
         let mut pending = vec![resolve(&std::path::absolute(directory).ok()?)];
         while let Some(directory) = pending.pop() {
             for entry in fs::read_dir(&directory).into_iter().flatten().flatten() {
                 let name = entry.file_name();
                 let format = TableFormat::ALL.into_iter().find(|one| name == one.log_directory());
-                if let Some(format) = format.filter(|format| format.is_root(&directory, roots)) {
+                if let Some(format) = format.filter(|format| format.is_root(&directory, sandbox)) {
                     return Some(Table::local(format, &directory));
                 }
                 if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
@@ -267,7 +267,7 @@ pub(crate) struct LocalSearch {
 impl LocalSearch {
     /// Finds the table that a path is in or is the root of, unless an earlier call found it. The
     /// path need not exist.
-    pub(crate) fn enclosing(&mut self, path: &Path, roots: &Sandbox) -> Option<Table> {
+    pub(crate) fn enclosing(&mut self, path: &Path, sandbox: &Sandbox) -> Option<Table> {
         // A partition may be a link to another disk, so the directory that holds a link counts as
         // well as the one that it leads to.
         let path = std::path::absolute(path).ok()?;
@@ -275,7 +275,7 @@ impl LocalSearch {
             let resolved = resolve(written);
             let is_new = |up: &&Path| self.resolved.insert(up.to_path_buf());
             for directory in resolved.ancestors().take_while(is_new) {
-                if let Some(format) = TableFormat::of_root(directory, roots) {
+                if let Some(format) = TableFormat::of_root(directory, sandbox) {
                     return Some(Table::local(format, directory));
                 }
             }
@@ -291,14 +291,18 @@ impl LocalSearch {
 ///
 /// # Errors
 /// When the target is in one of those, or its object store fails.
-pub(crate) fn check_outside_table(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<()> {
+pub(crate) fn check_outside_table(
+    target: &Path,
+    objects: &Objects,
+    sandbox: &Sandbox,
+) -> Result<()> {
     let name = target.to_string_lossy();
-    check_outside_archive(&name, objects, roots)?;
+    check_outside_archive(&name, objects, sandbox)?;
     let table = match object_store::is_url(&name) {
         true => Table::enclosing_object(&name, objects)?,
         false => {
-            check_outside_catalog(target, roots)?;
-            LocalSearch::default().enclosing(target, roots)
+            check_outside_catalog(target, sandbox)?;
+            LocalSearch::default().enclosing(target, sandbox)
         }
     };
     table.map_or(Ok(()), |table| Err(refusal(target, "it is part of", &table)))
@@ -308,8 +312,8 @@ pub(crate) fn check_outside_table(target: &Path, objects: &Objects, roots: &Sand
 ///
 /// # Errors
 /// When there is a table at any depth.
-pub(crate) fn check_no_table_below(directory: &Path, roots: &Sandbox) -> Result<()> {
-    let table = Table::below(directory, roots);
+pub(crate) fn check_no_table_below(directory: &Path, sandbox: &Sandbox) -> Result<()> {
+    let table = Table::below(directory, sandbox);
     table.map_or(Ok(()), |table| Err(refusal(directory, "it contains", &table)))
 }
 

@@ -44,17 +44,17 @@ impl RootDirectory {
     pub(crate) fn open(&self, inner: &Path) -> io::Result<File> {
         use rustix::fs::{Mode, OFlags, openat};
         let flags = OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let mut folder = None;
+        let mut directory = None;
         let mut components = inner.components().peekable();
         while let Some(component) = components.next() {
-            let at = folder.as_ref().unwrap_or(&self.0);
+            let at = directory.as_ref().unwrap_or(&self.0);
             let flags = match components.peek() {
                 Some(_) => flags | OFlags::PATH | OFlags::DIRECTORY,
                 None => flags | OFlags::RDONLY,
             };
-            folder = Some(File::from(openat(at, component.as_os_str(), flags, Mode::empty())?));
+            directory = Some(File::from(openat(at, component.as_os_str(), flags, Mode::empty())?));
         }
-        folder.map_or_else(|| self.0.try_clone(), Ok)
+        directory.map_or_else(|| self.0.try_clone(), Ok)
     }
 
     /// The path of `name` in the directory `inner`.

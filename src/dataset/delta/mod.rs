@@ -24,7 +24,7 @@ use datafusion::scalar::ScalarValue;
 use super::data_files::{DataFileOpener, UntimedRunner, spell_column};
 use super::layout_cache::Layouts;
 use super::options::AsOf;
-use super::table_functions::files::{numbers, texts};
+use super::table_functions::files::{numbers, strings};
 use super::table_log::{VersionedTable, parse_timestamp_ms};
 use super::{Dataset, DatasetFile, OpenRequest};
 use crate::common::error::{Error, ErrorCode, Place, Result};
@@ -66,11 +66,11 @@ pub(super) fn history_table(log: &DeltaLog, zone: &str) -> Result<RecordBatch> {
     let batch = RecordBatch::try_from_iter_with_nullable([
         ("version", numbers(&commits, |commit| Some(commit.version)), false),
         ("timestamp", Arc::new(times.with_timezone(zone)), false),
-        ("operation", texts(&commits, |commit| commit.operation.clone()), true),
+        ("operation", strings(&commits, |commit| commit.operation.clone()), true),
         ("files_added", numbers(&commits, |commit| Some(commit.files_added)), false),
         ("files_removed", numbers(&commits, |commit| Some(commit.files_removed)), false),
-        ("parameters", texts(&commits, |commit| commit.parameters.clone()), true),
-        ("engine", texts(&commits, |commit| commit.engine.clone()), true),
+        ("parameters", strings(&commits, |commit| commit.parameters.clone()), true),
+        ("engine", strings(&commits, |commit| commit.engine.clone()), true),
     ]);
     batch.map_err(|error| Error::internal(error.to_string()))
 }
@@ -197,12 +197,12 @@ impl DeltaTable {
             .hint("VACUUM deletes the files of old versions; otherwise, the table is incomplete")
         };
         if let FileLocation::Local(path) = &mut location {
-            opener.places.roots.check(path)?;
+            opener.storage.sandbox.check(path)?;
             if let Some(staged) = self.0.version.staged_path(file) {
                 *path = staged;
             }
         }
-        let opened = opener.open_file((location, &name), &opener.places.objects, layouts)?;
+        let opened = opener.open_file((location, &name), &opener.storage.objects, layouts)?;
         let partition_values = file.partition_values.clone();
         let opened = DatasetFile { partition_values, ..opened.ok_or_else(missing)? };
         Ok((opened, self.0.version.deleted_rows(file)?))

@@ -95,12 +95,12 @@ fn parse_bounds<'a, I: Iterator<Item = Option<&'a RawValue>>>(
         number => Some(number.to_string()),
     };
     let parse = || {
-        let texts: StringArray = values.map(text).collect();
+        let strings: StringArray = values.map(text).collect();
         // A timestamp without an offset is in UTC, whichever zone the column displays.
         let in_utc = match data_type {
-            DataType::Timestamp(unit, _) => cast(&texts, &DataType::Timestamp(*unit, None))
+            DataType::Timestamp(unit, _) => cast(&strings, &DataType::Timestamp(*unit, None))
                 .and_then(|parsed| cast(&parsed, &DataType::Int64)),
-            _ => cast(&texts, data_type),
+            _ => cast(&strings, data_type),
         };
         in_utc.and_then(|parsed| cast(&parsed, data_type)).ok()
     };

@@ -13,7 +13,7 @@ use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, MemoryReser
 use roaring::RoaringTreemap;
 
 use super::{IcebergTable, equality_deletes, footer_of};
-use crate::common::commit_gate::interrupted;
+use crate::common::commit_point::interrupted;
 use crate::common::error::Result;
 use crate::dataset::DatasetFile;
 use crate::storage::iceberg::{Content, ContentFile, Literal, invalid};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datafusion::arrow::array::{ArrayRef, Int64Array, RecordBatch, TimestampMillisecondArray};
 
 use crate::common::error::{Error, Result};
-use crate::dataset::table_functions::files::{numbers, texts};
+use crate::dataset::table_functions::files::{numbers, strings};
 use crate::storage::iceberg::{Snapshot, TableState};
 
 /// The columns of a Delta Lake table, and then those that place a snapshot on its branch.
@@ -17,23 +17,24 @@ pub(in crate::dataset) fn history_table(table: &TableState, zone: &str) -> Resul
         Arc::new(all.iter().map(|snapshot| id(snapshot)).collect::<Int64Array>())
     };
     let counts = |key: &str| numbers(&all, |snapshot| Some(snapshot.count(key).unwrap_or(0)));
-    let strings = |key: &str| texts(&all, |it| it.summary[key].as_str().map(str::to_string));
+    let summary_column =
+        |key: &str| strings(&all, |it| it.summary[key].as_str().map(str::to_string));
     let times = TimestampMillisecondArray::from_iter_values(all.iter().map(|it| it.timestamp_ms));
     let names = |snapshot: &&Snapshot| table.metadata.names_of(snapshot).join(", ");
     let batch = RecordBatch::try_from_iter_with_nullable([
         ("version", ids(|snapshot| Some(snapshot.snapshot_id)), false),
         ("timestamp", Arc::new(times.with_timezone(zone)), false),
-        ("operation", strings("operation"), true),
+        ("operation", summary_column("operation"), true),
         ("files_added", counts("added-data-files"), false),
         ("files_removed", counts("deleted-data-files"), false),
         (
             "parameters",
-            texts(&all, |it| it.summary.is_object().then(|| it.summary.to_string())),
+            strings(&all, |it| it.summary.is_object().then(|| it.summary.to_string())),
             true,
         ),
-        ("engine", strings("engine-name"), true),
+        ("engine", summary_column("engine-name"), true),
         ("parent_version", ids(|snapshot| snapshot.parent_snapshot_id), true),
-        ("refs", texts(&all, |it| Some(names(it)).filter(|names| !names.is_empty())), true),
+        ("refs", strings(&all, |it| Some(names(it)).filter(|names| !names.is_empty())), true),
     ]);
     batch.map_err(|error| Error::internal(error.to_string()))
 }

@@ -153,7 +153,7 @@ impl IcebergTable {
         zone: &Arc<str>,
         run_untimed: UntimedRunner,
     ) -> Result<Self> {
-        let state = request.places.load_iceberg_table(source)?;
+        let state = request.storage.load_iceberg_table(source)?;
         if let Some(note) = &state.note {
             request.notes.add(NoteKind::Layout, note);
         }

@@ -39,7 +39,7 @@ pub(crate) fn list_loadable(
     locations: &[String],
     options: &ReadOptions,
     (target, rejects): (Option<&Path>, &Path),
-    places: &StorageContext,
+    storage: &StorageContext,
     notes: &Notes,
 ) -> Result<Vec<LoadableFile>> {
     if !options.format.excel.more_sheets.is_empty() {
@@ -52,28 +52,28 @@ pub(crate) fn list_loadable(
     // One by one, because an empty location must not hide the files of the others.
     for location in locations.chunks(1) {
         #[cfg(feature = "iceberg")]
-        if places.attachments.find_table(&location[0])?.is_some() {
+        if storage.attachments.find_table(&location[0])?.is_some() {
             return Err(not_loadable(LOGGED_TABLE));
         }
         let is_table =
-            |path: String| TableFormat::of_root(Path::new(&path), &places.roots).is_some();
-        let mut listing = match list(location, places) {
+            |path: String| TableFormat::of_root(Path::new(&path), &storage.sandbox).is_some();
+        let mut listing = match list(location, storage) {
             // The data files of a table that the transaction has created are not in place yet.
             Err(_)
-                if places.transaction.is_some()
-                    && resolve(&location[0], places).is_ok_and(is_table) =>
+                if storage.transaction.is_some()
+                    && resolve(&location[0], storage).is_ok_and(is_table) =>
             {
                 return Err(not_loadable(LOGGED_TABLE));
             }
             Err(error)
-                if error.code() == ErrorCode::UndefinedFile && may_fill(&location[0], places) =>
+                if error.code() == ErrorCode::UndefinedFile && may_fill(&location[0], storage) =>
             {
                 notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, error.message().to_string());
                 continue;
             }
             listing => listing?,
         };
-        if options.requires_log() || listing.find_table(location, places)?.is_some() {
+        if options.requires_log() || listing.find_table(location, storage)?.is_some() {
             return Err(not_loadable(LOGGED_TABLE));
         }
         if let Some(format) = options.format.format {
@@ -90,7 +90,7 @@ pub(crate) fn list_loadable(
                 None => find_address(&file, &mut directories)?,
             };
             let entries = entries.get_or_insert_with(|| {
-                let root = find_root(&location[0], &address, places);
+                let root = find_root(&location[0], &address, storage);
                 EntryBuilder::new(base.as_deref(), root, &options.format.excel)
             });
             files.push(LoadableFile { entry: entries.build(&file, &address), file, address });
@@ -128,8 +128,8 @@ fn find_parent(target: &Path) -> Option<PathBuf> {
 }
 
 /// The deepest directory that a location names and that contains its first file.
-fn find_root(location: &str, first: &Path, places: &StorageContext) -> PathBuf {
-    let path = PathBuf::from(resolve(location, places).unwrap_or_else(|_| location.to_string()));
+fn find_root(location: &str, first: &Path, storage: &StorageContext) -> PathBuf {
+    let path = PathBuf::from(resolve(location, storage).unwrap_or_else(|_| location.to_string()));
     let directory = first.parent().unwrap_or(first);
     let named = path.ancestors().map(|it| if it == Path::new("") { Path::new(".") } else { it });
     let root = named.filter_map(canonical_address).find(|root| directory.starts_with(root));
@@ -137,8 +137,8 @@ fn find_root(location: &str, first: &Path, places: &StorageContext) -> PathBuf {
 }
 
 /// Whether a location without files is a directory, a pattern or a URL, and not a misspelled path.
-fn may_fill(location: &str, places: &StorageContext) -> bool {
-    let Ok(path) = resolve(location, places) else { return true };
+fn may_fill(location: &str, storage: &StorageContext) -> bool {
+    let Ok(path) = resolve(location, storage) else { return true };
     has_glob(&path) || Path::new(&path).is_dir()
 }
 

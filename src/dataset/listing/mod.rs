@@ -114,8 +114,8 @@ pub struct Listing {
     /// Placeholders for the directories of an object store that were not listed.
     pub(super) unlisted: Vec<Arc<SourceFile>>,
     remote: RemoteAccess,
-    folders: DirectoryStates,
-    roots: Sandbox,
+    directories: DirectoryStates,
+    sandbox: Sandbox,
     /// The changes of the transaction, if there is one.
     staged: DirectoryChanges,
     /// What a transaction has walked, other than single files.
@@ -133,9 +133,9 @@ pub struct Listing {
 impl Listing {
     /// An empty listing for another thread, to be merged into this one.
     fn fork(&self) -> Listing {
-        let (roots, file_count) = (self.roots.clone(), Arc::clone(&self.file_count));
+        let (sandbox, file_count) = (self.sandbox.clone(), Arc::clone(&self.file_count));
         Listing {
-            roots,
+            sandbox,
             file_count,
             staged: self.staged.clone(),
             keeps_all: self.keeps_all,
@@ -152,8 +152,8 @@ impl Listing {
         self.undecided.extend(fork.undecided);
         self.tables.extend(fork.tables);
         self.starts.extend(fork.starts);
-        self.folders.inodes.extend(fork.folders.inodes);
-        self.folders.journals.extend(fork.folders.journals);
+        self.directories.inodes.extend(fork.directories.inodes);
+        self.directories.journals.extend(fork.directories.journals);
     }
 
     /// A copy of a finished listing.
@@ -165,7 +165,7 @@ impl Listing {
             tables: self.tables.clone(),
             starts: self.starts.clone(),
             remote: self.remote.clone(),
-            roots: self.roots.clone(),
+            sandbox: self.sandbox.clone(),
             ..Listing::default()
         }
     }
@@ -212,29 +212,29 @@ struct DirectoryStates {
 
 impl DirectoryStates {
     /// Records the state of a directory's commit journal, if it has one.
-    fn read_journal(&mut self, folder: &Path) -> std::io::Result<()> {
-        if let Some(state) = State::of(folder)? {
-            self.journals.insert(folder.to_path_buf(), state);
+    fn read_journal(&mut self, directory: &Path) -> std::io::Result<()> {
+        if let Some(state) = State::of(directory)? {
+            self.journals.insert(directory.to_path_buf(), state);
         }
         Ok(())
     }
 
     /// Looks at the folders above one.
-    fn look_above(&mut self, path: &Path, roots: &Sandbox) -> std::io::Result<()> {
+    fn look_above(&mut self, path: &Path, sandbox: &Sandbox) -> std::io::Result<()> {
         let Ok(path) = canonicalize(path) else { return Ok(()) };
-        for folder in path.ancestors().skip(1) {
-            if !roots.holds(folder) || !self.above.insert(folder.to_path_buf()) {
+        for directory in path.ancestors().skip(1) {
+            if !sandbox.holds(directory) || !self.above.insert(directory.to_path_buf()) {
                 break;
             }
-            self.read_journal(folder)?;
+            self.read_journal(directory)?;
         }
         Ok(())
     }
 
     /// Whether all folders are as they were, so that what was found belongs together.
     fn are_unchanged(&self) -> bool {
-        let is_same = |(folder, inode): &(PathBuf, (u64, u64))| {
-            fs::metadata(folder).is_ok_and(|now| Identity::of(folder, &now).inode == *inode)
+        let is_same = |(directory, inode): &(PathBuf, (u64, u64))| {
+            fs::metadata(directory).is_ok_and(|now| Identity::of(directory, &now).inode == *inode)
         };
         let parts: Vec<_> = self.inodes.chunks(DIRECTORIES_PER_PART).collect();
         let are_same = match parts.len() {
@@ -246,17 +246,17 @@ impl DirectoryStates {
             }
         };
         are_same
-            && self.journals.iter().all(|(folder, state)| {
-                State::of(folder).is_ok_and(|now| now.as_ref() == Some(state))
+            && self.journals.iter().all(|(directory, state)| {
+                State::of(directory).is_ok_and(|now| now.as_ref() == Some(state))
             })
     }
 
     /// Files that are not yet part of their folder, or no more.
     fn left_out(&self) -> HashSet<PathBuf> {
         let mut paths = HashSet::new();
-        for (folder, state) in &self.journals {
-            let folder = canonicalize(folder).unwrap_or_else(|_| folder.clone());
-            paths.extend(state.left_out().map(|path| folder.join(path)));
+        for (directory, state) in &self.journals {
+            let directory = canonicalize(directory).unwrap_or_else(|_| directory.clone());
+            paths.extend(state.left_out().map(|path| directory.join(path)));
         }
         paths
     }
@@ -270,7 +270,7 @@ pub(crate) struct StorageContext {
     /// What `stdin` stands for.
     pub stdin: Option<Arc<StreamSource>>,
     /// Where locations may lie.
-    pub roots: Sandbox,
+    pub sandbox: Sandbox,
     /// What URLs stand for.
     pub objects: Objects,
     /// The transaction of the statement, if it has one.
@@ -284,7 +284,7 @@ impl StorageContext {
     /// The same, with stores that know the roots.
     #[must_use]
     pub(crate) fn confined(self) -> Self {
-        StorageContext { objects: self.objects.within(&self.roots), ..self }
+        StorageContext { objects: self.objects.within(&self.sandbox), ..self }
     }
 }
 
@@ -292,17 +292,17 @@ impl StorageContext {
 ///
 /// # Errors
 /// When a location matches nothing or cannot be read.
-pub(crate) fn list(locations: &[String], places: &StorageContext) -> Result<Listing> {
-    list_with(locations, places, &RemoteAccess::default())
+pub(crate) fn list(locations: &[String], storage: &StorageContext) -> Result<Listing> {
+    list_with(locations, storage, &RemoteAccess::default())
 }
 
 /// [`list`], with what a statement already knows of object stores.
 pub(super) fn list_with(
     locations: &[String],
-    places: &StorageContext,
+    storage: &StorageContext,
     remote: &RemoteAccess,
 ) -> Result<Listing> {
-    list_consistently(locations, places, remote, false)
+    list_consistently(locations, storage, remote, false)
 }
 
 /// Lists every file that the locations match, including hidden and empty files and those that hold
@@ -310,26 +310,26 @@ pub(super) fn list_with(
 ///
 /// # Errors
 /// When a location cannot be read.
-pub(super) fn list_all(locations: &[String], places: &StorageContext) -> Result<Listing> {
-    list_consistently(locations, places, &RemoteAccess::default(), true)
+pub(super) fn list_all(locations: &[String], storage: &StorageContext) -> Result<Listing> {
+    list_consistently(locations, storage, &RemoteAccess::default(), true)
 }
 
 fn list_consistently(
     locations: &[String],
-    places: &StorageContext,
+    storage: &StorageContext,
     remote: &RemoteAccess,
     keeps_all: bool,
 ) -> Result<Listing> {
     for _ in 0..LISTINGS_MAX {
-        let (roots, remote) = (places.roots.clone(), remote.clone());
-        let staged = places.directory_changes();
-        let mut listing = Listing { roots, remote, staged, keeps_all, ..Listing::default() };
-        let listed = list_once(locations, places, &mut listing);
-        if !listing.folders.are_unchanged() {
+        let (sandbox, remote) = (storage.sandbox.clone(), remote.clone());
+        let staged = storage.directory_changes();
+        let mut listing = Listing { sandbox, remote, staged, keeps_all, ..Listing::default() };
+        let listed = list_once(locations, storage, &mut listing);
+        if !listing.directories.are_unchanged() {
             continue;
         }
         listed?;
-        let left_out = listing.folders.left_out();
+        let left_out = listing.directories.left_out();
         if !left_out.is_empty() {
             listing.files.retain(|file| {
                 file.path()
@@ -337,12 +337,12 @@ fn list_consistently(
                     .is_none_or(|path| !left_out.contains(&path))
             });
         }
-        if let Some(transaction) = places.transaction.as_ref().filter(|_| !keeps_all) {
+        if let Some(transaction) = storage.transaction.as_ref().filter(|_| !keeps_all) {
             transaction.listings.repeat(&mut listing)?;
         }
         listing.files.retain(|file| !listing.staged.is_removed(Path::new(&file.outermost().name)));
         if let ([], [first, ..], false) = (&listing.files[..], locations, keeps_all) {
-            return Err(no_match_error(first, places, Vec::new()));
+            return Err(no_match_error(first, storage, Vec::new()));
         }
         return Ok(listing);
     }
@@ -352,27 +352,27 @@ fn list_consistently(
         .hint("run the statement again"))
 }
 
-fn list_once(locations: &[String], places: &StorageContext, listing: &mut Listing) -> Result<()> {
+fn list_once(locations: &[String], storage: &StorageContext, listing: &mut Listing) -> Result<()> {
     for location in locations {
-        if location == "stdin" && places.stdin.is_none() {
+        if location == "stdin" && storage.stdin.is_none() {
             return Err(Error::sql("cannot read stdin: no input is piped")
                 .hint("to pipe a file: cat data.csv | swath \"SELECT count(*) FROM stdin\""));
         }
         let (start, skipped_start) = (listing.files.len(), listing.skipped.len());
         if matches!(location.as_str(), "stdin" | "-" | "/dev/stdin")
-            && let Some(stdin) = &places.stdin
+            && let Some(stdin) = &storage.stdin
         {
             listing.select(SourceFile::stream("stdin", Arc::clone(stdin)), Named::Explicitly)?;
         } else {
             for pattern in expand_braces(location)? {
-                walk_pattern(&pattern, places, listing)?;
+                walk_pattern(&pattern, storage, listing)?;
             }
         }
         archive::expand_pending(listing, start)?;
         listing.resolve_undecided(start)?;
         if listing.files.len() == start && !listing.keeps_all {
             let skipped = listing.skipped.split_off(skipped_start);
-            return Err(no_match_error(location, places, skipped));
+            return Err(no_match_error(location, storage, skipped));
         }
     }
     let Listing { files, skipped, .. } = listing;
@@ -394,21 +394,21 @@ fn list_once(locations: &[String], places: &StorageContext, listing: &mut Listin
 ///
 /// # Errors
 /// When it lies where swath cannot look.
-pub(crate) fn resolve(text: &str, places: &StorageContext) -> Result<String> {
+pub(crate) fn resolve(text: &str, storage: &StorageContext) -> Result<String> {
     if object_store::is_url(text) {
         return Err(Error::sql("a local path is required here")
             .with_code(ErrorCode::FeatureNotSupported)
             .at(Place::file(object_store::shown(text)))
             .hint("to write a whole object to an object store: COPY (SELECT ...) TO 's3://...'"));
     }
-    let path = match (strip_home(text), &places.home) {
+    let path = match (strip_home(text), &storage.home) {
         (Some(rest), Some(home)) => path_text(home) + &*with_slashes(rest),
         _ => from_file_url(text).unwrap_or_else(|| with_slashes(text).into_owned()),
     };
     if is_share_or_device(Path::new(&path)) {
-        places.roots.check(Path::new(&path))?;
+        storage.sandbox.check(Path::new(&path))?;
     }
-    check_partition_spelling(Path::new(&path), &places.roots)?;
+    check_partition_spelling(Path::new(&path), &storage.sandbox)?;
     Ok(path)
 }
 

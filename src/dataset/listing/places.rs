@@ -32,7 +32,7 @@ impl Places {
 
     pub(crate) fn into_context(self) -> StorageContext {
         let Places { home, stdin, roots, objects } = self;
-        StorageContext { home, stdin, roots, objects, ..StorageContext::default() }
+        StorageContext { home, stdin, sandbox: roots, objects, ..StorageContext::default() }
     }
 }
 

@@ -37,16 +37,16 @@ pub(in crate::dataset) enum Deferral {
 }
 
 /// Adds the objects that a URL matches.
-pub(super) fn walk(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<()> {
+pub(super) fn walk(pattern: &str, storage: &StorageContext, listing: &mut Listing) -> Result<()> {
     bucket_and_key(pattern)?;
     if is_web(pattern) {
-        return walk_web(pattern, places, listing);
+        return walk_web(pattern, storage, listing);
     }
     let parts: Vec<&str> = pattern.split('/').filter(|part| !part.is_empty()).collect();
     // A key may really be called `a[1].csv`.
     let found = match pattern.contains(['*', '?']) || pattern.ends_with('/') {
         true => Ok(None),
-        false => listing.remote.cache.lock().find(&join_url(&parts), &places.objects),
+        false => listing.remote.cache.lock().find(&join_url(&parts), &storage.objects),
     };
     // An empty object may mark a directory, and a policy may allow only the keys below a prefix.
     let may_be_directory = match &found {
@@ -54,7 +54,7 @@ pub(super) fn walk(pattern: &str, places: &StorageContext, listing: &mut Listing
         Err(error) => error.code() == ErrorCode::InsufficientPrivilege,
     };
     if may_be_directory {
-        match walk_prefix(pattern, &parts, places, listing) {
+        match walk_prefix(pattern, &parts, storage, listing) {
             Ok(true) => return Ok(()),
             Ok(false) => {}
             // If both are refused, the error of the lookup has the hint about credentials.
@@ -77,10 +77,10 @@ fn join_url(parts: &[&str]) -> String {
 fn walk_prefix(
     pattern: &str,
     parts: &[&str],
-    places: &StorageContext,
+    storage: &StorageContext,
     listing: &mut Listing,
 ) -> Result<bool> {
-    if enter_archive(pattern, places, listing)? {
+    if enter_archive(pattern, storage, listing)? {
         return Ok(true);
     }
     // After the scheme and the bucket.
@@ -88,14 +88,14 @@ fn walk_prefix(
     let (plain, patterns) = parts.split_at(parts.len().min(2 + plain_count));
     let steps = compile(&patterns.join("/"), pattern, listing)?;
     let root = join_url(plain);
-    let (files, unlisted) = list_tree(&root, &steps, &listing.remote, &places.objects)?;
+    let (files, unlisted) = list_tree(&root, &steps, &listing.remote, &storage.objects)?;
     for file in &files {
         let below = url_of(file).strip_prefix(&root).and_then(|key| key.strip_prefix('/'));
         if let Some(below) = below {
             listing.select_path(Arc::clone(file), below, &steps)?;
         }
     }
-    let placeholders = places.objects.placeholders(&root, &unlisted)?.into_iter();
+    let placeholders = storage.objects.placeholders(&root, &unlisted)?.into_iter();
     listing.unlisted.extend(placeholders.map(|object| Arc::new(SourceFile::object(object))));
     // The whole bucket has no parents.
     if plain_count > 0 {
@@ -104,14 +104,14 @@ fn walk_prefix(
     Ok(!files.is_empty())
 }
 
-fn walk_web(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<()> {
+fn walk_web(pattern: &str, storage: &StorageContext, listing: &mut Listing) -> Result<()> {
     let path = pattern.split_once('?').map_or(pattern, |(path, _)| path);
     if !has_glob(path)
-        && let Some(object) = places.objects.find(pattern)?
+        && let Some(object) = storage.objects.find(pattern)?
     {
         return listing.select(SourceFile::object(object), Named::Explicitly);
     }
-    if path == pattern && enter_archive(pattern, places, listing)? || !has_glob(path) {
+    if path == pattern && enter_archive(pattern, storage, listing)? || !has_glob(path) {
         return Ok(());
     }
     Err(Error::sql(
@@ -123,10 +123,10 @@ fn walk_web(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Re
 }
 
 /// Whether a pattern continues inside an archive, which is then queued for expansion.
-fn enter_archive(pattern: &str, places: &StorageContext, listing: &mut Listing) -> Result<bool> {
+fn enter_archive(pattern: &str, storage: &StorageContext, listing: &mut Listing) -> Result<bool> {
     for prefix in archive_prefixes(pattern).filter(|up| !has_glob(up) && *up != pattern) {
         // A prefix of keys may have such a name too, and need not be readable as an object.
-        if let Ok(Some(object)) = places.objects.find(prefix)
+        if let Ok(Some(object)) = storage.objects.find(prefix)
             && object.len_bytes() > 0
         {
             let steps = compile(&pattern[prefix.len()..], pattern, listing)?;
@@ -139,23 +139,23 @@ fn enter_archive(pattern: &str, places: &StorageContext, listing: &mut Listing) 
 }
 
 /// An error for a URL that stands for nothing, with the nearest thing that exists.
-pub(super) fn with_nearest(error: Error, location: &str, places: &StorageContext) -> Error {
+pub(super) fn with_nearest(error: Error, location: &str, storage: &StorageContext) -> Error {
     let url = location.trim_end_matches('/');
-    if is_web(location) || places.roots.is_confined() {
+    if is_web(location) || storage.sandbox.is_confined() {
         return error;
     }
     // Up the path to a folder that holds anything.
     let mut at = url;
-    while let Some((folder, component)) = at.rsplit_once('/') {
-        let found = places.objects.look_into(folder).unwrap_or_default();
-        let names: Vec<String> = found.folders.into_iter().chain(found.objects).collect();
+    while let Some((directory, component)) = at.rsplit_once('/') {
+        let found = storage.objects.look_into(directory).unwrap_or_default();
+        let names: Vec<String> = found.directories.into_iter().chain(found.objects).collect();
         if !names.is_empty() {
-            return error.hint(suggest_entry(component, folder, &names));
+            return error.hint(suggest_entry(component, directory, &names));
         }
-        if folder.ends_with('/') || folder.matches('/').count() <= 2 {
+        if directory.ends_with('/') || directory.matches('/').count() <= 2 {
             break;
         }
-        at = folder;
+        at = directory;
     }
     error
 }
@@ -182,9 +182,9 @@ mod tests {
             ("one.csv", b"x"),
             ("c[1].csv", b"x"),
         ]);
-        let places = StorageContext::default();
-        places.objects.register("s3://b", store);
-        match list(&[format!("s3://b/{pattern}")], &places) {
+        let storage = StorageContext::default();
+        storage.objects.register("s3://b", store);
+        match list(&[format!("s3://b/{pattern}")], &storage) {
             Ok(listing) => {
                 listing.files.iter().map(|file| file.name["s3://b/".len()..].to_string()).collect()
             }

@@ -44,8 +44,9 @@ impl FirstListing {
         let canonical = |(path, state): (&PathBuf, &State)| {
             (canonicalize(path).unwrap_or_else(|_| path.clone()), state.clone())
         };
-        let mut journals: BTreeMap<_, _> = listing.folders.journals.iter().map(canonical).collect();
-        let entered = listing.folders.inodes.iter();
+        let mut journals: BTreeMap<_, _> =
+            listing.directories.journals.iter().map(canonical).collect();
+        let entered = listing.directories.inodes.iter();
         let inodes: BTreeMap<_, _> =
             entered.filter_map(|(path, inode)| Some((canonicalize(path).ok()?, *inode))).collect();
         for directory in inodes.keys() {

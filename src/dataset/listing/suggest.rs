@@ -17,13 +17,13 @@ use crate::storage::object_store;
 /// The error for a location without files, with the nearest thing that exists.
 pub(super) fn no_match_error(
     location: &str,
-    places: &StorageContext,
+    storage: &StorageContext,
     mut skipped: Vec<Skipped>,
 ) -> Error {
     let name = object_store::shown(location);
     let place = Place::file(&name);
     if let [Skipped { reason: SkipReason::Empty, name: path }] = &skipped[..]
-        && (*path == name || resolve(location, places).is_ok_and(|resolved| resolved == *path))
+        && (*path == name || resolve(location, storage).is_ok_and(|resolved| resolved == *path))
     {
         return Error::data("the file is empty")
             .with_code(ErrorCode::BadFileFormat)
@@ -49,7 +49,7 @@ pub(super) fn no_match_error(
         .with_code(ErrorCode::UndefinedFile)
         .at(place);
     if let Some(archive) = archive_prefixes(&name).find(|prefix| !has_glob(prefix))
-        && !places.roots.is_confined()
+        && !storage.sandbox.is_confined()
         && (object_store::is_url(archive) && archive != name || Path::new(archive).is_file())
     {
         return match archive == name.trim_end_matches('/') {
@@ -60,10 +60,10 @@ pub(super) fn no_match_error(
         };
     }
     if object_store::is_url(location) {
-        return remote::with_nearest(error, location, places);
+        return remote::with_nearest(error, location, storage);
     }
-    let Ok(path) = resolve(location, places) else { return error };
-    if places.roots.is_confined() {
+    let Ok(path) = resolve(location, storage) else { return error };
+    if storage.sandbox.is_confined() {
         return error;
     }
     with_nearest(error, &path)
@@ -90,15 +90,15 @@ pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
 }
 
 /// What stands in a folder instead of a component that does not.
-pub(super) fn suggest_entry(component: &str, folder: &str, names: &[String]) -> String {
+pub(super) fn suggest_entry(component: &str, directory: &str, names: &[String]) -> String {
     let visible = || names.iter().filter(|name| !is_hidden(name)).map(String::as_str);
     match nearest(component, visible()) {
-        Some(name) if !has_glob(component) && folder == "." => format!("did you mean '{name}'?"),
-        Some(name) if !has_glob(component) => format!("did you mean '{folder}/{name}'?"),
-        _ if names.is_empty() => format!("{folder:?} is empty"),
+        Some(name) if !has_glob(component) && directory == "." => format!("did you mean '{name}'?"),
+        Some(name) if !has_glob(component) => format!("did you mean '{directory}/{name}'?"),
+        _ if names.is_empty() => format!("{directory:?} is empty"),
         _ => {
             let some: Vec<_> = visible().take(3).collect();
-            format!("{folder:?} exists and contains {}", some.join(", "))
+            format!("{directory:?} exists and contains {}", some.join(", "))
         }
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &
         report_streaming_log(&root(), listing);
     }
     if (names.is_none() || TableFormat::ALL.iter().any(|format| has(format.log_directory())))
-        && let Some(format) = TableFormat::of_root(at, &listing.roots)
+        && let Some(format) = TableFormat::of_root(at, &listing.sandbox)
     {
         listing.tables.insert((root(), format));
     }
@@ -62,7 +62,7 @@ impl Listing {
     pub(in crate::dataset) fn find_table(
         &self,
         locations: &[String],
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Result<Option<Table>> {
         // Someone who asks for `*.csv` does not mean the data files of a table.
         let wants_others = locations.iter().all(|location| !may_be_table_data(location));
@@ -94,9 +94,9 @@ impl Listing {
                 if remote.len() == REMOTE_DIRECTORIES_MAX || !remote.insert(directory) {
                     continue;
                 }
-                self.remote.cache.lock().table_near(start, &places.objects)?
+                self.remote.cache.lock().table_near(start, &storage.objects)?
             } else {
-                search.enclosing(&Path::new(".").join(start), &places.roots)
+                search.enclosing(&Path::new(".").join(start), &storage.sandbox)
             };
             if let Some(table) = table.filter(|table| !table.format.is_in_log(&file.name)) {
                 return Ok(Some(table));

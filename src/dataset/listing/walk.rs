@@ -35,20 +35,20 @@ const HIDDEN_ENTRIES_MAX: usize = 1000;
 
 pub(super) fn walk_pattern(
     pattern: &str,
-    places: &StorageContext,
+    storage: &StorageContext,
     listing: &mut Listing,
 ) -> Result<()> {
     if object_store::is_url(pattern) {
-        return remote::walk(pattern, places, listing);
+        return remote::walk(pattern, storage, listing);
     }
-    let path = resolve(pattern, places)?;
+    let path = resolve(pattern, storage)?;
     let (root, below) = split_root(&path);
     let components: Vec<&str> = below.split('/').filter(|part| !part.is_empty()).collect();
     let plain_count = components.iter().take_while(|component| !has_glob(component)).count();
     let (plain, patterns) = components.split_at(plain_count);
     let mut start = PathBuf::from(root);
     start.extend(plain);
-    listing.folders.look_above(&start, &places.roots).map_err(|error| {
+    listing.directories.look_above(&start, &storage.sandbox).map_err(|error| {
         Error::io("read the commit journal of a parent directory", pattern, &error)
     })?;
     let archive = archive_prefixes(&path).find(|up| is_archive(Path::new(up), listing));
@@ -58,16 +58,16 @@ pub(super) fn walk_pattern(
     }
     // A file may really be called `a[1].csv`.
     if patterns.is_empty()
-        || fs::symlink_metadata(&path).is_ok() && places.roots.holds(Path::new(&path))
+        || fs::symlink_metadata(&path).is_ok() && storage.sandbox.holds(Path::new(&path))
     {
         listing.starts.insert(path.clone());
-        record_pattern(Path::new(&path), &[], places, listing);
+        record_pattern(Path::new(&path), &[], storage, listing);
         return walk_named(Path::new(&path), &mut Vec::new(), listing);
     }
     let steps = compile(&patterns.join("/"), pattern, listing)?;
-    listing.roots.check(or_here(&start))?;
+    listing.sandbox.check(or_here(&start))?;
     listing.starts.insert(path_text(&start));
-    record_pattern(or_here(&start), patterns, places, listing);
+    record_pattern(or_here(&start), patterns, storage, listing);
     if listing.metadata(or_here(&start)).is_ok() {
         follow(&start, &steps, &mut Vec::new(), listing)?;
     }
@@ -75,8 +75,8 @@ pub(super) fn walk_pattern(
 }
 
 /// Records a directory at which a transaction starts to walk, before it does.
-fn record_pattern(start: &Path, rest: &[&str], places: &StorageContext, listing: &mut Listing) {
-    if places.transaction.is_some()
+fn record_pattern(start: &Path, rest: &[&str], storage: &StorageContext, listing: &mut Listing) {
+    if storage.transaction.is_some()
         && listing.metadata(start).is_ok_and(|found| found.is_dir())
         && let Some(start) = without_links(start)
     {
@@ -91,7 +91,7 @@ fn or_here(path: &Path) -> &Path {
 }
 
 fn is_archive(at: &Path, listing: &Listing) -> bool {
-    is_archive_name(&at.to_string_lossy()) && listing.roots.holds(at) && at.is_file()
+    is_archive_name(&at.to_string_lossy()) && listing.sandbox.holds(at) && at.is_file()
 }
 
 /// Queues an archive in which the remaining steps select members.
@@ -103,7 +103,7 @@ fn enter_archive(at: &Path, steps: &[Step], listing: &mut Listing) -> Result<()>
         listing.skip(name, SkipReason::Empty);
         return Ok(());
     }
-    let file = Arc::new(SourceFile::within(listing.roots.clone(), name, at.into(), &metadata));
+    let file = Arc::new(SourceFile::within(listing.sandbox.clone(), name, at.into(), &metadata));
     listing.archives.push(PendingArchive { file, steps: steps.to_vec(), is_named: false });
     Ok(())
 }
@@ -124,11 +124,11 @@ fn follow(
     match step {
         Step::Literal(name) => {
             let next = at.join(name);
-            if listing.roots.holds(&next)
+            if listing.sandbox.holds(&next)
                 && let Ok(metadata) =
                     fs::symlink_metadata(&next).or_else(|_| listing.metadata(&next))
             {
-                check_partition_spelling(&next, &listing.roots)?;
+                check_partition_spelling(&next, &listing.sandbox)?;
                 tables::detect_in_directory(at, None, listing);
                 if metadata.is_symlink() {
                     listing.starts.insert(path_text(&next));
@@ -187,7 +187,7 @@ fn follow(
 
 /// Records a hidden file, or the files in a hidden directory that the remaining steps match.
 fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
-    if is_marker(name) || !listing.roots.holds(at) || !at.is_dir() {
+    if is_marker(name) || !listing.sandbox.holds(at) || !at.is_dir() {
         if steps.is_empty() || is_archive_name(name) {
             listing.skip(path_text(at), why_hidden(name));
         }
@@ -196,7 +196,7 @@ fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
     let (mut pending, mut entry_count) = (vec![String::new()], 0);
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(at.join(&directory)).into_iter().flatten().flatten() {
-            if listing.roots.conceals(entry.file_name()) {
+            if listing.sandbox.conceals(entry.file_name()) {
                 continue;
             }
             entry_count += 1;
@@ -224,7 +224,7 @@ fn skip_unreadable(at: &Path, reason: SkipReason, listing: &mut Listing) {
 
 /// Whether an entry that was found leads out of the sandbox, in which case it is skipped.
 fn leads_out(at: &Path, listing: &mut Listing) -> bool {
-    let leads_out = !listing.roots.holds(at);
+    let leads_out = !listing.sandbox.holds(at);
     if leads_out {
         skip_unreadable(at, SkipReason::OutsideSandbox, listing);
     }
@@ -255,7 +255,7 @@ fn enter(
 
 /// The names in a directory, sorted.
 pub(super) fn entry_names(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
-    listing.roots.check(or_here(at))?;
+    listing.sandbox.check(or_here(at))?;
     let entries = entries(at, &directory_identity(at, listing)?, listing)?;
     Ok(entries.into_iter().map(|entry| entry.name).collect())
 }
@@ -264,16 +264,16 @@ pub(super) fn entry_names(at: &Path, listing: &mut Listing) -> Result<Vec<String
 fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<Entry>> {
     let path = or_here(at);
     let fail = |error| Error::io("read directory", &path_text(at), &error);
-    listing.roots.check(path)?;
+    listing.sandbox.check(path)?;
     let staged = read_staged_entries(path, &listing.staged).map_err(fail)?;
     if !staged.is_empty() && !path.exists() {
         return Ok(staged);
     }
-    listing.folders.inodes.push((path.to_path_buf(), identity.inode));
+    listing.directories.inodes.push((path.to_path_buf(), identity.inode));
     let (mut entries, mut invalid) = read_entries(path).map_err(fail)?;
     // A journal must be read before the entries that it describes. Few directories have one.
     if entries.iter().any(|entry| entry.name == JOURNAL) {
-        listing.folders.read_journal(path).map_err(fail)?;
+        listing.directories.read_journal(path).map_err(fail)?;
         (entries, invalid) = read_entries(path).map_err(fail)?;
     }
     if !staged.is_empty() {
@@ -282,8 +282,8 @@ fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<
         entries.dedup_by(|later, first| later.name == first.name);
     }
     tables::detect_in_directory(at, Some(&entries), listing);
-    entries.retain(|entry| !listing.roots.conceals(&entry.name));
-    invalid.retain(|entry| !listing.roots.conceals(entry.file_name()));
+    entries.retain(|entry| !listing.sandbox.conceals(&entry.name));
+    invalid.retain(|entry| !listing.sandbox.conceals(entry.file_name()));
     for entry in invalid {
         skip_unreadable(&at.join(entry.file_name()), SkipReason::InvalidName, listing);
     }
@@ -347,7 +347,7 @@ fn walk_all(
 
 /// Walks a path that the user named.
 fn walk_named(at: &Path, ancestors: &mut Vec<Identity>, listing: &mut Listing) -> Result<()> {
-    listing.roots.check(at)?;
+    listing.sandbox.check(at)?;
     walk_looked_at(at, listing.metadata(at), Named::Explicitly, ancestors, listing)
 }
 
@@ -392,9 +392,9 @@ fn walk_looked_at(
     if !metadata.is_file() {
         return special_file(at, name, named, listing);
     }
-    let roots = listing.roots.clone();
+    let sandbox = listing.sandbox.clone();
     let path = listing.staged.find_staged(at).unwrap_or_else(|| at.to_path_buf());
-    listing.select(SourceFile::within(roots, name, path, &metadata), named)
+    listing.select(SourceFile::within(sandbox, name, path, &metadata), named)
 }
 
 /// A pipe or a device that the user named is read as a stream.
@@ -403,7 +403,7 @@ fn special_file(at: &Path, name: String, named: Named<'_>, listing: &mut Listing
         listing.skip(name, SkipReason::SpecialFile);
         return Ok(());
     }
-    let file = listing.roots.open(at).map_err(|error| Error::io("open", &name, &error))?;
+    let file = listing.sandbox.open(at).map_err(|error| Error::io("open", &name, &error))?;
     let stream = Arc::new(StreamSource::new(Box::new(file)));
     listing.select(SourceFile::stream(name, stream), Named::Explicitly)
 }

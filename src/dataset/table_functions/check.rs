@@ -11,7 +11,7 @@ use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::Schema;
 use datafusion::arrow::error::ArrowError;
 
-use super::files::{numbers, texts};
+use super::files::{numbers, strings};
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::notes::{NoteKind, NoteTag, ScopedNote};
 use crate::common::sql_type::sql_type_name;
@@ -71,14 +71,14 @@ fn read_through(file: &DatasetFile, request: &Arc<ReadRequest>) -> Option<Error>
 /// None that a user can cause.
 pub(crate) fn rejects_table(rejects: &[Reject]) -> Result<RecordBatch, ArrowError> {
     RecordBatch::try_from_iter_with_nullable([
-        ("file", texts(rejects, |reject| Some(reject.file.clone())), true),
+        ("file", strings(rejects, |reject| Some(reject.file.clone())), true),
         ("line", numbers(rejects, |reject| reject.line), true),
         ("byte", numbers(rejects, |reject| reject.byte), true),
         ("position", numbers(rejects, |reject| reject.position), true),
-        ("column", texts(rejects, |reject| reject.column.clone()), true),
-        ("expected", texts(rejects, |reject| reject.expected.clone()), true),
-        ("text", texts(rejects, |reject| reject.text.clone()), true),
-        ("reason", texts(rejects, |reject| Some(reject.reason.clone())), true),
+        ("column", strings(rejects, |reject| reject.column.clone()), true),
+        ("expected", strings(rejects, |reject| reject.expected.clone()), true),
+        ("text", strings(rejects, |reject| reject.text.clone()), true),
+        ("reason", strings(rejects, |reject| Some(reject.reason.clone())), true),
     ])
 }
 
@@ -121,13 +121,17 @@ pub(crate) fn findings_table(
         (kind, reject.clone())
     }));
     RecordBatch::try_from_iter_with_nullable([
-        ("kind", texts(&findings, |(kind, _)| Some((*kind).to_string())), true),
+        ("kind", strings(&findings, |(kind, _)| Some((*kind).to_string())), true),
         // What is about all files names none.
-        ("file", texts(&findings, |(_, at)| Some(at.file.clone()).filter(|f| !f.is_empty())), true),
+        (
+            "file",
+            strings(&findings, |(_, at)| Some(at.file.clone()).filter(|f| !f.is_empty())),
+            true,
+        ),
         ("line", numbers(&findings, |(_, at)| at.line), true),
         ("position", numbers(&findings, |(_, at)| at.position), true),
-        ("column", texts(&findings, |(_, at)| at.column.clone()), true),
-        ("finding", texts(&findings, |(_, at)| Some(at.reason.clone())), true),
+        ("column", strings(&findings, |(_, at)| at.column.clone()), true),
+        ("finding", strings(&findings, |(_, at)| Some(at.reason.clone())), true),
     ])
 }
 

@@ -51,19 +51,19 @@ pub(crate) fn files_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> 
         .iter()
         .map(|row| i64::try_from(row.file?.source.identity.modified_ns / 1_000_000_000).ok());
     RecordBatch::try_from_iter_with_nullable([
-        ("file", texts(&rows, |row| Some(row.name.to_string())), false),
+        ("file", strings(&rows, |row| Some(row.name.to_string())), false),
         ("bytes", numbers(&rows, |row| Some(row.file?.source.identity.len)), true),
         ("rows", numbers(&rows, |row| known_rows(row.file?)), true),
-        ("format", texts(&rows, |row| Some(layout(row)?.format.to_string())), true),
+        ("format", strings(&rows, |row| Some(layout(row)?.format.to_string())), true),
         ("modified", Arc::new(modified.collect::<TimestampSecondArray>()), true),
         (
             "compression",
-            texts(&rows, |row| Some(format!("{:?}", layout(row)?.compression).to_lowercase())),
+            strings(&rows, |row| Some(format!("{:?}", layout(row)?.compression).to_lowercase())),
             true,
         ),
         ("columns", numbers(&rows, |row| Some(layout(row)?.columns.len() as u64)), true),
-        ("partition", texts(&rows, |row| partition_of(dataset, row.file?)), true),
-        ("problem", texts(&rows, |row| row.problem.clone()), true),
+        ("partition", strings(&rows, |row| partition_of(dataset, row.file?)), true),
+        ("problem", strings(&rows, |row| row.problem.clone()), true),
     ])
 }
 
@@ -148,7 +148,7 @@ pub(super) fn chunks_table<'a>(
     let number = |of: &dyn Fn(&Chunk<'_>) -> Option<i64>| -> ArrayRef {
         Arc::new(chunks.iter().map(of).collect::<Int64Array>())
     };
-    let text = |of: &dyn Fn(&Chunk<'_>) -> Option<String>| texts(&chunks, of);
+    let text = |of: &dyn Fn(&Chunk<'_>) -> Option<String>| strings(&chunks, of);
     RecordBatch::try_from_iter_with_nullable([
         ("file", text(&|chunk| Some(chunk.file.to_string())), false),
         ("row_group", number(&|chunk| i64::try_from(chunk.group).ok()), true),
@@ -212,7 +212,7 @@ fn bound(statistics: &Statistics, is_max: bool) -> Option<String> {
 }
 
 /// A column of texts.
-pub(crate) fn texts<T>(rows: &[T], of: impl Fn(&T) -> Option<String>) -> ArrayRef {
+pub(crate) fn strings<T>(rows: &[T], of: impl Fn(&T) -> Option<String>) -> ArrayRef {
     Arc::new(rows.iter().map(of).collect::<StringArray>())
 }
 

@@ -8,7 +8,7 @@ use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::error::DataFusionError;
 
 use super::contents::{Content, ContentTable};
-use super::files::texts;
+use super::files::strings;
 use super::json_objects::Framing;
 use super::parquet_footer::{FooterPart, footer_table};
 use crate::common::error::{Error, ErrorCode, Result};
@@ -85,7 +85,7 @@ impl ListedFunction {
         let in_memory = |batch: RecordBatch| MemTable::try_new(batch.schema(), vec![vec![batch]]);
         let table: Arc<dyn TableProvider> = match self.0 {
             Kind::Glob => {
-                let names = texts(&files, |file| Some(file.name.clone()));
+                let names = strings(&files, |file| Some(file.name.clone()));
                 let columns = [("file", names, false)];
                 Arc::new(in_memory(RecordBatch::try_from_iter_with_nullable(columns)?)?)
             }
@@ -110,7 +110,7 @@ impl ListedFunction {
     pub(crate) fn list(self, request: &OpenRequest<'_>) -> Result<Vec<Arc<SourceFile>>> {
         let only_data = matches!(self.0, Kind::Content(Content::Json(_)) | Kind::Footer(_));
         let list = if only_data { listing::list } else { listing::list_all };
-        let Listing { files, mut skipped, notes, .. } = list(request.locations, request.places)?;
+        let Listing { files, mut skipped, notes, .. } = list(request.locations, request.storage)?;
         skipped.retain(|it| !matches!(it.reason, SkipReason::NotData | SkipReason::OtherCase));
         let skipped = Skipped::describe(&skipped).map(|(_, message)| (NoteKind::Skipped, message));
         for (kind, message) in notes.into_iter().chain(skipped) {

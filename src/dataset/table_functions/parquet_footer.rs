@@ -17,7 +17,7 @@ use parquet::file::metadata::{FileMetaData, KeyValue, ParquetMetaData};
 use parquet::schema::types::{SchemaDescriptor, Type, TypePtr};
 
 use super::contents::read_each;
-use super::files::{chunks_table, numbers, texts};
+use super::files::{chunks_table, numbers, strings};
 use crate::common::sql_type::sql_type_name;
 use crate::formats::compression::Compression;
 use crate::formats::source_file::SourceFile;
@@ -77,13 +77,13 @@ fn file_row(file: &Arc<SourceFile>, footer: &ParquetMetaData) -> Result<RecordBa
     let mut footer_len = [0; 4];
     file.read_at(&mut footer_len, file.identity.len.saturating_sub(8))?;
     let orders = metadata.column_orders().map_or(&[][..], Vec::as_slice);
-    let orders = texts(orders, |order| match order {
+    let orders = strings(orders, |order| match order {
         ColumnOrder::TYPE_DEFINED_ORDER(_) => {
             Some("ColumnOrder(TYPE_ORDER=TypeDefinedOrder())".into())
         }
         _ => None,
     });
-    let text = |value: Option<&str>| texts(&[value], |value| value.map(String::from));
+    let text = |value: Option<&str>| strings(&[value], |value| value.map(String::from));
     let integer = |value: i64| integers(&[value], |value| Some(*value));
     let size = |value: u64| numbers(&[value], |value| Some(*value));
     batch([
@@ -106,7 +106,7 @@ fn key_value_rows(name: &str, metadata: &FileMetaData) -> Result<RecordBatch> {
     let keys: BinaryArray = pairs.iter().map(|pair| Some(&pair.key)).collect();
     let values: BinaryArray = pairs.iter().map(|pair| pair.value.as_ref()).collect();
     batch([
-        ("file_name", texts(pairs, |_| Some(name.to_string()))),
+        ("file_name", strings(pairs, |_| Some(name.to_string()))),
         ("key", Arc::new(keys) as ArrayRef),
         ("value", Arc::new(values) as ArrayRef),
     ])
@@ -154,11 +154,11 @@ fn sql_type_of(element: &TypePtr) -> Option<String> {
 
 fn schema_rows(name: &str, metadata: &FileMetaData) -> Result<RecordBatch> {
     let nodes = schema_nodes(metadata);
-    let text = |of: fn(&Type) -> Option<String>| texts(&nodes, |node| of(&node.element));
+    let text = |of: fn(&Type) -> Option<String>| strings(&nodes, |node| of(&node.element));
     let integer =
         |of: fn(&Type) -> Option<i32>| integers(&nodes, |node| of(&node.element).map(i64::from));
     batch([
-        ("file_name", texts(&nodes, |_| Some(name.to_string()))),
+        ("file_name", strings(&nodes, |_| Some(name.to_string()))),
         ("name", text(|it| Some(it.name().to_string()))),
         ("type", text(|it| it.is_primitive().then(|| it.get_physical_type().to_string()))),
         ("type_length", text(type_length)),
@@ -169,7 +169,7 @@ fn schema_rows(name: &str, metadata: &FileMetaData) -> Result<RecordBatch> {
         ("precision", integer(|it| is_decimal(it).then(|| it.get_precision()))),
         ("field_id", integer(|it| it.get_basic_info().has_id().then(|| it.get_basic_info().id()))),
         ("logical_type", text(|it| it.get_basic_info().logical_type_ref().map(logical_type))),
-        ("duckdb_type", texts(&nodes, |node| node.sql_type.clone())),
+        ("duckdb_type", strings(&nodes, |node| node.sql_type.clone())),
         ("column_id", integers(&nodes, |node| Some(node.id))),
     ])
 }

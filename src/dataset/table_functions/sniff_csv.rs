@@ -10,7 +10,7 @@ use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::datatypes::Field;
 use datafusion::common::Result;
 
-use super::files::texts;
+use super::files::strings;
 use super::sniff::{call, inferred_date_format};
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::sql_type::sql_type_name;
@@ -44,7 +44,7 @@ pub(crate) fn sniff_csv_table(dataset: &Dataset) -> Result<RecordBatch> {
         })?;
         rows.push(Row { file: &file.source, layout, csv });
     }
-    let text = |of: &dyn Fn(&Row<'_>) -> Option<String>| texts(&rows, of);
+    let text = |of: &dyn Fn(&Row<'_>) -> Option<String>| strings(&rows, of);
     let byte = |byte: Option<u8>| {
         Some(byte.map_or_else(|| "(empty)".to_string(), |byte| char::from(byte).to_string()))
     };
@@ -97,8 +97,8 @@ fn column_lists(rows: &[Row<'_>]) -> Result<ArrayRef> {
         .iter()
         .flat_map(|row| (0..row.layout.columns.len()).map(move |idx| (row.layout, idx)))
         .collect();
-    let names = texts(&columns, |(layout, idx)| Some(layout.columns[*idx].name.clone()));
-    let types = texts(&columns, |(layout, idx)| Some(sql_type_name(&layout.column_type(*idx))));
+    let names = strings(&columns, |(layout, idx)| Some(layout.columns[*idx].name.clone()));
+    let types = strings(&columns, |(layout, idx)| Some(sql_type_name(&layout.column_type(*idx))));
     let items = StructArray::try_from(vec![("name", names), ("type", types)])?;
     let field = Arc::new(Field::new_list_field(items.data_type().clone(), true));
     let offsets = OffsetBuffer::from_lengths(rows.iter().map(|row| row.layout.columns.len()));

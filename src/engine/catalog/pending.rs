@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use super::definitions::{Definitions, Object};
 use super::stored::Catalog;
 use super::table::StoredTable;
-use crate::common::commit_gate::transaction_ended;
+use crate::common::commit_point::transaction_ended;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::engine::runtime::executor::Executor;
 use crate::storage::catalog::{Change, FileId, Kind, Lease, StagedFile, overlay, with_data_files};

@@ -85,7 +85,7 @@ impl SessionCatalog {
             transaction: Mutex::default(),
             has_udfs: AtomicBool::new(false),
             table_directory: engine.options.table_directory.clone(),
-            sandbox: engine.options.places.roots.clone(),
+            sandbox: engine.options.storage.sandbox.clone(),
         };
         catalog.add_schema(DEFAULT_SCHEMA, schema);
         if let Some(persistent) = persistent {

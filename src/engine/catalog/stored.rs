@@ -327,7 +327,7 @@ pub(in crate::engine) async fn lock_table(
             executor.catalog_lease = catalog.refresh_catalog()?.map(Arc::new);
             return Ok(lock);
         }
-        executor.cancellation.gate.check_lock_wait(started)?;
+        executor.cancellation.commit_point.check_lock_wait(started)?;
         tokio::time::sleep(LOCK_POLL_INTERVAL).await;
     }
 }
@@ -345,7 +345,7 @@ pub(in crate::engine) fn lock_tables(
         if let Some(locks) = catalog.store.try_lock_tables(keys)? {
             return Ok(locks);
         }
-        executor.cancellation.gate.check_lock_wait(started)?;
+        executor.cancellation.commit_point.check_lock_wait(started)?;
         std::thread::sleep(LOCK_POLL_INTERVAL);
     }
 }

@@ -32,8 +32,8 @@ pub(super) fn compact(
     report: &mut CompactReport,
     notes: &Notes,
 ) -> Result<()> {
-    let places = job.places();
-    let table = places.open_delta_table(location)?;
+    let storage = job.storage();
+    let table = storage.open_delta_table(location)?;
     let Some(version) = table.version() else { return Ok(()) };
     table.check_writable(&Operation::Optimize(Vec::new()))?;
     let reader = open_reader(location, version, job, notes)?;
@@ -83,7 +83,7 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
             as_of: Some(AsOf::Version(version.cast_signed())),
             ..ReadOptions::default()
         },
-        places: job.places(),
+        storage: job.storage(),
         mismatches: &Default::default(),
         spelling: &HashMap::new(),
         mentioned: &HashSet::new(),
@@ -98,7 +98,7 @@ fn open_reader(location: &str, version: u64, job: &Job, notes: &Notes) -> Result
         in_flight: &Default::default(),
     };
     let run = Arc::new(|work: &mut dyn FnMut()| work());
-    let log = request.places.find_delta_log(&request.locations[0])?;
+    let log = request.storage.find_delta_log(&request.locations[0])?;
     let log = log.ok_or_else(|| Error::data("the log of the Delta table was deleted"))?;
     TableReader::open(&log, &request, &UTC.into(), run)
 }
@@ -131,8 +131,8 @@ fn rewrite(dataset: Dataset, write: DeltaWrite, job: &Job, notes: &Notes) -> Res
         ..FileOptions::default()
     };
     let options = PartitionedWriteOptions {
-        roots: job.places().roots.clone(),
-        gate: job.gate.clone(),
+        sandbox: job.storage().sandbox.clone(),
+        commit_point: job.commit_point.clone(),
         file_len_bytes: Some(target_len - row_group_len),
         is_sorted: true,
         memory_bytes,
@@ -140,7 +140,7 @@ fn rewrite(dataset: Dataset, write: DeltaWrite, job: &Job, notes: &Notes) -> Res
     };
     let keys = (dataset.columns.len()..schema.fields().len()).collect();
     let mut writer = write
-        .begin(file, options, &schema, keys, &job.places().objects, notes)?
+        .begin(file, options, &schema, keys, &job.storage().objects, notes)?
         .ok_or_else(|| Error::internal("a compaction has no batch"))?;
     let mut state = job.runtime.context().state();
     state.config_mut().options_mut().execution.target_partitions = 1;
@@ -150,7 +150,7 @@ fn rewrite(dataset: Dataset, write: DeltaWrite, job: &Job, notes: &Notes) -> Res
     let mut batches = execute_stream(plan, state.task_ctx())?;
     let mut row_count = 0;
     while let Some(batch) = runtime.block_on(batches.next()).transpose()? {
-        job.gate.check()?;
+        job.commit_point.check()?;
         row_count += batch.num_rows() as u64;
         writer.write(&batch)?;
     }

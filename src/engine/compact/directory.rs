@@ -94,44 +94,45 @@ pub(super) fn compact(
     report: &mut CompactReport,
     notes: &Notes,
 ) -> Result<()> {
-    let (name, places) = (directory.to_string_lossy().into_owned(), job.places());
-    places.roots.check_target(directory)?;
+    let (name, storage) = (directory.to_string_lossy().into_owned(), job.storage());
+    storage.sandbox.check_target(directory)?;
     if !directory.is_dir() {
         let why = if directory.exists() { "it is not a directory" } else { "no such directory" };
         return Err(Error::data(format!("cannot compact {name}: {why}"))
             .with_code(ErrorCode::UndefinedFile)
             .hint("name the directory of a dataset or of one of its partitions, without a glob"));
     }
-    check_outside_table(directory, &places.objects, &places.roots)?;
-    check_no_table_below(directory, &places.roots)?;
+    check_outside_table(directory, &storage.objects, &storage.sandbox)?;
+    check_no_table_below(directory, &storage.sandbox)?;
     let top = canonicalize(directory).map_err(|error| Error::io("open", &name, &error))?;
     // Otherwise frequent row changes would make each attempt fail.
     let takes_turn = !job.options.is_dry_run && Turn::exists(&top);
-    let _turn = takes_turn.then(|| Turn::take(&top, &places.roots, &job.gate)).transpose()?;
-    let files = listing::list(&[name], places)?.files;
+    let _turn =
+        takes_turn.then(|| Turn::take(&top, &storage.sandbox, &job.commit_point)).transpose()?;
+    let files = listing::list(&[name], storage)?.files;
     let kept = Kept::default();
     let mut datasets: BTreeMap<PathBuf, Vec<_>> = BTreeMap::new();
-    for (folder, files) in find_small_files(directory, &top, files, job, &kept)? {
-        if catalog::holds_catalog_files(&folder, &places.roots) {
+    for (parent, files) in find_small_files(directory, &top, files, job, &kept)? {
+        if catalog::holds_catalog_files(&parent, &storage.sandbox) {
             files.iter().for_each(|(file, _)| kept.add(file, "the file is part of a catalog"));
             continue;
         }
         datasets
-            .entry(dataset_root(&folder, &top).to_path_buf())
+            .entry(dataset_root(&parent, &top).to_path_buf())
             .or_default()
-            .push((folder, files));
+            .push((parent, files));
     }
-    for (root, mut folders) in datasets {
-        job.gate.reopen();
+    for (root, mut directories) in datasets {
+        job.commit_point.reopen();
         if !job.options.is_dry_run {
-            let parents = folders.iter().flat_map(|(folder, _)| folder.ancestors());
+            let parents = directories.iter().flat_map(|(parent, _)| parent.ancestors());
             let parents: BTreeSet<_> = parents.filter(|path| path.starts_with(&root)).collect();
-            for folder in parents {
-                Replacement::recover(folder, &places.roots, &job.gate)?;
+            for parent in parents {
+                Replacement::recover(parent, &storage.sandbox, &job.commit_point)?;
             }
         }
-        folders.retain(|(_, files)| files.len() > 1);
-        let groups = group_files(&root, &folders, job, &kept)?;
+        directories.retain(|(_, files)| files.len() > 1);
+        let groups = group_files(&root, &directories, job, &kept)?;
         if job.options.is_dry_run {
             groups.iter().for_each(|group| estimate(group, job, report));
         } else if !groups.is_empty() {
@@ -142,12 +143,12 @@ pub(super) fn compact(
     Ok(())
 }
 
-/// The directory whose journal orders the commits to `folder`: writers share a journal only along
+/// The directory whose journal orders the commits to `directory`: writers share a journal only along
 /// `key=value` directories.
-fn dataset_root<'a>(folder: &'a Path, top: &'a Path) -> &'a Path {
+fn dataset_root<'a>(directory: &'a Path, top: &'a Path) -> &'a Path {
     let is_partition =
         |path: &Path| path.file_name().and_then(|name| key_and_value(name.to_str()?)).is_some();
-    folder.ancestors().find(|path| *path == top || !is_partition(path)).unwrap_or(top)
+    directory.ancestors().find(|path| *path == top || !is_partition(path)).unwrap_or(top)
 }
 
 /// A file with its canonical path.
@@ -175,7 +176,7 @@ fn find_small_files(
         located.push((file, canonical));
     }
     let open = OpenFiles::scan();
-    let mut folders: BTreeMap<PathBuf, Vec<Located>> = BTreeMap::new();
+    let mut directories: BTreeMap<PathBuf, Vec<Located>> = BTreeMap::new();
     for (file, path) in located {
         let is_small = job.options.is_small(file.identity.len);
         if linked.contains(&path) {
@@ -184,28 +185,28 @@ fn find_small_files(
             }
         } else if is_small && path.metadata().is_ok_and(|found| open.contains(&path, &found)) {
             kept.add(&file, "the file is open for writing");
-        } else if let Some(folder) = path.parent() {
-            let files = folders.entry(folder.to_path_buf()).or_default();
+        } else if let Some(parent) = path.parent() {
+            let files = directories.entry(parent.to_path_buf()).or_default();
             files.extend(is_small.then_some((file, path)));
         }
     }
-    Ok(folders)
+    Ok(directories)
 }
 
 /// Inspects the files, and returns the groups of at least two that can be merged.
 fn group_files(
     root: &Path,
-    folders: &[(PathBuf, Vec<Located>)],
+    directories: &[(PathBuf, Vec<Located>)],
     job: &Job,
     kept: &Kept,
 ) -> Result<Vec<Vec<Candidate>>> {
-    let files: Vec<&Located> = folders.iter().flat_map(|(_, files)| files).collect();
+    let files: Vec<&Located> = directories.iter().flat_map(|(_, files)| files).collect();
     let mut inspected =
         in_parallel(files.len(), job.runtime.thread_count(), |idx| inspect(files[idx], job))
             .into_iter();
     let mut all = Vec::new();
-    for (folder, files) in folders {
-        let index = find_file_index(folder, root);
+    for (directory, files) in directories {
+        let index = find_file_index(directory, root);
         let mut keyed = Vec::new();
         for ((file, _), inspected) in files.iter().zip(inspected.by_ref()) {
             match (index, inspected.unwrap_or_else(|| Ok(Err("malformed data".into())))?) {
@@ -231,10 +232,10 @@ fn group_files(
     Ok(all)
 }
 
-/// Finds a log of another tool that would become invalid if the files of `folder` were replaced.
-fn find_file_index(folder: &Path, root: &Path) -> Option<&'static str> {
+/// Finds a log of another tool that would become invalid if the files of `directory` were replaced.
+fn find_file_index(directory: &Path, root: &Path) -> Option<&'static str> {
     let outermost = dataset_root(root, Path::new("/"));
-    let mut parents = folder.ancestors().take_while(|parent| parent.starts_with(outermost));
+    let mut parents = directory.ancestors().take_while(|parent| parent.starts_with(outermost));
     parents.find_map(|parent| FILE_INDEXES.into_iter().find(|name| parent.join(name).exists()))
 }
 
@@ -251,7 +252,7 @@ fn group_by_key<K: PartialEq, T>(items: impl IntoIterator<Item = (K, T)>) -> Vec
 }
 
 fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Candidate), Reason>> {
-    job.gate.check()?;
+    job.commit_point.check()?;
     let metadata =
         fs::symlink_metadata(path).map_err(|error| Error::io("open file", &source.name, &error))?;
     if Identity::of(path, &metadata) != source.identity {
@@ -315,7 +316,7 @@ fn merge_and_commit(
     kept: &Kept,
     report: &mut CompactReport,
 ) -> Result<()> {
-    let commit = Mutex::new(Replacement::begin(root, &job.places().roots, &job.gate)?);
+    let commit = Mutex::new(Replacement::begin(root, &job.storage().sandbox, &job.commit_point)?);
     let task_count = job.runtime.thread_count().clamp(1, groups.len());
     let merger = Merger { root, job, commit, kept, task_count };
     let merge = |idx: usize| merger.merge_group(&groups[idx].iter().collect::<Vec<_>>());
@@ -348,9 +349,9 @@ impl Merger<'_> {
     fn merge_group<'c>(&self, mut files: &[&'c Candidate]) -> Result<Vec<Merged<'c>>> {
         let mut merged = Vec::new();
         while let [first, _, ..] = files {
-            let folder = relative(first.path.parent().unwrap_or(self.root), self.root);
+            let directory = relative(first.path.parent().unwrap_or(self.root), self.root);
             let file = self.commit.lock().create(
-                &folder.to_string_lossy(),
+                &directory.to_string_lossy(),
                 &first.stem,
                 &first.extension,
             )?;

@@ -18,7 +18,7 @@ use super::runtime::executor::Executor;
 use super::runtime::handle::Handle;
 use super::runtime::session_runtime::SessionRuntime;
 use super::runtime::shared::done;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{Note, Notes};
 use crate::dataset::listing::{self, StorageContext};
@@ -92,15 +92,15 @@ impl CompactReport {
 struct Job {
     options: CompactOptions,
     runtime: Arc<SessionRuntime>,
-    gate: CommitGate,
+    commit_point: CommitPoint,
     /// Whether large files are rewritten too if they have a deletion vector.
     #[cfg(feature = "delta")]
     purges: bool,
 }
 
 impl Job {
-    fn places(&self) -> &StorageContext {
-        self.runtime.places()
+    fn storage(&self) -> &StorageContext {
+        self.runtime.storage()
     }
 
     fn run(&self, location: &str) -> Result<CompactReport> {
@@ -113,22 +113,24 @@ impl Job {
                 Err(error) if error.is_transient() && retry_count < RETRIES_MAX => retry_count += 1,
                 Err(error) => return Err(error),
             }
-            self.gate.reopen();
+            self.commit_point.reopen();
         }
     }
 
     /// Adds to `report` only what it has committed.
     fn attempt(&self, location: &str, report: &mut CompactReport, notes: &Notes) -> Result<()> {
-        let places = self.places();
+        let storage = self.storage();
         let is_remote = object_store::is_url(location);
         let path =
-            if is_remote { location.to_string() } else { listing::resolve(location, places)? };
+            if is_remote { location.to_string() } else { listing::resolve(location, storage)? };
         #[cfg(feature = "delta")]
-        if crate::storage::delta::DeltaLog::find(&path, &places.objects, &places.roots)?.is_some() {
+        if crate::storage::delta::DeltaLog::find(&path, &storage.objects, &storage.sandbox)?
+            .is_some()
+        {
             return delta::compact(&path, self, report, notes);
         }
         if is_remote {
-            places.roots.check_url(location)?;
+            storage.sandbox.check_url(location)?;
             let shown = object_store::shown(location);
             return Err(Error::usage(format!(
                 "cannot compact {shown}: it is not a Delta table, and plain files in an object store cannot be replaced atomically"
@@ -145,7 +147,7 @@ pub(super) fn optimize(location: &str, executor: &Executor) -> Result<[u64; 4]> 
     let job = Job {
         options: CompactOptions::default(),
         runtime: Arc::clone(&executor.runtime),
-        gate: executor.cancellation.gate.clone(),
+        commit_point: executor.cancellation.commit_point.clone(),
         #[cfg(feature = "delta")]
         purges: true,
     };
@@ -175,7 +177,7 @@ pub(super) fn compact(
     let job = Job {
         options: options.clone(),
         runtime: Arc::clone(runtime),
-        gate: cancellation.gate.clone(),
+        commit_point: cancellation.commit_point.clone(),
         #[cfg(feature = "delta")]
         purges: false,
     };

@@ -82,7 +82,7 @@ pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<usize> 
         let (mut pending, mut row_count, mut len) = (Vec::new(), 0, 0);
         for file in files {
             for group in row_groups(file) {
-                output.job.gate.check()?;
+                output.job.commit_point.check()?;
                 let group_row_count = group.num_rows() as usize;
                 let is_full =
                     row_count + group_row_count > DEFAULT_MAX_ROW_GROUP_ROW_COUNT || len >= len_max;

@@ -127,7 +127,7 @@ pub(super) fn merge(files: &[&Candidate], output: &Output<'_>) -> Result<Option<
     let mut previous = None;
     let count = output.fill(files, |files| {
         for file in files {
-            output.job.gate.check()?;
+            output.job.commit_point.check()?;
             let (framing, text) = open_records(&file.source, &file.layout)?.map_err(Error::data)?;
             append(&mut out, text, &framing, previous.is_none())
                 .map_err(|error| Error::io("copy", &file.source.name, &error))?;
@@ -200,7 +200,7 @@ fn is_read_the_same(files: &[&Candidate], output: &Output<'_>) -> Result<bool> {
     let expected = hash_rows(sources, &first.layout, job)?;
     // The format is detected from the name too, and the staged file has another extension.
     let name = first.source.name.clone();
-    let merged = SourceFile::within(job.places().roots.clone(), name, path, &output.metadata()?);
+    let merged = SourceFile::within(job.storage().sandbox.clone(), name, path, &output.metadata()?);
     let merged = Arc::new(merged);
     let layouts: Vec<_> = files.iter().map(|file| &file.layout).collect();
     let compare = || -> Result<bool> {
@@ -209,7 +209,7 @@ fn is_read_the_same(files: &[&Candidate], output: &Output<'_>) -> Result<bool> {
             && hash_rows([(&merged, &layout)], &first.layout, job)? == expected)
     };
     match compare() {
-        Err(error) if !error.is_transient() => job.gate.check().map(|()| false),
+        Err(error) if !error.is_transient() => job.commit_point.check().map(|()| false),
         result => result,
     }
 }
@@ -237,7 +237,7 @@ fn hash_rows<'a>(
     });
     for (file, layout) in files {
         for batch in layout.format.reader().open(file, layout, FilePart::default(), &request)? {
-            job.gate.check()?;
+            job.commit_point.check()?;
             for (column, hasher) in batch?.columns().iter().zip(&mut hashers) {
                 let strings = column.as_string_view_opt();
                 let strings = strings.ok_or_else(|| Error::internal("expected strings"))?;

@@ -210,7 +210,7 @@ impl<'a> Planner<'a> {
             self.opener,
             Executor {
                 bounds: self.executor.bounds.clone(),
-                places: self.executor.places.clone(),
+                storage: self.executor.storage.clone(),
                 ..Executor::new(&self.executor.runtime)
             },
             Arc::clone(&self.runner),

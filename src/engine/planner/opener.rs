@@ -176,9 +176,9 @@ impl DatasetOpener {
             locations: &source.locations,
             options: source.options.clone(),
             // The stored result of a view is our own file, wherever the sandbox is.
-            places: match source.purpose {
+            storage: match source.purpose {
                 Purpose::MaterializedView => &StorageContext::default(),
-                _ => &executor.places,
+                _ => &executor.storage,
             },
             mismatches: &self.known_mismatches(source),
             spelling,
@@ -212,8 +212,8 @@ impl DatasetOpener {
             let zone = request.zone.clone().unwrap_or_else(|| type_names::UTC.into());
             if source.purpose == Purpose::History {
                 let log =
-                    TableLog::require(&source.locations, &ReadOptions::default(), request.places)?;
-                let history = log.history(request.places, &zone)?;
+                    TableLog::require(&source.locations, &ReadOptions::default(), request.storage)?;
+                let history = log.history(request.storage, &zone)?;
                 return Ok((memory_table(history)?, Vec::new()));
             }
             let timer = executor.timer.clone();
@@ -223,7 +223,7 @@ impl DatasetOpener {
             });
             if !executor.files.was_listed(&request)
                 && let Some(log) =
-                    TableLog::find(&source.locations, &source.options, request.places)?
+                    TableLog::find(&source.locations, &source.options, request.storage)?
             {
                 let table = log.open(&request, &zone, run_untimed)?;
                 if source.purpose != Purpose::Read {
@@ -301,7 +301,7 @@ fn store_mismatch(
         // The URL holds credentials, which must not be stored.
         None
     } else if crate::storage::object_store::is_url(path) {
-        engine.options.places.objects.find(path).ok().flatten().map(SourceFile::object)
+        engine.options.storage.objects.find(path).ok().flatten().map(SourceFile::object)
     } else {
         let local = |metadata| SourceFile::local(String::new(), path.into(), &metadata);
         std::fs::metadata(path).map(local).ok()

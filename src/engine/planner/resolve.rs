@@ -215,7 +215,7 @@ impl Resolver<'_> {
     fn attached_location(&self, name: &ObjectName) -> Option<String> {
         use crate::sql::binder::identifiers::{name_parts, normalize};
         let parts = Vec::from_iter(name_parts(name).iter().map(normalize));
-        self.runtime.places().attachments.location_of(&parts)
+        self.runtime.storage().attachments.location_of(&parts)
     }
 
     #[cfg(not(feature = "iceberg"))]

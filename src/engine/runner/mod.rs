@@ -126,7 +126,7 @@ impl Runner {
         );
         let mut cancellation =
             Cancellation::new(cancel, self.session.runtime.engine().options.timeout);
-        cancellation.gate.lock_timeout = *self.session.runtime.lock_timeout.lock();
+        cancellation.commit_point.lock_timeout = *self.session.runtime.lock_timeout.lock();
         let lease = self.lease()?;
         cancellation.handle.add_account(&lease.account);
         let runner = Runner { lease: Some(Arc::clone(&lease)), ..self.clone() };
@@ -208,7 +208,7 @@ impl Runner {
         };
         // Planning does not yield, so the runtime moves this thread's other tasks elsewhere.
         let mut planned = tokio::task::block_in_place(|| trace::collect(traced, plan))?;
-        if !planner.executor.cancellation.gate.is_passed() {
+        if !planner.executor.cancellation.commit_point.is_passed() {
             planner.executor.timer.check()?;
             if let Mode::Expect(schema) = &statement.mode
                 && !planned.is_written

@@ -69,7 +69,7 @@ impl Runner {
             let options = &self.session.runtime.engine().options;
             if options.has_fatal_notes {
                 options.allowed_notes.iter().for_each(|kind| planner.executor.notes.allow(*kind));
-                planner.executor.cancellation.gate.refuse_warnings(&planner.executor.notes);
+                planner.executor.cancellation.commit_point.refuse_warnings(&planner.executor.notes);
             }
             planner.ties = if repeatable { Ties::All } else { Ties::OfFirstGroups };
             planner.overrides = Some(overrides.clone());
@@ -78,7 +78,7 @@ impl Runner {
                 Ok(stream) => return Ok(stream),
                 Err(error) => error,
             };
-            cancellation.gate.reopen();
+            cancellation.commit_point.reopen();
             if planner.executor.has_emitted_rows.load(Ordering::Relaxed) {
                 return Err(planner.inputs.locate_error(error, &planner.executor).await);
             }

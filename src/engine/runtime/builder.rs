@@ -32,7 +32,7 @@ pub struct EngineBuilder {
     pub(in crate::engine) catalog: Option<PathBuf>,
     pub(in crate::engine) batch_rows: Option<usize>,
     pub(in crate::engine) timeout: Option<Duration>,
-    pub(in crate::engine) places: StorageContext,
+    pub(in crate::engine) storage: StorageContext,
     pub(in crate::engine) csv_options: Vec<(String, OptionValue)>,
     pub(in crate::engine) cache: Option<MetadataCache>,
     pub(in crate::engine) aggregate_cache: Option<AggregateCache>,
@@ -169,14 +169,14 @@ impl EngineBuilder {
     /// Sets the directory that `~` expands to in locations. The library never reads `HOME`.
     #[must_use]
     pub fn home(mut self, home: impl Into<PathBuf>) -> Self {
-        self.places.home = Some(home.into());
+        self.storage.home = Some(home.into());
         self
     }
 
     /// Supplies the bytes that `FROM stdin` reads. They can be read once.
     #[must_use]
     pub fn stdin(mut self, reader: impl std::io::Read + Send + 'static) -> Self {
-        self.places.stdin = Some(Arc::new(StreamSource::new(Box::new(reader))));
+        self.storage.stdin = Some(Arc::new(StreamSource::new(Box::new(reader))));
         self
     }
 
@@ -187,7 +187,7 @@ impl EngineBuilder {
     /// never sent to a cluster; executors use their own.
     #[must_use]
     pub fn object_store_option(mut self, name: &str, value: &str) -> Self {
-        self.places.objects = self.places.objects.with(name, value);
+        self.storage.objects = self.storage.objects.with(name, value);
         self
     }
 
@@ -197,7 +197,7 @@ impl EngineBuilder {
     /// Options and credentials given with [`EngineBuilder::object_store_option`] take precedence.
     #[must_use]
     pub fn credentials_from_env(mut self) -> Self {
-        self.places.objects = self.places.objects.with_env();
+        self.storage.objects = self.storage.objects.with_env();
         self
     }
 
@@ -205,14 +205,14 @@ impl EngineBuilder {
     #[cfg(feature = "shell")]
     #[must_use]
     pub(crate) fn trace_requests(self, trace: fn(&str)) -> Self {
-        self.places.objects.set_trace(trace);
+        self.storage.objects.set_trace(trace);
         self
     }
 
     /// Registers the store for URLs that begin with `root`, such as `s3://bucket` or `memory://x`.
     #[must_use]
     pub fn object_store(self, root: &str, store: Arc<dyn ObjectStore>) -> Self {
-        self.places.objects.register(root, store);
+        self.storage.objects.register(root, store);
         self
     }
 
@@ -222,8 +222,8 @@ impl EngineBuilder {
     ///
     /// # Errors
     /// When a root is not a directory, or the operating system does not support the sandbox.
-    pub fn roots(mut self, folders: &[PathBuf]) -> Result<Self> {
-        self.places.roots = Sandbox::new(folders)?;
+    pub fn roots(mut self, directories: &[PathBuf]) -> Result<Self> {
+        self.storage.sandbox = Sandbox::new(directories)?;
         Ok(self)
     }
 
@@ -232,8 +232,8 @@ impl EngineBuilder {
     ///
     /// # Errors
     /// As [`EngineBuilder::roots`].
-    pub fn roots_without_hidden(mut self, folders: &[PathBuf]) -> Result<Self> {
-        self.places.roots = Sandbox::without_hidden(folders)?;
+    pub fn roots_without_hidden(mut self, directories: &[PathBuf]) -> Result<Self> {
+        self.storage.sandbox = Sandbox::without_hidden(directories)?;
         Ok(self)
     }
 
@@ -255,18 +255,18 @@ impl EngineBuilder {
     /// which later statements count and skip data without reading it. Without it, nothing is cached
     /// on disk. Several processes can share one directory.
     #[must_use]
-    pub fn cache_dir(mut self, folder: impl Into<PathBuf>) -> Self {
-        let folder = folder.into();
-        self.aggregate_cache = Some(AggregateCache::new(&folder));
-        self.cache = Some(MetadataCache::new(folder));
+    pub fn cache_dir(mut self, directory: impl Into<PathBuf>) -> Self {
+        let directory = directory.into();
+        self.aggregate_cache = Some(AggregateCache::new(&directory));
+        self.cache = Some(MetadataCache::new(directory));
         self
     }
 
     /// Caches the partial aggregates of files in a directory, so that a repeated aggregation reads
     /// only new and changed files. A session can turn it off with `SET swath.reuse = off`.
     #[must_use]
-    pub fn reuse(mut self, folder: impl Into<PathBuf>) -> Self {
-        self.aggregate_cache = Some(AggregateCache::new(folder));
+    pub fn reuse(mut self, directory: impl Into<PathBuf>) -> Self {
+        self.aggregate_cache = Some(AggregateCache::new(directory));
         self.reuse = true;
         self
     }
@@ -291,12 +291,12 @@ impl EngineBuilder {
 
     /// Starts the threads and creates the caches.
     pub(in crate::engine) fn start(mut self) -> Result<Arc<Inner>> {
-        self.places = self.places.confined();
-        self.places.objects = self.places.objects.with_temp_dir(self.spill_dir.clone());
+        self.storage = self.storage.confined();
+        self.storage.objects = self.storage.objects.with_temp_dir(self.spill_dir.clone());
         let RuntimeResources { environment, column_cache, spill_directory } =
             crate::exec::resources::runtime(self.memory_bytes(), self.spill_dir.as_deref())?;
         let pool = Arc::clone(&environment.memory_pool);
-        self.places.objects = self.places.objects.with_memory_pool(pool);
+        self.storage.objects = self.storage.objects.with_memory_pool(pool);
         let workers = Workers::new(
             self.thread_count(),
             self.thread_pools.unwrap_or(1),

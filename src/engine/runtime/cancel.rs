@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::handle::Handle;
 use super::planning_timeout::GRACE;
-use crate::common::commit_gate::{CommitGate, interrupted};
+use crate::common::commit_point::{CommitPoint, interrupted};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::functions::bounds::Bounds;
 
@@ -20,7 +20,7 @@ const COMMIT_WAIT: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct Cancellation {
     pub(in crate::engine) handle: Handle,
-    pub(in crate::engine) gate: CommitGate,
+    pub(in crate::engine) commit_point: CommitPoint,
     deadline: Option<Instant>,
     /// Dropped when the statement ends, although some of its tasks may still be in a kernel.
     alive: Arc<()>,
@@ -30,12 +30,17 @@ impl Cancellation {
     /// For a statement that starts now.
     pub(in crate::engine) fn new(handle: Handle, timeout: Option<Duration>) -> Self {
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
-        Cancellation { handle, gate: CommitGate::default(), deadline, alive: Arc::default() }
+        Cancellation {
+            handle,
+            commit_point: CommitPoint::default(),
+            deadline,
+            alive: Arc::default(),
+        }
     }
 
     /// Makes kernels stop with the statement. Every reason to give it up closes the gate.
     pub(in crate::engine) fn attach(&self, bounds: Bounds) -> Bounds {
-        bounds.until(self.gate.clone(), &self.alive)
+        bounds.until(self.commit_point.clone(), &self.alive)
     }
 
     /// Runs work until it ends, or is stopped.
@@ -66,7 +71,7 @@ impl Cancellation {
     /// Waits for a reason to give the statement up, and then until it can no longer take effect.
     pub(in crate::engine) async fn after(&self, cause: impl Future<Output = Error>) -> Error {
         let error = cause.await;
-        match tokio::time::timeout(COMMIT_WAIT, self.gate.close()).await {
+        match tokio::time::timeout(COMMIT_WAIT, self.commit_point.close()).await {
             Ok(()) => error,
             Err(_) => error.hint("the write was being committed and may have succeeded; check before you run it again"),
         }

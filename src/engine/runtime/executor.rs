@@ -36,7 +36,7 @@ use crate::optimizer::trace;
 pub(in crate::engine) struct Executor {
     pub(in crate::engine) runtime: Arc<SessionRuntime>,
     /// Where locations are looked up, in the transaction in which the statement has started.
-    pub(in crate::engine) places: StorageContext,
+    pub(in crate::engine) storage: StorageContext,
     pub(in crate::engine) cancellation: Cancellation,
     pub(in crate::engine) bounds: Bounds,
     pub(in crate::engine) scan_budget: Arc<ScanBudget>,
@@ -59,9 +59,9 @@ impl Executor {
     pub(in crate::engine) fn new(runtime: &Arc<SessionRuntime>) -> Self {
         Executor {
             runtime: Arc::clone(runtime),
-            places: StorageContext {
+            storage: StorageContext {
                 transaction: runtime.transaction.lock().clone(),
-                ..runtime.places().clone()
+                ..runtime.storage().clone()
             },
             cancellation: Cancellation::default(),
             bounds: runtime.bounds(),
@@ -102,7 +102,7 @@ impl Executor {
     /// The point of no return for a change of the session. Fails if the statement was canceled.
     pub(in crate::engine) fn commit(&self) -> Result<()> {
         self.timer.check()?;
-        self.cancellation.gate.pass()
+        self.cancellation.commit_point.pass()
     }
 
     pub(in crate::engine) async fn execute(

@@ -26,7 +26,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::handle::Handle;
-use crate::common::commit_gate::interrupted;
+use crate::common::commit_point::interrupted;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::platform::usage::cpu_time;
 use crate::common::units::show_seconds;

@@ -24,7 +24,7 @@ pub(in crate::engine) struct ReadSet(Arc<Mutex<Reads>>);
 struct Reads {
     /// The locations, and the directories of their files. A location can be read without a file, as
     /// an empty table is, and a pattern or a link can lead to files anywhere.
-    places: BTreeSet<String>,
+    locations: BTreeSet<String>,
     datasets: Vec<ReadDataset>,
 }
 
@@ -38,7 +38,7 @@ pub(in crate::engine) struct ReadDataset {
 impl ReadSet {
     pub(in crate::engine) fn add_locations(&self, locations: &[String]) {
         let paths = locations.iter().filter(|location| *location != "stdin");
-        self.0.lock().places.extend(paths.cloned());
+        self.0.lock().locations.extend(paths.cloned());
     }
 
     pub(in crate::engine) fn add_files<'a>(
@@ -52,7 +52,7 @@ impl ReadSet {
         };
         let directories: BTreeSet<&Path> = files.filter_map(directory).collect();
         let names = directories.into_iter().map(|path| path.to_string_lossy().into_owned());
-        self.0.lock().places.extend(names);
+        self.0.lock().locations.extend(names);
     }
 
     pub(in crate::engine) fn add_dataset(&self, locations: &[String], dataset: &Arc<Dataset>) {
@@ -71,23 +71,25 @@ impl ReadSet {
     }
 
     /// Whether anything in a directory was read, however its location was spelled.
-    pub(in crate::engine) fn includes(&self, directory: &Path, places: &StorageContext) -> bool {
-        let Some(directory) = canonical(&directory.to_string_lossy(), places) else { return false };
-        let is_inside = |place: &String| {
-            canonical(place, places).is_some_and(|read| read.starts_with(&directory))
+    pub(in crate::engine) fn includes(&self, directory: &Path, storage: &StorageContext) -> bool {
+        let Some(directory) = canonical(&directory.to_string_lossy(), storage) else {
+            return false;
         };
-        self.0.lock().places.iter().any(is_inside)
+        let is_inside = |location: &String| {
+            canonical(location, storage).is_some_and(|read| read.starts_with(&directory))
+        };
+        self.0.lock().locations.iter().any(is_inside)
     }
 }
 
 /// One path for all spellings of a location. What follows a wildcard, or does not exist, stays as
 /// it is written.
-fn canonical(location: &str, places: &StorageContext) -> Option<PathBuf> {
+fn canonical(location: &str, storage: &StorageContext) -> Option<PathBuf> {
     if is_url(location) {
         // Schemes have aliases, such as `s3a`.
         return location.split_once("://").map(|(_, rest)| rest.into());
     }
-    let path = Path::new(".").join(listing::resolve(location, places).ok()?);
+    let path = Path::new(".").join(listing::resolve(location, storage).ok()?);
     path.ancestors().find_map(|existing| {
         Some(canonicalize(existing).ok()?.join(path.strip_prefix(existing).ok()?))
     })

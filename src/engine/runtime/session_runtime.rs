@@ -23,7 +23,7 @@ use crate::common::units::format_bytes;
 use crate::dataset::listing::StorageContext;
 use crate::dataset::transaction::FileTransaction;
 use crate::exec::resources::{SpillDirectory, spill_to};
-use crate::exec::spill::Frugal;
+use crate::exec::spill::LowMemoryMode;
 use crate::functions::bounds::Bounds;
 
 pub(in crate::engine) struct SessionRuntime {
@@ -33,7 +33,7 @@ pub(in crate::engine) struct SessionRuntime {
     engine: Arc<Inner>,
     options: SessionOptions,
     /// Those of the engine, with the attached databases of this session.
-    places: StorageContext,
+    storage: StorageContext,
     /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
     lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
     /// Those that `SET temp_directory` has chosen. Running statements may still use earlier ones.
@@ -53,14 +53,14 @@ impl SessionRuntime {
     pub(in crate::engine) fn new(engine: Arc<Inner>, options: SessionOptions) -> Self {
         let context = SessionContext::new_with_state(session_state(&engine, &options));
         let remote = Mutex::new(engine.options.remote.clone());
-        let places = StorageContext {
+        let storage = StorageContext {
             #[cfg(feature = "iceberg")]
             attachments: Default::default(),
-            ..engine.options.places.clone()
+            ..engine.options.storage.clone()
         };
         SessionRuntime {
             context,
-            places,
+            storage,
             spare_state: SpareState::default(),
             engine,
             options,
@@ -81,7 +81,7 @@ impl SessionRuntime {
         self.spill_directories.lock().clone_from(&other.spill_directories.lock());
         *self.remote.lock() = other.remote();
         #[cfg(feature = "iceberg")]
-        self.places.attachments.copy_from(&other.places.attachments);
+        self.storage.attachments.copy_from(&other.storage.attachments);
         self.set_preserves_insertion_order(other.preserves_insertion_order());
     }
 
@@ -170,7 +170,7 @@ impl SessionRuntime {
     ) -> Result<()> {
         self.check_unrestricted("change temp_directory")?;
         let open = |parent: &Path| -> Result<SpillLocation> {
-            self.places().roots.check(parent)?;
+            self.storage().sandbox.check(parent)?;
             let parent =
                 std::path::absolute(parent).map_err(|it| Error::cannot_write(parent, &it))?;
             let (directory, disk) = spill_to(Some(&parent))?;
@@ -228,8 +228,8 @@ impl SessionRuntime {
         config.options_mut().execution.target_partitions =
             self.fit_task_count(config.target_partitions());
         config.set_extension(scan_budget);
-        if self.settings().frugal {
-            config.set_extension(Arc::new(Frugal));
+        if self.settings().low_memory {
+            config.set_extension(Arc::new(LowMemoryMode));
         }
         let lowered = self.lowered_memory.lock().clone();
         if let Some((bytes, environment)) = lowered {
@@ -270,8 +270,8 @@ impl SessionRuntime {
     }
 
     /// Where locations are looked up outside a transaction. A statement uses those of its executor.
-    pub(in crate::engine) fn places(&self) -> &StorageContext {
-        &self.places
+    pub(in crate::engine) fn storage(&self) -> &StorageContext {
+        &self.storage
     }
 
     pub(in crate::engine) fn settings(&self) -> Settings {

@@ -19,7 +19,7 @@ pub(in crate::engine) struct Settings {
     /// Whether columns that are read more than once stay in memory.
     pub(in crate::engine) column_cache: bool,
     /// Whether operators spill without waiting for memory to run out.
-    pub(in crate::engine) frugal: bool,
+    pub(in crate::engine) low_memory: bool,
     /// Whether a statement gives the same rows in the same order whatever the tasks, at the price of time.
     pub(in crate::engine) repeatable: bool,
     /// How long planning a statement may take.
@@ -43,7 +43,7 @@ impl Default for Settings {
         Settings {
             reuse: false,
             column_cache: true,
-            frugal: false,
+            low_memory: false,
             repeatable: false,
             planning_limit: None,
             max_scan_bytes: None,
@@ -129,7 +129,7 @@ impl ExtensionOptions for Settings {
                 };
                 match key {
                     "reuse" => self.reuse = is_on,
-                    "frugal" => self.frugal = is_on,
+                    "frugal" => self.low_memory = is_on,
                     "repeatable" => self.repeatable = is_on,
                     "trace" => self.trace = is_on,
                     "embed_json" => self.embed_json = is_on,
@@ -195,7 +195,8 @@ impl ExtensionOptions for Settings {
             "In JSON output and exports, write values of type JSON as they are, not as strings",
             "In a transaction, commit a write that has no rollback at once instead of refusing it",
         ];
-        let switches = [self.reuse, self.column_cache, self.frugal, self.repeatable].map(switch);
+        let switches =
+            [self.reuse, self.column_cache, self.low_memory, self.repeatable].map(switch);
         let direction = if self.default_order.is_descending { "desc" } else { "asc" };
         let order = [direction, self.default_order.nulls.name()].map(String::from);
         let values = switches.into_iter().chain([planning_limit, max_scan_bytes]).chain(order);

@@ -15,18 +15,18 @@ pub(super) async fn run_attachment(
     planner: &Planner<'_>,
     statement: &Attachment,
 ) -> Result<Planned> {
-    let places = planner.executor.places.clone();
+    let storage = planner.executor.storage.clone();
     match statement.clone() {
-        Attachment::Detach { name, if_exists: true } if !places.attachments.contains(&name) => {}
-        Attachment::Detach { name, .. } => places.attachments.detach(&name)?,
+        Attachment::Detach { name, if_exists: true } if !storage.attachments.contains(&name) => {}
+        Attachment::Detach { name, .. } => storage.attachments.detach(&name)?,
         Attachment::Attach { name, if_not_exists: true, .. }
-            if places.attachments.contains(&name) => {}
+            if storage.attachments.contains(&name) => {}
         Attachment::Attach { name, warehouse, options: AttachOptions(options), .. } => {
             let ident = Ident::new(&name);
             if name.is_empty() {
                 return Err(Error::sql("the attached database needs a name").hint("add AS name"));
             }
-            if places.attachments.contains(&name)
+            if storage.attachments.contains(&name)
                 || is_database_name(&ident)
                 || planner.catalog.is_other_database(&ident)
             {
@@ -36,7 +36,7 @@ pub(super) async fn run_attachment(
             }
             let _paused = planner.executor.timer.pause();
             blocking(move || {
-                places.attachments.attach(&name, &warehouse, &options, &places.objects)
+                storage.attachments.attach(&name, &warehouse, &options, &storage.objects)
             })
             .await?;
         }
@@ -49,7 +49,7 @@ pub(super) async fn show_attached_tables(
     planner: &Planner<'_>,
     name: &ObjectName,
 ) -> Result<Option<Planned>> {
-    let attachments = planner.executor.places.attachments.clone();
+    let attachments = planner.executor.storage.attachments.clone();
     let parts = Vec::from_iter(name_parts(name).iter().map(normalize));
     if !parts.first().is_some_and(|database| attachments.contains(database)) {
         return Ok(None);
@@ -75,7 +75,7 @@ pub(super) fn check_attached_write(planner: &Planner<'_>, statement: &Statement)
     let parts = name.map(name_parts).filter(|parts| parts.len() >= part_count_min);
     match (name, parts) {
         (Some(name), Some(parts))
-            if planner.executor.places.attachments.contains(&parts[0].value) =>
+            if planner.executor.storage.attachments.contains(&parts[0].value) =>
         {
             Err(read_only_iceberg(&name.to_string()))
         }

@@ -33,10 +33,10 @@ impl CopiedRecord {
         keeps_record: Option<bool>,
     ) -> Result<Option<Self>> {
         let is_asked = keeps_record == Some(true);
-        let places = &planner.executor.places;
+        let storage = &planner.executor.storage;
         let is_target = |path: &Path| canonical_address(path) == canonical_address(target.path());
         if keeps_record == Some(false)
-            && first_location(planner, query).is_some_and(|it| is_target(&path_of(&it, places)))
+            && first_location(planner, query).is_some_and(|it| is_target(&path_of(&it, storage)))
         {
             return Err(Error::sql(
                 "a table that is overwritten from itself keeps its load record",
@@ -46,11 +46,11 @@ impl CopiedRecord {
         let is_wanted = keeps_record.unwrap_or_else(|| has_wildcard(query));
         let path =
             (is_wanted && target.can_replace_record()).then(|| first_location(planner, query));
-        let path = path.flatten().map(|location| path_of(&location, places));
+        let path = path.flatten().map(|location| path_of(&location, storage));
         // Asking a store costs requests, and a plain directory is rarely loaded from one.
         let is_cheap = |path: &PathBuf| !is_url(&path.to_string_lossy()) || target.is_delta();
         let parts = match &path {
-            Some(path) if is_asked || is_cheap(path) => read_record_at(path, places)?,
+            Some(path) if is_asked || is_cheap(path) => read_record_at(path, storage)?,
             _ => HashSet::new(),
         };
         let Some(path) = path.filter(|_| !parts.is_empty()) else {
@@ -77,7 +77,7 @@ impl CopiedRecord {
         if !self.is_kept {
             return Ok(Load { base: None, added: LoadRecord::default() });
         }
-        if read_record_at(&self.path, &planner.executor.places)? != self.parts {
+        if read_record_at(&self.path, &planner.executor.storage)? != self.parts {
             return Err(concurrent_load());
         }
         Ok(Load { base: None, added: LoadRecord::decode(&self.parts)? })

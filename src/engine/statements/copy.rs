@@ -32,7 +32,7 @@ pub(super) async fn run_copy(
     let keeps_record =
         written.map(|(name, value)| OptionValue { name: &name, value: &value }.flag());
     #[cfg_attr(not(feature = "delta"), expect(unused_mut))]
-    let mut target = Target::from_copy(&copy.target, &options, &planner.executor.places)?;
+    let mut target = Target::from_copy(&copy.target, &options, &planner.executor.storage)?;
     #[cfg(feature = "delta")]
     target.configure_delta(planner.catalog.time_zone(), false);
     let keeps_record = keeps_record.transpose()?;

@@ -190,7 +190,7 @@ async fn create_files(
 ) -> Result<Planned> {
     check_not_generated(&declared)?;
     let replaces = table.if_exists == IfExists::Replace;
-    let mut target = Target::from_copy(&copy.target, &copy.options, &planner.executor.places)?;
+    let mut target = Target::from_copy(&copy.target, &copy.options, &planner.executor.storage)?;
     target.check_free(replaces)?;
     #[cfg(feature = "delta")]
     target.configure_delta(planner.catalog.time_zone(), replaces);

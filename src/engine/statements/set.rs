@@ -52,7 +52,7 @@ pub(super) async fn change_setting(
             if value == Some("") {
                 return Err(invalid_value("temp_directory", "", "the path of a directory"));
             }
-            let path = value.map(|it| listing::resolve(it, &executor.places)).transpose()?;
+            let path = value.map(|it| listing::resolve(it, &executor.storage)).transpose()?;
             executor
                 .runtime
                 .set_temp_directory(path.as_deref().map(Path::new), || executor.commit())?;

@@ -54,7 +54,7 @@ async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> {
     let catalog = planner.catalog;
     let mut ended = catalog.end_transaction()?;
     *planner.executor.runtime.transaction.lock() = None;
-    planner.executor.places.transaction = None;
+    planner.executor.storage.transaction = None;
     if ended.modes.is_read_only {
         planner.executor.runtime.set_read_only(false);
     }
@@ -121,7 +121,7 @@ fn commit(
         |changes: &Prepared| lock_tables(&changes.committed, executor, &changes.table_keys());
     let _locks = changes.as_ref().map(lock).transpose()?;
     let unchanged = if modes.is_serializable { files.check_reads() } else { Ok(()) };
-    let writes = files.prepare(&executor.places.roots, &executor.cancellation.gate)?;
+    let writes = files.prepare(&executor.storage.sandbox, &executor.cancellation.commit_point)?;
     if changes.is_some() || !writes.is_empty() {
         unchanged?;
     }

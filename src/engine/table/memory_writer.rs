@@ -14,7 +14,7 @@ use super::change::ChangeWriter;
 use super::memory::as_mem_table;
 use super::validator::conform;
 use super::{Appender, NewRows, Staged, not_a_table};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::row_edits::{ColumnEdits, RowEdits};
 use crate::common::string_view::release_unused_buffers;
@@ -96,7 +96,7 @@ pub(super) struct MemoryWriter {
     /// the statement does not depend on them.
     original: Option<Vec<RecordBatch>>,
     rows: EditedBatches,
-    gate: CommitGate,
+    commit_point: CommitPoint,
     session: Arc<SessionSchema>,
 }
 
@@ -119,7 +119,7 @@ impl MemoryWriter {
             table: Arc::clone(table),
             original,
             rows: EditedBatches::default(),
-            gate: planner.executor.cancellation.gate.clone(),
+            commit_point: planner.executor.cancellation.commit_point.clone(),
             session: Arc::clone(planner.catalog.default_schema()),
         })
     }
@@ -171,7 +171,7 @@ impl MemoryWriter {
             let details = details.insert(self.session.details.get(&self.table));
             details.load_record.extend(load.new_parts(&details.load_record, usize::MAX)?);
         }
-        self.gate.pass()?;
+        self.commit_point.pass()?;
         if let Some(details) = details {
             self.session.details.set(&self.table, details);
         }

@@ -28,13 +28,13 @@ use crate::storage::sandbox::Sandbox;
 use crate::values::parse::{DateOrder, Notation};
 
 /// The format of the first file with rows in a folder, by its name.
-pub(crate) fn format(folder: &Path, changes: &DirectoryChanges) -> Option<OutputFormat> {
-    format_of(&first_data_file(folder, changes)?)
+pub(crate) fn format(directory: &Path, changes: &DirectoryChanges) -> Option<OutputFormat> {
+    format_of(&first_data_file(directory, changes)?)
 }
 
 /// The first file in a folder whose name says that it has rows.
-pub(super) fn first_data_file(folder: &Path, changes: &DirectoryChanges) -> Option<PathBuf> {
-    first_file(folder, changes, &|file| format_of(file).is_some())
+pub(super) fn first_data_file(directory: &Path, changes: &DirectoryChanges) -> Option<PathBuf> {
+    first_file(directory, changes, &|file| format_of(file).is_some())
 }
 
 fn format_of(file: &Path) -> Option<OutputFormat> {
@@ -49,15 +49,15 @@ fn format_of(file: &Path) -> Option<OutputFormat> {
 
 /// The first such file that a reader finds; those of partitions come before what lies beside them.
 fn first_file(
-    folder: &Path,
+    directory: &Path,
     changes: &DirectoryChanges,
     is_meant: &impl Fn(&Path) -> bool,
 ) -> Option<PathBuf> {
-    let listing = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let listing = std::fs::read_dir(directory).into_iter().flatten().flatten();
     let names = listing.filter_map(|entry| entry.file_name().into_string().ok());
-    let mut names: Vec<_> = names.chain(changes.staged_names(folder)).collect();
+    let mut names: Vec<_> = names.chain(changes.staged_names(directory)).collect();
     names.sort_by_cached_key(|name| (!name.contains('='), name.clone()));
-    names.iter().filter(|name| !is_hidden(name)).map(|name| folder.join(name)).find_map(|path| {
+    names.iter().filter(|name| !is_hidden(name)).map(|name| directory.join(name)).find_map(|path| {
         match changes.find_staged(&path).as_ref().unwrap_or(&path).is_dir() && !path.is_symlink() {
             true => first_file(&path, changes, is_meant),
             false => (is_meant(&path) && !changes.is_removed(&path)).then_some(path),
@@ -67,18 +67,18 @@ fn first_file(
 
 /// Refuses other partition keys than those of the files in a folder.
 pub(crate) fn check_keys(
-    folder: &Path,
+    directory: &Path,
     changes: &DirectoryChanges,
     keys: &[String],
     format: OutputFormat,
 ) -> Result<()> {
     let keys_of = |file: &Path| -> Vec<String> {
-        let below = path_text(file.strip_prefix(folder).unwrap_or(file));
+        let below = path_text(file.strip_prefix(directory).unwrap_or(file));
         hive_partitions::keys_in(&below).into_iter().map(|(key, _)| key).collect()
     };
     let has_rows = |file: &Path| format_of(file) == Some(format) || !keys_of(file).is_empty();
-    let Some(file) = first_file(folder, changes, &has_rows) else { return Ok(()) };
-    check_same_keys(&folder.to_string_lossy(), &keys_of(&file), keys)
+    let Some(file) = first_file(directory, changes, &has_rows) else { return Ok(()) };
+    check_same_keys(&directory.to_string_lossy(), &keys_of(&file), keys)
 }
 
 /// The first object with rows in a directory of a store, relative to it, and its format.
@@ -115,14 +115,15 @@ pub(crate) fn nanosecond_types(dataset: &Dataset) -> impl Iterator<Item = DataTy
 
 /// The first Parquet file in a directory.
 pub(super) fn first_parquet_file(
-    folder: &Path,
+    directory: &Path,
     changes: &DirectoryChanges,
-    roots: &Sandbox,
+    sandbox: &Sandbox,
 ) -> Option<SourceFile> {
-    let path = first_file(folder, changes, &|file| format_of(file) == Some(OutputFormat::Parquet))?;
+    let path =
+        first_file(directory, changes, &|file| format_of(file) == Some(OutputFormat::Parquet))?;
     let (name, path) = (path_text(&path), changes.find_staged(&path).unwrap_or(path));
     let found = path.metadata().ok()?;
-    Some(SourceFile::within(roots.clone(), name, path, &found))
+    Some(SourceFile::within(sandbox.clone(), name, path, &found))
 }
 
 /// The same for a directory in a store.
@@ -141,7 +142,7 @@ pub(super) fn first_parquet_object(
 /// Makes new files look like an existing Parquet `file` of a directory. Refuses columns that have no
 /// common type with those of that file.
 pub(super) fn match_existing_file(
-    folder: &Path,
+    directory: &Path,
     file: Option<SourceFile>,
     given: &Schema,
     options: &mut FileOptions,
@@ -167,7 +168,7 @@ pub(super) fn match_existing_file(
             let (name, old, new) = (there.name(), sql_type_name(old), sql_type_name(new));
             return Err(Error::sql(format!(
                 "column `{name}` is {new} in the query but {old} in {}, and no type holds both",
-                folder.display()
+                directory.display()
             ))
             .hint(format!("cast it to {old}, or rename it")));
         }

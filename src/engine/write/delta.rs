@@ -15,12 +15,12 @@ use crate::storage::object_store;
 use crate::storage::table_format::check_outside_table;
 
 /// Whether a COPY without FORMAT goes to an existing Delta table.
-pub(super) fn is_table(path: &Path, places: &StorageContext) -> Result<bool> {
-    has_log(&path.to_string_lossy(), places)
+pub(super) fn is_table(path: &Path, storage: &StorageContext) -> Result<bool> {
+    has_log(&path.to_string_lossy(), storage)
 }
 
-fn has_log(location: &str, places: &StorageContext) -> Result<bool> {
-    Ok(DeltaLog::find(location, &places.objects, &places.roots)?.is_some())
+fn has_log(location: &str, storage: &StorageContext) -> Result<bool> {
+    Ok(DeltaLog::find(location, &storage.objects, &storage.sandbox)?.is_some())
 }
 
 impl Target {
@@ -29,7 +29,7 @@ impl Target {
         path: PathBuf,
         keys: &[String],
         options: CopyOptions,
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Result<Self> {
         let CopyOptions { file, directory: options, returns_stats, .. } = options;
         super::options::check_format(OutputFormat::Parquet, &file)?;
@@ -38,9 +38,9 @@ impl Target {
                 .with_code(ErrorCode::DuplicateFile)
                 .hint("a Delta table is a directory; choose another name"));
         }
-        let table = places.open_delta_table(&path.to_string_lossy())?;
+        let table = storage.open_delta_table(&path.to_string_lossy())?;
         if table.version().is_none() {
-            check_new_table(&path, places)?;
+            check_new_table(&path, storage)?;
         }
         let operation = match options.if_exists {
             IfExists::Error | IfExists::Append => Operation::Append,
@@ -53,14 +53,14 @@ impl Target {
         }
         super::options::check_keys(options.if_exists, &keys)?;
         let kind = DirectoryKind::Delta(DeltaWrite { table, operation, reads_table: false });
-        let folder = Directory { kind, options, keys };
-        Ok(Target { file, returns_stats, ..Target::for_delta(path, folder, places) })
+        let directory = Directory { kind, options, keys };
+        Ok(Target { file, returns_stats, ..Target::for_delta(path, directory, storage) })
     }
 
     pub(in crate::engine) fn for_delta_insert(
         path: PathBuf,
         table: DeltaTable,
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Self {
         let keys = table.partition_columns().to_vec();
         let kind = DirectoryKind::Delta(DeltaWrite {
@@ -71,25 +71,25 @@ impl Target {
         let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..Default::default() };
         Target {
             is_insert: true,
-            ..Target::for_delta(path, Directory { kind, options, keys }, places)
+            ..Target::for_delta(path, Directory { kind, options, keys }, storage)
         }
     }
 
     pub(in crate::engine) fn as_delta(&self) -> Option<&DeltaWrite> {
-        match &self.folder.as_ref()?.kind {
+        match &self.directory.as_ref()?.kind {
             DirectoryKind::Delta(write) => Some(write),
             _ => None,
         }
     }
 
-    fn for_delta(path: PathBuf, folder: Directory, places: &StorageContext) -> Self {
-        Target::new(path, OutputFormat::Parquet, Some(folder), places)
+    fn for_delta(path: PathBuf, directory: Directory, storage: &StorageContext) -> Self {
+        Target::new(path, OutputFormat::Parquet, Some(directory), storage)
     }
 
     /// Adapts a COPY to a Delta table to its session. `CREATE OR REPLACE TABLE`, which `replaces`
     /// the table, has no PARTITION_BY.
     pub(in crate::engine) fn configure_delta(&mut self, zone: String, replaces: bool) {
-        let Some(Directory { kind: DirectoryKind::Delta(write), keys, .. }) = &mut self.folder
+        let Some(Directory { kind: DirectoryKind::Delta(write), keys, .. }) = &mut self.directory
         else {
             return;
         };
@@ -102,18 +102,18 @@ impl Target {
 }
 
 /// Refuses to create a table among other files, which it would hide, or in another table.
-fn check_new_table(path: &Path, places: &StorageContext) -> Result<()> {
+fn check_new_table(path: &Path, storage: &StorageContext) -> Result<()> {
     let location = path.to_string_lossy();
     let is_empty = match object_store::is_url(&location) {
-        true => !super::has_objects(&location, places)?,
+        true => !super::has_objects(&location, storage)?,
         false => {
             !holds_files(path).unwrap_or(false)
-                && places.directory_changes().find_staged(path).is_none()
+                && storage.directory_changes().find_staged(path).is_none()
         }
     };
-    let outside = check_outside_table(path, &places.objects, &places.roots);
+    let outside = check_outside_table(path, &storage.objects, &storage.sandbox);
     // Checked last, because a concurrent writer creates the log directory before its files.
-    if has_log(&location, places)? {
+    if has_log(&location, storage)? {
         return Ok(());
     }
     outside?;

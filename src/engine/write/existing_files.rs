@@ -20,7 +20,7 @@ pub(super) struct ExistingFiles {
 impl Target {
     /// `None` unless the write adds rows to plain files that exist already.
     pub(super) fn find_existing_files(&self) -> Option<ExistingFiles> {
-        let kind = &self.folder.as_ref().filter(|it| it.options.if_exists.adds())?.kind;
+        let kind = &self.directory.as_ref().filter(|it| it.options.if_exists.adds())?.kind;
         let exists = match kind {
             DirectoryKind::Local(_) => self.path.is_dir(),
             DirectoryKind::Store(directory) => !directory.names().is_empty(),
@@ -36,8 +36,8 @@ impl Target {
         let key = |path: &Path| Some(key_and_value(path.file_name()?.to_str()?)?.0.to_string());
         let outermost = self.path.ancestors().take_while(|path| key(path).is_some()).last()?;
         let directory = outermost.parent()?;
-        self.places.roots.check_target(directory).ok()?;
-        let first = DirectoryKind::plain(directory, &self.places).ok()?.first_file(directory)?;
+        self.storage.sandbox.check_target(directory).ok()?;
+        let first = DirectoryKind::plain(directory, &self.storage).ok()?.first_file(directory)?;
         let sibling = first.ancestors().find(|path| path.parent() == Some(directory))?;
         (key(sibling) == key(outermost))
             .then(|| ExistingFiles { directory: directory.to_path_buf(), first: Some(first) })

@@ -107,8 +107,8 @@ impl LoadedColumns {
 }
 
 /// The path or URL that a location means.
-pub(in crate::engine) fn path_of(location: &str, places: &StorageContext) -> PathBuf {
-    listing::resolve(location, places).unwrap_or_else(|_| location.to_string()).into()
+pub(in crate::engine) fn path_of(location: &str, storage: &StorageContext) -> PathBuf {
+    listing::resolve(location, storage).unwrap_or_else(|_| location.to_string()).into()
 }
 
 /// The partition keys of a local directory of plain files.
@@ -127,14 +127,14 @@ impl Target {
     pub(in crate::engine) fn for_load(
         stored: &Source,
         mut options: WrittenOptions,
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Result<Self> {
-        let (location, path) = (&stored.locations[0], path_of(&stored.locations[0], places));
-        places.roots.check_target(&path)?;
+        let (location, path) = (&stored.locations[0], path_of(&stored.locations[0], storage));
+        storage.sandbox.check_target(&path)?;
         if location.contains(['*', '?', '[', '{']) && !path.is_dir() {
             return Err(Error::sql("cannot load into a pattern").hint("name one directory"));
         }
-        let changes = places.directory_changes();
+        let changes = storage.directory_changes();
         if options.partition_by.is_empty() {
             options.partition_by = existing_keys(&path, &changes).unwrap_or_default();
         }
@@ -151,7 +151,7 @@ impl Target {
             format.map(|name| ("format".to_string(), CopyValue::Text(name.to_string()))),
         );
         options.values.push(("append".to_string(), CopyValue::Omitted));
-        Target::from_copy(location, &options, places)
+        Target::from_copy(location, &options, storage)
     }
 
     /// Returns the parts of the record.
@@ -159,7 +159,7 @@ impl Target {
         let path = &self.path;
         // The directory may have been replaced in the meantime.
         let fail = |error: std::io::Error| Error::cannot_write(path, &error).transient();
-        match &mut self.folder {
+        match &mut self.directory {
             Some(Directory { kind: DirectoryKind::Local(changes), options, .. }) => {
                 if reads_target && path.is_dir() {
                     options.made_from = Some(Version::of(path).map_err(fail)?);
@@ -174,12 +174,12 @@ impl Target {
     }
 
     pub(in crate::engine) fn set_load(&mut self, load: Load) {
-        let Some(folder) = &mut self.folder else { return };
-        folder.options.load = Some(Arc::new(load));
-        folder.options.skips_empty_file = self.is_insert;
+        let Some(directory) = &mut self.directory else { return };
+        directory.options.load = Some(Arc::new(load));
+        directory.options.skips_empty_file = self.is_insert;
         #[cfg(feature = "delta")]
-        if let DirectoryKind::Delta(write) = &mut folder.kind {
-            write.table.pending_load = folder.options.load.take();
+        if let DirectoryKind::Delta(write) = &mut directory.kind {
+            write.table.pending_load = directory.options.load.take();
         }
     }
 
@@ -190,7 +190,7 @@ impl Target {
         stored: &Source,
     ) -> Result<Vec<Field>> {
         #[cfg(feature = "delta")]
-        if let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &self.folder {
+        if let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &self.directory {
             let Some(layout) = write.table.layout()? else { return Ok(Vec::new()) };
             let zone = planner.catalog.time_zone();
             let schema = crate::common::time_zone::schema_in_time_zone(&layout.logical, &zone);
@@ -236,7 +236,7 @@ impl Target {
     pub(in crate::engine) fn can_replace_record(&self) -> bool {
         let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
         self.format == OutputFormat::Parquet
-            && self.folder.as_ref().is_some_and(has_record)
+            && self.directory.as_ref().is_some_and(has_record)
             && !self.if_exists().adds()
     }
 
@@ -246,7 +246,7 @@ impl Target {
     pub(in crate::engine) fn add_new_columns(&mut self, given: &Schema) -> Result<()> {
         #[cfg(feature = "delta")]
         if let Some(load) = self.load.as_ref().filter(|it| !it.stored.is_empty())
-            && let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.folder
+            && let Some(Directory { kind: DirectoryKind::Delta(write), .. }) = &mut self.directory
         {
             let new = given.fields().iter().filter(|field| !load.has(field.name())).cloned();
             let new = crate::output::delta::storable_schema(&Schema::new(Vec::from_iter(new)))?;
@@ -259,19 +259,19 @@ impl Target {
 /// The parts of the record of a table that is only read. Other locations have none.
 pub(in crate::engine) fn read_record_at(
     path: &Path,
-    places: &StorageContext,
+    storage: &StorageContext,
 ) -> Result<HashSet<String>> {
     let location = path.to_string_lossy();
     let is_local = !is_url(&location);
-    if is_local && !(places.roots.holds(path) && path.is_dir()) {
+    if is_local && !(storage.sandbox.holds(path) && path.is_dir()) {
         return Ok(HashSet::new());
     }
     #[cfg(feature = "delta")]
-    if super::delta::is_table(path, places).unwrap_or(false) {
-        return places.open_delta_table(&location)?.load_record();
+    if super::delta::is_table(path, storage).unwrap_or(false) {
+        return storage.open_delta_table(&location)?.load_record();
     }
     match is_local {
-        true => places
+        true => storage
             .directory_changes()
             .read_load_record(path)
             .map_err(|error| Error::io("read", &location, &error)),

@@ -59,13 +59,13 @@ pub(super) struct Target {
     format: OutputFormat,
     file: FileOptions,
     /// Set if the target is a directory.
-    folder: Option<Directory>,
+    directory: Option<Directory>,
     returns_stats: bool,
     /// Whether one file may replace an existing one.
     may_replace: bool,
     /// Whether the statement says OVERWRITE of one file, so that its old rows are reported.
     overwrites_file: bool,
-    places: StorageContext,
+    storage: StorageContext,
     /// The existing files as an INSERT has opened them, with the options of its view.
     stored: Option<Arc<Dataset>>,
     existing: Option<ExistingFiles>,
@@ -98,12 +98,13 @@ enum DirectoryKind {
 
 impl DirectoryKind {
     /// The kind for plain files at a path or URL.
-    fn plain(path: &Path, places: &StorageContext) -> Result<Self> {
+    fn plain(path: &Path, storage: &StorageContext) -> Result<Self> {
         let location = path.to_string_lossy();
         if !object_store::is_url(&location) {
-            return Ok(DirectoryKind::Local(places.directory_changes()));
+            return Ok(DirectoryKind::Local(storage.directory_changes()));
         }
-        StoreDirectory::list(&location, &places.objects, &places.roots).map(DirectoryKind::Store)
+        StoreDirectory::list(&location, &storage.objects, &storage.sandbox)
+            .map(DirectoryKind::Store)
     }
 
     /// The format of the existing files.
@@ -154,16 +155,16 @@ impl DirectoryKind {
 
 /// The options of a COPY that replaces a location and keeps its partitions.
 pub(super) fn rewrite_options(runtime: &SessionRuntime, location: &str) -> String {
-    let places = runtime.places();
+    let storage = runtime.storage();
     let find_keys = || {
         let path = PathBuf::from(match object_store::is_url(location) {
             true => location.to_string(),
-            false => listing::resolve(location, places).ok()?,
+            false => listing::resolve(location, storage).ok()?,
         });
-        places.roots.check_target(&path).ok()?;
+        storage.sandbox.check_target(&path).ok()?;
         // A Delta table keeps its partition columns by itself.
-        table_format::check_outside_table(&path, &places.objects, &places.roots).ok()?;
-        DirectoryKind::plain(&path, places).ok()?.existing_keys(&path)
+        table_format::check_outside_table(&path, &storage.objects, &storage.sandbox).ok()?;
+        DirectoryKind::plain(&path, storage).ok()?.existing_keys(&path)
     };
     format_rewrite_options(&find_keys().unwrap_or_default())
 }
@@ -178,9 +179,9 @@ fn format_rewrite_options(keys: &[String]) -> String {
 }
 
 /// Whether there are objects below a URL, apart from the marker of an empty directory.
-fn has_objects(url: &str, places: &StorageContext) -> Result<bool> {
+fn has_objects(url: &str, storage: &StorageContext) -> Result<bool> {
     let key = object_store::bucket_and_key(url)?.1.trim_end_matches('/');
-    let names = places.objects.probe_prefixes(url, &[key.to_string()], 2)?;
+    let names = storage.objects.probe_prefixes(url, &[key.to_string()], 2)?;
     Ok(names.iter().flatten().any(|name| !name.is_empty()))
 }
 
@@ -188,18 +189,18 @@ impl Target {
     fn new(
         path: PathBuf,
         format: OutputFormat,
-        folder: Option<Directory>,
-        places: &StorageContext,
+        directory: Option<Directory>,
+        storage: &StorageContext,
     ) -> Self {
         Target {
             path,
             format,
             file: FileOptions::default(),
-            folder,
+            directory,
             returns_stats: false,
             may_replace: true,
             overwrites_file: false,
-            places: places.clone(),
+            storage: storage.clone(),
             stored: None,
             existing: None,
             guard: None,
@@ -217,11 +218,11 @@ impl Target {
         }
         let location = self.path.to_string_lossy();
         let exists = match object_store::is_url(&location) {
-            true => self.places.objects.is_known_to_exist(&location)?,
+            true => self.storage.objects.is_known_to_exist(&location)?,
             // A transaction that was killed leaves the journal of a table that it was creating.
             false if self.path.join(JOURNAL).is_dir() => {
                 holds_files(&self.path).unwrap_or(true)
-                    || self.places.directory_changes().find_staged(&self.path).is_some()
+                    || self.storage.directory_changes().find_staged(&self.path).is_some()
             }
             false => self.path.exists(),
         };
@@ -231,22 +232,22 @@ impl Target {
     pub(super) fn from_copy(
         location: &str,
         written: &WrittenOptions,
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Result<Self> {
         let is_object = object_store::is_url(location);
         let path = match is_object || location == "~" {
             true => PathBuf::from(location),
-            false => listing::resolve(location, places)?.into(),
+            false => listing::resolve(location, storage)?.into(),
         };
         if is_object {
             Objects::check_writable(location)?;
         }
-        places.roots.check_target(&path)?;
+        storage.sandbox.check_target(&path)?;
         let parsed = CopyOptions::parse(written)?;
         let names_delta = parsed.format.as_ref().map(|name| name.eq_ignore_ascii_case("delta"));
         #[cfg(feature = "delta")]
-        if names_delta.map_or_else(|| delta::is_table(&path, places), Ok)? {
-            return Target::for_delta_copy(path, &written.partition_by, parsed, places);
+        if names_delta.map_or_else(|| delta::is_table(&path, storage), Ok)? {
+            return Target::for_delta_copy(path, &written.partition_by, parsed, storage);
         }
         #[cfg(not(feature = "delta"))]
         if names_delta == Some(true) {
@@ -263,9 +264,9 @@ impl Target {
         options::check_keys(options.if_exists, &written.partition_by)?;
         // Objects are checked only when the file is created, because that takes requests.
         if !is_object && !is_stdout(&path) {
-            table_format::check_outside_table(&path, &places.objects, &places.roots)?;
+            table_format::check_outside_table(&path, &storage.objects, &storage.sandbox)?;
             if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions) {
-                table_format::check_no_table_below(&path, &places.roots)?;
+                table_format::check_no_table_below(&path, &storage.sandbox)?;
             }
         }
         let is_directory =
@@ -279,7 +280,7 @@ impl Target {
         let may_be_prefix = is_object
             && options.if_exists == IfExists::Overwrite
             && OutputFormat::of_path(&path).is_err();
-        let is_directory = is_directory || adds || may_be_prefix && has_objects(location, places)?;
+        let is_directory = is_directory || adds || may_be_prefix && has_objects(location, storage)?;
         if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions)
             && path.is_dir()
         {
@@ -287,7 +288,7 @@ impl Target {
                 .map_err(|error| Error::cannot_write(&path, &error).transient())?;
             options.made_from = Some(version);
         }
-        let kind = is_directory.then(|| DirectoryKind::plain(&path, places)).transpose()?;
+        let kind = is_directory.then(|| DirectoryKind::plain(&path, storage)).transpose()?;
         let format = choose_format(format, &path, kind.as_ref())?;
         options::check_format(format, &file)?;
         let format = match file.is_json_array {
@@ -308,12 +309,12 @@ impl Target {
         let overwrites_file = !is_directory
             && options.if_exists == IfExists::Overwrite
             && (is_object || path.is_file() && !is_stdout(&path));
-        let folder = kind.map(|kind| Directory { kind, options, keys });
+        let directory = kind.map(|kind| Directory { kind, options, keys });
         let mut target = Target {
             file,
             returns_stats,
             overwrites_file,
-            ..Target::new(path, format, folder, places)
+            ..Target::new(path, format, directory, storage)
         };
         target.check_free(is_directory || !must_be_new)?;
         target.inspect()
@@ -325,9 +326,9 @@ impl Target {
         path: PathBuf,
         dataset: &Dataset,
         inferred: Arc<Dataset>,
-        places: &StorageContext,
+        storage: &StorageContext,
     ) -> Result<Self> {
-        let kind = DirectoryKind::plain(&path, places)?;
+        let kind = DirectoryKind::plain(&path, storage)?;
         let has_objects = matches!(&kind, DirectoryKind::Store(one) if !one.names().is_empty());
         if !path.is_dir() && !has_objects {
             return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
@@ -360,12 +361,12 @@ impl Target {
             if_exists: IfExists::Append,
             ..PartitionedWriteOptions::default()
         };
-        let folder = Some(Directory { kind, options, keys });
+        let directory = Some(Directory { kind, options, keys });
         Target {
             file,
             stored: Some(inferred),
             is_insert: true,
-            ..Target::new(path, format, folder, places)
+            ..Target::new(path, format, directory, storage)
         }
         .inspect()
     }
@@ -376,14 +377,14 @@ impl Target {
         if object_store::is_url(&self.path.to_string_lossy()) || self.is_pipe() {
             return Ok(self);
         }
-        check_outside_declared(&self.path, &self.places.roots)?;
-        if let Some(folder) = &mut self.folder {
+        check_outside_declared(&self.path, &self.storage.sandbox)?;
+        if let Some(directory) = &mut self.directory {
             let text = self
-                .places
+                .storage
                 .directory_changes()
                 .read_declarations(&self.path)
                 .map_err(|it| Error::cannot_write(&self.path, &it).transient())?;
-            folder.options.declarations = Some(DeclarationsChange::keeping(text));
+            directory.options.declarations = Some(DeclarationsChange::keeping(text));
         }
         Ok(self)
     }
@@ -398,11 +399,11 @@ impl Target {
     }
 
     pub(super) fn partition_keys(&self) -> &[String] {
-        self.folder.as_ref().map_or(&[], |folder| &folder.keys)
+        self.directory.as_ref().map_or(&[], |directory| &directory.keys)
     }
 
     pub(super) fn if_exists(&self) -> IfExists {
-        self.folder.as_ref().map_or(IfExists::Overwrite, |folder| folder.options.if_exists)
+        self.directory.as_ref().map_or(IfExists::Overwrite, |directory| directory.options.if_exists)
     }
 
     /// The text in which its table stores constraints and defaults.
@@ -411,7 +412,7 @@ impl Target {
         if let Some(write) = self.as_delta() {
             return write.table.property(crate::storage::delta::write::DECLARATIONS);
         }
-        self.folder.as_ref()?.options.declarations.as_ref()?.after.as_deref()
+        self.directory.as_ref()?.options.declarations.as_ref()?.after.as_deref()
     }
 
     /// Gives a new directory these declarations.
@@ -420,7 +421,8 @@ impl Target {
             return Err(Error::unsupported("a partition with constraints or defaults of its own")
                 .hint("add them to the directory above it with ALTER TABLE"));
         }
-        let change = self.folder.as_mut().and_then(|folder| folder.options.declarations.as_mut());
+        let change =
+            self.directory.as_mut().and_then(|directory| directory.options.declarations.as_mut());
         let unsupported = || {
             Error::unsupported("creating this location with constraints or defaults")
                 .hint("create a Delta table without them, and add them with ALTER TABLE")
@@ -432,7 +434,7 @@ impl Target {
     /// Makes any other commit from now on a conflict.
     pub(super) fn depend_on_rows(&mut self) -> Result<()> {
         self.depends_on_rows = true;
-        if let Some(Directory { kind: DirectoryKind::Local(_), options, .. }) = &mut self.folder
+        if let Some(Directory { kind: DirectoryKind::Local(_), options, .. }) = &mut self.directory
             && options.made_from.is_none()
         {
             let version = Version::of(&self.path)
@@ -462,14 +464,16 @@ impl Target {
         let inputs = read_set.datasets();
         let types = inputs.iter().flat_map(|input| append_check::nanosecond_types(&input.dataset));
         self.file.nanosecond_types = types.collect();
-        let Some(folder) = &mut self.folder else { return };
-        let reads_target = || self.depends_on_rows || read_set.includes(&self.path, &self.places);
-        folder.options.made_from.take_if(|_| !reads_target());
-        let replaces =
-            matches!(folder.options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions);
-        folder.options.moves_rows = replaces && reads_target();
+        let Some(directory) = &mut self.directory else { return };
+        let reads_target = || self.depends_on_rows || read_set.includes(&self.path, &self.storage);
+        directory.options.made_from.take_if(|_| !reads_target());
+        let replaces = matches!(
+            directory.options.if_exists,
+            IfExists::Overwrite | IfExists::ReplacePartitions
+        );
+        directory.options.moves_rows = replaces && reads_target();
         #[cfg(feature = "delta")]
-        if let DirectoryKind::Delta(write) = &mut folder.kind {
+        if let DirectoryKind::Delta(write) = &mut directory.kind {
             write.reads_table = reads_target();
         }
     }
@@ -490,8 +494,8 @@ impl Target {
     /// groups, unless the user has set their row count.
     fn with_resources(mut self, thread_count: usize, len_max_bytes: usize) -> Self {
         self.file.thread_count = thread_count;
-        if let Some(folder) = &mut self.folder {
-            folder.options.memory_bytes = len_max_bytes;
+        if let Some(directory) = &mut self.directory {
+            directory.options.memory_bytes = len_max_bytes;
         }
         if self.file.row_group_rows.is_none() {
             let len = self.file.row_group_len_bytes.get_or_insert(len_max_bytes);

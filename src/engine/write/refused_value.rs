@@ -8,7 +8,7 @@ use datafusion::arrow::datatypes::{DataType, Field};
 
 use super::type_guard::{is_string, widen_without_strings};
 use super::{Directory, Target};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
@@ -81,9 +81,10 @@ impl RefusedValues {
         stored: &Field,
         given: &DataType,
         text: String,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
     ) -> Error {
-        let origin = is_string(given).then(|| self.find_origin(stored, &text, gate)).flatten();
+        let origin =
+            is_string(given).then(|| self.find_origin(stored, &text, commit_point)).flatten();
         let value = match &origin {
             Some(origin) => origin.value.clone(),
             None => StrayValue { text, place: Place::file(&self.target) },
@@ -110,7 +111,12 @@ impl RefusedValues {
 
     /// Finds the value that made an input column VARCHAR. That is the refused one, unless this
     /// would have been read like the others of its column.
-    fn find_origin(&self, stored: &Field, text: &str, gate: &CommitGate) -> Option<Origin> {
+    fn find_origin(
+        &self,
+        stored: &Field,
+        text: &str,
+        commit_point: &CommitPoint,
+    ) -> Option<Origin> {
         let is_usual = |column: &ColumnSpec| {
             column.majority.as_deref().is_some_and(|majority| {
                 ColumnBuilder::new(majority.clone()).push(text.as_bytes(), true).is_ok()
@@ -119,7 +125,7 @@ impl RefusedValues {
         let in_files = find_candidates(&self.inputs, stored).into_iter();
         let found = in_files.filter(|(input, _)| !is_stream(input)).find_map(|(input, column)| {
             let searched = with_majority(column, stored);
-            let own = input.dataset.find_string(&searched, text, gate)?;
+            let own = input.dataset.find_string(&searched, text, commit_point)?;
             let cause = is_usual(column).then(|| input.dataset.find_stray_value(column));
             Some(Origin::new(input, column, cause.flatten().unwrap_or(own)))
         });

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use datafusion::arrow::datatypes::Schema;
 use parking_lot::Mutex;
 
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::ErrorCode;
 use crate::common::notes::Notes;
 use crate::common::parallel::in_parallel;
@@ -34,21 +34,25 @@ const BATCH_ROWS: usize = 8192;
 /// Counts for one write, and keeps the result until that has committed.
 #[derive(Debug)]
 pub(super) struct ReplacedRows {
-    places: StorageContext,
+    storage: StorageContext,
     thread_count: usize,
-    gate: CommitGate,
+    commit_point: CommitPoint,
     replaced: Mutex<Replaced>,
 }
 
 impl ReplacedRows {
-    pub(super) fn new(places: &StorageContext, thread_count: usize, gate: &CommitGate) -> Self {
-        let (places, gate) = (places.clone(), gate.clone());
-        ReplacedRows { places, thread_count, gate, replaced: Mutex::default() }
+    pub(super) fn new(
+        storage: &StorageContext,
+        thread_count: usize,
+        commit_point: &CommitPoint,
+    ) -> Self {
+        let (storage, commit_point) = (storage.clone(), commit_point.clone());
+        ReplacedRows { storage, thread_count, commit_point, replaced: Mutex::default() }
     }
 
     /// Counts the rows of the one file or object that is about to be replaced, if it exists.
     pub(super) fn observe_file(&self, path: &Path) {
-        if let Ok(listing) = listing::list(&[path.to_string_lossy().into_owned()], &self.places) {
+        if let Ok(listing) = listing::list(&[path.to_string_lossy().into_owned()], &self.storage) {
             self.count(listing.files, &HashSet::from([path]));
         }
     }
@@ -66,7 +70,8 @@ impl ReplacedRows {
             && read_len <= READ_LEN_MAX_BYTES[usize::from(is_remote)];
         let thread_count = if is_remote { REQUESTS_MAX } else { self.thread_count };
         let count_all = || {
-            let count = |idx: usize| self.gate.check().ok().and_then(|()| count_rows(&files[idx]));
+            let count =
+                |idx: usize| self.commit_point.check().ok().and_then(|()| count_rows(&files[idx]));
             let counts = in_parallel(files.len(), thread_count, count);
             counts.into_iter().try_fold(0_u64, |total, count| total.checked_add(count??))
         };
@@ -86,7 +91,7 @@ impl RemovalObserver for ReplacedRows {
             return;
         };
         // The listing decides which files hold data, as it does for a query.
-        match listing::list(&[format!("{}/", directory.display())], &self.places) {
+        match listing::list(&[format!("{}/", directory.display())], &self.storage) {
             Ok(listing) => {
                 self.count(listing.files, &removed.iter().map(PathBuf::as_path).collect())
             }

@@ -23,7 +23,7 @@ pub(super) fn format_times(
         return Ok(plan);
     }
     let to_char = planner.catalog.context().udf("to_char")?;
-    let keys = target.folder.as_ref().map_or(&[][..], |folder| &folder.keys);
+    let keys = target.directory.as_ref().map_or(&[][..], |directory| &directory.keys);
     let items = plan.schema().iter().zip(names).map(|((table, field), name)| {
         let (column, own) =
             (Expr::Column(Column::from((table, field))), decoded(field.data_type()));

@@ -18,7 +18,7 @@ use datafusion::arrow::util::display::array_value_to_string;
 use super::append_check::open_stored;
 use super::refused_value::RefusedValues;
 use super::{Directory, Target};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, Result};
 use crate::common::nested_types::list_item;
 use crate::dataset::schema_merge::widen;
@@ -75,7 +75,7 @@ pub(super) async fn plan_type_guard(
     given: &Schema,
     read_set: &ReadSet,
 ) -> Option<TypeGuard> {
-    let (directory, existing) = target.folder.as_ref().zip(target.existing.as_ref())?;
+    let (directory, existing) = target.directory.as_ref().zip(target.existing.as_ref())?;
     let fit = |stored: &Dataset, field: &Field| compare(field, stored, directory, target.format);
     let stored = match &target.stored {
         Some(opened) => Arc::clone(opened),
@@ -223,7 +223,11 @@ impl TypeGuard {
     }
 
     /// Returns the rows to write. After a refusal, it blocks to find the value in the input files.
-    pub(super) fn check(&mut self, batch: &RecordBatch, gate: &CommitGate) -> Result<RecordBatch> {
+    pub(super) fn check(
+        &mut self,
+        batch: &RecordBatch,
+        commit_point: &CommitPoint,
+    ) -> Result<RecordBatch> {
         let mut arrays = batch.columns().to_vec();
         for column in &mut self.columns {
             let given = batch.column(column.position);
@@ -234,7 +238,7 @@ impl TypeGuard {
                         &column.stored,
                         given.data_type(),
                         text,
-                        gate,
+                        commit_point,
                     ));
                 }
             };

@@ -13,7 +13,7 @@ use super::immediate::{check_immediate_write, report_immediate_write};
 use super::replaced_rows::ReplacedRows;
 use super::type_guard::{TypeGuard, plan_type_guard};
 use super::{Directory, DirectoryKind, Target, append_check, partition_positions};
-use crate::common::commit_gate::{CommitGate, interrupted};
+use crate::common::commit_point::{CommitPoint, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::notes::{NoteKind, NoteTag, Notes};
 use crate::common::platform::paths::path_text;
@@ -57,28 +57,30 @@ impl Target {
         batches: impl Stream<Item = Result<RecordBatch>> + Unpin,
     ) -> Result<StagedWrite> {
         let (executor, runtime) = (&planner.executor, &planner.executor.runtime);
-        let (notes, gate) = (executor.notes.clone(), executor.cancellation.gate.clone());
+        let (notes, commit_point) =
+            (executor.notes.clone(), executor.cancellation.commit_point.clone());
         if self.is_stdout() {
             runtime.check_unrestricted("write to the standard output of the process")?;
         }
         // A new directory is an export, like a single file.
         let changes_objects = self.if_exists() != IfExists::Error
-            && matches!(&self.folder, Some(Directory { kind: DirectoryKind::Store(_), .. }));
+            && matches!(&self.directory, Some(Directory { kind: DirectoryKind::Store(_), .. }));
         let is_immediate =
             changes_objects && check_immediate_write(planner, "plain files in an object store")?;
         let read_set = planner.inherited.read_set.clone().unwrap_or_default();
         self.record_inputs(&read_set);
         self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
         self = self.with_resources(runtime.thread_count(), runtime.row_group_len_max_bytes());
-        let replaced = Arc::new(ReplacedRows::new(&self.places, self.file.thread_count, &gate));
-        if let Some(folder) = &mut self.folder {
-            folder.options.observer = Some(Arc::clone(&replaced) as _);
-            folder.options.spill = Some(Arc::new(WriteSpill(runtime.task_context())));
+        let replaced =
+            Arc::new(ReplacedRows::new(&self.storage, self.file.thread_count, &commit_point));
+        if let Some(directory) = &mut self.directory {
+            directory.options.observer = Some(Arc::clone(&replaced) as _);
+            directory.options.spill = Some(Arc::new(WriteSpill(runtime.task_context())));
         }
         let mut staged = StagedWrite {
             files: Unpublished::Nothing,
             returns_stats: self.returns_stats,
-            batch: self.folder.as_ref().and_then(|folder| folder.options.batch.clone()),
+            batch: self.directory.as_ref().and_then(|directory| directory.options.batch.clone()),
             replaced: Arc::clone(&replaced),
             executor: executor.clone(),
         };
@@ -103,7 +105,7 @@ impl Target {
             if self.overwrites_file {
                 replaced.observe_file(&self.path);
             }
-            Writer::begin(&self, &schema, gate, &notes)
+            Writer::begin(&self, &schema, commit_point, &notes)
         };
         staged.files = match blocking(begin).await? {
             Some(writer) => fill(writer, batches).await?,
@@ -132,7 +134,7 @@ impl StagedWrite {
             Unpublished::Nothing => Some(Vec::new()),
             Unpublished::Duplicate => None,
             Unpublished::File(file, written) => {
-                Some(file.publish_through(&cancellation.gate).map(|()| vec![written])?)
+                Some(file.publish_through(&cancellation.commit_point).map(|()| vec![written])?)
             }
             Unpublished::Directory(files) => files.commit()?,
         };
@@ -188,20 +190,20 @@ impl Directory {
         &self,
         target: &Target,
         schema: SchemaRef,
-        gate: CommitGate,
+        commit_point: CommitPoint,
         notes: &Notes,
     ) -> Result<Option<PartitionedWriter>> {
-        let Target { path, format, places, .. } = target;
+        let Target { path, format, storage, .. } = target;
         let names: Vec<String> = schema.fields().iter().map(|field| field.name().clone()).collect();
         let keys = partition_positions(&self.keys, &names)?;
-        let (mut file, roots) = (target.file.clone(), places.roots.clone());
-        let transaction = places.pending_writes();
+        let (mut file, sandbox) = (target.file.clone(), storage.sandbox.clone());
+        let transaction = storage.pending_writes();
         let mut options =
-            PartitionedWriteOptions { roots, gate, transaction, ..self.options.clone() };
+            PartitionedWriteOptions { sandbox, commit_point, transaction, ..self.options.clone() };
         match &self.kind {
             DirectoryKind::Local(changes) => {
                 if options.if_exists.adds() {
-                    let first = append_check::first_parquet_file(path, changes, &places.roots);
+                    let first = append_check::first_parquet_file(path, changes, &storage.sandbox);
                     append_check::match_existing_file(path, first, &schema, &mut file)?;
                     let first = append_check::first_data_file(path, changes)
                         .and_then(|it| changes.find_staged(&it).unwrap_or(it).metadata().ok());
@@ -212,14 +214,14 @@ impl Directory {
             DirectoryKind::Store(directory) => {
                 if options.if_exists.adds() {
                     let first =
-                        append_check::first_parquet_object(path, directory, &places.objects)?;
+                        append_check::first_parquet_object(path, directory, &storage.objects)?;
                     append_check::match_existing_file(path, first, &schema, &mut file)?;
                 }
                 directory.begin(*format, file, options, schema, keys).map(Some)
             }
             #[cfg(feature = "delta")]
             DirectoryKind::Delta(write) => {
-                write.clone().begin(file, options, &schema, keys, &places.objects, notes)
+                write.clone().begin(file, options, &schema, keys, &storage.objects, notes)
             }
         }
     }
@@ -228,7 +230,7 @@ impl Directory {
 /// Writes rows, and completes its files if they came to their end.
 enum Writer {
     File { file: OutputFile, format: OutputFormat, rows: Box<dyn crate::output::RowWriter> },
-    Directory { files: Box<PartitionedWriter>, guard: Option<TypeGuard>, gate: CommitGate },
+    Directory { files: Box<PartitionedWriter>, guard: Option<TypeGuard>, commit_point: CommitPoint },
 }
 
 impl Writer {
@@ -236,21 +238,21 @@ impl Writer {
     fn begin(
         target: &Target,
         schema: &SchemaRef,
-        gate: CommitGate,
+        commit_point: CommitPoint,
         notes: &Notes,
     ) -> Result<Option<Self>> {
-        let (format, roots) = (target.format, target.places.roots.clone());
-        if let Some(folder) = &target.folder {
+        let (format, sandbox) = (target.format, target.storage.sandbox.clone());
+        if let Some(directory) = &target.directory {
             let guard = target.guard.clone();
             let schema = guard.as_ref().map_or_else(|| Arc::clone(schema), |it| it.schema(schema));
-            let files = folder.begin(target, schema, gate.clone(), notes)?;
+            let files = directory.begin(target, schema, commit_point.clone(), notes)?;
             return Ok(files.map(|files| Writer::Directory {
                 files: Box::new(files),
                 guard,
-                gate,
+                commit_point,
             }));
         }
-        let file = OutputFile::create(&target.path, &target.places.objects, &roots)?
+        let file = OutputFile::create(&target.path, &target.storage.objects, &sandbox)?
             .replacing(target.may_replace);
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
         let rows =
@@ -265,8 +267,8 @@ impl Writer {
                 Some(Part::Rows(batch)) => {
                     row_count += batch.num_rows() as u64;
                     match &mut self {
-                        Writer::Directory { files, guard: Some(guard), gate } => {
-                            files.write(&guard.check(&batch, gate)?)?;
+                        Writer::Directory { files, guard: Some(guard), commit_point } => {
+                            files.write(&guard.check(&batch, commit_point)?)?;
                         }
                         Writer::Directory { files, .. } => files.write(&batch)?,
                         Writer::File { file, rows, .. } => {
@@ -312,17 +314,17 @@ pub(in crate::engine) fn counted(row_count: i64) -> Result<RecordBatch> {
 }
 
 fn statistics(written: &[Written]) -> Result<RecordBatch> {
-    let texts = |text: fn(&Written) -> &str| -> ArrayRef {
+    let strings = |text: fn(&Written) -> &str| -> ArrayRef {
         Arc::new(StringArray::from(written.iter().map(text).collect::<Vec<_>>()))
     };
     let numbers = |number: fn(&Written) -> u64| -> ArrayRef {
         Arc::new(Int64Array::from_iter_values(written.iter().map(|file| number(file) as i64)))
     };
     answer(vec![
-        ("filename", texts(|file| &file.path)),
+        ("filename", strings(|file| &file.path)),
         ("count", numbers(|file| file.row_count)),
         ("file_size_bytes", numbers(|file| file.len_bytes)),
-        ("partition", texts(|file| &file.partition)),
+        ("partition", strings(|file| &file.partition)),
     ])
 }
 

@@ -81,9 +81,9 @@ pub(crate) struct AggregateCache {
 
 impl AggregateCache {
     /// Partial aggregates in a folder, which is made when there is something to keep.
-    pub(crate) fn new(folder: impl Into<PathBuf>) -> Self {
+    pub(crate) fn new(directory: impl Into<PathBuf>) -> Self {
         AggregateCache {
-            store: DiskCache::new(folder.into().join("fragments"), LEN_MAX_BYTES),
+            store: DiskCache::new(directory.into().join("fragments"), LEN_MAX_BYTES),
             is_by_file: false,
             is_for_view: false,
         }

@@ -270,14 +270,14 @@ mod tests {
 
     fn batch() -> RecordBatch {
         let numbers = Int64Array::from_iter((0..100).map(|row| (row % 7 > 0).then_some(row % 10)));
-        let texts = StringViewArray::from_iter(
+        let strings = StringViewArray::from_iter(
             (0..100).map(|row| (row % 5 > 0).then(|| format!("t{}", row % 3))),
         );
         let fields = vec![
             Field::new("number", DataType::Int64, true),
             Field::new("text", DataType::Utf8View, true),
         ];
-        let columns = vec![Arc::new(numbers) as _, Arc::new(texts) as _];
+        let columns = vec![Arc::new(numbers) as _, Arc::new(strings) as _];
         RecordBatch::try_new(Arc::new(Schema::new(fields)), columns).expect("a batch")
     }
 

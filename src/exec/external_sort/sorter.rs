@@ -18,7 +18,7 @@ use super::run::{BATCH_BYTES_MAX, Position, Run, working_bytes};
 use super::top_n::TopN;
 use crate::common::string_view::compact_batch;
 use crate::exec::YieldTimer;
-use crate::exec::spill::{Frugal, MemoryBudget, RowWriter, SpilledRows};
+use crate::exec::spill::{LowMemoryMode, MemoryBudget, RowWriter, SpilledRows};
 
 const OPERATOR: &str = "ExternalSortExec";
 /// A longer run would miss the CPU caches more often, and delay a cancellation.
@@ -117,7 +117,7 @@ impl Sorter {
     }
 
     async fn consume(&mut self, mut input: SendableRecordBatchStream) -> Result<()> {
-        let is_frugal = Frugal::is_on(&self.context);
+        let is_low_memory = LowMemoryMode::is_on(&self.context);
         let mut is_complete = self.limit == 0;
         while !is_complete {
             self.timer.rest().await;
@@ -127,7 +127,7 @@ impl Sorter {
             }
             let batch = self.keys.append_to(batch)?;
             self.push(&batch)?;
-            if (is_frugal && self.spilled.is_empty()) || !self.try_reserve() {
+            if (is_low_memory && self.spilled.is_empty()) || !self.try_reserve() {
                 self.spill().await?;
             }
             if let Some(top_n) = &self.top_n {

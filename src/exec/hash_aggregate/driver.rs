@@ -29,16 +29,16 @@ use super::spill::{self, SpillContext, SpillWriter};
 use super::table::{Finished, Rows, Table, TableReservation};
 use super::top_keys::KeyBound;
 use crate::exec::YieldTimer;
-use crate::exec::spill::Frugal;
+use crate::exec::spill::LowMemoryMode;
 
 /// Shared tables, about, where tasks leave the groups that they have made, ...
 const PARTS_LEFT: usize = 32;
 /// ... and with texts, of which tables are larger, and cost more to share out.
-const PARTS_LEFT_OF_TEXTS: usize = 8;
+const PARTS_LEFT_OF_STRINGS: usize = 8;
 /// Shared tables where tasks pass rows: so many that each stays in the processor's cache while it takes in its share of
 /// very many rows (radix partitioning, as in Manegold, Boncz and Kersten, "Optimizing main-memory join", 2002).
 const PARTS_PASSED: usize = 256;
-const PARTS_PASSED_OF_TEXTS: usize = 64;
+const PARTS_PASSED_OF_STRINGS: usize = 64;
 /// With so many groups the table of a task has outgrown the cache, and each row waits for memory ...
 const GROUPS_NEAR: usize = 15 << 13;
 /// ... which pays only where so many rows or more come for each new group.
@@ -280,7 +280,7 @@ impl Part {
 impl Aggregation {
     /// A run for so many tasks of the reduce side.
     pub(super) fn new(context: Arc<SpillContext>, into: usize, bound: Option<KeyBound>) -> Self {
-        let is_short = AtomicBool::new(Frugal::is_on(&context.task));
+        let is_short = AtomicBool::new(LowMemoryMode::is_on(&context.task));
         Aggregation {
             context,
             into,
@@ -298,11 +298,11 @@ impl Aggregation {
         if let Some(shared) = shared.as_ref() {
             return Ok(Arc::clone(shared));
         }
-        let count = match (are_passed, self.context.spec.has_texts()) {
+        let count = match (are_passed, self.context.spec.has_strings()) {
             (true, false) => PARTS_PASSED,
-            (true, true) => PARTS_PASSED_OF_TEXTS,
+            (true, true) => PARTS_PASSED_OF_STRINGS,
             (false, false) => PARTS_LEFT,
-            (false, true) => PARTS_LEFT_OF_TEXTS,
+            (false, true) => PARTS_LEFT_OF_STRINGS,
         };
         let parts =
             HashPartitions { task_count: self.into, per_task: count.div_ceil(self.into), level: 0 };

@@ -798,7 +798,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_with_codes_have_the_groups_of_those_without() {
+    fn strings_with_codes_have_the_groups_of_those_without() {
         let text =
             |row: u64| (!row.is_multiple_of(7)).then(|| format!("a long text: {}", row % 90));
         let strings: ArrayRef = Arc::new((0..5_000).map(text).collect::<StringViewArray>());

@@ -130,11 +130,12 @@ mod tests {
     #[test]
     fn groups_go_where_an_exchange_of_rows_sends_them() {
         let numbers = 0..5_000_i64;
-        let texts = numbers.clone().map(|row| (row % 7 > 0).then(|| format!("text {}", row % 900)));
+        let strings =
+            numbers.clone().map(|row| (row % 7 > 0).then(|| format!("text {}", row % 900)));
         let doubles = numbers.clone().map(|row| [0.0, -0.0, f64::NAN, 2.5][row as usize % 4]);
         let columns: [(&str, ArrayRef); 3] = [
             ("number", Arc::new(Int64Array::from_iter_values(numbers))),
-            ("text", Arc::new(texts.collect::<StringViewArray>())),
+            ("text", Arc::new(strings.collect::<StringViewArray>())),
             ("double", Arc::new(Float64Array::from_iter_values(doubles))),
         ];
         let batch = RecordBatch::try_from_iter(columns).expect("a batch");

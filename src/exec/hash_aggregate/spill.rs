@@ -27,7 +27,7 @@ use super::partitioning::{HashPartitions, chunks};
 use super::table::{Finished, GroupingSpec, Rows, Table};
 use super::table_keys::TableKeys;
 use crate::exec::YieldTimer;
-use crate::exec::spill::{Frugal, RowWriter, SpilledRows};
+use crate::exec::spill::{LowMemoryMode, RowWriter, SpilledRows};
 use crate::functions::aggregate::grouped;
 
 /// At least so many parts are made of what does not fit.
@@ -171,7 +171,7 @@ pub(super) async fn in_order(
     context: Arc<SpillContext>,
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
     let (mut table, mut pace) = (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
-    let mut disk = Frugal::is_on(&context.task).then(SpillWriter::within);
+    let mut disk = LowMemoryMode::is_on(&context.task).then(SpillWriter::within);
     let mut input = Input::new(&context.spec, input, Time::new());
     while let Some(rows) = input.next_rows().await? {
         pace.rest().await;

@@ -57,7 +57,7 @@ pub(super) struct GroupingSpec {
     /// Keys and states.
     states: SchemaRef,
     exchange: Exchange,
-    has_texts: bool,
+    has_strings: bool,
     /// Whether the arguments are the states of an earlier phase.
     merges_states: bool,
 }
@@ -170,7 +170,7 @@ impl GroupingSpec {
             expr.data_type(&input).is_ok_and(|data_type| data_type.is_primitive())
         };
         let states = partial.schema();
-        let has_texts = !arguments.iter().flatten().all(is_fixed)
+        let has_strings = !arguments.iter().flatten().all(is_fixed)
             || !states.fields().iter().all(|field| field.data_type().is_primitive());
         GroupingSpec {
             keys,
@@ -182,7 +182,7 @@ impl GroupingSpec {
             filters,
             states,
             exchange,
-            has_texts,
+            has_strings,
             merges_states: false,
         }
     }
@@ -203,7 +203,7 @@ impl GroupingSpec {
             filters: Filters::new(vec![None; arguments.len()], &input),
             arguments,
             input,
-            has_texts: !states.fields().iter().all(|field| field.data_type().is_primitive()),
+            has_strings: !states.fields().iter().all(|field| field.data_type().is_primitive()),
             states,
             exchange,
             merges_states: true,
@@ -275,8 +275,8 @@ impl GroupingSpec {
     }
 
     /// Whether there are texts or the like among keys, arguments and states.
-    pub(super) fn has_texts(&self) -> bool {
-        self.has_texts
+    pub(super) fn has_strings(&self) -> bool {
+        self.has_strings
     }
 
     /// Whether an aggregate has sort keys, between which the order of the rows breaks ties.

@@ -18,7 +18,7 @@ use super::sharded_count::ShardedCount;
 use super::spill::SpillContext;
 use super::{large_group, merges_states};
 use crate::exec::YieldTimer;
-use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
+use crate::exec::spill::{LowMemoryMode, MemoryBudget, SpilledRows};
 use crate::functions::aggregate::grouped::{distinct_count_type, one_group};
 
 type Accumulators = Vec<Box<dyn Accumulator>>;
@@ -42,7 +42,8 @@ pub(super) async fn aggregate(
         }
         update(&phase, &mut accumulators, &batch)?;
         let size: usize = accumulators.iter().map(|one| one.size()).sum();
-        if !memory.try_resize(2 * size) || spilled.is_empty() && Frugal::is_on(&context.task) {
+        if !memory.try_resize(2 * size) || spilled.is_empty() && LowMemoryMode::is_on(&context.task)
+        {
             let full = std::mem::replace(&mut accumulators, create()?);
             writer.write(&states(full, &context)?, &mut spilled)?;
             memory.resize(0);

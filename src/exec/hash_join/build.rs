@@ -24,7 +24,7 @@ use crate::common::parallel::map_in_parallel;
 use crate::exec::concat::concat_in_parallel;
 use crate::exec::parquet_scan;
 use crate::exec::shared_subplan::finished;
-use crate::exec::spill::{Frugal, MemoryBudget, SpilledRows};
+use crate::exec::spill::{LowMemoryMode, MemoryBudget, SpilledRows};
 
 /// The memory for each row while the index is built.
 const INDEX_BYTES_PER_ROW: usize = 36;
@@ -81,9 +81,9 @@ pub(super) fn loaded_bytes(rows: &SpilledRows) -> usize {
 pub(super) async fn build(join: JoinContext, partition: usize) -> Result<Build> {
     let (spec, context) = (&join.spec, &join.task);
     let memory = MemoryBudget::shared("HashJoinInput", context);
-    let is_frugal = Frugal::is_on(context);
+    let is_low_memory = LowMemoryMode::is_on(context);
     let fits = |len_bytes, row_count| {
-        !is_frugal && row_count < u32::MAX as usize && memory.try_resize(len_bytes)
+        !is_low_memory && row_count < u32::MAX as usize && memory.try_resize(len_bytes)
     };
     let mut input = spec
         .join

@@ -53,7 +53,7 @@ pub(crate) use condition::{JoinSpec, over_input};
 
 use super::YieldTimer;
 use super::shared_subplan::finished;
-use super::spill::{Batches, Frugal, MemoryBudget, SpilledRows, stream_source};
+use super::spill::{Batches, LowMemoryMode, MemoryBudget, SpilledRows, stream_source};
 use crate::common::parallel::{map_in_parallel, split_rows};
 use crate::common::string_view::compact_batch;
 use crate::exec::concat::concat_in_parallel;
@@ -165,7 +165,7 @@ async fn read_build_side(
         batch_bytes += used_bytes(&batch);
         row_count += batch.num_rows();
         batches.push(batch);
-        if !Frugal::is_on(&context)
+        if !LowMemoryMode::is_on(&context)
             && memory.try_resize(batch_bytes + batch_bytes.max(row_count * BUILD_BYTES_PER_ROW))
         {
             continue;

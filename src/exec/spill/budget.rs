@@ -11,14 +11,14 @@ const GRANTED_BYTES: usize = 1 << 20;
 /// A reservation grows by one part in so many more than is asked for.
 const SLACK_SHARE: usize = 16;
 
-/// An extension of the session configuration: `swath.frugal` is on, so operators spill their input
+/// An extension of the session configuration: `swath.low_memory` is on, so operators spill their input
 /// without waiting for memory to run out.
 #[derive(Debug)]
-pub(crate) struct Frugal;
+pub(crate) struct LowMemoryMode;
 
-impl Frugal {
+impl LowMemoryMode {
     pub(in crate::exec) fn is_on(context: &TaskContext) -> bool {
-        context.session_config().get_extension::<Frugal>().is_some()
+        context.session_config().get_extension::<LowMemoryMode>().is_some()
     }
 }
 

@@ -19,7 +19,7 @@ use super::distribution::Distribution;
 use super::streaming::{self, Column};
 use super::task::{Task, into_stream};
 use crate::exec::YieldTimer;
-use crate::exec::spill::{Frugal, MemoryBudget, RowWriter, SpilledRows};
+use crate::exec::spill::{LowMemoryMode, MemoryBudget, RowWriter, SpilledRows};
 use crate::functions::bounds::frames::{evaluate_partition, evaluate_within};
 use crate::functions::registry::{Property, has_property};
 
@@ -58,7 +58,7 @@ impl PartitionBuffer {
             row_count: 0,
             counter: RecordBatchMemoryCounter::new(),
             memory: task.new_budget(),
-            is_spilled: Frugal::is_on(&task.context),
+            is_spilled: LowMemoryMode::is_on(&task.context),
             spilled: SpilledRows::default(),
             writer: RowWriter::new(&task.context, task.spill_metrics.clone()),
             timer: YieldTimer::new(),

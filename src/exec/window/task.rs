@@ -18,7 +18,7 @@ use super::{
 };
 use crate::exec::YieldTimer;
 use crate::exec::shared_subplan::finished;
-use crate::exec::spill::{Frugal, MemoryBudget};
+use crate::exec::spill::{LowMemoryMode, MemoryBudget};
 use crate::functions::bounds::Bounds;
 
 /// An estimate of the working memory for each row: its partition id, row number and position, ...
@@ -72,7 +72,7 @@ impl Task {
         // The order of ties must not depend on which input partition was faster.
         buffered.sort_by_key(|(number, _)| *number);
         let batches: Vec<RecordBatch> = buffered.into_iter().map(|(_, batch)| batch).collect();
-        if footprint.fits && !Frugal::is_on(&self.context) {
+        if footprint.fits && !LowMemoryMode::is_on(&self.context) {
             drop(unread);
             return self.evaluate_buffered(batches, footprint).await;
         }

@@ -681,8 +681,8 @@ fn convert(array: &dyn Array, spec: &ColumnSpec) -> Result<ArrayRef, ArrowError>
     if !matches!(spec.data_type, List(_) | LargeList(_) | FixedSizeList(..) | Struct(_) | Map(..)) {
         return strict_cast(array, &spec.data_type);
     }
-    let texts = strict_cast(array, &DataType::Utf8View)?;
-    Ok(super::nested::decode(texts.as_string_view().clone(), spec)?)
+    let strings = strict_cast(array, &DataType::Utf8View)?;
+    Ok(super::nested::decode(strings.as_string_view().clone(), spec)?)
 }
 
 /// Appends the values before the first that is refused, and says how many.
@@ -719,13 +719,13 @@ fn renewed<T: ArrowPrimitiveType>(builder: &mut PrimitiveBuilder<T>) -> Primitiv
 pub(crate) fn strict_cast(array: &dyn Array, wanted: &DataType) -> Result<ArrayRef, ArrowError> {
     // Arrow cannot read an interval with a time, which is how they are written.
     if array.data_type().is_string() && *wanted == DataType::Interval(IntervalUnit::MonthDayNano) {
-        let texts = strict_cast(array, &DataType::Utf8View)?;
+        let strings = strict_cast(array, &DataType::Utf8View)?;
         let parse = |text: &str| {
             parse::parse_interval(text).ok_or_else(|| {
                 ArrowError::ParseError(format!("Invalid input syntax for type interval: {text:?}"))
             })
         };
-        let intervals = texts.as_string_view().iter().map(|text| text.map(parse).transpose());
+        let intervals = strings.as_string_view().iter().map(|text| text.map(parse).transpose());
         return Ok(Arc::new(intervals.collect::<Result<IntervalMonthDayNanoArray, ArrowError>>()?));
     }
     cast_with_options(array, wanted, &CastOptions { safe: false, ..CastOptions::default() })

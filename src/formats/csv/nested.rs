@@ -12,12 +12,12 @@ use crate::common::sql_type::sql_type_name;
 use crate::values::nested::NestedParser;
 
 /// Converts the fields of a column whose type is nested.
-pub(super) fn decode(texts: StringViewArray, column: &ColumnSpec) -> Result<ArrayRef> {
-    let parse_scalars = &|texts: StringViewArray, data_type: &DataType| -> Result<ArrayRef> {
+pub(super) fn decode(strings: StringViewArray, column: &ColumnSpec) -> Result<ArrayRef> {
+    let parse_scalars = &|strings: StringViewArray, data_type: &DataType| -> Result<ArrayRef> {
         let (data_type, null_words) = (data_type.clone(), Some(Arc::from([])));
         let mut builder =
             ColumnBuilder::new(ColumnSpec { data_type, null_words, ..column.clone() });
-        for text in &texts {
+        for text in &strings {
             match text {
                 Some(text) => builder.push(text.as_bytes(), true).map_err(|_| {
                     Error::invalid_cast(text, &sql_type_name(&builder.spec().data_type))
@@ -27,5 +27,5 @@ pub(super) fn decode(texts: StringViewArray, column: &ColumnSpec) -> Result<Arra
         }
         Ok(builder.finish()?)
     };
-    NestedParser { is_try: false, parse_scalars }.parse(texts, &column.data_type)
+    NestedParser { is_try: false, parse_scalars }.parse(strings, &column.data_type)
 }

@@ -191,10 +191,10 @@ where
 }
 
 /// The smallest and the largest text, in one pass; as good as free where all are short.
-fn text_bounds(texts: &StringViewArray) -> Option<(&str, &str)> {
-    let views = texts.views();
+fn text_bounds(strings: &StringViewArray) -> Option<(&str, &str)> {
+    let views = strings.views();
     let is_short = |view: &u128| *view as u32 <= MAX_INLINE_VIEW_LEN;
-    let mut rows = (0..texts.len()).filter(|row| texts.is_valid(*row));
+    let mut rows = (0..strings.len()).filter(|row| strings.is_valid(*row));
     let first = rows.next()?;
     let (mut low, mut high) = (first, first);
     if views.iter().all(is_short) {
@@ -209,8 +209,8 @@ fn text_bounds(texts: &StringViewArray) -> Option<(&str, &str)> {
                 (high, high_key) = (row, key);
             }
         };
-        if texts.null_count() == 0 {
-            (0..texts.len()).for_each(&mut take);
+        if strings.null_count() == 0 {
+            (0..strings.len()).for_each(&mut take);
         } else {
             rows.for_each(take);
         }
@@ -222,15 +222,15 @@ fn text_bounds(texts: &StringViewArray) -> Option<(&str, &str)> {
             if std::mem::replace(&mut seen[place], views[row]) == views[row] {
                 continue;
             }
-            let text = texts.value(row);
-            if text < texts.value(low) {
+            let text = strings.value(row);
+            if text < strings.value(low) {
                 low = row;
-            } else if text > texts.value(high) {
+            } else if text > strings.value(high) {
                 high = row;
             }
         }
     }
-    Some((texts.value(low), texts.value(high)))
+    Some((strings.value(low), strings.value(high)))
 }
 
 impl Bound {
@@ -459,7 +459,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_have_the_bounds_that_sorting_gives() {
+    fn strings_have_the_bounds_that_sorting_gives() {
         let sets: [&[Option<&str>]; 6] = [
             &[Some("b"), None, Some("a\0"), Some("a"), Some("ä"), Some("")],
             &[Some("shop10"), Some("shop9"), Some("shop"), Some("shop\u{ff}")],

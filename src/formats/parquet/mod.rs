@@ -190,13 +190,13 @@ impl ParquetLayout {
         let chunk = |group: &RowGroupMetaData| {
             let column = group.column(leaf);
             let (start, len) = column.byte_range();
-            let (value_len, texts_len) = match data_type {
+            let (value_len, strings_len) = match data_type {
                 DataType::Utf8View => (size_of::<u128>(), column.uncompressed_size()),
                 other => (kept_type(other).primitive_width().unwrap_or(1), 0),
             };
             let row_count = usize::try_from(group.num_rows()).unwrap_or(usize::MAX);
-            let texts_len = usize::try_from(texts_len).unwrap_or(usize::MAX);
-            let decoded_len_bytes = row_count.saturating_mul(value_len).saturating_add(texts_len);
+            let strings_len = usize::try_from(strings_len).unwrap_or(usize::MAX);
+            let decoded_len_bytes = row_count.saturating_mul(value_len).saturating_add(strings_len);
             Chunk { start, end: start + len, decoded_len_bytes }
         };
         Some(self.metadata.row_groups().iter().map(chunk).collect())

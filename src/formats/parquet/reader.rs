@@ -81,7 +81,7 @@ pub(super) fn open_row_group(
     let mut read: Vec<usize> = sources.iter().flatten().copied().collect();
     read.sort_unstable();
     read.dedup();
-    let mask = ProjectionMask::roots(builder.parquet_schema(), read.iter().copied());
+    let mask = ProjectionMask::sandbox(builder.parquet_schema(), read.iter().copied());
     let reader = builder
         .with_projection(mask)
         .with_row_groups(vec![group])

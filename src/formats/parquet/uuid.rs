@@ -13,12 +13,12 @@ static AS_TEXT: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
     let as_text = |args: &[ColumnarValue]| {
         let arrays = ColumnarValue::values_to_arrays(args)?;
         let bytes = arrays[0].as_fixed_size_binary();
-        let mut texts = StringViewBuilder::with_capacity(bytes.len());
+        let mut strings = StringViewBuilder::with_capacity(bytes.len());
         for value in bytes {
             let uuid = value.and_then(|value| Uuid::from_slice(value).ok());
-            texts.append_option(uuid.map(|uuid| uuid.to_string()));
+            strings.append_option(uuid.map(|uuid| uuid.to_string()));
         }
-        Ok(ColumnarValue::Array(Arc::new(texts.finish())))
+        Ok(ColumnarValue::Array(Arc::new(strings.finish())))
     };
     let (given, made) = (vec![DataType::FixedSizeBinary(LEN)], DataType::Utf8View);
     let function =

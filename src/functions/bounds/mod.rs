@@ -20,7 +20,7 @@ use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, Ex
 use datafusion::common::{DataFusionError, Result, plan_err};
 use datafusion::execution::SessionState;
 
-use crate::common::commit_gate::{CommitGate, interrupted};
+use crate::common::commit_point::{CommitPoint, interrupted};
 use crate::common::error::{Error, ErrorCode, ErrorKind};
 use crate::common::notes::Notes;
 use crate::common::units::format_bytes;
@@ -35,7 +35,7 @@ pub(crate) struct Bounds {
     /// The memory limit that errors name.
     limit_bytes: usize,
     result_max_bytes: usize,
-    statement: Option<(CommitGate, Weak<()>)>,
+    statement: Option<(CommitPoint, Weak<()>)>,
     notes: Option<Notes>,
 }
 
@@ -54,8 +54,8 @@ impl Bounds {
     }
 
     /// Kernels stop once the gate is closed, or all clones of `alive` are dropped.
-    pub(crate) fn until(self, gate: CommitGate, alive: &Arc<()>) -> Self {
-        Bounds { statement: Some((gate, Arc::downgrade(alive))), ..self }
+    pub(crate) fn until(self, commit_point: CommitPoint, alive: &Arc<()>) -> Self {
+        Bounds { statement: Some((commit_point, Arc::downgrade(alive))), ..self }
     }
 
     /// The same state, whose expressions are folded and evaluated within these bounds.
@@ -78,7 +78,9 @@ impl Bounds {
     /// Fails if the statement has stopped.
     pub(crate) fn check_running(&self) -> Result<()> {
         match &self.statement {
-            Some((gate, alive)) if alive.strong_count() == 0 || gate.check().is_err() => {
+            Some((commit_point, alive))
+                if alive.strong_count() == 0 || commit_point.check().is_err() =>
+            {
                 Err(interrupted().into())
             }
             _ => Ok(()),

@@ -214,9 +214,9 @@ impl Caster {
             }
             _ if target.is_nested() => {
                 let parse_scalars =
-                    &|texts: StringViewArray, target: &DataType| match target.is_nested() {
-                        true => self.arrow_cast(&texts, target),
-                        false => self.cast(&(Arc::new(texts) as ArrayRef), target),
+                    &|strings: StringViewArray, target: &DataType| match target.is_nested() {
+                        true => self.arrow_cast(&strings, target),
+                        false => self.cast(&(Arc::new(strings) as ArrayRef), target),
                     };
                 NestedParser { is_try: self.is_try, parse_scalars }.parse(views(values)?, target)
             }
@@ -240,15 +240,15 @@ impl Caster {
         if result.null_count() == values.null_count() {
             return Ok(result);
         }
-        let texts = views(values)?;
+        let strings = views(values)?;
         let rewritten: Vec<(usize, String)> = is_null(&result)?
             .values()
             .set_indices()
-            .filter(|row| texts.is_valid(*row))
-            .filter_map(|row| Some((row, rewrite(texts.value(row))?)))
+            .filter(|row| strings.is_valid(*row))
+            .filter_map(|row| Some((row, rewrite(strings.value(row))?)))
             .collect();
         if !rewritten.is_empty() {
-            let mut merged: Vec<Option<&str>> = texts.iter().collect();
+            let mut merged: Vec<Option<&str>> = strings.iter().collect();
             for (row, text) in &rewritten {
                 merged[*row] = Some(text.as_str());
             }
@@ -256,11 +256,11 @@ impl Caster {
         }
         if !self.is_try
             && let Some(row) =
-                (0..texts.len()).find(|&row| texts.is_valid(row) && result.is_null(row))
+                (0..strings.len()).find(|&row| strings.is_valid(row) && result.is_null(row))
         {
             // Arrow's error names the value as it was written, and gets the usual hints.
-            self.arrow_cast(&texts.slice(row, 1), target)?;
-            return Err(Error::invalid_cast(texts.value(row), &sql_type_name(target)).into());
+            self.arrow_cast(&strings.slice(row, 1), target)?;
+            return Err(Error::invalid_cast(strings.value(row), &sql_type_name(target)).into());
         }
         Ok(result)
     }
@@ -283,12 +283,12 @@ impl Caster {
         target: &DataType,
         normalize: fn(&str) -> Cow<'_, str>,
     ) -> Result<ArrayRef> {
-        let texts = views(values)?;
-        if let Some(times) = cast_iso_strings(&texts, target) {
+        let strings = views(values)?;
+        if let Some(times) = cast_iso_strings(&strings, target) {
             return Ok(times);
         }
-        let texts: StringViewArray = texts.iter().map(|text| text.map(normalize)).collect();
-        self.arrow_cast(&texts, target)
+        let strings: StringViewArray = strings.iter().map(|text| text.map(normalize)).collect();
+        self.arrow_cast(&strings, target)
     }
 
     /// The outcome for a string that is not a value of the type: NULL or an error.
@@ -296,8 +296,8 @@ impl Caster {
         if self.is_try { Ok(None) } else { Err(error().into()) }
     }
 
-    fn parse_byteas(self, texts: &StringViewArray) -> Result<BinaryArray> {
-        let values = texts.iter().map(|text| match (text, text.and_then(parse_bytea)) {
+    fn parse_byteas(self, strings: &StringViewArray) -> Result<BinaryArray> {
+        let values = strings.iter().map(|text| match (text, text.and_then(parse_bytea)) {
             (Some(text), None) => self.reject(|| {
                 Error::invalid_cast(text, "BYTEA")
                     .hint(r"write two hexadecimal digits for each byte: '\x00ff'")
@@ -307,8 +307,8 @@ impl Caster {
         values.collect()
     }
 
-    fn parse_intervals(self, texts: &StringViewArray) -> Result<ArrayRef> {
-        let intervals = texts.iter().map(|text| match (text, text.and_then(parse_interval)) {
+    fn parse_intervals(self, strings: &StringViewArray) -> Result<ArrayRef> {
+        let intervals = strings.iter().map(|text| match (text, text.and_then(parse_interval)) {
             (Some(text), None) => self.reject(|| {
                 Error::invalid_cast(text, "INTERVAL")
                     .with_code(ErrorCode::InvalidDatetimeFormat)

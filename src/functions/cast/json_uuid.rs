@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_of_their_kind_or_not() {
+    fn strings_are_of_their_kind_or_not() {
         let uuid = "123e4567-e89b-12d3-a456-426614174000";
         assert_eq!(Kind::Uuid.written(&uuid.to_uppercase()).as_deref(), Ok(uuid));
         assert_eq!(Kind::Uuid.written(&uuid.replace('-', "")).as_deref(), Ok(uuid));

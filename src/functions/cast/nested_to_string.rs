@@ -88,8 +88,8 @@ impl ScalarUDFImpl for ToStringFunction {
         let array = match &args.args[0] {
             ColumnarValue::Array(array) => array,
             ColumnarValue::Scalar(value) => {
-                let texts = convert(&value.to_array()?)?;
-                return Ok(ColumnarValue::Scalar(ScalarValue::try_from_array(&texts, 0)?));
+                let strings = convert(&value.to_array()?)?;
+                return Ok(ColumnarValue::Scalar(ScalarValue::try_from_array(&strings, 0)?));
             }
         };
         let part_count = array_bytes(array.as_ref(), Views::Copied).div_ceil(PART_BYTES);
@@ -125,11 +125,11 @@ pub(crate) fn has_own_format(data_type: &DataType) -> bool {
 /// Values as result tables display them.
 pub(crate) fn text(array: &ArrayRef) -> Result<ArrayRef> {
     let values = Values::new(array)?;
-    let mut texts = StringViewBuilder::with_capacity(array.len());
+    let mut strings = StringViewBuilder::with_capacity(array.len());
     for row in 0..array.len() {
-        texts.append_option(values.get(row)?);
+        strings.append_option(values.get(row)?);
     }
-    Ok(Arc::new(texts.finish()))
+    Ok(Arc::new(strings.finish()))
 }
 
 /// Converts values to JSON strings.
@@ -140,16 +140,16 @@ pub(crate) fn json(array: &ArrayRef) -> Result<ArrayRef> {
         .with_encoder_factory(Arc::new(JsonEncoders));
     let nulls = array.logical_nulls();
     let mut encoder = make_encoder(&field, array, &options)?;
-    let (mut texts, mut text) = (StringViewBuilder::with_capacity(array.len()), Vec::new());
+    let (mut strings, mut text) = (StringViewBuilder::with_capacity(array.len()), Vec::new());
     for row in 0..array.len() {
         if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
-            texts.append_null();
+            strings.append_null();
             continue;
         }
         text.clear();
         encoder.encode(row, &mut text);
         let text = std::str::from_utf8(&text).map_err(|error| Error::data(error.to_string()))?;
-        texts.append_value(text);
+        strings.append_value(text);
     }
-    Ok(Arc::new(texts.finish()))
+    Ok(Arc::new(strings.finish()))
 }

@@ -62,12 +62,12 @@ impl Strptime {
 
 /// The format, or the list of them, in a row; none if it is NULL.
 fn formats_in(formats: &ArrayRef, row: usize) -> Result<Vec<Format>> {
-    let texts = match formats.as_list_opt::<i32>() {
+    let strings = match formats.as_list_opt::<i32>() {
         Some(lists) => lists.value(row),
         None => formats.slice(row, 1),
     };
-    let texts = cast(&texts, &DataType::Utf8View)?;
-    let formats = as_string_view_array(&texts)?.iter().flatten().map(Format::new);
+    let strings = cast(&strings, &DataType::Utf8View)?;
+    let formats = as_string_view_array(&strings)?.iter().flatten().map(Format::new);
     Ok(formats.collect::<Result<Vec<_>, Error>>()?)
 }
 
@@ -95,20 +95,21 @@ impl ScalarUDFImpl for Strptime {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let texts = args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
-        let texts = as_string_view_array(&texts)?.iter();
+        let strings =
+            args.args[0].cast_to(&DataType::Utf8View, None)?.to_array(args.number_rows)?;
+        let strings = as_string_view_array(&strings)?.iter();
         let times: TimestampMicrosecondArray = match &args.args[1] {
             ColumnarValue::Scalar(formats) => {
                 let formats = formats_in(&formats.to_array()?, 0)?;
                 let mut times = TimestampMicrosecondArray::builder(args.number_rows);
-                for text in texts {
+                for text in strings {
                     times.append_option(self.read(text, &formats)?);
                 }
                 times.finish()
             }
             ColumnarValue::Array(formats) => {
                 let read = |(row, text)| self.read(text, &formats_in(formats, row)?);
-                texts.enumerate().map(read).collect::<Result<_>>()?
+                strings.enumerate().map(read).collect::<Result<_>>()?
             }
         };
         let zone = match args.return_field.data_type() {
@@ -130,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_times_or_nothing() {
+    fn strings_are_times_or_nothing() {
         assert_eq!(parse_timestamp("01/02/1970", "%d/%m/%Y"), Some(31 * 86_400_000_000));
         assert_eq!(parse_timestamp("1970-01-01 00:00:01", "%Y-%m-%d %H:%M:%S"), Some(1_000_000));
         assert_eq!(parse_timestamp("1970-01-01 00:00:00.5", "%Y-%m-%d %H:%M:%S.%f"), Some(500_000));

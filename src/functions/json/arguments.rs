@@ -14,7 +14,7 @@ const STACK_LEN_BYTES: usize = if cfg!(debug_assertions) { 4 << 20 } else { 1 <<
 
 /// An argument as JSON text. A string is taken to be JSON; any other value is converted, so that
 /// the structs and lists of JSON files work too.
-pub(super) fn json_texts(args: &ScalarFunctionArgs, idx: usize) -> Result<StringViewArray> {
+pub(super) fn json_strings(args: &ScalarFunctionArgs, idx: usize) -> Result<StringViewArray> {
     let mut array = args.args[idx].to_array(args.number_rows)?;
     let is_text = match array.data_type() {
         DataType::Dictionary(_, values) => values.is_string(),

@@ -12,7 +12,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
-use super::arguments::{json_texts, with_stack, wrong_arguments};
+use super::arguments::{json_strings, with_stack, wrong_arguments};
 use super::edit::{self, Edit, Nulls};
 use super::structure::structure_of;
 use super::value::{Json, RawJson};
@@ -153,7 +153,7 @@ impl ScalarUDFImpl for DocumentFunction {
         &self,
         args: ScalarFunctionArgs,
     ) -> datafusion::common::Result<ColumnarValue> {
-        let columns = (0..args.args.len()).map(|idx| json_texts(&args, idx));
+        let columns = (0..args.args.len()).map(|idx| json_strings(&args, idx));
         let columns = columns.collect::<datafusion::common::Result<Vec<_>>>()?;
         let mut results = StringViewBuilder::with_capacity(args.number_rows);
         with_stack(|| -> Result<()> {

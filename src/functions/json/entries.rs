@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
     ColumnarValue, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 
-use super::arguments::{json_texts, with_stack};
+use super::arguments::{json_strings, with_stack};
 use super::path;
 use super::value::Json;
 
@@ -64,7 +64,7 @@ impl ScalarUDFImpl for ListEntries {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let (documents, paths) = (json_texts(&args, 0)?, json_texts(&args, 1)?);
+        let (documents, paths) = (json_strings(&args, 0)?, json_strings(&args, 1)?);
         let mut rows = Rows { is_recursive: self.is_recursive, ..Rows::default() };
         let mut lengths = Vec::with_capacity(args.number_rows);
         with_stack(|| -> Result<()> {

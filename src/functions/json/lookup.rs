@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
-use super::arguments::{json_texts, with_stack};
+use super::arguments::{json_strings, with_stack};
 use super::path::{self, Step};
 use super::select::Selector;
 use super::value::{Json, RawJson};
@@ -91,7 +91,7 @@ impl ScalarUDFImpl for Lookup {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let documents = json_texts(&args, 0)?;
+        let documents = json_strings(&args, 0)?;
         let paths = args.args[1].to_array(args.number_rows)?;
         let item = match args.return_type() {
             DataType::List(item) => Some(item),

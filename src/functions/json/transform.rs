@@ -20,7 +20,7 @@ use datafusion::logical_expr::{
     Volatility,
 };
 
-use super::arguments::{json_texts, with_stack, wrong_arguments};
+use super::arguments::{json_strings, with_stack, wrong_arguments};
 use super::projection::{self, Column};
 use super::structure::Shape;
 use super::value::{Json, excerpt};
@@ -89,7 +89,7 @@ impl ScalarUDFImpl for FromJson {
             _ => None,
         };
         let (shape, types) = shape_of(structure, &args.arg_fields)?;
-        let strings = json_texts(&args, 0)?;
+        let strings = json_strings(&args, 0)?;
         let converter = Converter { is_strict: self.is_strict, types: &types };
         with_stack(|| {
             // The errors of strict mode show whole values.

@@ -19,8 +19,8 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
         integer_to_string("formatreadablesize", |count| format_size(count, 1024, BINARY)),
         integer_to_string("formatreadabledecimalsize", |count| format_size(count, 1000, DECIMAL)),
         array_udf("parse_formatted_bytes", vec![TEXT], DataType::UInt64, |arrays| {
-            let texts = as_string_view_array(&arrays[0])?.iter();
-            let sizes = texts.map(|text| text.map(parse_size).transpose());
+            let strings = as_string_view_array(&arrays[0])?.iter();
+            let sizes = strings.map(|text| text.map(parse_size).transpose());
             Ok(Arc::new(sizes.collect::<Result<UInt64Array, Error>>()?))
         }),
     ]

@@ -36,10 +36,10 @@ impl ScalarUDFImpl for Levenshtein {
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let bounds = Bounds::from_options(&args.config_options);
         let arrays = ColumnarValue::values_to_arrays(&args.args)?;
-        let texts = [cast(&arrays[0], &TEXT)?, cast(&arrays[1], &TEXT)?];
+        let strings = [cast(&arrays[0], &TEXT)?, cast(&arrays[1], &TEXT)?];
         let mut buffer = Vec::new();
         let distances: Int64Array =
-            compare_pairs(&texts, bounds, |one, other| match is_slow(one, other) {
+            compare_pairs(&strings, bounds, |one, other| match is_slow(one, other) {
                 true => long_distance(one, other, false, bounds),
                 false => Ok(levenshtein_with_buffer(one, other, &mut buffer) as i64),
             })?;

@@ -74,15 +74,15 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
 
 fn string_to_string(name: &str, work: fn(&str) -> Result<String, Error>) -> ScalarUDF {
     array_udf(name, vec![TEXT], TEXT, move |arrays| {
-        let texts = as_string_view_array(&arrays[0])?.iter();
-        let texts = texts.map(|text| text.map(work).transpose());
-        Ok(Arc::new(texts.collect::<Result<StringViewArray, Error>>()?))
+        let strings = as_string_view_array(&arrays[0])?.iter();
+        let strings = strings.map(|text| text.map(work).transpose());
+        Ok(Arc::new(strings.collect::<Result<StringViewArray, Error>>()?))
     })
 }
 
 fn integer_to_string(name: &str, work: fn(i64) -> String) -> ScalarUDF {
     array_udf(name, vec![DataType::Int64], TEXT, move |arrays| {
-        let texts = as_int64_array(&arrays[0])?.iter().map(|number| number.map(work));
-        Ok(Arc::new(texts.collect::<StringViewArray>()))
+        let strings = as_int64_array(&arrays[0])?.iter().map(|number| number.map(work));
+        Ok(Arc::new(strings.collect::<StringViewArray>()))
     })
 }

@@ -28,9 +28,9 @@ const MATCHES_PER_CHECK: usize = 128;
 
 /// `regexp_extract_all(text, pattern [, group])`: each match, or a group of each.
 pub(crate) fn extract_all() -> ScalarUDF {
-    let texts = vec![DataType::Utf8View; 2];
-    let with_group = [&texts[..], &[DataType::Int64]].concat();
-    let signatures = vec![TypeSignature::Exact(texts), TypeSignature::Exact(with_group)];
+    let strings = vec![DataType::Utf8View; 2];
+    let with_group = [&strings[..], &[DataType::Int64]].concat();
+    let signatures = vec![TypeSignature::Exact(strings), TypeSignature::Exact(with_group)];
     let signature = Signature::one_of(signatures, Volatility::Immutable);
     ScalarUDF::new_from_impl(RegexpList { are_between: false, signature })
 }
@@ -61,8 +61,8 @@ impl ScalarUDFImpl for RegexpReplace {
     }
 
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        if let Some(texts) = by_steps(&args.args) {
-            return Ok(ColumnarValue::Array(texts));
+        if let Some(strings) = by_steps(&args.args) {
+            return Ok(ColumnarValue::Array(strings));
         }
         // `^(a)|b.*$` would be taken for `^((a)|b).*$`; patterns are only looked at that begin with ^.
         if let [_, ColumnarValue::Scalar(pattern), _] = args.args.as_mut_slice()
@@ -80,19 +80,19 @@ impl ScalarUDFImpl for RegexpReplace {
 /// The group of each text that fits the pattern, and the other texts as they are; None if it takes more than steps.
 fn by_steps(args: &[ColumnarValue]) -> Option<ArrayRef> {
     let [
-        ColumnarValue::Array(texts),
+        ColumnarValue::Array(strings),
         ColumnarValue::Scalar(pattern),
         ColumnarValue::Scalar(replacement),
     ] = args
     else {
         return None;
     };
-    let texts = texts.as_string_view_opt()?;
+    let strings = strings.as_string_view_opt()?;
     let group = replacement.try_as_str()??.strip_prefix('\\')?;
     let is_number = group.bytes().all(|byte| byte.is_ascii_digit());
     let steps = Steps::new(pattern.try_as_str()??, group.parse().ok().filter(|_| is_number)?)?;
-    let mut found = StringViewBuilder::with_capacity(texts.len());
-    for text in texts {
+    let mut found = StringViewBuilder::with_capacity(strings.len());
+    for text in strings {
         found.append_option(text.map(|text| steps.group(text).map_or(text, |group| &text[group])));
     }
     Some(Arc::new(found.finish()))
@@ -132,16 +132,16 @@ impl ScalarUDFImpl for RegexpList {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let arrays = ColumnarValue::values_to_arrays(&args.args)?;
-        let (texts, patterns) =
+        let (strings, patterns) =
             (as_string_view_array(&arrays[0])?, as_string_view_array(&arrays[1])?);
         let groups = arrays.get(2).map(|groups| as_int64_array(groups)).transpose()?;
         let mut compiled = Patterns::new(self.name());
         let mut lists = ListBuilder::new(StringViewBuilder::new());
         let (bounds, mut count) = (Bounds::from_options(&args.config_options), 0_usize);
-        for row in 0..texts.len() {
+        for row in 0..strings.len() {
             let group =
                 groups.map_or(Some(0), |groups| groups.is_valid(row).then(|| groups.value(row)));
-            let (true, true, Some(group)) = (texts.is_valid(row), patterns.is_valid(row), group)
+            let (true, true, Some(group)) = (strings.is_valid(row), patterns.is_valid(row), group)
             else {
                 lists.append_null();
                 continue;
@@ -157,7 +157,7 @@ impl ScalarUDFImpl for RegexpList {
                 ))
                 .hint("group 0 is the whole match, and group 1 is the first pair of parentheses")
             })?;
-            let text = texts.value(row);
+            let text = strings.value(row);
             let mut push = |piece: Option<&str>| -> Result<()> {
                 lists.values().append_option(piece);
                 count += 1;

@@ -31,12 +31,12 @@ impl ScalarUDFImpl for Reverse {
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let texts = cast(&args.args[0].to_array(args.number_rows)?, &DataType::Utf8View)?;
-        let texts = texts.as_string_view();
-        if texts.is_ascii() {
+        let strings = cast(&args.args[0].to_array(args.number_rows)?, &DataType::Utf8View)?;
+        let strings = strings.as_string_view();
+        if strings.is_ascii() {
             return self.inner.invoke_with_args(args);
         }
-        let reversed: StringViewArray = texts.iter().map(|text| text.map(reverse_text)).collect();
+        let reversed: StringViewArray = strings.iter().map(|text| text.map(reverse_text)).collect();
         Ok(ColumnarValue::Array(cast(&reversed, args.return_type())?))
     }
 }

@@ -27,9 +27,9 @@ pub(crate) fn type_of() -> ScalarUDF {
 pub(crate) fn slice() -> ScalarUDF {
     let arguments = vec![DataType::Utf8View, DataType::Int64, DataType::Int64];
     array_udf("text_slice", arguments, DataType::Utf8View, |arrays| {
-        let texts = as_string_view_array(&arrays[0])?;
+        let strings = as_string_view_array(&arrays[0])?;
         let (from, to) = (as_int64_array(&arrays[1])?, as_int64_array(&arrays[2])?);
-        let sliced: StringViewArray = texts
+        let sliced: StringViewArray = strings
             .iter()
             .zip(from.iter().zip(to.iter()))
             .map(|(text, (from, to))| Some(sliced(text?, from?, to?)))

@@ -21,8 +21,8 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
         }),
         string_to_string("strip_accents", |text| Ok(strip_accents(text))),
         array_udf("length_grapheme", vec![TEXT], Int64, |arrays| {
-            let texts = as_string_view_array(&arrays[0])?.iter();
-            Ok(Arc::new(texts.map(|text| text.map(count_graphemes)).collect::<Int64Array>()))
+            let strings = as_string_view_array(&arrays[0])?.iter();
+            Ok(Arc::new(strings.map(|text| text.map(count_graphemes)).collect::<Int64Array>()))
         }),
         slice_function("left_grapheme", &[1], |count, n, _| match n < 0 {
             true => (0, count + n),
@@ -61,11 +61,11 @@ type Bounds = fn(i64, i64, Option<i64>) -> (i64, i64);
 fn slice_function(name: &str, integer_counts: &[usize], bounds: Bounds) -> ScalarUDF {
     let forms = integer_counts.iter().map(|count| [vec![TEXT], vec![Int64; *count]].concat());
     overloaded_udf(name, forms, TEXT, move |arrays| {
-        let (texts, firsts) = (as_string_view_array(&arrays[0])?, as_int64_array(&arrays[1])?);
+        let (strings, firsts) = (as_string_view_array(&arrays[0])?, as_int64_array(&arrays[1])?);
         let seconds = arrays.get(2).map(|seconds| as_int64_array(seconds)).transpose()?;
-        let slices = (0..texts.len()).map(|row| {
+        let slices = (0..strings.len()).map(|row| {
             arrays.iter().all(|array| array.is_valid(row)).then(|| {
-                let text = texts.value(row);
+                let text = strings.value(row);
                 let count = count_graphemes(text);
                 let second = seconds.map(|seconds| seconds.value(row));
                 let (start, end) = bounds(count, firsts.value(row), second);

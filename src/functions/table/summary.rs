@@ -41,14 +41,14 @@ impl ScalarUDFImpl for Summary {
         let rows = args.args[0].to_array(args.number_rows)?;
         let columns = as_struct_array(&rows)?.columns().iter().map(Values::new);
         let columns = columns.collect::<Result<Vec<_>, _>>()?;
-        let mut texts = StringViewBuilder::with_capacity(args.number_rows);
+        let mut strings = StringViewBuilder::with_capacity(args.number_rows);
         for row in 0..args.number_rows {
             let mut values = Vec::with_capacity(columns.len());
             for column in &columns {
                 values.push(column.get(row)?.unwrap_or_else(|| "NULL".into()));
             }
-            texts.append_value(format!("[{}]", values.join(", ")));
+            strings.append_value(format!("[{}]", values.join(", ")));
         }
-        Ok(ColumnarValue::Array(Arc::new(texts.finish())))
+        Ok(ColumnarValue::Array(Arc::new(strings.finish())))
     }
 }

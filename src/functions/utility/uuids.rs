@@ -31,8 +31,8 @@ fn field_function<T: ArrowPrimitiveType>(
     extract: fn(Uuid) -> Result<T::Native, Error>,
 ) -> ScalarUDF {
     array_udf(name, vec![DataType::Utf8View], T::DATA_TYPE, move |arrays| {
-        let texts = as_string_view_array(&arrays[0])?.iter();
-        let fields = texts.map(|text| text.map(|text| parse(text).and_then(extract)).transpose());
+        let strings = as_string_view_array(&arrays[0])?.iter();
+        let fields = strings.map(|text| text.map(|text| parse(text).and_then(extract)).transpose());
         let fields: Vec<Option<T::Native>> = fields.collect::<Result<_, Error>>()?;
         Ok(Arc::new(fields.into_iter().collect::<PrimitiveArray<T>>()) as ArrayRef)
     })

@@ -16,7 +16,7 @@ use tempfile::NamedTempFile;
 
 use super::background_sync::SyncingFile;
 use super::fs_ops::{Disk, claim};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::files::{
     default_permissions, is_device, open_device, sync_directory, sync_file,
@@ -127,7 +127,7 @@ enum Stage {
     /// Pipes and devices cannot be replaced: they are written to as they are.
     Direct(File),
     /// A folder that is published as a whole.
-    Folder(File),
+    Directory(File),
 }
 
 impl OutputFile {
@@ -135,15 +135,15 @@ impl OutputFile {
     pub(crate) fn create_with_parents(
         target: &Path,
         objects: &Objects,
-        roots: &Sandbox,
+        sandbox: &Sandbox,
     ) -> Result<Self> {
         if !target.to_str().is_some_and(object_store::is_url) && !is_device(target) {
-            roots.check_target(target)?;
-            std::path::absolute(folder_of(target))
-                .and_then(|folder| Disk(roots.clone()).create_dir_all(&folder))
+            sandbox.check_target(target)?;
+            std::path::absolute(directory_of(target))
+                .and_then(|directory| Disk(sandbox.clone()).create_dir_all(&directory))
                 .map_err(|error| Error::cannot_write(target, &error))?;
         }
-        OutputFile::create(target, objects, roots)
+        OutputFile::create(target, objects, sandbox)
     }
 
     /// Starts a file that will be published as `target`, a path or a URL.
@@ -151,12 +151,12 @@ impl OutputFile {
     /// # Errors
     /// When the folder cannot be written to, lies outside the roots, or is part of a table with a
     /// log, such as Delta Lake.
-    pub(crate) fn create(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<Self> {
-        roots.check_target(target)?;
+    pub(crate) fn create(target: &Path, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+        sandbox.check_target(target)?;
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         if target.to_str().is_some_and(object_store::is_url) {
             Objects::check_writable(&target.to_string_lossy())?;
-            check_outside_table(target, objects, roots)?;
+            check_outside_table(target, objects, sandbox)?;
             return OutputFile::upload(target, objects);
         }
         if is_device(target) {
@@ -167,7 +167,7 @@ impl OutputFile {
             return Err(Error::usage(error)
                 .hint("specify the path of the file, or write the result to stdout"));
         }
-        check_outside_table(target, objects, roots)?;
+        check_outside_table(target, objects, sandbox)?;
         // Through a link the file it points to is replaced, not the link.
         let target = canonicalize(target).unwrap_or_else(|_| target.to_path_buf());
         let existing = fs::metadata(&target).ok();
@@ -178,21 +178,21 @@ impl OutputFile {
         if existing.as_ref().is_some_and(|metadata| !metadata.is_file()) {
             return OutputFile::direct(
                 &target,
-                roots.open_with(&target, File::options().write(true)),
+                sandbox.open_with(&target, File::options().write(true)),
             );
         }
-        let folder = folder_of(&target);
-        if !folder.is_dir() {
-            let command = mkdir_command(folder);
-            let (target, folder) = (target.display(), folder.display());
+        let directory = directory_of(&target);
+        if !directory.is_dir() {
+            let command = mkdir_command(directory);
+            let (target, directory) = (target.display(), directory.display());
             return Err(Error::data(format!(
-                "cannot write {target}: directory {folder} does not exist"
+                "cannot write {target}: directory {directory} does not exist"
             ))
             .with_code(ErrorCode::UndefinedFile)
             .hint(format!("to create it: {command}")));
         }
-        Disk(roots.clone()).sweep(folder, STAGE_PREFIX);
-        let place = roots.pin(&target).map_err(fail)?;
+        Disk(sandbox.clone()).sweep(directory, STAGE_PREFIX);
+        let place = sandbox.pin(&target).map_err(fail)?;
         let mut builder = tempfile::Builder::new();
         builder.prefix(STAGE_PREFIX).suffix(".tmp");
         let permissions =
@@ -201,7 +201,7 @@ impl OutputFile {
             builder.permissions(permissions);
         }
         let stage = loop {
-            let stage = builder.tempfile_in(folder_of(place.as_ref())).map_err(fail)?;
+            let stage = builder.tempfile_in(directory_of(place.as_ref())).map_err(fail)?;
             // Held as long as this process lives; where there are no locks, nothing is swept.
             if claim(stage.as_file(), stage.path()).unwrap_or(true) {
                 break stage;
@@ -239,13 +239,13 @@ impl OutputFile {
     ///
     /// # Errors
     /// When it cannot be opened.
-    pub(crate) fn behind(target: &Path, objects: &Objects, roots: &Sandbox) -> Result<Self> {
-        roots.check_target(target)?;
+    pub(crate) fn behind(target: &Path, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+        sandbox.check_target(target)?;
         Objects::check_writable(&target.to_string_lossy())?;
-        check_outside_table(target, objects, roots)?;
+        check_outside_table(target, objects, sandbox)?;
         OutputFile::direct(
             target,
-            roots.open_with(target, File::options().append(true).create(true)),
+            sandbox.open_with(target, File::options().append(true).create(true)),
         )
     }
 
@@ -260,16 +260,16 @@ impl OutputFile {
     ///
     /// # Errors
     /// When it exists, or cannot be created.
-    pub(crate) fn staged(target: &Path, name: &str, roots: &Sandbox) -> Result<Self> {
+    pub(crate) fn staged(target: &Path, name: &str, sandbox: &Sandbox) -> Result<Self> {
         let create = || {
-            let file =
-                roots.open_with(target, File::options().read(true).write(true).create_new(true))?;
+            let file = sandbox
+                .open_with(target, File::options().read(true).write(true).create_new(true))?;
             Ok((Compressor::for_stage(file.try_clone()?, Path::new(name))?, file))
         };
         let (compressor, file) =
             create().map_err(|error: io::Error| Error::cannot_write(target, &error))?;
         let compressor = Arc::new(Mutex::new(compressor));
-        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Folder(file), compressor })
+        Ok(OutputFile { target: target.to_path_buf(), stage: Stage::Directory(file), compressor })
     }
 
     /// The name that it will have.
@@ -289,7 +289,7 @@ impl OutputFile {
                 Stage::Beside(staged, _)
                 | Stage::New(staged, _)
                 | Stage::Upload { file: staged, .. } => staged.as_file(),
-                Stage::Folder(file) => file,
+                Stage::Directory(file) => file,
             };
             sync_file(file)?;
             format.check(file, row_count)?;
@@ -303,29 +303,29 @@ impl OutputFile {
     /// # Errors
     /// When the disk is full or the rename fails; the target is then as it was.
     pub(crate) fn publish(self) -> Result<()> {
-        self.publish_through(&CommitGate::default())
+        self.publish_through(&CommitPoint::default())
     }
 
     /// The same, unless the statement is stopped first.
-    pub(crate) fn publish_through(self, gate: &CommitGate) -> Result<()> {
+    pub(crate) fn publish_through(self, commit_point: &CommitPoint) -> Result<()> {
         let fail = |error: &io::Error| Error::cannot_write(&self.target, error);
         let finished = self.compressor.lock().finish();
         finished.map_err(|error| fail(&error))?;
         let is_new = matches!(self.stage, Stage::New(..));
         match self.stage {
             Stage::Direct(mut file) => file.flush().map_err(|error| fail(&error)),
-            Stage::Folder(_) => Ok(()),
+            Stage::Directory(_) => Ok(()),
             Stage::Upload { file, objects, may_replace } => {
                 let reopened = file.reopen().map_err(|error| fail(&error))?;
-                objects.upload(&self.target.to_string_lossy(), reopened, may_replace, gate)
+                objects.upload(&self.target.to_string_lossy(), reopened, may_replace, commit_point)
             }
             Stage::Beside(stage, place) | Stage::New(stage, place) => {
                 // If it fails, the stage is deleted here: its path holds only while the place is pinned.
-                gate.pass().and_then(|()| {
+                commit_point.pass().and_then(|()| {
                     persist(stage, place.as_ref(), !is_new).map_err(|error| fail(&error))
                 })?;
                 // Best effort: some systems cannot sync folders.
-                let _ = sync_directory(folder_of(place.as_ref()));
+                let _ = sync_directory(directory_of(place.as_ref()));
                 Ok(())
             }
         }
@@ -346,24 +346,24 @@ impl OutputFile {
     }
 }
 
-fn folder_of(file: &Path) -> &Path {
-    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+fn directory_of(file: &Path) -> &Path {
+    file.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Whether a path is that of a file which this process has open, as `/dev/stdout` may be, also through links. Put anew
 /// in its place, it would lose what others have written there.
 fn is_open_here(path: &Path) -> bool {
     const LINKS_MAX: usize = 40;
-    const FOLDERS: [&str; 3] = ["/proc/self/fd", "/proc/thread-self/fd", "/dev/fd"];
+    const DIRECTORIES: [&str; 3] = ["/proc/self/fd", "/proc/thread-self/fd", "/dev/fd"];
     let mut path = path.to_path_buf();
     for _ in 0..LINKS_MAX {
-        let Some(folder) = path.parent().map(Path::to_path_buf) else { return false };
-        if FOLDERS.iter().any(|known| folder == Path::new(known)) {
+        let Some(directory) = path.parent().map(Path::to_path_buf) else { return false };
+        if DIRECTORIES.iter().any(|known| directory == Path::new(known)) {
             // A pipe or a terminal is written to as it is.
             return fs::metadata(&path).is_ok_and(|metadata| metadata.is_file());
         }
         let Ok(next) = fs::read_link(&path) else { return false };
-        path = folder.join(next);
+        path = directory.join(next);
     }
     false
 }

@@ -56,8 +56,10 @@ impl DirectoryChange {
         turn: Option<&Turn>,
         new: NewFiles,
     ) -> Result<Self> {
-        let PartitionedWriteOptions { roots, gate, transaction, .. } = new.options.clone();
-        let options = PartitionedWriteOptions { roots, gate, transaction, ..Default::default() };
+        let PartitionedWriteOptions { sandbox, commit_point, transaction, .. } =
+            new.options.clone();
+        let options =
+            PartitionedWriteOptions { sandbox, commit_point, transaction, ..Default::default() };
         let mut commit = Commit::begin_within(target, options)?;
         // A new file may have the rows of any old one.
         commit.permissions = read.iter().map(|(_, it)| it.permissions()).reduce(common_permissions);
@@ -88,12 +90,12 @@ impl DirectoryChange {
             only_deletes.then(|| format!("{FROM}{:016x}", origin_key_of(&absolute, &metadata)));
         let (id, origin) = (&commit.id, origin.unwrap_or_default());
         let name = format!("{stem}{PATCH}{id}-{file:05}{origin}.{extension}");
-        let folder = path_text(path.parent().unwrap_or(Path::new("")));
+        let directory = path_text(path.parent().unwrap_or(Path::new("")));
         let (shared, permissions) = (Arc::clone(&self.commit), metadata.permissions());
         commit.replaced.push((path, metadata));
         Ok(Box::new(move || {
             let mut commit = shared.lock();
-            let file = commit.stage_file(folder, name)?;
+            let file = commit.stage_file(directory, name)?;
             fs::set_permissions(file.target(), permissions).map_err(|it| commit.to_error(&it))?;
             Ok(file)
         }))
@@ -135,17 +137,17 @@ impl DirectoryChange {
 impl Destination for DirectoryChange {
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
         let mut commit = self.commit.lock();
-        let mut folder = String::new();
+        let mut directory = String::new();
         for (depth, name) in partition.split('/').enumerate() {
-            folder = join(&folder, name);
+            directory = join(&directory, name);
             if self.new.is_padded.get(depth) == Some(&true)
                 && matches!(name.as_bytes(), [.., b'=', b'0'..=b'9'])
-                && !commit.target.join(&folder).is_dir()
+                && !commit.target.join(&directory).is_dir()
             {
-                folder.insert(folder.len() - 1, '0');
+                directory.insert(directory.len() - 1, '0');
             }
         }
-        commit.create(&folder, extension)
+        commit.create(&directory, extension)
     }
 
     fn commit(self: Box<Self>, _files: &mut [Written]) -> Result<bool> {
@@ -155,12 +157,12 @@ impl Destination for DirectoryChange {
 
 impl Commit {
     pub(super) fn publish_change(&self) -> io::Result<()> {
-        let folders = self.parents_of(self.replaced.iter().map(|(path, _)| path));
+        let directories = self.parents_of(self.replaced.iter().map(|(path, _)| path));
         // The writers of a subdirectory that is not a partition lock only its own journal.
         let mut held = Vec::new();
-        for folder in folders.iter().rev() {
-            if dataset_root(folder) == folder.as_path() && folder.join(JOURNAL).is_dir() {
-                held.push(Journal::lock(folder, &self.disk, &self.gate)?);
+        for directory in directories.iter().rev() {
+            if dataset_root(directory) == directory.as_path() && directory.join(JOURNAL).is_dir() {
+                held.push(Journal::lock(directory, &self.disk, &self.commit_point)?);
             }
         }
         let datasets = self.lock_dataset()?;
@@ -168,8 +170,8 @@ impl Commit {
         bump_all(&datasets);
         // The name of an empty directory is a deleted value. The lock keeps other commits from
         // moving files into one.
-        if let Ok(_journal) = Journal::lock(&self.target, &self.disk, &self.gate) {
-            self.remove_empty(&folders);
+        if let Ok(_journal) = Journal::lock(&self.target, &self.disk, &self.commit_point) {
+            self.remove_empty(&directories);
         }
         drop((held, datasets));
         Ok(())

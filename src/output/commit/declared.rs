@@ -57,7 +57,7 @@ pub(super) fn read_declarations(target: &Path) -> io::Result<Option<String>> {
 ///
 /// # Errors
 /// With the name of that directory.
-pub(crate) fn check_outside_declared(path: &Path, roots: &Sandbox) -> Result<()> {
+pub(crate) fn check_outside_declared(path: &Path, sandbox: &Sandbox) -> Result<()> {
     let resolve = |existing: &Path| {
         Some(canonicalize(existing).ok()?.join(path.strip_prefix(existing).ok()?))
     };
@@ -67,7 +67,7 @@ pub(crate) fn check_outside_declared(path: &Path, roots: &Sandbox) -> Result<()>
         .or_else(|| std::path::absolute(path).ok())
         .unwrap_or_default();
     let Some(table) =
-        resolved.ancestors().skip(1).find(|it| has_declarations(it) && roots.holds(it))
+        resolved.ancestors().skip(1).find(|it| has_declarations(it) && sandbox.holds(it))
     else {
         return Ok(());
     };

@@ -25,19 +25,23 @@ impl Commit {
             return Ok(());
         }
         let mut by_parent: BTreeMap<&Path, BTreeSet<&Path>> = BTreeMap::new();
-        for folder in self.files.iter().flat_map(|(folder, _)| Path::new(folder).ancestors()) {
-            if let Some(parent) = folder.parent().filter(|_| top.join(folder).is_dir()) {
-                by_parent.entry(parent).or_default().insert(folder);
+        for directory in
+            self.files.iter().flat_map(|(directory, _)| Path::new(directory).ancestors())
+        {
+            if let Some(parent) = directory.parent().filter(|_| top.join(directory).is_dir()) {
+                by_parent.entry(parent).or_default().insert(directory);
             }
         }
-        for (parent, folders) in by_parent {
+        for (parent, directories) in by_parent {
             let listed = fs::read_dir(top.join(parent))?.map(|it| Ok(parse_partition(&it?.path())));
             let listed = listed.collect::<io::Result<BTreeSet<_>>>()?;
-            if let Some(folder) = folders.iter().find(|it| !listed.contains(&parse_partition(it))) {
+            if let Some(directory) =
+                directories.iter().find(|it| !listed.contains(&parse_partition(it)))
+            {
                 let error = Error::data(format!(
                     "cannot write the partition {}: this file system cannot tell it from a value \
                      that differs only in case or Unicode normalization",
-                    path_text(folder)
+                    path_text(directory)
                 ))
                 .with_code(ErrorCode::DuplicateFile)
                 .hint("partition by one spelling, such as lower(column), or use FORMAT delta");
@@ -49,10 +53,10 @@ impl Commit {
 }
 
 /// Refuses a path that the user wrote with one partition value, but which leads to another.
-pub(crate) fn check_partition_spelling(path: &Path, roots: &Sandbox) -> Result<()> {
+pub(crate) fn check_partition_spelling(path: &Path, sandbox: &Sandbox) -> Result<()> {
     for typed in path.ancestors().take_while(|_| FOLDS_NAMES) {
         if let Some(partition) = parse_partition(typed)
-            && roots.holds(typed)
+            && sandbox.holds(typed)
             && typed.symlink_metadata().is_ok_and(|found| found.is_dir())
             && let Ok(stored) = canonicalize(typed)
             && parse_partition(&stored).is_some_and(|found| found != partition)
@@ -69,8 +73,8 @@ pub(crate) fn check_partition_spelling(path: &Path, roots: &Sandbox) -> Result<(
 }
 
 /// The key and the value of a directory. Readers ignore the case of keys.
-fn parse_partition(folder: &Path) -> Option<(String, Option<String>)> {
-    let (key, value) = key_and_value(folder.file_name()?.to_str()?)?;
+fn parse_partition(directory: &Path) -> Option<(String, Option<String>)> {
+    let (key, value) = key_and_value(directory.file_name()?.to_str()?)?;
     Some((key.to_ascii_lowercase(), value))
 }
 
@@ -80,11 +84,11 @@ mod tests {
     use crate::output::PartitionedWriteOptions;
     use crate::output::commit::IfExists;
 
-    fn append(target: &Path, folders: &[&str]) -> bool {
+    fn append(target: &Path, directories: &[&str]) -> bool {
         let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..Default::default() };
         let mut commit = Commit::begin(target, &options).expect("begins").expect("no batch");
-        for folder in folders {
-            commit.create(folder, "csv").expect("created");
+        for directory in directories {
+            commit.create(directory, "csv").expect("created");
         }
         commit.publish().is_ok()
     }

@@ -27,10 +27,11 @@ impl Disk {
     }
 
     pub(in crate::output) fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        let missing: Vec<_> = path.ancestors().take_while(|folder| !folder.is_dir()).collect();
-        missing.into_iter().rev().try_for_each(|folder| match self.create_dir(folder) {
+        let missing: Vec<_> =
+            path.ancestors().take_while(|directory| !directory.is_dir()).collect();
+        missing.into_iter().rev().try_for_each(|directory| match self.create_dir(directory) {
             // Another writer has been quicker.
-            Err(_) if folder.is_dir() => Ok(()),
+            Err(_) if directory.is_dir() => Ok(()),
             made => made,
         })
     }
@@ -78,8 +79,8 @@ impl Disk {
     }
 
     /// Deletes what dead writers left: the lock of a file or folder that they staged is free.
-    pub(in crate::output) fn sweep(&self, folder: &Path, prefix: &str) {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+    pub(in crate::output) fn sweep(&self, directory: &Path, prefix: &str) {
+        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
             // Where folders cannot be exchanged in one step, that may be all that is left of the old one.
             if name.starts_with(prefix)
@@ -93,7 +94,7 @@ impl Disk {
                     self.discard(&path);
                 } else if !may_be_between_locks(&path) && !self.is_locked(&path.join(STAGE_LOCK)) {
                     // If its writer lives after all, it must not publish a half-deleted directory.
-                    let swept = folder.join(format!("{name}{SWEPT_SUFFIX}"));
+                    let swept = directory.join(format!("{name}{SWEPT_SUFFIX}"));
                     if self.rename(&path, &swept).is_ok() {
                         self.discard(&swept);
                     }
@@ -118,7 +119,7 @@ impl Disk {
     }
 
     /// Makes the names in a folder survive a power cut.
-    pub(in crate::output) fn sync_folder(&self, path: &Path) -> io::Result<()> {
+    pub(in crate::output) fn sync_directory(&self, path: &Path) -> io::Result<()> {
         step()?;
         match self.0.sync_directory(path) {
             // Some file systems cannot.

@@ -37,7 +37,7 @@ use serde::{Deserialize, Serialize};
 use super::fs_ops::Disk;
 use super::loaded::{list_parts, part_path};
 use super::new_id;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::platform::identity::Inode;
 use crate::common::platform::paths::canonicalize;
@@ -62,14 +62,14 @@ pub(super) struct Change {
 pub(super) struct Journal {
     disk: Disk,
     target: PathBuf,
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
     _lock: File,
 }
 
 impl Journal {
     /// Waits for the lock, unless the statement is stopped.
-    pub(super) fn lock(target: &Path, disk: &Disk, gate: &CommitGate) -> io::Result<Self> {
-        Journal::lock_named("lock", target, disk, gate)
+    pub(super) fn lock(target: &Path, disk: &Disk, commit_point: &CommitPoint) -> io::Result<Self> {
+        Journal::lock_named("lock", target, disk, commit_point)
     }
 
     /// The same for any lock file in the journal.
@@ -77,13 +77,13 @@ impl Journal {
         name: &str,
         target: &Path,
         disk: &Disk,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
     ) -> io::Result<Self> {
         const ASKED_EVERY: Duration = Duration::from_millis(2);
-        let folder = target.join(JOURNAL);
-        check_journal(&folder)?;
-        disk.create_dir_all(&folder)?;
-        let place = folder.join(name);
+        let directory = target.join(JOURNAL);
+        check_journal(&directory)?;
+        disk.create_dir_all(&directory)?;
+        let place = directory.join(name);
         let lock =
             disk.0.open_with(&place, File::options().create(true).truncate(false).write(true));
         // That of another user can be locked all the same.
@@ -93,7 +93,7 @@ impl Journal {
             if let fs::TryLockError::Error(error) = error {
                 return Err(error);
             }
-            gate.check_lock_wait(started).map_err(io::Error::other)?;
+            commit_point.check_lock_wait(started).map_err(io::Error::other)?;
             std::thread::sleep(ASKED_EVERY);
         }
         let locked = Inode::of_file(&lock, &lock.metadata()?);
@@ -101,11 +101,11 @@ impl Journal {
             let message = "another writer replaced the directory";
             return Err(io::Error::new(io::ErrorKind::NotFound, message));
         }
-        Ok(Journal { disk: disk.clone(), target: target.to_path_buf(), folder, _lock: lock })
+        Ok(Journal { disk: disk.clone(), target: target.to_path_buf(), directory, _lock: lock })
     }
 
     pub(super) fn at(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.directory.join(name)
     }
 
     /// Writes a file of the journal as a whole.
@@ -113,22 +113,22 @@ impl Journal {
         let staged = self.at("new");
         self.disk.write(&staged, bytes)?;
         self.disk.rename(&staged, path)?;
-        self.disk.sync_folder(&self.folder)
+        self.disk.sync_directory(&self.directory)
     }
 
     /// Gives the journal a version that it never had before.
     pub(super) fn bump(&self) -> io::Result<()> {
-        let (old, folder) = (versions(&self.folder)?, self.at(VERSIONS));
-        self.disk.create_dir_all(&folder)?;
+        let (old, directory) = (versions(&self.directory)?, self.at(VERSIONS));
+        self.disk.create_dir_all(&directory)?;
         // The new one comes first: having no version is a state that could recur.
-        self.write(&folder.join(new_id()), b"")?;
-        old.iter().try_for_each(|name| self.disk.remove_file(&folder.join(name)))?;
+        self.write(&directory.join(new_id()), b"")?;
+        old.iter().try_for_each(|name| self.disk.remove_file(&directory.join(name)))?;
         self.disk.remove_file(&self.at(LEGACY_VERSION))
     }
 
     /// Ends what dead writers left: the lock says that they are dead.
     pub(super) fn recover(&self) -> io::Result<()> {
-        for (name, change) in entries(&self.folder)? {
+        for (name, change) in entries(&self.directory)? {
             let path = self.at(&name);
             if name.starts_with("begin-") {
                 self.roll_back(&path, &change)?;
@@ -161,7 +161,7 @@ impl Journal {
     /// The files that say which batches and loads are in.
     pub(super) fn markers(&self) -> io::Result<Vec<PathBuf>> {
         let mut files: Vec<_> = list_parts(&self.target)?.into_iter().map(part_path).collect();
-        for entry in fs::read_dir(&self.folder)? {
+        for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
             if name.to_string_lossy().starts_with(&done_name("")) {
                 files.push(Path::new(JOURNAL).join(name));
@@ -176,15 +176,15 @@ impl Journal {
         files: impl IntoIterator<Item = &'a PathBuf>,
     ) -> io::Result<()> {
         let target = canonicalize(&self.target)?;
-        let folders: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
-        let is_outside = |folder: &&Path| {
-            folder.components().any(|part| !matches!(part, Component::Normal(_)))
-                || !without_links(&target.join(folder))
+        let directories: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
+        let is_outside = |directory: &&Path| {
+            directory.components().any(|part| !matches!(part, Component::Normal(_)))
+                || !without_links(&target.join(directory))
                     .is_some_and(|found| found.starts_with(&target))
         };
-        folders.into_iter().find(is_outside).map_or(Ok(()), |folder| {
+        directories.into_iter().find(is_outside).map_or(Ok(()), |directory| {
             let message =
-                format!("{} resolves to a path outside {}", folder.display(), target.display());
+                format!("{} resolves to a path outside {}", directory.display(), target.display());
             Err(io::Error::other(
                 Error::data(message).with_code(ErrorCode::InsufficientPrivilege).hint(
                     "write to the target of the symbolic link, or replace the link with a \
@@ -234,8 +234,8 @@ impl State {
     ///
     /// # Errors
     /// When there is one that cannot be read.
-    pub(crate) fn of(folder: &Path) -> io::Result<Option<Self>> {
-        let journal = folder.join(JOURNAL);
+    pub(crate) fn of(directory: &Path) -> io::Result<Option<Self>> {
+        let journal = directory.join(JOURNAL);
         if !journal.is_dir() || journal.is_symlink() {
             return Ok(None);
         }
@@ -256,11 +256,11 @@ impl State {
 
 /// The names of the version files: one, unless a writer is changing it or died doing so.
 fn versions(journal: &Path) -> io::Result<BTreeSet<OsString>> {
-    let folder = journal.join(VERSIONS);
-    if folder.is_symlink() {
+    let directory = journal.join(VERSIONS);
+    if directory.is_symlink() {
         return Ok(BTreeSet::new());
     }
-    match fs::read_dir(folder) {
+    match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
         listing => listing?.map(|entry| entry.map(|entry| entry.file_name())).collect(),
     }

@@ -40,11 +40,11 @@ pub(super) fn list_parts(target: &Path) -> io::Result<HashSet<String>> {
 }
 
 pub(super) fn list_markers(target: &Path, directory: &str) -> io::Result<HashSet<String>> {
-    let folder = target.join(JOURNAL).join(directory);
-    if folder.is_symlink() {
-        return Err(io::Error::other(format!("{} is a symbolic link", folder.display())));
+    let path = target.join(JOURNAL).join(directory);
+    if path.is_symlink() {
+        return Err(io::Error::other(format!("{} is a symbolic link", path.display())));
     }
-    let entries = match fs::read_dir(folder) {
+    let entries = match fs::read_dir(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(HashSet::new()),
         entries => entries?.collect::<io::Result<Vec<_>>>()?,
     };
@@ -69,14 +69,17 @@ impl Commit {
 
     /// Creates empty files in the journal of `top`, which is the target or the stage.
     pub(super) fn write_markers(&self, top: &Path, markers: &[PathBuf]) -> io::Result<()> {
-        let mut folders: Vec<&Path> =
+        let mut directories: Vec<&Path> =
             markers.iter().flat_map(|marker| marker.ancestors().skip(1)).collect();
-        folders.sort();
-        folders.dedup();
+        directories.sort();
+        directories.dedup();
         // The first is `top`, which must not be created again if it is gone.
-        let below = folders.iter().skip(1).map(|folder| top.join(folder));
+        let below = directories.iter().skip(1).map(|directory| top.join(directory));
         below.filter(|path| !path.is_dir()).try_for_each(|path| self.disk.create_dir(&path))?;
         markers.iter().try_for_each(|marker| self.disk.create_empty(&top.join(marker)))?;
-        folders.iter().rev().try_for_each(|folder| self.disk.sync_folder(&top.join(folder)))
+        directories
+            .iter()
+            .rev()
+            .try_for_each(|directory| self.disk.sync_directory(&top.join(directory)))
     }
 }

@@ -58,7 +58,7 @@ pub(crate) use self::turn::Turn;
 use super::partition::names::{is_code, key_and_value, legacy_name};
 use super::partition::writer::{PartitionedWriteOptions, RemovalObserver};
 use super::transaction::PendingWrites;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::identity::DirectoryId;
 use crate::common::platform::open_files::OpenFiles;
@@ -91,7 +91,7 @@ pub(crate) enum IfExists {
 #[derive(Debug)]
 pub(crate) struct Commit {
     disk: Disk,
-    gate: CommitGate,
+    commit_point: CommitPoint,
     target: PathBuf,
     if_exists: IfExists,
     batch: Option<String>,
@@ -142,7 +142,7 @@ impl Commit {
             .hint("use a short name, such as a date or a run ID"));
         }
         check_journal(&target.join(JOURNAL)).map_err(fail)?;
-        let (id, disk, mut transaction) = (new_id(), Disk(options.roots.clone()), None);
+        let (id, disk, mut transaction) = (new_id(), Disk(options.sandbox.clone()), None);
         if let Some(writes) = &options.transaction {
             let changes = writes.directories.open(&target, &disk)?;
             target.clone_from(&changes.workspace.root);
@@ -165,24 +165,25 @@ impl Commit {
                 .hint("specify APPEND, OVERWRITE or REPLACE_PARTITIONS"));
         }
         if is_filled && if_exists == IfExists::Overwrite {
-            check_no_catalog_below(&target, &target, &options.roots)?;
-            check_safe_to_overwrite(&target, &options.roots)?;
+            check_no_catalog_below(&target, &target, &options.sandbox)?;
+            check_safe_to_overwrite(&target, &options.sandbox)?;
         }
         let replaces = if_exists == IfExists::Overwrite
             || if_exists == IfExists::Error && !target.join(JOURNAL).is_dir();
         let is_whole = !target.is_dir() || replaces && REPLACES_DIRECTORIES && earlier.is_none();
         // There is no place beside a root.
-        let is_root = target.parent().is_some_and(|parent| !options.roots.holds(parent))
-            || target.file_name().is_some_and(|name| options.roots.conceals(name));
+        let is_root = target.parent().is_some_and(|parent| !options.sandbox.holds(parent))
+            || target.file_name().is_some_and(|name| options.sandbox.conceals(name));
         let (outside, within) = (split(&target), target.join(JOURNAL));
         let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));
         let within = (within.as_path(), STAGE_PREFIX.to_string());
-        for (folder, prefix) in outside.iter().filter(|_| !is_root).chain([&within]) {
-            disk.sweep(folder, prefix);
+        for (directory, prefix) in outside.iter().filter(|_| !is_root).chain([&within]) {
+            disk.sweep(directory, prefix);
         }
-        let (folder, prefix) = if is_whole && !is_root { outside.map_err(fail)? } else { within };
-        disk.create_dir_all(folder).map_err(fail)?;
-        let stage = Stage::new(&disk, folder, &prefix).map_err(fail)?;
+        let (directory, prefix) =
+            if is_whole && !is_root { outside.map_err(fail)? } else { within };
+        disk.create_dir_all(directory).map_err(fail)?;
+        let stage = Stage::new(&disk, directory, &prefix).map_err(fail)?;
         // Whoever could not look into the old folder cannot into the new one.
         let permissions = |path: &Path| fs::metadata(path).ok().map(|found| found.permissions());
         if let Some(old) = permissions(&target).filter(|_| is_whole)
@@ -193,7 +194,7 @@ impl Commit {
         let batch = batch.map(str::to_string);
         Ok(Some(Commit {
             disk,
-            gate: options.gate.clone(),
+            commit_point: options.commit_point.clone(),
             target,
             if_exists,
             batch,
@@ -219,7 +220,7 @@ impl Commit {
     ///
     /// # Errors
     /// When it cannot be created.
-    pub(crate) fn create(&mut self, folder: &str, extension: &str) -> Result<OutputFile> {
+    pub(crate) fn create(&mut self, directory: &str, extension: &str) -> Result<OutputFile> {
         let number = self.files.len();
         // Others write into a folder that exists.
         let name = if self.is_beside() {
@@ -228,28 +229,28 @@ impl Commit {
             let marker = if self.moves_rows { origins::MOVED_ROWS } else { "" };
             format!("part-{}-{number:05}{marker}.{extension}", self.id)
         };
-        let file = self.stage_file(self.resolve_partition(folder), name)?;
+        let file = self.stage_file(self.resolve_partition(directory), name)?;
         if let Some(permissions) = self.permissions.clone() {
             fs::set_permissions(file.target(), permissions).map_err(|it| self.to_error(&it))?;
         }
         Ok(file)
     }
 
-    fn stage_file(&mut self, folder: String, name: String) -> Result<OutputFile> {
-        self.gate.check()?;
-        self.stage.create_dir_all(Path::new(&folder)).map_err(|error| self.to_error(&error))?;
-        let file = OutputFile::staged(&self.staged_path(&folder, &name), &name, &self.disk.0)?;
-        self.files.push((folder, name));
+    fn stage_file(&mut self, directory: String, name: String) -> Result<OutputFile> {
+        self.commit_point.check()?;
+        self.stage.create_dir_all(Path::new(&directory)).map_err(|error| self.to_error(&error))?;
+        let file = OutputFile::staged(&self.staged_path(&directory, &name), &name, &self.disk.0)?;
+        self.files.push((directory, name));
         Ok(file)
     }
 
     /// The directory for a partition: the one with its legacy name, if only that exists and stays.
-    fn resolve_partition(&self, folder: &str) -> String {
-        if folder.is_ascii() || self.is_beside() || self.if_exists == IfExists::Overwrite {
-            return folder.to_string();
+    fn resolve_partition(&self, directory: &str) -> String {
+        if directory.is_ascii() || self.is_beside() || self.if_exists == IfExists::Overwrite {
+            return directory.to_string();
         }
         let (mut parent, mut names) = (self.target.clone(), Vec::new());
-        for name in folder.split('/') {
+        for name in directory.split('/') {
             let legacy = legacy_name(name);
             let is_legacy = !parent.join(name).is_dir() && parent.join(&legacy).is_dir();
             let name = if is_legacy { legacy } else { name.to_string() };
@@ -260,14 +261,15 @@ impl Commit {
     }
 
     /// Where a file waits.
-    fn staged_path(&self, folder: &str, name: &str) -> PathBuf {
+    fn staged_path(&self, directory: &str, name: &str) -> PathBuf {
         let suffix = if self.is_beside() { "" } else { STAGED_SUFFIX };
-        self.stage.path.join(folder).join(format!("{name}{suffix}"))
+        self.stage.path.join(directory).join(format!("{name}{suffix}"))
     }
 
     /// Fails if a staged file is gone, as when a writer that cannot see our locks swept the stage.
     fn check_staged(&self) -> io::Result<()> {
-        let mut paths = self.files.iter().map(|(folder, name)| self.staged_path(folder, name));
+        let mut paths =
+            self.files.iter().map(|(directory, name)| self.staged_path(directory, name));
         paths.try_for_each(|path| self.stage.check_exists(&path))
     }
 
@@ -278,7 +280,7 @@ impl Commit {
     /// The partition and the final path of each file, in the order in which they were created.
     pub(crate) fn paths(&self) -> impl Iterator<Item = (&str, PathBuf)> {
         let files = self.files.iter();
-        files.map(|(folder, name)| (folder.as_str(), self.target.join(folder).join(name)))
+        files.map(|(directory, name)| (directory.as_str(), self.target.join(directory).join(name)))
     }
 
     /// Makes all files appear; returns false if the batch got in meanwhile, through another writer.
@@ -325,14 +327,15 @@ impl Commit {
     /// If the target is a partition, waits for the writers of the folders that it is part of, and ends what dead ones left.
     fn lock_dataset(&self) -> io::Result<Vec<Journal>> {
         use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
-        let is_partition =
-            |folder: &&Path| split(folder).is_ok_and(|(_, name)| key_and_value(&name).is_some());
+        let is_partition = |directory: &&Path| {
+            split(directory).is_ok_and(|(_, name)| key_and_value(&name).is_some())
+        };
         let above: Vec<_> =
             self.target.ancestors().take_while(is_partition).filter_map(Path::parent).collect();
         let mut held = Vec::new();
-        for folder in above.into_iter().rev() {
-            if held.is_empty() || folder.join(JOURNAL).is_dir() {
-                match Journal::lock(folder, &self.disk, &self.gate) {
+        for directory in above.into_iter().rev() {
+            if held.is_empty() || directory.join(JOURNAL).is_dir() {
+                match Journal::lock(directory, &self.disk, &self.commit_point) {
                     // A writer may have been given its partition only.
                     Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
                     }
@@ -345,18 +348,18 @@ impl Commit {
     }
 
     /// Makes the names on the way to all files survive a power cut, from the folder down in which they lie now.
-    fn sync_folders(&self, top: &Path) -> io::Result<()> {
-        let ways = self.files.iter().flat_map(|(folder, _)| Path::new(folder).ancestors());
-        let folders: BTreeSet<&Path> = ways.chain([Path::new("")]).collect();
-        folders.into_iter().rev().try_for_each(|folder| {
-            self.gate.check().map_err(io::Error::other)?;
-            self.disk.sync_folder(&top.join(folder))
+    fn sync_directories(&self, top: &Path) -> io::Result<()> {
+        let ways = self.files.iter().flat_map(|(directory, _)| Path::new(directory).ancestors());
+        let directories: BTreeSet<&Path> = ways.chain([Path::new("")]).collect();
+        directories.into_iter().rev().try_for_each(|directory| {
+            self.commit_point.check().map_err(io::Error::other)?;
+            self.disk.sync_directory(&top.join(directory))
         })
     }
 
     /// Waits for the commits before this one; None if one of them has brought its batch.
     fn lock_journal(&self) -> io::Result<Option<Journal>> {
-        let journal = Journal::lock(&self.target, &self.disk, &self.gate)?;
+        let journal = Journal::lock(&self.target, &self.disk, &self.commit_point)?;
         if let Some(read) = &self.made_from
             && *read != Version::of(&self.target)?
         {
@@ -378,7 +381,7 @@ impl Commit {
         markers.extend(self.moves_rows.then(origins::overwrite_marker));
         markers.extend(self.batch.iter().map(|batch| Path::new(JOURNAL).join(done_name(batch))));
         self.write_markers(&self.stage.path, &markers)?;
-        self.sync_folders(&self.stage.path)?;
+        self.sync_directories(&self.stage.path)?;
         if REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite && self.target.is_dir() {
             // Whoever adds to the old folder comes before, or finds that it is another one.
             let Some(journal) = self.lock_journal()? else { return Ok(false) };
@@ -397,7 +400,7 @@ impl Commit {
             self.seal_stage()?;
             self.disk.rename(&self.stage.path, &self.target)?;
         }
-        let _ = split(&self.target).and_then(|(parent, _)| self.disk.sync_folder(parent));
+        let _ = split(&self.target).and_then(|(parent, _)| self.disk.sync_directory(parent));
         Ok(true)
     }
 
@@ -431,7 +434,7 @@ impl Commit {
     fn seal_stage(&mut self) -> io::Result<()> {
         self.check_staged()?;
         self.stage.remove_lock_file()?;
-        self.gate.pass().map_err(io::Error::other)
+        self.commit_point.pass().map_err(io::Error::other)
     }
 
     /// The staged files go to their places, by the journal.
@@ -449,7 +452,7 @@ impl Commit {
         let loaded = self.load_markers(&loaded::list_parts(&self.target)?)?;
         let markers =
             [loaded, declared, self.origin_markers.clone(), self.new_batch_markers()?].concat();
-        let add = self.files.iter().map(|(folder, name)| Path::new(folder).join(name));
+        let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
         remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
         if self.if_exists == IfExists::ReplacePartitions {
@@ -479,16 +482,16 @@ impl Commit {
             let text = serde_json::to_vec(&change).map_err(io::Error::other)?;
             journal.write(&begin, &text)?;
             journal.bump()?;
-            for (folder, name) in &self.files {
-                let parent = self.target.join(folder);
+            for (directory, name) in &self.files {
+                let parent = self.target.join(directory);
                 self.disk.create_dir_all(&parent)?;
-                self.disk.rename(&self.staged_path(folder, name), &parent.join(name))?;
+                self.disk.rename(&self.staged_path(directory, name), &parent.join(name))?;
             }
-            self.sync_folders(&self.target)?;
+            self.sync_directories(&self.target)?;
             self.write_markers(&self.target, &markers)?;
             // Other programs take no lock, so this comes as late as it can.
             self.check_replaced_idle()?;
-            self.gate.pass().map_err(io::Error::other)?;
+            self.commit_point.pass().map_err(io::Error::other)?;
             self.disk.rename(&begin, &committed)
         })();
         if let Err(error) = published {
@@ -497,7 +500,7 @@ impl Commit {
             return Err(error);
         }
         // It is in: whatever fails from here on, the next writer finishes.
-        let _ = self.disk.sync_folder(&journal.folder);
+        let _ = self.disk.sync_directory(&journal.directory);
         let moved = self.move_replaced_to_stage();
         change.remove.retain(|path| !moved.contains_key(path));
         let _ = journal.finish(&committed, &change);
@@ -509,16 +512,17 @@ impl Commit {
 
     /// The partitions in some trees, relative to those, that the staged files belong to.
     fn find_replaced_partitions(&self, trees: &[&PathBuf]) -> io::Result<Vec<PathBuf>> {
-        let folders: BTreeSet<&str> =
-            self.files.iter().map(|(folder, _)| folder.as_str()).collect();
-        let depth = folders.first().map_or(0, |folder| folder.split('/').count());
+        let directories: BTreeSet<&str> =
+            self.files.iter().map(|(directory, _)| directory.as_str()).collect();
+        let depth = directories.first().map_or(0, |directory| directory.split('/').count());
         let (mut text_keys, mut found) = (BTreeSet::new(), Vec::new());
         for tree in trees.iter().chain([&&self.stage.path]) {
             find_text_keys(tree, depth, &mut text_keys)?;
         }
-        for (tree, folder) in trees.iter().flat_map(|tree| folders.iter().map(move |it| (tree, it)))
+        for (tree, directory) in
+            trees.iter().flat_map(|tree| directories.iter().map(move |it| (tree, it)))
         {
-            for same in same_partition(tree, folder, &text_keys)? {
+            for same in same_partition(tree, directory, &text_keys)? {
                 check_no_catalog_below(&self.target, &self.target.join(&same), &self.disk.0)
                     .map_err(io::Error::other)?;
                 found.push(same);
@@ -530,14 +534,14 @@ impl Commit {
     /// The directories between the target and some files below it.
     fn parents_of<'a>(&self, files: impl Iterator<Item = &'a PathBuf>) -> BTreeSet<PathBuf> {
         let parents = files.flat_map(|path| path.ancestors().skip(1));
-        let parents = parents.filter(|folder| !folder.as_os_str().is_empty());
-        parents.map(|folder| self.target.join(folder)).collect()
+        let parents = parents.filter(|directory| !directory.as_os_str().is_empty());
+        parents.map(|directory| self.target.join(directory)).collect()
     }
 
     /// Deletes those of the directories that are empty. The caller holds the lock.
-    fn remove_empty(&self, folders: &BTreeSet<PathBuf>) {
-        for folder in folders.iter().rev() {
-            let _ = self.disk.0.pin(folder).and_then(fs::remove_dir);
+    fn remove_empty(&self, directories: &BTreeSet<PathBuf>) {
+        for directory in directories.iter().rev() {
+            let _ = self.disk.0.pin(directory).and_then(fs::remove_dir);
         }
     }
 }
@@ -545,7 +549,7 @@ impl Commit {
 /// A folder at one moment: each commit makes it another one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Version {
-    folder: DirectoryId,
+    directory: DirectoryId,
     journal: State,
     /// Other programs, and writers into a folder below, leave the journal as it is, and may use a name again.
     files: Vec<(PathBuf, Option<(u64, SystemTime)>)>,
@@ -556,17 +560,18 @@ impl Version {
     ///
     /// # Errors
     /// When it, or its journal, cannot be read.
-    pub(crate) fn of(folder: &Path) -> io::Result<Self> {
-        let (found, journal) = (DirectoryId::read(folder)?, State::of(folder)?.unwrap_or_default());
+    pub(crate) fn of(directory: &Path) -> io::Result<Self> {
+        let (found, journal) =
+            (DirectoryId::read(directory)?, State::of(directory)?.unwrap_or_default());
         let mut files = Vec::new();
-        files_below(folder, Path::new(""), &mut files)?;
+        files_below(directory, Path::new(""), &mut files)?;
         files.sort();
         let state = |file: fs::Metadata| Ok((file.len(), file.modified()?));
         let with_state = |path: PathBuf| {
-            (path.clone(), folder.join(path).symlink_metadata().and_then(state).ok())
+            (path.clone(), directory.join(path).symlink_metadata().and_then(state).ok())
         };
         let files = files.into_iter().map(with_state).collect();
-        Ok(Version { folder: found, journal, files })
+        Ok(Version { directory: found, journal, files })
     }
 }
 
@@ -603,8 +608,8 @@ fn split(target: &Path) -> io::Result<(&Path, String)> {
 }
 
 /// Whether there is anything in a folder but its journal.
-pub(crate) fn holds_files(folder: &Path) -> io::Result<bool> {
-    match fs::read_dir(folder) {
+pub(crate) fn holds_files(directory: &Path) -> io::Result<bool> {
+    match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
         Ok(listing) => {
@@ -621,12 +626,12 @@ pub(crate) fn holds_files(folder: &Path) -> io::Result<bool> {
 /// The folders below `target` that readers take for this partition: `month=01` is `month=1`.
 fn same_partition(
     target: &Path,
-    folder: &str,
+    directory: &str,
     text_keys: &BTreeSet<String>,
 ) -> io::Result<Vec<PathBuf>> {
-    let means = |folder: &str| means(folder, text_keys);
+    let means = |directory: &str| means(directory, text_keys);
     let mut found = vec![PathBuf::new()];
-    for component in folder.split('/') {
+    for component in directory.split('/') {
         let mut next = Vec::new();
         for parent in &found {
             let listing = match fs::read_dir(target.join(parent)) {
@@ -646,8 +651,8 @@ fn same_partition(
 }
 
 /// Key and value of a partition's folder; a number without the zero that stands before a month, a day or an hour.
-fn means(folder: &str, text_keys: &BTreeSet<String>) -> Option<(String, Option<String>)> {
-    let (mut key, value) = key_and_value(folder)?;
+fn means(directory: &str, text_keys: &BTreeSet<String>) -> Option<(String, Option<String>)> {
+    let (mut key, value) = key_and_value(directory)?;
     key.make_ascii_lowercase();
     let value = value.map(|value| match value.as_bytes() {
         [b'0', digit @ b'0'..=b'9'] if !text_keys.contains(&key) => char::from(*digit).to_string(),
@@ -657,8 +662,8 @@ fn means(folder: &str, text_keys: &BTreeSet<String>) -> Option<(String, Option<S
 }
 
 /// Adds the keys, down to some depth below a folder, that have a value which readers take for no number.
-fn find_text_keys(folder: &Path, depth: usize, keys: &mut BTreeSet<String>) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+fn find_text_keys(directory: &Path, depth: usize, keys: &mut BTreeSet<String>) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let Some((key, value)) = key_and_value(&entry.file_name().to_string_lossy()) else {
             continue;
@@ -682,27 +687,27 @@ fn find_text_keys(folder: &Path, depth: usize, keys: &mut BTreeSet<String>) -> i
 }
 
 /// Refuses to overwrite what is more than a dataset: the folder that the user works in, or one with a `.git` or the like.
-fn check_safe_to_overwrite(folder: &Path, roots: &Sandbox) -> Result<()> {
-    let lost = match std::env::current_dir().is_ok_and(|here| here.starts_with(folder)) {
+fn check_safe_to_overwrite(directory: &Path, sandbox: &Sandbox) -> Result<()> {
+    let lost = match std::env::current_dir().is_ok_and(|here| here.starts_with(directory)) {
         true => Some("the current directory".to_string()),
-        false if roots.excludes_hidden() => {
-            has_concealed_entry(folder, roots).then(|| "hidden files".to_string())
+        false if sandbox.excludes_hidden() => {
+            has_concealed_entry(directory, sandbox).then(|| "hidden files".to_string())
         }
-        false => find_foreign_directory(folder),
+        false => find_foreign_directory(directory),
     };
     lost.map_or(Ok(()), |lost| {
-        Err(Error::usage(format!("overwriting {} would delete {lost}", folder.display()))
+        Err(Error::usage(format!("overwriting {} would delete {lost}", directory.display()))
             .hint("write to a directory that contains only data files, or use REPLACE_PARTITIONS"))
     })
 }
 
 /// Whether the sandbox conceals an entry at any depth that is more than a by-product of the data.
-fn has_concealed_entry(folder: &Path, roots: &Sandbox) -> bool {
-    fs::read_dir(folder).into_iter().flatten().flatten().any(|entry| {
+fn has_concealed_entry(directory: &Path, sandbox: &Sandbox) -> bool {
+    fs::read_dir(directory).into_iter().flatten().flatten().any(|entry| {
         let name = entry.file_name();
-        if !roots.conceals(&name) {
+        if !sandbox.conceals(&name) {
             return entry.file_type().is_ok_and(|kind| kind.is_dir())
-                && has_concealed_entry(&entry.path(), roots);
+                && has_concealed_entry(&entry.path(), sandbox);
         }
         let name = name.to_string_lossy();
         !(name.contains(JOURNAL) || name.ends_with(".crc") || name == ".DS_Store")
@@ -710,10 +715,10 @@ fn has_concealed_entry(folder: &Path, roots: &Sandbox) -> bool {
 }
 
 /// The name of a hidden folder at any depth that is neither ours nor a mere copy.
-pub(crate) fn find_foreign_directory(folder: &Path) -> Option<String> {
-    let within = fs::read_dir(folder).ok()?.flatten();
-    let mut folders = within.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-    folders.find_map(|entry| match entry.file_name().to_string_lossy() {
+pub(crate) fn find_foreign_directory(directory: &Path) -> Option<String> {
+    let within = fs::read_dir(directory).ok()?.flatten();
+    let mut directories = within.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    directories.find_map(|entry| match entry.file_name().to_string_lossy() {
         name if name.contains(JOURNAL) || name == ".ipynb_checkpoints" => None,
         name if name.starts_with('.') => Some(name.into_owned()),
         _ => find_foreign_directory(&entry.path()),
@@ -721,14 +726,14 @@ pub(crate) fn find_foreign_directory(folder: &Path) -> Option<String> {
 }
 
 /// The files that readers would find below a folder.
-fn files_below(target: &Path, folder: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
-    let listing = match fs::read_dir(target.join(folder)) {
+fn files_below(target: &Path, directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
+    let listing = match fs::read_dir(target.join(directory)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         listing => listing?,
     };
     for entry in listing {
         let entry = entry?;
-        let (name, path) = (entry.file_name(), folder.join(entry.file_name()));
+        let (name, path) = (entry.file_name(), directory.join(entry.file_name()));
         if name.to_string_lossy().starts_with('.') {
             continue;
         }
@@ -755,8 +760,8 @@ mod tests {
         let files = files.iter().filter(|path| !left_out.contains(path.as_path()));
         files
             .map(|path| {
-                let folder = path.parent().expect("below").display().to_string();
-                (folder, fs::read_to_string(target.join(path)).expect("reads"))
+                let directory = path.parent().expect("below").display().to_string();
+                (directory, fs::read_to_string(target.join(path)).expect("reads"))
             })
             .collect()
     }
@@ -780,8 +785,8 @@ mod tests {
     }
 
     fn add_files(commit: &mut Commit, files: &[(&str, &str)]) -> Result<()> {
-        for (folder, text) in files {
-            let file = commit.create(folder, "csv")?;
+        for (directory, text) in files {
+            let file = commit.create(directory, "csv")?;
             file.handle().write_all(text.as_bytes()).expect("written");
             file.publish()?;
         }
@@ -794,7 +799,7 @@ mod tests {
     }
 
     pub(super) fn set(files: &[(&str, &str)]) -> BTreeSet<(String, String)> {
-        files.iter().map(|(folder, text)| ((*folder).into(), (*text).into())).collect()
+        files.iter().map(|(directory, text)| ((*directory).into(), (*text).into())).collect()
     }
 
     pub(super) const OLD: [(&str, &str); 3] = [("k=1", "a"), ("k=2", "b"), ("k=2", "c")];
@@ -808,7 +813,7 @@ mod tests {
         assert_eq!(read(&target), set(&OLD));
         let error = write(&target, IfExists::Error, None, &NEW).expect_err("not empty");
         assert!(error.to_string().contains("is not empty"), "{error}");
-        let means = |folder| means(folder, &BTreeSet::new());
+        let means = |directory| means(directory, &BTreeSet::new());
         assert_eq!(means("month=01"), means("month=1"));
         assert_eq!(means("k=a%20b"), means("k=a b"));
         assert_ne!(means("id=007"), means("id=7"));
@@ -844,8 +849,8 @@ mod tests {
                 if loses_stage {
                     fs::remove_dir_all(&stage).expect("deleted");
                 } else {
-                    let (folder, name) = &commit.files[0];
-                    fs::remove_file(commit.staged_path(folder, name)).expect("deleted");
+                    let (directory, name) = &commit.files[0];
+                    fs::remove_file(commit.staged_path(directory, name)).expect("deleted");
                 }
                 assert_eq!(add_files(&mut commit, &NEW).is_err(), loses_stage, "{how:?}");
                 assert_eq!(stage.exists(), !loses_stage, "{how:?}");

@@ -118,13 +118,13 @@ pub(crate) enum Origin {
 
 /// Finds the origins of files. It reads the journal of each directory once.
 pub(crate) struct OriginFinder {
-    roots: Sandbox,
+    sandbox: Sandbox,
     markers: HashMap<PathBuf, MarkersById>,
 }
 
 impl OriginFinder {
-    pub(crate) fn new(roots: Sandbox) -> Self {
-        OriginFinder { roots, markers: HashMap::new() }
+    pub(crate) fn new(sandbox: Sandbox) -> Self {
+        OriginFinder { sandbox, markers: HashMap::new() }
     }
 
     pub(crate) fn find(&mut self, path: &Path) -> Origin {
@@ -150,7 +150,7 @@ impl OriginFinder {
     fn find_markers(&mut self, file: &Path, id: &str) -> Option<Vec<String>> {
         file.ancestors().skip(1).find_map(|directory| {
             let read = || {
-                let is_allowed = directory.is_absolute() && self.roots.holds(directory);
+                let is_allowed = directory.is_absolute() && self.sandbox.holds(directory);
                 is_allowed.then(|| read_markers_by_id(directory).ok()).flatten().unwrap_or_default()
             };
             self.markers.entry(directory.to_path_buf()).or_insert_with(read).get(id).cloned()

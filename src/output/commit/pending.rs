@@ -22,7 +22,7 @@ use super::{
     Commit, DeclarationsChange, IfExists, JOURNAL, STAGE_PREFIX, Version, files_below,
     read_declarations,
 };
-use crate::common::commit_gate::transaction_ended;
+use crate::common::commit_point::transaction_ended;
 use crate::common::error::{Error, Result};
 use crate::common::platform::paths::canonicalize;
 use crate::storage::load_record::Load;
@@ -254,11 +254,11 @@ impl Commit {
                 changes.removed.insert(path, then);
             }
         }
-        for (folder, name) in &self.files {
-            let path = Path::new(folder).join(name);
-            changes.workspace.stage.create_dir_all(Path::new(folder))?;
+        for (directory, name) in &self.files {
+            let path = Path::new(directory).join(name);
+            changes.workspace.stage.create_dir_all(Path::new(directory))?;
             let staged = changes.workspace.staged_path(&path);
-            self.disk.rename(&self.staged_path(folder, name), &staged)?;
+            self.disk.rename(&self.staged_path(directory, name), &staged)?;
             changes.added.insert(path);
         }
         if self.resets_markers {
@@ -270,14 +270,14 @@ impl Commit {
         if let Some(change) = &self.declarations {
             changes.declarations.get_or_insert_with(|| change.clone()).after = change.after.clone();
         }
-        self.gate.pass().map_err(io::Error::other)?;
+        self.commit_point.pass().map_err(io::Error::other)?;
         all.0.insert(self.target.clone(), Arc::new(changes));
         Ok(())
     }
 
     /// The committed and the staged files that the write removes.
     fn find_removed(&self, changes: &Changes) -> io::Result<BTreeMap<PathBuf, Metadata>> {
-        let folders = match self.if_exists {
+        let directories = match self.if_exists {
             IfExists::Overwrite => vec![PathBuf::new()],
             IfExists::ReplacePartitions => {
                 self.find_replaced_partitions(&[&self.target, &changes.workspace.stage.path])?
@@ -285,13 +285,13 @@ impl Commit {
             IfExists::Append | IfExists::Error => Vec::new(),
         };
         let mut removed = BTreeMap::from_iter(self.replaced.iter().cloned());
-        for folder in folders {
+        for directory in directories {
             let mut committed = Vec::new();
-            files_below(&self.target, &folder, &mut committed)?;
+            files_below(&self.target, &directory, &mut committed)?;
             for path in committed.into_iter().filter(|it| !changes.removed.contains_key(it)) {
                 removed.insert(path.clone(), self.target.join(path).symlink_metadata()?);
             }
-            for path in changes.added_below(&folder) {
+            for path in changes.added_below(&directory) {
                 removed.insert(path.clone(), changes.workspace.staged_path(path).metadata()?);
             }
         }

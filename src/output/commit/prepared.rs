@@ -17,7 +17,7 @@ use super::origins::{COMPACTED, PATCH};
 use super::pending::{Changes, DirectoryChanges};
 use super::turn::dataset_root;
 use super::{Commit, JOURNAL, Replacement, Turn, Version, files_below};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::Result;
 use crate::common::platform::paths::path_text;
 use crate::formats::compression::Compression;
@@ -38,16 +38,16 @@ impl DirectoryChanges {
     /// Waits for the statements that change the rows of these directories, and looks for conflicts.
     pub(in crate::output) fn prepare(
         self,
-        roots: &Sandbox,
-        gate: &CommitGate,
+        sandbox: &Sandbox,
+        commit_point: &CommitPoint,
     ) -> Result<Vec<PreparedDirectory>> {
         // All transactions lock in the order of paths. The partitions of a dataset share one lock.
         let mut locked = BTreeSet::new();
         let prepare = |(root, changes): (PathBuf, Arc<Changes>)| {
             let takes_turn = (changes.read.is_some() || changes.made_from.is_some())
                 && locked.insert(dataset_root(&root).to_path_buf());
-            let turn = takes_turn.then(|| Turn::take(&root, roots, gate)).transpose()?;
-            let mut commit = Replacement::begin(&root, roots, gate)?.commit;
+            let turn = takes_turn.then(|| Turn::take(&root, sandbox, commit_point)).transpose()?;
+            let mut commit = Replacement::begin(&root, sandbox, commit_point)?.commit;
             commit.take_over(&changes).map_err(|error| commit.to_error(&error))?;
             Ok(PreparedDirectory { commit, _turn: turn, changes })
         };
@@ -67,7 +67,7 @@ impl PreparedDirectory {
 
     /// It cannot be canceled.
     pub(in crate::output) fn commit(mut self) -> Result<()> {
-        self.commit.gate = CommitGate::default();
+        self.commit.commit_point = CommitPoint::default();
         self.commit.publish_change().map_err(|error| self.commit.to_error(&error))
     }
 }
@@ -76,12 +76,12 @@ impl Commit {
     /// Becomes the commit of the changes, unless they have a conflict.
     fn take_over(&mut self, changes: &Changes) -> io::Result<()> {
         for path in &changes.added {
-            let folder = path_text(path.parent().unwrap_or(Path::new("")));
+            let directory = path_text(path.parent().unwrap_or(Path::new("")));
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            self.stage.create_dir_all(Path::new(&folder))?;
+            self.stage.create_dir_all(Path::new(&directory))?;
             let staged = changes.workspace.staged_path(path);
-            self.disk.rename(&staged, &self.staged_path(&folder, &name))?;
-            self.files.push((folder, name));
+            self.disk.rename(&staged, &self.staged_path(&directory, &name))?;
+            self.files.push((directory, name));
         }
         self.replaced = changes.removed.clone().into_iter().collect();
         self.read = changes.read.clone().into_iter().flatten().collect();
@@ -142,7 +142,7 @@ pub(super) struct Shape {
 }
 
 impl Shape {
-    pub(super) fn of(root: &Path, roots: &Sandbox) -> io::Result<Self> {
+    pub(super) fn of(root: &Path, sandbox: &Sandbox) -> io::Result<Self> {
         let mut files = Vec::new();
         files_below(root, Path::new(""), &mut files)?;
         files.retain(|path| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"_")));
@@ -151,7 +151,7 @@ impl Shape {
             files.iter().filter(|path| path.extension().is_some_and(|it| it == "parquet"));
         let columns = parquet.map(|path| root.join(path)).find_map(|path| {
             let (name, metadata) = (path_text(&path), path.metadata().ok()?);
-            let file = Arc::new(SourceFile::within(roots.clone(), name, path, &metadata));
+            let file = Arc::new(SourceFile::within(sandbox.clone(), name, path, &metadata));
             Some(
                 parquet::inspect(&file, Compression::None).ok()?.parquet()?.schema.fields().clone(),
             )

@@ -15,7 +15,7 @@ use super::fs_ops::Disk;
 use super::journal::check_journal;
 use super::origins::{COMPACTED, compaction_markers, origin_key_of};
 use super::{Commit, IfExists, JOURNAL, STAGE_PREFIX, State};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::identity::is_same_file;
 use crate::common::platform::open_files::OpenFiles;
@@ -37,9 +37,13 @@ impl Replacement {
     ///
     /// # Errors
     /// When the directory cannot be written to.
-    pub(crate) fn begin(target: &Path, roots: &Sandbox, gate: &CommitGate) -> Result<Self> {
-        let (roots, gate) = (roots.clone(), gate.clone());
-        let options = PartitionedWriteOptions { roots, gate, ..Default::default() };
+    pub(crate) fn begin(
+        target: &Path,
+        sandbox: &Sandbox,
+        commit_point: &CommitPoint,
+    ) -> Result<Self> {
+        let (sandbox, commit_point) = (sandbox.clone(), commit_point.clone());
+        let options = PartitionedWriteOptions { sandbox, commit_point, ..Default::default() };
         Ok(Replacement { commit: Commit::begin_within(target, options)?, created_count: 0 })
     }
 
@@ -47,15 +51,19 @@ impl Replacement {
     ///
     /// # Errors
     /// When the journal cannot be read, or a file cannot be deleted.
-    pub(crate) fn recover(target: &Path, roots: &Sandbox, gate: &CommitGate) -> Result<()> {
+    pub(crate) fn recover(
+        target: &Path,
+        sandbox: &Sandbox,
+        commit_point: &CommitPoint,
+    ) -> Result<()> {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
         let Some(state) = State::of(target).map_err(fail)? else { return Ok(()) };
         if state.changes.is_empty() {
             check_journal(&target.join(JOURNAL)).map_err(fail)?;
-            Disk(roots.clone()).sweep(&target.join(JOURNAL), STAGE_PREFIX);
+            Disk(sandbox.clone()).sweep(&target.join(JOURNAL), STAGE_PREFIX);
             return Ok(());
         }
-        let commit = Replacement::begin(target, roots, gate)?.commit;
+        let commit = Replacement::begin(target, sandbox, commit_point)?.commit;
         let locked = commit.lock_dataset().and_then(|_held| commit.lock_journal());
         locked.map(drop).map_err(|error| commit.to_error(&error))
     }
@@ -67,7 +75,7 @@ impl Replacement {
     /// When it cannot be created.
     pub(crate) fn create(
         &mut self,
-        folder: &str,
+        directory: &str,
         stem: &str,
         extension: &str,
     ) -> Result<OutputFile> {
@@ -76,7 +84,7 @@ impl Replacement {
         let name =
             format!("{stem}{COMPACTED}{}-{}.{extension}", self.commit.id, self.created_count);
         self.created_count += 1;
-        self.commit.stage_file(folder.to_string(), name)
+        self.commit.stage_file(directory.to_string(), name)
     }
 
     /// Records that a staged file has the rows of these files.
@@ -94,8 +102,9 @@ impl Replacement {
     /// Deletes a staged file, which is then not part of the commit.
     pub(crate) fn discard(&mut self, file: OutputFile) {
         let commit = &mut self.commit;
-        let is_staged_as =
-            |(folder, name): &(String, String)| commit.staged_path(folder, name) == file.target();
+        let is_staged_as = |(directory, name): &(String, String)| {
+            commit.staged_path(directory, name) == file.target()
+        };
         if let Some(idx) = commit.files.iter().position(is_staged_as) {
             commit.files.remove(idx);
         }
@@ -229,7 +238,7 @@ mod tests {
     fn merge(target: &Path, meanwhile: impl FnOnce()) -> Result<()> {
         let replaced = ["k=2/part-00001.csv", "k=2/part-00002.csv"]
             .map(|path| (path.into(), fs::metadata(target.join(path)).expect("exists")));
-        let mut commit = Replacement::begin(target, &Sandbox::default(), &CommitGate::default())?;
+        let mut commit = Replacement::begin(target, &Sandbox::default(), &CommitPoint::default())?;
         let unused = commit.create("k=2", "part-00001", "csv")?;
         commit.create("k=2", "part-00001", "csv")?.handle().write_all(b"bc").expect("written");
         commit.discard(unused);
@@ -254,7 +263,7 @@ mod tests {
             let left = fs_ops::STEPS_LEFT.replace(usize::MAX);
             let expected = set(if merged.is_ok() { &MERGED } else { &OLD });
             assert_eq!(read(&target), expected, "after {steps} steps");
-            Replacement::recover(&target, &Sandbox::default(), &CommitGate::default())
+            Replacement::recover(&target, &Sandbox::default(), &CommitPoint::default())
                 .expect("recovers");
             // Programs that ignore the journal now see the same.
             fs::remove_dir_all(target.join(JOURNAL)).ok();
@@ -287,7 +296,7 @@ mod tests {
     #[test]
     fn a_file_that_grows_after_the_commit_point_is_kept() {
         let (_dir, target) = dataset();
-        let replacement = Replacement::begin(&target, &Sandbox::default(), &CommitGate::default());
+        let replacement = Replacement::begin(&target, &Sandbox::default(), &CommitPoint::default());
         let mut commit = replacement.expect("begins").commit;
         commit.replaced = ["k=2/part-00001.csv", "k=2/part-00002.csv"]
             .map(|path| (path.into(), fs::metadata(target.join(path)).expect("exists")))

@@ -27,9 +27,9 @@ pub(in crate::output) struct Stage {
 }
 
 impl Stage {
-    pub(in crate::output) fn new(disk: &Disk, folder: &Path, prefix: &str) -> io::Result<Self> {
+    pub(in crate::output) fn new(disk: &Disk, directory: &Path, prefix: &str) -> io::Result<Self> {
         loop {
-            let path = folder.join(format!("{prefix}{}", new_id()));
+            let path = directory.join(format!("{prefix}{}", new_id()));
             disk.create_dir(&path)?;
             match Stage::lock(disk, &path) {
                 Ok(Some(stage)) => return Ok(stage),
@@ -66,10 +66,10 @@ impl Stage {
     }
 
     /// Creates a directory below the stage, but never the stage itself. Returns its path.
-    pub(in crate::output) fn create_dir_all(&self, folder: &Path) -> io::Result<PathBuf> {
+    pub(in crate::output) fn create_dir_all(&self, directory: &Path) -> io::Result<PathBuf> {
         self.check_exists(&self.path)?;
         let mut path = self.path.clone();
-        for component in folder.components() {
+        for component in directory.components() {
             path.push(component);
             if !path.is_dir()
                 && let Err(error) = self.disk.create_dir(&path)

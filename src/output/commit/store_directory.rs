@@ -20,7 +20,7 @@ use tempfile::TempDir;
 use super::IfExists;
 use super::atomic_file::OutputFile;
 use super::destination::{Destination, join};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::format::{FileOptions, OutputFormat};
 use crate::output::partition::names::partition_id;
@@ -48,8 +48,8 @@ pub(crate) struct StoreDirectory {
 impl StoreDirectory {
     /// # Errors
     /// When the prefix cannot be listed, or belongs to a table with a log.
-    pub(crate) fn list(url: &str, objects: &Objects, roots: &Sandbox) -> Result<Self> {
-        check_outside_table(Path::new(&join(url, SUCCESS)), objects, roots)?;
+    pub(crate) fn list(url: &str, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
+        check_outside_table(Path::new(&join(url, SUCCESS)), objects, sandbox)?;
         let (bucket, key) = object_store::bucket_and_key(url)?;
         let url = join(bucket, key).trim_end_matches('/').to_string();
         let (listed, prefix) = (objects.list(&url, usize::MAX)?, join(&url, ""));
@@ -84,7 +84,7 @@ impl StoreDirectory {
             directory: self.clone(),
             if_exists: options.if_exists,
             moves_rows: options.moves_rows,
-            gate: options.gate.clone(),
+            commit_point: options.commit_point.clone(),
             observer: options.observer.clone(),
             keys: keys.iter().map(|key| schema.field(*key).clone()).collect(),
             id: uuid::Uuid::now_v7().simple().to_string(),
@@ -129,7 +129,7 @@ struct Upload {
     directory: StoreDirectory,
     if_exists: IfExists,
     moves_rows: bool,
-    gate: CommitGate,
+    commit_point: CommitPoint,
     observer: Option<Arc<dyn RemovalObserver>>,
     keys: Vec<Field>,
     id: String,
@@ -159,7 +159,7 @@ impl Destination for Upload {
         }
         let (objects, success) = (&self.directory.objects, join(&self.directory.url, SUCCESS));
         // A process that is canceled may exit before it has deleted what it uploaded.
-        self.gate.pass()?;
+        self.commit_point.pass()?;
         if self.directory.has_success {
             objects.delete_all(std::slice::from_ref(&success))?;
         }
@@ -218,7 +218,7 @@ impl Upload {
             }
             File::open(self.staged_path(number))
                 .map_err(|error| Error::cannot_write(Path::new(url), &error))
-                .and_then(|file| self.directory.objects.upload(url, file, true, &self.gate))
+                .and_then(|file| self.directory.objects.upload(url, file, true, &self.commit_point))
                 .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
         };
         run(urls.iter().enumerate().collect(), CONCURRENT_UPLOADS_MAX, upload).map(drop)
@@ -227,7 +227,7 @@ impl Upload {
     fn write_success(&self, url: &str) -> Result<()> {
         let empty = tempfile::tempfile_in(self.stage.path())
             .map_err(|error| Error::cannot_write(Path::new(url), &error));
-        self.directory.objects.upload(url, empty?, true, &self.gate)
+        self.directory.objects.upload(url, empty?, true, &self.commit_point)
     }
 
     /// An error after which the directory has changed, so the statement must not restart.

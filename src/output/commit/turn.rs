@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use super::fs_ops::Disk;
 use super::journal::Journal;
 use super::{JOURNAL, split};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::key_and_value;
 use crate::storage::sandbox::Sandbox;
@@ -26,9 +26,13 @@ pub(crate) struct Turn {
 
 impl Turn {
     /// Waits for the lock of the dataset that a canonical path is, or is a partition of.
-    pub(crate) fn take(target: &Path, roots: &Sandbox, gate: &CommitGate) -> Result<Self> {
-        let take = |folder: &Path| -> io::Result<Turn> {
-            let lock = Journal::lock_named(TURN, folder, &Disk(roots.clone()), gate)?;
+    pub(crate) fn take(
+        target: &Path,
+        sandbox: &Sandbox,
+        commit_point: &CommitPoint,
+    ) -> Result<Self> {
+        let take = |directory: &Path| -> io::Result<Turn> {
+            let lock = Journal::lock_named(TURN, directory, &Disk(sandbox.clone()), commit_point)?;
             Ok(Turn { file: (lock.at(TURN), fs::metadata(lock.at(TURN))?), _lock: lock })
         };
         let taken = take(dataset_root(target)).or_else(|error| match error.kind() {
@@ -50,8 +54,8 @@ impl Turn {
     }
 }
 
-pub(super) fn dataset_root(folder: &Path) -> &Path {
+pub(super) fn dataset_root(directory: &Path) -> &Path {
     let is_partition =
         |path: &Path| split(path).is_ok_and(|(_, name)| key_and_value(&name).is_some());
-    folder.ancestors().find(|path| !is_partition(path)).unwrap_or(folder)
+    directory.ancestors().find(|path| !is_partition(path)).unwrap_or(directory)
 }

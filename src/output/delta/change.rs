@@ -75,10 +75,11 @@ impl DeltaChange {
         }
         // A path can lead anywhere, so only partition directories are kept.
         let decoded = percent_decode_str(path).decode_utf8_lossy();
-        let folder = decoded.rsplit_once('/').map(|(folder, _)| folder);
-        let folder = folder.filter(|folder| folder.split(['/', '\\']).all(|it| it.contains('=')));
+        let directory = decoded.rsplit_once('/').map(|(directory, _)| directory);
+        let directory =
+            directory.filter(|directory| directory.split(['/', '\\']).all(|it| it.contains('=')));
         let name = format!("part-{:05}-{}.parquet", self.replacements.len(), uuid::Uuid::new_v4());
-        let name = join(folder.unwrap_or_default(), &name);
+        let name = join(directory.unwrap_or_default(), &name);
         self.replacements.insert(path.to_string(), name.clone());
         let destination = Arc::clone(&self.destination);
         Ok(Box::new(move || {

@@ -43,7 +43,7 @@ pub(super) struct DataFiles {
 }
 
 impl DataFiles {
-    pub(super) fn new(table: &DeltaTable, objects: &Objects, roots: &Sandbox) -> Result<Self> {
+    pub(super) fn new(table: &DeltaTable, objects: &Objects, sandbox: &Sandbox) -> Result<Self> {
         let path = Path::new(table.location());
         let root = match table.is_remote() {
             true => path.to_path_buf(),
@@ -54,7 +54,7 @@ impl DataFiles {
         let mut files = DataFiles {
             root: root.to_string_lossy().into_owned(),
             objects: table.is_remote().then(|| objects.clone()),
-            disk: Disk(roots.clone()),
+            disk: Disk(sandbox.clone()),
             marker: None,
             files: Mutex::default(),
             directories: Mutex::default(),
@@ -91,8 +91,8 @@ impl DataFiles {
     }
 
     fn staged_path(stage: &Stage, name: &str) -> io::Result<PathBuf> {
-        let (folder, name) = name.rsplit_once('/').unwrap_or(("", name));
-        Ok(stage.create_dir_all(Path::new(folder))?.join(format!("{name}{STAGED_SUFFIX}")))
+        let (directory, name) = name.rsplit_once('/').unwrap_or(("", name));
+        Ok(stage.create_dir_all(Path::new(directory))?.join(format!("{name}{STAGED_SUFFIX}")))
     }
 
     /// Gives these files of a transaction their final names, and discards its others.
@@ -156,7 +156,7 @@ impl DataFiles {
         let entries = files.iter().map(Path::new).chain(directories.iter().map(PathBuf::as_path));
         let parents: BTreeSet<&Path> = entries.filter_map(Path::parent).collect();
         let fail = |error: io::Error| Error::cannot_write(Path::new(&self.root), &error);
-        parents.into_iter().try_for_each(|parent| self.disk.sync_folder(parent)).map_err(fail)
+        parents.into_iter().try_for_each(|parent| self.disk.sync_directory(parent)).map_err(fail)
     }
 
     /// Keeps the files, because the log may refer to them.

@@ -31,7 +31,7 @@ use super::encode::json::with_unique_names;
 use super::format::{FileOptions, OutputFormat};
 use super::partition::names::key_and_value;
 use super::partition::writer::{PartitionedWriteOptions, PartitionedWriter, Written};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::storage::delta::write::{
@@ -102,15 +102,15 @@ impl DeltaWrite {
         options.keeps_keys |= table.stores_partition_columns();
         let file = with_physical_names(file, &layout);
         let files = match &options.transaction {
-            Some(writes) => writes.tables.data_files(&table, objects, &options.roots)?,
-            None => Arc::new(DataFiles::new(&table, objects, &options.roots)?),
+            Some(writes) => writes.tables.data_files(&table, objects, &options.sandbox)?,
+            None => Arc::new(DataFiles::new(&table, objects, &options.sandbox)?),
         };
         let destination = TableDestination {
             files,
             indexed_columns: indexed_columns(&table, &layout, &file),
             statistics: Mutex::default(),
             converter,
-            gate: options.gate.clone(),
+            commit_point: options.commit_point.clone(),
             notes: notes.clone(),
             transaction: Transaction {
                 operation,
@@ -191,7 +191,7 @@ struct TableDestination {
     indexed_columns: Vec<String>,
     /// The name and the statistics of each file.
     statistics: Mutex<Vec<(String, Statistics)>>,
-    gate: CommitGate,
+    commit_point: CommitPoint,
     notes: Notes,
 }
 
@@ -236,7 +236,7 @@ impl Destination for TableDestination {
         }
         self.table.keep_partition_values(&mut self.transaction)?;
         self.files.sync()?;
-        let outcome = self.table.commit(&self.transaction, &self.gate)?;
+        let outcome = self.table.commit(&self.transaction, &self.commit_point)?;
         if !matches!(outcome, Outcome::Duplicate) && self.table.pending_log().is_none() {
             self.files.keep();
         }

@@ -32,14 +32,14 @@ impl PendingTables {
         &self,
         table: &DeltaTable,
         objects: &Objects,
-        roots: &Sandbox,
+        sandbox: &Sandbox,
     ) -> Result<Arc<DataFiles>> {
         let mut all = self.files.lock();
         if let Some(files) = all.get(table.url()) {
             return Ok(Arc::clone(files));
         }
         let log = table.pending_log().ok_or_else(|| Error::internal("expected a transaction"))?;
-        let files = Arc::new(DataFiles::new(table, objects, roots)?.staged_for(log)?);
+        let files = Arc::new(DataFiles::new(table, objects, sandbox)?.staged_for(log)?);
         all.insert(table.url().clone(), Arc::clone(&files));
         Ok(files)
     }

@@ -494,10 +494,10 @@ mod tests {
         let doubles: ArrayRef =
             Arc::new(range.clone().map(|n| n as f64 / 3.0).collect::<Float64Array>());
         let field = Arc::new(Field::new("double", DataType::Float64, true));
-        let texts = range.clone().map(|n| (n % 7 > 0).then(|| format!("text {}", n % 11)));
+        let strings = range.clone().map(|n| (n % 7 > 0).then(|| format!("text {}", n % 11)));
         let columns: [(&str, ArrayRef); 5] = [
             ("number", Arc::new(range.clone().map(Some).collect::<Int64Array>())),
-            ("repeated", Arc::new(texts.collect::<StringArray>())),
+            ("repeated", Arc::new(strings.collect::<StringArray>())),
             (
                 "unique",
                 Arc::new(range.map(|n| Some(n.to_string().repeat(3))).collect::<StringArray>()),

@@ -19,7 +19,7 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::platform::paths::escape_name;
 
 /// The value in the directory name of rows whose key is NULL.
-const NULL_FOLDER: &str = "__HIVE_DEFAULT_PARTITION__";
+const NULL_DIRECTORY: &str = "__HIVE_DEFAULT_PARTITION__";
 /// What is written as `%XX` in the name of a directory, besides control characters. Hive and Spark
 /// decode each `%XX` as one character, so they would misread escaped UTF-8.
 const ESCAPED: &str = "\"#%'*/:=?\\{}[]^";
@@ -28,10 +28,10 @@ const ESCAPED: &str = "\"#%'*/:=?\\{}[]^";
 const VARCHAR_KEYS: &str = "swath.varchar_partition_keys";
 
 /// The key and the value of a directory named `key=value`; NULL is `None`.
-pub(crate) fn key_and_value(folder: &str) -> Option<(String, Option<String>)> {
-    let (key, value) = folder.split_once('=')?;
+pub(crate) fn key_and_value(directory: &str) -> Option<(String, Option<String>)> {
+    let (key, value) = directory.split_once('=')?;
     let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
-    Some((decoded(key), (value != NULL_FOLDER).then(|| decoded(value))))
+    Some((decoded(key), (value != NULL_DIRECTORY).then(|| decoded(value))))
 }
 
 /// Whether the digits of a value are a code rather than a number. Only months, days and hours are
@@ -43,8 +43,8 @@ pub(crate) fn is_code(value: &str) -> bool {
 /// The name `key=value`, escaped so that a reader gets the value back.
 pub(crate) fn format(key: &str, value: Option<&str>) -> String {
     let value = match value {
-        None => NULL_FOLDER.to_string(),
-        Some(NULL_FOLDER) => NULL_FOLDER.replacen('_', "%5F", 1),
+        None => NULL_DIRECTORY.to_string(),
+        Some(NULL_DIRECTORY) => NULL_DIRECTORY.replacen('_', "%5F", 1),
         Some(text) => escape(text),
     };
     escape_name(format!("{}={value}", escape(key)))

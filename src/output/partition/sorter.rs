@@ -14,7 +14,7 @@ use datafusion::arrow::row::{Row, RowConverter, Rows, SortField};
 
 use super::buffer::{GATHER_ROWS_MAX, own_len_bytes};
 use super::writer::data_error;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::Result;
 use crate::common::spill_store::{SpillRun, SpillStore, SpilledBatches};
 
@@ -22,7 +22,7 @@ const MERGED_RUNS_MAX: usize = 64;
 
 pub(super) struct PartitionSorter {
     store: Arc<dyn SpillStore>,
-    gate: CommitGate,
+    commit_point: CommitPoint,
     /// The positions of the partition keys.
     keys: Vec<usize>,
     block_len_bytes: usize,
@@ -33,12 +33,12 @@ pub(super) struct PartitionSorter {
 impl PartitionSorter {
     pub(super) fn new(
         store: Arc<dyn SpillStore>,
-        gate: CommitGate,
+        commit_point: CommitPoint,
         keys: Vec<usize>,
         memory_bytes: usize,
     ) -> Self {
         let block_len_bytes = (memory_bytes / MERGED_RUNS_MAX).max(1);
-        PartitionSorter { store, gate, keys, block_len_bytes, runs: Vec::new() }
+        PartitionSorter { store, commit_point, keys, block_len_bytes, runs: Vec::new() }
     }
 
     /// Whether all partitions without an open file must come here, as their earlier rows may have.
@@ -71,7 +71,7 @@ impl PartitionSorter {
         batches: &[&RecordBatch],
         rows: &[(usize, usize)],
     ) -> Result<()> {
-        self.gate.check()?;
+        self.commit_point.check()?;
         let block = interleave_record_batch(batches, rows).map_err(data_error)?;
         let len_bytes: usize = block.columns().iter().map(gathered_len_bytes).sum();
         let block_count = len_bytes / self.block_len_bytes;
@@ -126,7 +126,7 @@ impl PartitionSorter {
                 continue;
             }
             // The rows refer to the block that is replaced next.
-            self.gate.check()?;
+            self.commit_point.check()?;
             let blocks: Vec<&RecordBatch> = cursors.iter().map(|cursor| &cursor.block).collect();
             rows.chunks(GATHER_ROWS_MAX).try_for_each(|rows| emit(&blocks, rows))?;
             rows.clear();
@@ -213,7 +213,7 @@ mod tests {
         let key = |id: &i64| id * id % 7;
         for (run_count, run_len) in [(0, 1), (1, 50), (64, 20), (65, 20), (200, 20), (4200, 1)] {
             let store = Arc::new(InMemory::default());
-            let mut sorter = PartitionSorter::new(store, CommitGate::default(), vec![0], 4096);
+            let mut sorter = PartitionSorter::new(store, CommitPoint::default(), vec![0], 4096);
             let mut expected: Vec<i64> = (0..run_count * run_len).collect();
             for ids in expected.chunks(run_len as usize) {
                 let mut rows: Vec<(usize, usize)> = (0..ids.len()).map(|row| (0, row)).collect();

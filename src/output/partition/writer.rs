@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use super::buffer::{Partition, PartitionBuffer, own_len_bytes};
 use super::names::{self, ExistingPartitions};
 use super::sorter::PartitionSorter;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, Result};
 use crate::common::parallel::in_parallel;
 use crate::common::spill_store::SpillStore;
@@ -50,9 +50,9 @@ pub(crate) trait RemovalObserver: std::fmt::Debug + Send + Sync {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PartitionedWriteOptions {
     /// Where files may be written, and wait until they are published.
-    pub roots: Sandbox,
+    pub sandbox: Sandbox,
     /// Passed when they are.
-    pub gate: CommitGate,
+    pub commit_point: CommitPoint,
     /// Set if they wait for the commit of a transaction.
     pub transaction: Option<Arc<PendingWrites>>,
     /// What to do when it holds files.
@@ -133,7 +133,7 @@ struct Files {
 }
 
 struct OpenPartition {
-    folder: String,
+    directory: String,
     options: FileOptions,
     file: OpenFile,
 }
@@ -198,7 +198,7 @@ impl PartitionedWriter {
         let sorter = options.spill.clone().map(|store| {
             PartitionSorter::new(
                 store,
-                options.gate.clone(),
+                options.commit_point.clone(),
                 keys.clone(),
                 options.buffer_len_bytes(),
             )
@@ -291,8 +291,8 @@ impl PartitionedWriter {
                 let open = match self.open.remove(&partition.key) {
                     Some(open) => open,
                     None => {
-                        let folder = self.folder_of(partition)?;
-                        self.files.open_partition(folder, count)?
+                        let directory = self.directory_of(partition)?;
+                        self.files.open_partition(directory, count)?
                     }
                 };
                 tasks.push((partition, open));
@@ -315,7 +315,7 @@ impl PartitionedWriter {
         run(done, self.files.file.thread_count, |(_, open)| self.files.finish(open.file)).map(drop)
     }
 
-    fn folder_of(&mut self, partition: &Partition) -> Result<String> {
+    fn directory_of(&mut self, partition: &Partition) -> Result<String> {
         let mut names: Vec<String> = Vec::with_capacity(self.keys.len());
         for (at, value) in self.keys.iter().zip(&partition.values) {
             let (key, value) = (self.schema.field(*at), value.as_deref());
@@ -377,7 +377,7 @@ impl StagedFiles {
 
 impl Files {
     /// Starts the first file of a partition. `count` partitions share the threads and the memory.
-    fn open_partition(&self, folder: String, count: usize) -> Result<OpenPartition> {
+    fn open_partition(&self, directory: String, count: usize) -> Result<OpenPartition> {
         let mut options = self.file.clone();
         let at_once = if self.options.is_sorted { count.min(options.thread_count) } else { count };
         let share = (self.options.memory_bytes / at_once.clamp(1, OPEN_FILES_MAX)).max(1 << 20);
@@ -385,15 +385,15 @@ impl Files {
         // The size of a file is known only as far as its rows have been encoded.
         let is_sized = self.options.file_len_bytes.is_some() && !self.format.is_binary();
         options.thread_count = if is_sized { 1 } else { options.thread_count / count };
-        let file = self.create(&folder, &options)?;
-        Ok(OpenPartition { folder, options, file })
+        let file = self.create(&directory, &options)?;
+        Ok(OpenPartition { directory, options, file })
     }
 
-    fn create(&self, folder: &str, options: &FileOptions) -> Result<OpenFile> {
+    fn create(&self, directory: &str, options: &FileOptions) -> Result<OpenFile> {
         let (number, file) = {
             let mut written = self.written.lock();
-            let file = self.destination.create(folder, &self.format.extension(options))?;
-            written.push(Written { partition: folder.to_string(), ..Written::default() });
+            let file = self.destination.create(directory, &self.format.extension(options))?;
+            written.push(Written { partition: directory.to_string(), ..Written::default() });
             (written.len() - 1, file)
         };
         let handle = file.handle();
@@ -405,7 +405,7 @@ impl Files {
 
     /// Appends rows to a partition, and starts another file whenever one is large enough.
     fn write(&self, partition: &mut OpenPartition, rows: &RecordBatch) -> Result<()> {
-        self.options.gate.check()?;
+        self.options.commit_point.check()?;
         let row_count = rows.num_rows();
         let step = self.options.file_len_bytes.map_or(row_count, |len_max| {
             let len: usize = rows.columns().iter().map(own_len_bytes).sum();
@@ -416,7 +416,7 @@ impl Files {
             let len_bytes = partition.file.len_bytes.load(Ordering::Relaxed);
             let is_full = self.options.file_len_bytes.is_some_and(|max| len_bytes >= max);
             if is_full && partition.file.row_count > 0 {
-                let next = self.create(&partition.folder, &partition.options)?;
+                let next = self.create(&partition.directory, &partition.options)?;
                 self.finish(std::mem::replace(&mut partition.file, next))?;
             }
             let OpenFile { number, file, writer, row_count: written, .. } = &mut partition.file;

@@ -17,7 +17,7 @@ use super::metadata::{chunk_properties, file_properties};
 use super::plan::{Column, Origin, Plan};
 use super::shred::Shredder;
 use super::splice::{Action, BATCH_ROWS, OldValues, Splice};
-use crate::common::commit_gate::interrupted;
+use crate::common::commit_point::interrupted;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::common::parallel::in_parallel;
 use crate::common::row_edits::RowEdits;
@@ -49,7 +49,11 @@ fn write_file(
     is_stopped: &Arc<AtomicBool>,
 ) -> Result<Option<ParquetMetaData>> {
     let check_running = || {
-        if is_stopped.load(Ordering::SeqCst) { Err(interrupted()) } else { options.gate.check() }
+        if is_stopped.load(Ordering::SeqCst) {
+            Err(interrupted())
+        } else {
+            options.commit_point.check()
+        }
     };
     let original = Original::open(&source, options.memory_bytes)?;
     // A file that cannot be rewritten can still lose all its rows, so an error waits.

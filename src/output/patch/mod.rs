@@ -25,7 +25,7 @@ use std::thread::JoinHandle;
 use datafusion::arrow::datatypes::FieldRef;
 use parquet::file::metadata::ParquetMetaData;
 
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, Result};
 use crate::common::row_edits::RowEdits;
 use crate::formats::source_file::SourceFile;
@@ -47,7 +47,7 @@ pub(crate) struct PatchOptions {
     pub(crate) deleted_rows: Vec<u64>,
     pub(crate) thread_count: usize,
     pub(crate) memory_bytes: usize,
-    pub(crate) gate: CommitGate,
+    pub(crate) commit_point: CommitPoint,
 }
 
 /// Opens the replacement of a file. It is called only if a row remains.

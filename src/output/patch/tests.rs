@@ -36,7 +36,7 @@ fn patch(
         deleted_rows,
         thread_count: 2,
         memory_bytes,
-        gate: CommitGate::default(),
+        commit_point: CommitPoint::default(),
     };
     let out = tempfile::NamedTempFile::new().expect("a file");
     let handle: Box<dyn Write + Send> = Box::new(out.reopen().expect("a file"));

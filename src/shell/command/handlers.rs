@@ -64,7 +64,7 @@ impl Shell<'_> {
                 self.session.connect(None)?;
                 None
             }
-            _ if self.session.roots().is_confined() => {
+            _ if self.session.sandbox().is_confined() => {
                 return Err(Error::usage(
                     "cannot connect to another cluster when --allow-dir is set",
                 )
@@ -280,7 +280,7 @@ impl Shell<'_> {
         let path = file.into_temp_path();
         let mut command = crate::console::external_command(
             &format!("{editor} {PATH_ARGUMENT}"),
-            self.session.roots(),
+            self.session.sandbox(),
         )?;
         let status = pass_path(&mut command, &path).status().map_err(fail)?;
         if !status.success() {
@@ -293,7 +293,7 @@ impl Shell<'_> {
 
     pub(super) fn read(&mut self, path: &str) -> Done {
         let path = self.path(path);
-        self.session.roots().check(&path)?;
+        self.session.sandbox().check(&path)?;
         self.run_file(&path)
     }
 
@@ -365,10 +365,10 @@ impl Shell<'_> {
     }
 
     pub(super) fn cd(&self, path: &str) -> Done {
-        let folder = self.path(if path.is_empty() { "~" } else { path });
-        self.session.roots().check(&folder)?;
-        std::env::set_current_dir(&folder).map_err(|error| {
-            Error::usage(format!("cannot change directory to {}: {error}", folder.display()))
+        let directory = self.path(if path.is_empty() { "~" } else { path });
+        self.session.sandbox().check(&directory)?;
+        std::env::set_current_dir(&directory).map_err(|error| {
+            Error::usage(format!("cannot change directory to {}: {error}", directory.display()))
                 .with_code(ErrorCode::IoError)
         })?;
         STAY
@@ -407,11 +407,11 @@ impl Shell<'_> {
             OutputFormat::of_path(&path)?;
         }
         // Before a long query is run for it.
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        if let Some(folder) = folder.filter(|folder| !is_url(to) && !folder.is_dir()) {
-            return Err(Error::usage(format!("directory {} does not exist", folder.display()))
+        let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty());
+        if let Some(directory) = directory.filter(|directory| !is_url(to) && !directory.is_dir()) {
+            return Err(Error::usage(format!("directory {} does not exist", directory.display()))
                 .with_code(ErrorCode::UndefinedFile)
-                .hint(format!("to create it: .shell {}", mkdir_command(folder))));
+                .hint(format!("to create it: .shell {}", mkdir_command(directory))));
         }
         Ok(Output::File(path))
     }

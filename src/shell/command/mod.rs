@@ -117,7 +117,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                     shell.output = match output {
                         Output::File(path) => Output::Answers(path),
                         Output::Command(line) => {
-                            Output::Pipe(Rc::new(Pipe::open(&line, shell.session.roots())?))
+                            Output::Pipe(Rc::new(Pipe::open(&line, shell.session.sandbox())?))
                         }
                         other => other,
                     };
@@ -204,7 +204,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             }),
             command(".shell", "COMMAND", "Run a command in the system shell", |shell, line| {
                 let status =
-                    crate::console::external_command(line, shell.session.roots())?.status();
+                    crate::console::external_command(line, shell.session.sandbox())?.status();
                 match status {
                     Ok(status) if status.success() => STAY,
                     Ok(status) => Err(Error::usage(format!("command `{line}` failed: {status}"))),

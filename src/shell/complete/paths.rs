@@ -18,8 +18,8 @@ pub(super) fn list_paths(
     let mut found: Vec<String> = entries(shown, home, objects)
         .into_iter()
         .filter(|(own, _)| wanted(own))
-        .map(|(own, is_folder)| {
-            format!("{shown}{own}{}", if is_folder { separator } else { close })
+        .map(|(own, is_directory)| {
+            format!("{shown}{own}{}", if is_directory { separator } else { close })
         })
         .collect();
     found.sort();
@@ -27,16 +27,16 @@ pub(super) fn list_paths(
 }
 
 /// The names in a folder, and which of them are folders.
-fn entries(folder: &str, home: Option<&Path>, objects: &Objects) -> Vec<(String, bool)> {
-    if object_store::is_url(folder) {
-        let found = objects.look_into(folder).unwrap_or_default();
-        let folders = found.folders.into_iter().map(|name| (name, true));
-        return folders.chain(found.objects.into_iter().map(|name| (name, false))).collect();
+fn entries(directory: &str, home: Option<&Path>, objects: &Objects) -> Vec<(String, bool)> {
+    if object_store::is_url(directory) {
+        let found = objects.look_into(directory).unwrap_or_default();
+        let directories = found.directories.into_iter().map(|name| (name, true));
+        return directories.chain(found.objects.into_iter().map(|name| (name, false))).collect();
     }
-    let place = match (folder.strip_prefix('~'), home) {
+    let place = match (directory.strip_prefix('~'), home) {
         (Some(rest), Some(home)) => home.join(rest.trim_start_matches(is_separator)),
-        _ if folder.is_empty() => PathBuf::from("."),
-        _ => PathBuf::from(folder),
+        _ if directory.is_empty() => PathBuf::from("."),
+        _ => PathBuf::from(directory),
     };
     let Ok(listing) = std::fs::read_dir(place) else { return Vec::new() };
     let named = |entry: std::fs::DirEntry| {

@@ -6,8 +6,8 @@ use rustyline::completion::Pair;
 
 use crate::sql::parser::is_plain_name;
 
-pub(super) fn to_pairs(texts: Vec<String>) -> Vec<Pair> {
-    texts.into_iter().map(|text| Pair { display: text.clone(), replacement: text }).collect()
+pub(super) fn to_pairs(strings: Vec<String>) -> Vec<Pair> {
+    strings.into_iter().map(|text| Pair { display: text.clone(), replacement: text }).collect()
 }
 
 /// What begins with a word, or else all that has its letters; each once.

@@ -606,7 +606,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_survive_printing() {
+    fn strings_survive_printing() {
         for written in [
             "",
             "a",

@@ -252,33 +252,35 @@ pub(crate) fn unknown_pattern(function: &Function) -> Option<&str> {
 /// A call with a template as one with formats.
 pub(crate) fn rewrite_template_call(function: &Function) -> Option<Expr> {
     let (value, parts) = call_of(function)?;
-    let mut texts: Vec<Expr> = Vec::new();
+    let mut strings: Vec<Expr> = Vec::new();
     let mut format = String::new();
     for (text, part) in parts {
         match part {
             Some(Format(part)) => format.push_str(part),
             Some(Computed(field)) => {
                 if !format.is_empty() {
-                    texts.push(format_time(value, &std::mem::take(&mut format)));
+                    strings.push(format_time(value, &std::mem::take(&mut format)));
                 }
-                texts.push(field.to_expr(value));
+                strings.push(field.to_expr(value));
             }
             Some(Unknown) => return None,
             None => format.push_str(text),
         }
     }
     let parse = || build::call("strptime", [value.clone(), build::text(&format)]);
-    if texts.is_empty() && is_called(function, "to_date") {
+    if strings.is_empty() && is_called(function, "to_date") {
         return Some(build::cast(parse(), DataType::Date));
     }
-    if texts.is_empty() && is_called(function, "to_timestamp") {
+    if strings.is_empty() && is_called(function, "to_timestamp") {
         return Some(parse());
     }
     if !format.is_empty() {
-        texts.push(format_time(value, &format));
+        strings.push(format_time(value, &format));
     }
     let concat = |left, right| build::binary(left, BinaryOperator::StringConcat, right);
-    Some(build::nested(texts.into_iter().reduce(concat).unwrap_or_else(|| format_time(value, ""))))
+    Some(build::nested(
+        strings.into_iter().reduce(concat).unwrap_or_else(|| format_time(value, "")),
+    ))
 }
 
 #[cfg(test)]

@@ -19,35 +19,35 @@ fn marker_directories() -> impl Iterator<Item = &'static str> {
     Kind::ALL.into_iter().map(Kind::directory).chain([WORK])
 }
 
-fn is_catalog(directory: &Path, roots: &Sandbox) -> bool {
+fn is_catalog(directory: &Path, sandbox: &Sandbox) -> bool {
     let version = directory.join(VERSION_FILE);
     version.is_file()
-        && roots.holds(&version)
+        && sandbox.holds(&version)
         && marker_directories().any(|name| directory.join(name).is_dir())
 }
 
 /// The catalog that keeps its definitions, data files or locks directly in `directory`.
-fn find_owner<'a>(directory: &'a Path, roots: &Sandbox) -> Option<&'a Path> {
+fn find_owner<'a>(directory: &'a Path, sandbox: &Sandbox) -> Option<&'a Path> {
     let is_own = marker_directories().chain([DATA]).any(|name| directory.ends_with(name));
-    directory.parent().filter(|parent| is_own && is_catalog(parent, roots))
+    directory.parent().filter(|parent| is_own && is_catalog(parent, sandbox))
 }
 
 /// Whether a directory is a catalog, or one in which a catalog keeps its files.
-pub(crate) fn holds_catalog_files(directory: &Path, roots: &Sandbox) -> bool {
-    is_catalog(directory, roots) || find_owner(directory, roots).is_some()
+pub(crate) fn holds_catalog_files(directory: &Path, sandbox: &Sandbox) -> bool {
+    is_catalog(directory, sandbox) || find_owner(directory, sandbox).is_some()
 }
 
 /// The catalog that needs an existing file.
-fn find_user<'a>(file: &'a Path, roots: &Sandbox) -> Option<&'a Path> {
+fn find_user<'a>(file: &'a Path, sandbox: &Sandbox) -> Option<&'a Path> {
     let (directory, name) = (file.parent()?, file.file_name()?.to_str()?);
     if name == VERSION_FILE {
-        return is_catalog(directory, roots).then_some(directory);
+        return is_catalog(directory, sandbox).then_some(directory);
     }
-    let catalog = find_owner(directory, roots)?;
+    let catalog = find_owner(directory, sandbox)?;
     let tables = catalog.join(Kind::Table.directory());
     let lists_file = |definition: &String| {
         let path = tables.join(definition);
-        let text = path.is_file().then(|| roots.open(&path).and_then(io::read_to_string));
+        let text = path.is_file().then(|| sandbox.open(&path).and_then(io::read_to_string));
         text.and_then(|text| text.ok())
             .is_some_and(|text| mentioned_data_files(&text).any(|listed| listed == name))
     };
@@ -60,13 +60,14 @@ fn find_user<'a>(file: &'a Path, roots: &Sandbox) -> Option<&'a Path> {
 ///
 /// # Errors
 /// When the local path is one of those.
-pub(crate) fn check_outside_catalog(target: &Path, roots: &Sandbox) -> Result<()> {
+pub(crate) fn check_outside_catalog(target: &Path, sandbox: &Sandbox) -> Result<()> {
     // The directory of the data files may be a link to another disk.
     for path in std::path::absolute(target).ok().into_iter().chain(without_links(target)) {
-        if is_catalog(&path, roots) {
+        if is_catalog(&path, sandbox) {
             return Err(refusal(target, "it is", &path));
         }
-        let owner = if path.is_file() { find_user(&path, roots) } else { find_owner(&path, roots) };
+        let owner =
+            if path.is_file() { find_user(&path, sandbox) } else { find_owner(&path, sandbox) };
         if let Some(catalog) = owner {
             return Err(refusal(target, "it is part of", catalog));
         }
@@ -82,12 +83,12 @@ pub(crate) fn check_outside_catalog(target: &Path, roots: &Sandbox) -> Result<()
 pub(crate) fn check_no_catalog_below(
     target: &Path,
     replaced: &Path,
-    roots: &Sandbox,
+    sandbox: &Sandbox,
 ) -> Result<()> {
     let mut pending: Vec<PathBuf> = vec![replaced.to_path_buf()];
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(&directory).into_iter().flatten().flatten() {
-            if entry.file_name() == VERSION_FILE && is_catalog(&directory, roots) {
+            if entry.file_name() == VERSION_FILE && is_catalog(&directory, sandbox) {
                 return Err(refusal(target, "it contains", &directory));
             }
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {

@@ -103,8 +103,8 @@ impl Store {
 
     /// Begins a new epoch if a commit removes data files from the tables.
     pub(super) fn retire(&self, before: &Files, after: &Files) -> io::Result<()> {
-        let kept: HashSet<&str> = table_texts(after).flat_map(mentioned_data_files).collect();
-        let listed = table_texts(before).filter_map(|text| listed_data_files(text).ok());
+        let kept: HashSet<&str> = table_strings(after).flat_map(mentioned_data_files).collect();
+        let listed = table_strings(before).filter_map(|text| listed_data_files(text).ok());
         let mut retired: Vec<String> = listed.flat_map(|(_, files)| files).collect();
         retired.retain(|name| !kept.contains(name.as_str()));
         if retired.is_empty() {
@@ -143,7 +143,7 @@ impl Store {
             ended_count += 1;
         }
         let (unread, read) = lists.split_at(lists.len().min(ended_count + 1));
-        let in_use = table_texts(files).chain(read.iter().map(String::as_str));
+        let in_use = table_strings(files).chain(read.iter().map(String::as_str));
         let in_use: HashSet<&str> = in_use.flat_map(mentioned_data_files).collect();
         let delete = |name: &str| match is_data_file(name) && !in_use.contains(name) {
             true => self.remove(&self.data_path(name)),
@@ -179,7 +179,7 @@ impl Store {
     }
 }
 
-fn table_texts(files: &Files) -> impl Iterator<Item = &str> {
+fn table_strings(files: &Files) -> impl Iterator<Item = &str> {
     let tables = files.iter().filter(|(file, _)| file.kind == Kind::Table);
     tables.filter_map(|(_, text)| text.as_deref().ok())
 }

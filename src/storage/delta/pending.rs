@@ -16,7 +16,7 @@ use url::Url;
 use super::io::{Storage, to_kernel};
 use super::write::{DeltaTable, now_ms};
 use super::{DeltaLog, LogEngine, commit_version, paths};
-use crate::common::commit_gate::transaction_ended;
+use crate::common::commit_point::transaction_ended;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::table_format::TableFormat;
 
@@ -46,7 +46,7 @@ pub(crate) struct PendingLog {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Commits {
     /// Each with its time in milliseconds.
-    pub(super) texts: Vec<(Bytes, i64)>,
+    pub(super) strings: Vec<(Bytes, i64)>,
     /// Whether any other commit is a conflict.
     pub(super) is_exclusive: bool,
     has_ended: bool,
@@ -88,7 +88,7 @@ impl PendingLogs {
     }
 
     pub(crate) fn has_commits(&self, table: &Url) -> bool {
-        self.all().get(table).is_some_and(|log| !log.commits.lock().texts.is_empty())
+        self.all().get(table).is_some_and(|log| !log.commits.lock().strings.is_empty())
     }
 
     /// Lets the next read of a table without commits see its latest version.
@@ -165,7 +165,7 @@ impl PendingLog {
             CHECKPOINT_HINT => self.hint.clone().map(|hint| (hint, 0)),
             name if self.is_after_base(name) => commit_version(name).and_then(|version| {
                 let idx = usize::try_from(version - self.first_version()).ok()?;
-                self.commits.lock().texts.get(idx).cloned()
+                self.commits.lock().strings.get(idx).cloned()
             }),
             _ => return None,
         };
@@ -176,7 +176,7 @@ impl PendingLog {
     pub(super) fn amend_listing(&self, start: &Url, files: &mut Vec<FileMeta>) -> KernelResult<()> {
         let Some(after) = self.name_of(start) else { return Ok(()) };
         files.retain(|file| !self.name_of(&file.location).is_some_and(|it| self.is_after_base(it)));
-        for (version, (text, time)) in (self.first_version()..).zip(&self.commits.lock().texts) {
+        for (version, (text, time)) in (self.first_version()..).zip(&self.commits.lock().strings) {
             let name = format!("{version:020}.json");
             if name.as_str() > after {
                 files.push(FileMeta::new(self.directory.join(&name)?, *time, text.len() as u64));
@@ -191,11 +191,11 @@ impl PendingLog {
         if commits.has_ended {
             return Err(to_kernel(transaction_ended()));
         }
-        let next = self.first_version().saturating_add(commits.texts.len() as u64);
+        let next = self.first_version().saturating_add(commits.strings.len() as u64);
         if self.name_of(url).and_then(commit_version) != Some(next) {
             return Err(KernelError::FileAlreadyExists(url.to_string()));
         }
-        commits.texts.push((text, now_ms()));
+        commits.strings.push((text, now_ms()));
         Ok(())
     }
 }

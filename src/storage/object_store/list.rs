@@ -35,9 +35,9 @@ pub(crate) struct Entries {
 
 /// What lies directly under a prefix.
 #[derive(Debug, Default)]
-pub struct Folder {
+pub struct Directory {
     /// The names of the folders.
-    pub folders: Vec<String>,
+    pub directories: Vec<String>,
     /// The names of the objects.
     pub objects: Vec<String>,
 }
@@ -124,7 +124,7 @@ impl Objects {
     ///
     /// # Errors
     /// When the request fails, is denied or times out.
-    pub fn look_into(&self, url: &str) -> Result<Folder> {
+    pub fn look_into(&self, url: &str) -> Result<Directory> {
         let (store, prefix) = self.place(url)?;
         let looked = async move {
             let listing = store.list_with_delimiter(Some(&prefix));
@@ -137,8 +137,8 @@ impl Objects {
                     .at(Place::file(shown(url)))
             })?
             .map_err(|error| failed(Action::List, url, &error))?;
-        Ok(Folder {
-            folders: listed.common_prefixes.iter().map(last_name).collect(),
+        Ok(Directory {
+            directories: listed.common_prefixes.iter().map(last_name).collect(),
             objects: listed.objects.iter().map(|meta| last_name(&meta.location)).collect(),
         })
     }
@@ -156,7 +156,7 @@ impl Objects {
     ) -> Result<Vec<Vec<String>>> {
         let ((store, _), (bucket, _)) = (self.place(url)?, bucket_and_key(url)?);
         let probe = |prefix: &String| {
-            let is_allowed = self.0.roots.check_url(&format!("{bucket}/{prefix}")).is_ok();
+            let is_allowed = self.0.sandbox.check_url(&format!("{bucket}/{prefix}")).is_ok();
             let path = Path::parse(prefix).ok().filter(|_| is_allowed);
             let store = Arc::clone(&store);
             async move {

@@ -84,7 +84,7 @@ struct Inner {
     temp_dir: Option<PathBuf>,
     budget: Arc<ReadBudget>,
     trace: OnceLock<Trace>,
-    roots: Sandbox,
+    sandbox: Sandbox,
     /// By the part of the URL before the key.
     stores: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
 }
@@ -200,8 +200,8 @@ impl Objects {
 
     /// These, as far as they lie in some roots.
     #[must_use]
-    pub(crate) fn within(&self, roots: &Sandbox) -> Self {
-        Objects(Arc::new(Inner { roots: roots.clone(), ..self.copy() }))
+    pub(crate) fn within(&self, sandbox: &Sandbox) -> Self {
+        Objects(Arc::new(Inner { sandbox: sandbox.clone(), ..self.copy() }))
     }
 
     fn copy(&self) -> Inner {
@@ -214,7 +214,7 @@ impl Objects {
             temp_dir: self.0.temp_dir.clone(),
             budget: self.budget(),
             trace: self.0.trace.clone(),
-            roots: self.0.roots.clone(),
+            sandbox: self.0.sandbox.clone(),
             stores: Mutex::new(self.0.stores.lock().clone()),
         }
     }
@@ -278,7 +278,7 @@ impl Objects {
     fn place(&self, url: &str) -> Result<(Arc<dyn ObjectStore>, Path)> {
         let at = |error: Error| error.at(Place::file(shown(url)));
         let (root, key) = bucket_and_key(url)?;
-        self.0.roots.check_url(url)?;
+        self.0.sandbox.check_url(url)?;
         if is_web(url) && root.contains('@') {
             return Err(at(Error::sql("URLs with a user name or password are not supported")
                 .with_code(ErrorCode::FeatureNotSupported)

@@ -10,7 +10,7 @@ use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt, PutMode, PutPay
 use tokio::task::JoinSet;
 
 use super::{Action, Objects, failed, is_unsupported, shown, wait};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 
 /// The largest single PUT, and the smallest part.
@@ -31,13 +31,13 @@ impl Objects {
         url: &str,
         mut file: File,
         may_replace: bool,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
     ) -> Result<()> {
         let (store, path) = self.place(url)?;
         let len = file.seek(SeekFrom::End(0)).map_err(|error| unreadable(url, &error))?;
         file.rewind().map_err(|error| unreadable(url, &error))?;
-        let (url, gate) = (url.to_string(), gate.clone());
-        let upload = Upload { store, path, url, file, len, may_replace, gate };
+        let (url, commit_point) = (url.to_string(), commit_point.clone());
+        let upload = Upload { store, path, url, file, len, may_replace, commit_point };
         wait(async move {
             if len <= PART_LEN_MIN_BYTES {
                 upload.put().await
@@ -63,7 +63,7 @@ struct Upload {
     file: File,
     len: u64,
     may_replace: bool,
-    gate: CommitGate,
+    commit_point: CommitPoint,
 }
 
 impl Upload {
@@ -72,7 +72,7 @@ impl Upload {
         // Some S3-compatible stores ignore the condition of a PUT.
         let absent = self.check_absent().await;
         unless_denied(absent.clone())?;
-        self.gate.pass()?;
+        self.commit_point.pass()?;
         if !self.may_replace {
             match self.store.put_opts(&self.path, payload.clone(), PutMode::Create.into()).await {
                 Err(object_store::Error::AlreadyExists { .. }) => return Err(self.exists()),
@@ -107,7 +107,7 @@ impl Upload {
         let part_len = part_len(self.len);
         let mut unsent = self.len.div_ceil(part_len);
         loop {
-            self.gate.check()?;
+            self.commit_point.check()?;
             if unsent > 0 && parts.len() < CONCURRENT_PARTS_MAX {
                 parts.spawn(upload.put_part(self.read(part_len)?));
                 unsent -= 1;
@@ -119,7 +119,7 @@ impl Upload {
         }
         // The client cannot make the completion conditional.
         self.check_absent().await?;
-        self.gate.pass()?;
+        self.commit_point.pass()?;
         upload.complete().await.map(drop).map_err(|error| self.failed(&error))
     }
 

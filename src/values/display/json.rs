@@ -32,8 +32,8 @@ impl EncoderFactory for JsonEncoders {
                 out.extend_from_slice(format!("\"{text}\"").as_bytes());
             }
         }
-        struct Texts(StringViewArray);
-        impl Encoder for Texts {
+        struct Strings(StringViewArray);
+        impl Encoder for Strings {
             fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
                 out.extend_from_slice(self.0.value(row).as_bytes());
             }
@@ -62,10 +62,10 @@ impl EncoderFactory for JsonEncoders {
                 Ok(Some(NullableEncoder::new(Box::new(Spans(array)), array.nulls().cloned())))
             }
             DataType::Struct(fields) if fields.len() == 1 && fields[0].name() == JSON_WITHIN => {
-                let texts = cast(array.as_struct().column(0), &DataType::Utf8View)?;
-                let texts = texts.as_string_view().clone();
-                let nulls = texts.nulls().cloned();
-                Ok(Some(NullableEncoder::new(Box::new(Texts(texts)), nulls)))
+                let strings = cast(array.as_struct().column(0), &DataType::Utf8View)?;
+                let strings = strings.as_string_view().clone();
+                let nulls = strings.nulls().cloned();
+                Ok(Some(NullableEncoder::new(Box::new(Strings(strings)), nulls)))
             }
             _ => Ok(None),
         }

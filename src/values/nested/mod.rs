@@ -31,28 +31,28 @@ pub(crate) struct NestedParser<'a> {
 }
 
 impl NestedParser<'_> {
-    pub(crate) fn parse(&self, texts: StringViewArray, target: &DataType) -> Result<ArrayRef> {
+    pub(crate) fn parse(&self, strings: StringViewArray, target: &DataType) -> Result<ArrayRef> {
         match target {
             DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
                 let options = CastOptions { safe: self.is_try, ..CastOptions::default() };
-                Ok(cast_with_options(&self.parse_lists(&texts, item, target)?, target, &options)?)
+                Ok(cast_with_options(&self.parse_lists(&strings, item, target)?, target, &options)?)
             }
-            DataType::Struct(fields) => self.parse_structs(&texts, fields, target),
-            DataType::Map(..) => self.parse_maps(&texts, target),
-            _ => (self.parse_scalars)(texts, target),
+            DataType::Struct(fields) => self.parse_structs(&strings, fields, target),
+            DataType::Map(..) => self.parse_maps(&strings, target),
+            _ => (self.parse_scalars)(strings, target),
         }
     }
 
     /// Splits each string into its parts; `None` is NULL. `hint` describes the expected form.
     fn split_all<'t, T>(
         &self,
-        texts: &'t StringViewArray,
+        strings: &'t StringViewArray,
         split: impl Fn(&'t str) -> Option<T>,
         target: &DataType,
         hint: &str,
     ) -> Result<Vec<Option<T>>> {
-        let mut rows = Vec::with_capacity(texts.len());
-        for text in texts {
+        let mut rows = Vec::with_capacity(strings.len());
+        for text in strings {
             let text = text.filter(|text| !text.trim().eq_ignore_ascii_case("null"));
             match (text, text.and_then(&split)) {
                 (Some(text), None) if !self.is_try => {
@@ -68,14 +68,14 @@ impl NestedParser<'_> {
 
     fn parse_lists(
         &self,
-        texts: &StringViewArray,
+        strings: &StringViewArray,
         item: &FieldRef,
         target: &DataType,
     ) -> Result<ListArray> {
         let hint = "a list is written as [1, 2]; \
                     to split a string without brackets: string_to_array(x, ',')";
         let lists =
-            self.split_all(texts, |text| list_items(text, item.data_type()), target, hint)?;
+            self.split_all(strings, |text| list_items(text, item.data_type()), target, hint)?;
         let items = lists.iter().flatten().flatten().map(|element| element.as_deref()).collect();
         let items = self.parse(items, item.data_type())?;
         let (offsets, nulls) = layout(&lists);
@@ -84,12 +84,12 @@ impl NestedParser<'_> {
 
     fn parse_structs(
         &self,
-        texts: &StringViewArray,
+        strings: &StringViewArray,
         fields: &Fields,
         target: &DataType,
     ) -> Result<ArrayRef> {
         let hint = "a struct is written as {name: value}, with the names of its type";
-        let rows = self.split_all(texts, |text| field_values(text, fields), target, hint)?;
+        let rows = self.split_all(strings, |text| field_values(text, fields), target, hint)?;
         let columns = fields.iter().enumerate().map(|(index, field)| {
             let column = rows.iter().map(|row| row.as_ref().and_then(|row| row[index].as_deref()));
             self.parse(column.collect(), field.data_type())
@@ -99,9 +99,9 @@ impl NestedParser<'_> {
         Ok(Arc::new(StructArray::try_new(fields.clone(), columns, Some(valid))?))
     }
 
-    fn parse_maps(&self, texts: &StringViewArray, target: &DataType) -> Result<ArrayRef> {
+    fn parse_maps(&self, strings: &StringViewArray, target: &DataType) -> Result<ArrayRef> {
         let hint = "a map is written as {key: value} or {key=value}";
-        let maps = self.split_all(texts, split::split_map, target, hint)?;
+        let maps = self.split_all(strings, split::split_map, target, hint)?;
         let (mut keys, mut values) = (StringViewBuilder::new(), StringViewBuilder::new());
         for (key, value) in maps.iter().flatten().flatten() {
             keys.append_option(key.as_deref());

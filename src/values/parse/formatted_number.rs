@@ -337,7 +337,7 @@ mod tests {
 
     #[test]
     fn lookalikes() {
-        let texts = [
+        let strings = [
             "1,2,3",
             "1.2.3",
             "555 1234",
@@ -359,6 +359,6 @@ mod tests {
             "1 234,567.5",
             "$5-$9",
         ];
-        texts.iter().for_each(|text| check(text, "", ""));
+        strings.iter().for_each(|text| check(text, "", ""));
     }
 }

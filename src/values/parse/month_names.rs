@@ -274,8 +274,8 @@ mod tests {
 
     use super::*;
 
-    fn check(texts: &[&str], expected: Option<&str>) {
-        for text in texts {
+    fn check(strings: &[&str], expected: Option<&str>) {
+        for text in strings {
             let found = NamedDate::parse(text.as_bytes()).and_then(|date| {
                 let moment = date.moment();
                 let time = chrono::DateTime::from_timestamp(moment.in_unit(TimeUnit::Second)?, 0)?;
@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn dates() {
-        let texts = [
+        let strings = [
             "15 Jan 2024",
             "Jan 15, 2024",
             "15-Jan-24",
@@ -303,7 +303,7 @@ mod tests {
             "15-janv.-24",
             "2024年1月15日",
         ];
-        check(&texts, Some("2024-01-15 00:00:00"));
+        check(&strings, Some("2024-01-15 00:00:00"));
     }
 
     #[test]
@@ -322,7 +322,7 @@ mod tests {
 
     #[test]
     fn lookalikes() {
-        let texts = [
+        let strings = [
             "Jan 2024",
             "Jan-24",
             "15 Jan",
@@ -338,6 +338,6 @@ mod tests {
             "Jan 15-24",
             "15 Jan 202",
         ];
-        check(&texts, None);
+        check(&strings, None);
     }
 }

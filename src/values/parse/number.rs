@@ -371,7 +371,7 @@ mod tests {
     /// Whatever is read within a line is what it is by itself.
     #[test]
     fn short_numbers_are_what_long_ones_are() {
-        let texts = [
+        let strings = [
             "0",
             "-0",
             "007",
@@ -396,7 +396,7 @@ mod tests {
             " 1",
             "1,5",
         ];
-        for (text, guessed) in texts.iter().flat_map(|text| [(text, true), (text, false)]) {
+        for (text, guessed) in strings.iter().flat_map(|text| [(text, true), (text, false)]) {
             let line = format!("x,{text},y");
             let (line, start, end) = (line.as_bytes(), 2, 2 + text.len());
             let shape = DecimalShape { limit: 10_i128.pow(10), scale: 2 };

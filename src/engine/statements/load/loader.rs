@@ -63,11 +63,11 @@ impl Loader {
         target: LoadTarget<'_>,
     ) -> Result<Self> {
         let LoadTarget { table, shown, rejects_prefix, directory, parts } = target;
-        let (places, notes) = (&planner.executor.places, &planner.executor.notes);
+        let (storage, notes) = (&planner.executor.storage, &planner.executor.notes);
         let csv = &mut source.options.format.csv;
         csv.on_error = options.on_error.unwrap_or(csv.on_error);
         let rejects = match &options.rejects {
-            Some(directory) => path_of(directory, places),
+            Some(directory) => path_of(directory, storage),
             None => format!("{}_rejects", rejects_prefix.trim_end_matches('/')).into(),
         };
         let _paused = planner.executor.timer.pause();
@@ -75,7 +75,7 @@ impl Loader {
             &source.locations,
             &source.options,
             (directory, &rejects),
-            places,
+            storage,
             notes,
         )?;
         let record = LoadRecord::decode(&parts)?;
@@ -203,7 +203,7 @@ impl Loader {
         };
         // The next load recognizes the files again.
         if let Err(error) = record.await {
-            planner.executor.cancellation.gate.check()?;
+            planner.executor.cancellation.commit_point.check()?;
             let message = format!("the load record was not updated: {}", error.message());
             planner.executor.notes.add_tagged(NoteKind::NotWritten, NoteTag::Routine, message);
         }

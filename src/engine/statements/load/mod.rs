@@ -70,10 +70,11 @@ async fn load_files(
     written: WrittenOptions,
     request: Request<'_>,
 ) -> Result<Planned> {
-    let (places, stored) = (planner.executor.places.clone(), resolve_target(planner, &copy.table)?);
-    let mut target = Target::for_load(&stored, written, &places)?;
+    let (storage, stored) =
+        (planner.executor.storage.clone(), resolve_target(planner, &copy.table)?);
+    let mut target = Target::for_load(&stored, written, &storage)?;
     let (source, reads_target) =
-        find_source(&planner.inputs.sources, Some(target.path()), &places)?;
+        find_source(&planner.inputs.sources, Some(target.path()), &storage)?;
     let described = LoadTarget {
         table: &copy.table,
         shown: shown_table(&copy.table),
@@ -124,7 +125,7 @@ async fn load_table(
         return Err(Error::sql(message).hint(to_create_files));
     }
     let mut target = table.append(planner).await?;
-    let (source, _) = find_source(&planner.inputs.sources, None, &planner.executor.places)?;
+    let (source, _) = find_source(&planner.inputs.sources, None, &planner.executor.storage)?;
     let catalog = planner.catalog.catalog_directory();
     let described = LoadTarget {
         table: &copy.table,
@@ -211,11 +212,11 @@ fn resolve_target(planner: &Planner<'_>, name: &ObjectName) -> Result<Source> {
 fn find_source(
     sources: &[Source],
     target: Option<&Path>,
-    places: &StorageContext,
+    storage: &StorageContext,
 ) -> Result<(Source, bool)> {
     let address = |path: &Path| canonical_address(path).unwrap_or_else(|| path.to_path_buf());
     let is_target =
-        |location: &String| Some(address(&path_of(location, places))) == target.map(address);
+        |location: &String| Some(address(&path_of(location, storage))) == target.map(address);
     let read = sources.iter().filter(|source| source.purpose == Purpose::Read);
     let (own, others): (Vec<&Source>, Vec<&Source>) =
         read.partition(|source| source.locations.iter().all(is_target));

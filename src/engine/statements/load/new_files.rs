@@ -138,7 +138,7 @@ impl NewFiles {
             executor,
         };
         new.find_unchanged();
-        let mut finder = OriginFinder::new(new.executor.places.roots.clone());
+        let mut finder = OriginFinder::new(new.executor.storage.sandbox.clone());
         let origins: HashMap<usize, Origin> =
             new.unread().map(|idx| (idx, finder.find(&new.files[idx].address))).collect();
         let old_hashes: HashSet<u64> = new.old_entries.iter().flat_map(|(a, b)| [*a, *b]).collect();
@@ -186,12 +186,12 @@ impl NewFiles {
 
     /// Takes the fingerprints of some files, and sets their statuses.
     fn read(&mut self, chosen: &[usize], origins: &HashMap<usize, Origin>) -> Result<()> {
-        let (files, gate) = (&self.files, &self.executor.cancellation.gate);
+        let (files, commit_point) = (&self.files, &self.executor.cancellation.commit_point);
         let is_remote = chosen.iter().any(|idx| files[*idx].file.outermost().as_object().is_some());
         let thread_count =
             if is_remote { REQUESTS_MAX } else { self.executor.runtime.thread_count() };
         let format = &self.format;
-        let read = |at: usize| Fingerprint::read(&files[chosen[at]].file, format, gate);
+        let read = |at: usize| Fingerprint::read(&files[chosen[at]].file, format, commit_point);
         for (idx, found) in chosen.iter().zip(in_parallel(chosen.len(), thread_count, read)) {
             let found = found.ok_or_else(|| Error::internal("reading a file failed"))??;
             let own = &mut self.files[*idx].entry;

@@ -36,8 +36,8 @@ pub(super) fn remove_stale_rejects(
     recorded: &[FileEntry],
     directory: &Path,
 ) -> Result<()> {
-    let roots = &planner.executor.places.roots;
-    let Some(Ok(listing)) = roots.holds(directory).then(|| fs::read_dir(directory)) else {
+    let sandbox = &planner.executor.storage.sandbox;
+    let Some(Ok(listing)) = sandbox.holds(directory).then(|| fs::read_dir(directory)) else {
         return Ok(());
     };
     let loaded: HashSet<String> = files.iter().map(|it| stem_for(&it.entry).0).collect();
@@ -49,7 +49,7 @@ pub(super) fn remove_stale_rejects(
             && loaded.contains(file)
             && !committed.contains(&(file.to_string(), version.to_string()))
         {
-            let removed = roots.pin(&entry.path()).and_then(fs::remove_file);
+            let removed = sandbox.pin(&entry.path()).and_then(fs::remove_file);
             // A concurrent load may have removed it.
             if let Some(error) = removed.err().filter(|_| entry.path().exists()) {
                 return Err(Error::cannot_write(&entry.path(), &error));
@@ -74,17 +74,17 @@ pub(super) async fn save_rejects(
     source.options = dataset.options.clone();
     let (mut dataset, executor) =
         (Dataset::clone(&*planner.quiet().open_dataset(&source).await?), &planner.executor);
-    let (_paused, places) = (executor.timer.pause(), &executor.places);
+    let (_paused, storage) = (executor.timer.pause(), &executor.storage);
     let entries: HashMap<_, _> = files.iter().map(|it| (&it.file.name, it.entry)).collect();
     dataset.files.retain(|file| entries.contains_key(&file.source.name));
     let rejects = pass(&dataset, executor.runtime.thread_count());
     for rows in rejects.chunk_by(|one, other| one.file == other.file) {
-        executor.cancellation.gate.check()?;
+        executor.cancellation.commit_point.check()?;
         let (file, version) = stem_for(&entries[&rows[0].file]);
         let path = portable_path(directory.join(format!("{file}-{version}.parquet")));
         let fail = |error: std::io::Error| Error::cannot_write(&path, &error);
         let rows = rejects_table(rows).map_err(DataFusionError::from)?;
-        let file = OutputFile::create_with_parents(&path, &places.objects, &places.roots)?;
+        let file = OutputFile::create_with_parents(&path, &storage.objects, &storage.sandbox)?;
         let mut writer = OutputFormat::Parquet
             .file_writer(Box::new(file.handle()), &rows.schema(), &FileOptions::default())
             .map_err(fail)?;

@@ -19,7 +19,7 @@ const HOUR_SECONDS: f64 = 3600.0;
 pub(super) async fn open_table(planner: &Planner<'_>, path: &str) -> Result<Option<DeltaTable>> {
     let path = path.to_string();
     blocking(planner, move |executor| {
-        let Some(log) = executor.places.find_delta_log(&path)? else { return Ok(None) };
+        let Some(log) = executor.storage.find_delta_log(&path)? else { return Ok(None) };
         let table = DeltaTable::from_log(&path, log)?;
         if table.version().is_none() {
             return Err(Error::sql(format!(
@@ -60,14 +60,14 @@ fn run(
     values: &[String],
     zone: &str,
 ) -> Result<Planned> {
-    let (gate, notes) = (&executor.cancellation.gate, &executor.notes);
+    let (commit_point, notes) = (&executor.cancellation.commit_point, &executor.notes);
     match (command, values) {
         (&Command::Vacuum { is_forced, is_dry_run, .. }, hours) => {
             let retention = match hours {
                 [hours] => parse_retention(table, hours, is_dry_run || is_forced)?,
                 _ => table.retention()?,
             };
-            let files = table.vacuum(retention, is_dry_run, gate, notes)?;
+            let files = table.vacuum(retention, is_dry_run, commit_point, notes)?;
             let sizes = files.iter().map(|(_, size)| *size);
             if !is_dry_run {
                 return count_row(command, &[files.len() as u64, sizes.sum()]);
@@ -82,23 +82,23 @@ fn run(
         }
         (Command::RestoreVersion(_), [version]) => {
             let version = version.parse().map_err(|_| invalid("a version number", version))?;
-            count_row(command, &table.restore(version, gate, notes)?)
+            count_row(command, &table.restore(version, commit_point, notes)?)
         }
         (Command::RestoreTimestamp(_), [time]) => {
             let version = table.version_at(parse_timestamp_ms(time, zone)?)?;
-            count_row(command, &table.restore(version, gate, notes)?)
+            count_row(command, &table.restore(version, commit_point, notes)?)
         }
         (Command::SetProperties(properties), _) => {
             let mut alteration = table.alter()?;
             for ((key, _), value) in properties.iter().zip(values) {
                 alteration.set_property(key, value)?;
             }
-            alteration.commit(gate, notes).map(|()| Planned::done())
+            alteration.commit(commit_point, notes).map(|()| Planned::done())
         }
         (Command::UnsetProperties { keys, if_exists }, _) => {
             let mut alteration = table.alter()?;
             keys.iter().try_for_each(|key| alteration.unset_property(key, *if_exists))?;
-            alteration.commit(gate, notes).map(|()| Planned::done())
+            alteration.commit(commit_point, notes).map(|()| Planned::done())
         }
         (Command::ShowProperties, []) => {
             let properties = table.properties();

@@ -46,7 +46,7 @@ pub(super) async fn plan_maintenance(
 fn clear_caches(planner: &Planner<'_>) -> Result<()> {
     discard_view_stores(planner.catalog, &planner.executor.runtime)?;
     for cache in planner.executor.runtime.engine().disk_caches() {
-        cache.clear().map_err(|error| Error::cannot_write(cache.folder(), &error))?;
+        cache.clear().map_err(|error| Error::cannot_write(cache.directory(), &error))?;
     }
     Ok(())
 }
@@ -68,7 +68,7 @@ async fn run_command(
     let planner = &mut planner.clone();
     if matches!(command, Command::Optimize | Command::Vacuum { .. }) {
         let may_commit = !matches!(command, Command::Vacuum { is_dry_run: true, .. });
-        planner.executor.places = planner.executor.places.leave_transaction(&path, may_commit)?;
+        planner.executor.storage = planner.executor.storage.leave_transaction(&path, may_commit)?;
     }
     if *command == Command::Optimize {
         let counts = blocking(planner, move |executor| optimize(&path, executor)).await?;
@@ -77,8 +77,8 @@ async fn run_command(
     #[cfg(feature = "delta")]
     if let Some(table) = delta::open_table(planner, &path).await? {
         if !table.is_remote() && matches!(command, Command::Vacuum { is_dry_run: false, .. }) {
-            let Executor { places, cancellation, .. } = &planner.executor;
-            Replacement::recover(Path::new(&path), &places.roots, &cancellation.gate)?;
+            let Executor { storage, cancellation, .. } = &planner.executor;
+            Replacement::recover(Path::new(&path), &storage.sandbox, &cancellation.commit_point)?;
         }
         return delta::run_command(planner, table, command, request).await;
     }
@@ -149,15 +149,15 @@ fn skip_relation(planner: &Planner<'_>, command: &Command, name: &ObjectName) ->
 }
 
 fn vacuum_directory(executor: &Executor, command: &Command, location: &str) -> Result<Planned> {
-    let (places, path) = (&executor.places, Path::new(location));
+    let (storage, path) = (&executor.storage, Path::new(location));
     let (shown, is_local) = (object_store::shown(location), !object_store::is_url(location));
-    check_outside_table(path, &places.objects, &places.roots)?;
+    check_outside_table(path, &storage.objects, &storage.sandbox)?;
     if is_local {
         path.read_dir().map_err(|error| Error::io("list the directory", &shown, &error))?;
     }
     let planned = empty_result(command, &shown)?;
     if is_local && matches!(command, Command::Vacuum { is_dry_run: false, .. }) {
-        Replacement::recover(path, &places.roots, &executor.cancellation.gate)?;
+        Replacement::recover(path, &storage.sandbox, &executor.cancellation.commit_point)?;
     }
     let message = format!("{shown} is not a Delta table, so it has no old versions to delete");
     executor.notes.add(NoteKind::Skipped, message);
@@ -176,13 +176,13 @@ fn location_of(planner: &Planner<'_>, name: &ObjectName) -> Option<String> {
 }
 
 fn resolve_location(executor: &Executor, location: &str) -> Result<String> {
-    let places = &executor.places;
+    let storage = &executor.storage;
     let path = match object_store::is_url(location) {
         true => Objects::check_writable(location).map(|()| location.to_string())?,
         false if location.is_empty() => return Err(Error::sql("the location is an empty string")),
-        false => listing::resolve(location, places)?,
+        false => listing::resolve(location, storage)?,
     };
-    places.roots.check_target(Path::new(&path))?;
+    storage.sandbox.check_target(Path::new(&path))?;
     Ok(path)
 }
 

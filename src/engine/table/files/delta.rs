@@ -48,9 +48,9 @@ impl DeltaLocation {
             reader.ok_or_else(|| refusal(&self.0.shown, "it is not read as a Delta table"))?;
         let (location, version) =
             (self.0.path.to_string_lossy().into_owned(), reader.version().number());
-        let places = planner.executor.places.clone();
+        let storage = planner.executor.storage.clone();
         let load = move || {
-            let mut table = places.open_delta_table(&location)?;
+            let mut table = storage.open_delta_table(&location)?;
             table.rewind_to(version).map(|()| table)
         };
         Ok((reader, blocking(load).await?))
@@ -102,8 +102,8 @@ impl Table for DeltaLocation {
     }
 
     async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
-        let places = &planner.executor.places;
-        let table = places.open_delta_table(&self.0.path.to_string_lossy())?;
+        let storage = &planner.executor.storage;
+        let table = storage.open_delta_table(&self.0.path.to_string_lossy())?;
         table.check_writable(&Operation::Append)?;
         let layout = layout_of(&table)?;
         let schema =
@@ -112,7 +112,7 @@ impl Table for DeltaLocation {
         FileAppender::open(
             planner,
             definition,
-            Target::for_delta_insert(self.0.path.clone(), table, places),
+            Target::for_delta_insert(self.0.path.clone(), table, storage),
         )
         .await
     }
@@ -153,7 +153,7 @@ pub(super) fn open_writer(
         operation,
         schema,
         options,
-        &executor.places.objects,
+        &executor.storage.objects,
         &executor.notes,
     )?;
     Ok(Box::new(FileWriter::new(ChangedTable { reader, change, is_reopened }, executor)))

@@ -94,7 +94,7 @@ pub(super) async fn alter(
         new.validate(planner).await?;
     }
     let executor = planner.executor.clone();
-    Ok(Staged::new(move || log.commit(&executor.cancellation.gate, &executor.notes)))
+    Ok(Staged::new(move || log.commit(&executor.cancellation.commit_point, &executor.notes)))
 }
 
 /// Stores the declarations of a table. Its CHECK constraints, which are only the new ones so far,

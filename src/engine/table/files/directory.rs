@@ -48,12 +48,12 @@ impl Table for Directory {
     }
 
     async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
-        let (Location { shown, source, path, .. }, places) = (&self.0, &planner.executor.places);
+        let (Location { shown, source, path, .. }, storage) = (&self.0, &planner.executor.storage);
         // Before the directory is opened: the log of a table may not be readable as data.
-        check_outside_table(path, &places.objects, &places.roots)?;
+        check_outside_table(path, &storage.objects, &storage.sandbox)?;
         let inferred = planner.open_dataset(source).await?;
         let dataset = open_as_written(planner, source, &inferred).await?;
-        let target = Target::from_dataset(path.clone(), &dataset, Arc::clone(&inferred), places)?;
+        let target = Target::from_dataset(path.clone(), &dataset, Arc::clone(&inferred), storage)?;
 
         let mut fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
         let keys = dataset

@@ -36,12 +36,12 @@ pub(super) fn find_obstacle(dataset: &Dataset, directory: &Path) -> Option<Strin
     let paths = dataset.files.iter().filter_map(|file| file.source.path());
     let below =
         paths.flat_map(|path| path.ancestors().skip(1).filter(|it| it.starts_with(directory)));
-    for folder in above.chain([directory]).chain(below).collect::<BTreeSet<_>>() {
-        if let Some(index) = FILE_INDEXES.iter().find(|name| folder.join(name).exists()) {
+    for candidate in above.chain([directory]).chain(below).collect::<BTreeSet<_>>() {
+        if let Some(index) = FILE_INDEXES.iter().find(|name| candidate.join(name).exists()) {
             return Some(format!("{index} refers to its files by name"));
         }
-        if folder != directory && has_declarations(folder) {
-            return Some(format!("{} has constraints or defaults of its own", folder.display()));
+        if candidate != directory && has_declarations(candidate) {
+            return Some(format!("{} has constraints or defaults of its own", candidate.display()));
         }
     }
     if let Some(name) = dataset.columns.iter().find_map(|column| column.source_name.as_ref()) {

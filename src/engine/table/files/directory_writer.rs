@@ -53,37 +53,38 @@ impl ChangedDirectory {
         location: &Location,
         verb: Option<Verb>,
     ) -> Result<(Self, Definition)> {
-        let (Location { shown, source, path, .. }, places) = (location, &planner.executor.places);
+        let (Location { shown, source, path, .. }, storage) = (location, &planner.executor.storage);
         location.check_changeable()?;
-        check_outside_table(path, &places.objects, &places.roots).map_err(|error| {
+        check_outside_table(path, &storage.objects, &storage.sandbox).map_err(|error| {
             error.hint("to change a part of a table, name the table and choose its rows with WHERE")
         })?;
         let is_remote = object_store::is_url(&source.locations[0]);
         if is_remote || !path.is_dir() {
             if !is_remote && !path.exists() {
                 // Reports a misspelled path as a query does.
-                listing::list(&source.locations, places)?;
+                listing::list(&source.locations, storage)?;
             }
             return Err(unsupported_location(planner, &source.locations[0], shown));
         }
         let top = canonicalize(path).map_err(|error| Error::cannot_write(path, &error))?;
-        check_outside_declared(path, &places.roots)?;
+        check_outside_declared(path, &storage.sandbox)?;
         // A transaction takes its turn when it commits.
-        let takes_turn = places.transaction.is_none();
+        let takes_turn = storage.transaction.is_none();
         if takes_turn && !Turn::exists(&top) {
             // A directory that is refused must not get a lock file.
             open_checked(&planner.quiet(), source, path, shown).await?;
         }
-        let (roots, gate) = (places.roots.clone(), planner.executor.cancellation.gate.clone());
+        let (sandbox, commit_point) =
+            (storage.sandbox.clone(), planner.executor.cancellation.commit_point.clone());
         let take = move || {
-            check_no_table_below(&top, &roots)?;
-            check_no_catalog_below(&top, &top, &roots)?;
-            takes_turn.then(|| Turn::take(&top, &roots, &gate)).transpose()
+            check_no_table_below(&top, &sandbox)?;
+            check_no_catalog_below(&top, &top, &sandbox)?;
+            takes_turn.then(|| Turn::take(&top, &sandbox, &commit_point)).transpose()
         };
         let turn = blocking(take).await?;
         let failed = |error| Error::cannot_write(path, &error).transient();
         let version = Version::of(path).map_err(failed)?;
-        let text = places.directory_changes().read_declarations(path).map_err(failed)?;
+        let text = storage.directory_changes().read_declarations(path).map_err(failed)?;
         let mut dataset = open_checked(planner, source, path, shown).await?;
         let fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
         let mut untyped = fields.iter().filter(|field| field.data_type().is_null()).peekable();
@@ -258,12 +259,12 @@ impl ChangedDirectory {
         // A zero keeps the type of a key without showing a deleted value. NULL is read as VARCHAR.
         let keys = self.dataset.partitions.fields.iter();
         let keys = keys.filter(|key| self.new.schema.column_with_name(key.name()).is_some());
-        let folders = keys.map(|key| {
+        let directories = keys.map(|key| {
             let zero = ScalarValue::new_default(key.data_type())?.cast_to(&DataType::Utf8)?;
             let value = zero.try_as_str().flatten().filter(|text| !text.is_empty());
             Ok(names::format(key.name(), value))
         });
-        Ok(Some(folders.collect::<Result<Vec<_>>>()?.join("/")))
+        Ok(Some(directories.collect::<Result<Vec<_>>>()?.join("/")))
     }
 }
 

@@ -80,21 +80,21 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
         Some(_) => quote_literal(&object_store::shown(location)),
         None => name.to_string(),
     };
-    let places = &planner.executor.places;
+    let storage = &planner.executor.storage;
     #[cfg(feature = "iceberg")]
     if source.options.table_format == Some(TableFormat::Iceberg)
-        || places.attachments.find_table(location)?.is_some()
+        || storage.attachments.find_table(location)?.is_some()
     {
         return Err(read_only_iceberg(&shown));
     }
     let path = PathBuf::from(match object_store::is_url(location) {
         true => Objects::check_writable(location).map(|()| location.clone())?,
-        false => listing::resolve(location, places)?,
+        false => listing::resolve(location, storage)?,
     });
-    places.roots.check_target(&path)?;
+    storage.sandbox.check_target(&path)?;
     let location = Location { name: name.clone(), shown, source, path };
     let (path, formats) = (location.path.to_string_lossy(), TableFormat::READABLE);
-    match TableFormat::find_at(&path, formats, &places.objects, &places.roots)? {
+    match TableFormat::find_at(&path, formats, &storage.objects, &storage.sandbox)? {
         #[cfg(feature = "delta")]
         Some(TableFormat::Delta) => Ok(Box::new(delta::DeltaLocation(location))),
         Some(TableFormat::Iceberg) => Err(read_only_iceberg(&location.shown)),
@@ -238,8 +238,10 @@ type IsReopened = Box<dyn Fn() -> bool + Send>;
 /// Appended rows may also have the keys of new ones.
 fn watch_reads(planner: &Planner<'_>, path: PathBuf, table: &Definition) -> IsReopened {
     let has_keys = !table.declared.keys.is_empty();
-    let (reads, places) = (planner.inherited.read_set.clone(), planner.executor.places.clone());
-    Box::new(move || has_keys || reads.as_ref().is_some_and(|reads| reads.includes(&path, &places)))
+    let (reads, storage) = (planner.inherited.read_set.clone(), planner.executor.storage.clone());
+    Box::new(move || {
+        has_keys || reads.as_ref().is_some_and(|reads| reads.includes(&path, &storage))
+    })
 }
 
 fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions) {
@@ -251,9 +253,9 @@ fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions
         ..FileOptions::default()
     };
     let options = PartitionedWriteOptions {
-        roots: runtime.places().roots.clone(),
-        gate: planner.executor.cancellation.gate.clone(),
-        transaction: planner.executor.places.pending_writes(),
+        sandbox: runtime.storage().sandbox.clone(),
+        commit_point: planner.executor.cancellation.commit_point.clone(),
+        transaction: planner.executor.storage.pending_writes(),
         if_exists: IfExists::Append,
         spill: Some(Arc::new(WriteSpill(runtime.task_context()))),
         memory_bytes,

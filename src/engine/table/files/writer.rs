@@ -11,7 +11,7 @@ use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::datatypes::FieldRef;
 use parquet::file::metadata::ParquetMetaData;
 
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, Result};
 use crate::common::row_edits::{ColumnEdits, RowEdits};
 use crate::dataset::DatasetFile;
@@ -68,7 +68,7 @@ pub(super) struct FileWriter<T> {
     truncated: Vec<Removed>,
     thread_count: usize,
     memory_bytes: usize,
-    gate: CommitGate,
+    commit_point: CommitPoint,
 }
 
 impl<T: FileTable> FileWriter<T> {
@@ -82,7 +82,7 @@ impl<T: FileTable> FileWriter<T> {
             truncated: Vec::new(),
             thread_count: executor.runtime.thread_count(),
             memory_bytes: executor.runtime.row_group_len_max_bytes(),
-            gate: executor.cancellation.gate.clone(),
+            commit_point: executor.cancellation.commit_point.clone(),
         }
     }
 
@@ -96,7 +96,7 @@ impl<T: FileTable> FileWriter<T> {
             deleted_rows,
             thread_count: self.thread_count,
             memory_bytes: self.memory_bytes,
-            gate: self.gate.clone(),
+            commit_point: self.commit_point.clone(),
         };
         let shared = Arc::clone(&progress);
         let output: OpenOutput = Box::new(move || {
@@ -149,8 +149,15 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
 
     fn stage(mut self: Box<Self>) -> Result<Staged> {
         let mut footers = self.patcher.finish()?.into_iter();
-        let FileWriter { table, patcher, new_rows, patched, truncated: mut removed, gate, .. } =
-            *self;
+        let FileWriter {
+            table,
+            patcher,
+            new_rows,
+            patched,
+            truncated: mut removed,
+            commit_point,
+            ..
+        } = *self;
         drop(patcher);
         for (idx, progress) in patched {
             let replacement = match (footers.next(), progress.len.get()) {
@@ -162,7 +169,7 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
         }
         let added = new_rows.map(PartitionedWriter::finish).transpose()?.flatten();
         if removed.is_empty() && added.is_none() {
-            return Ok(Staged::new(move || gate.pass()));
+            return Ok(Staged::new(move || commit_point.pass()));
         }
         Ok(Staged::new(move || table.commit(removed, added.unwrap_or_default())))
     }

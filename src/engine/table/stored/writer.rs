@@ -119,7 +119,7 @@ impl ChangeWriter for StoredWriter {
                 deleted_rows: Vec::new(),
                 thread_count: self.executor.runtime.thread_count(),
                 memory_bytes: self.executor.runtime.row_group_len_max_bytes(),
-                gate: self.executor.cancellation.gate.clone(),
+                commit_point: self.executor.cancellation.commit_point.clone(),
             };
             let (source, output) =
                 (Arc::clone(&self.dataset.files[file].source), self.stage_file()?);

@@ -723,7 +723,7 @@ mod tests {
     use crate::formats::csv::test_support::{How, read};
 
     /// Texts in which odd pieces become more frequent, with an end and a mode.
-    fn for_random_texts(mut check: impl FnMut(&str, u64, How)) {
+    fn for_random_strings(mut check: impl FnMut(&str, u64, How)) {
         const PIECES: [&str; 14] = [
             "1,x,2.5\n",
             "-7,\"y\"\"z\",1e3\r\n",
@@ -760,7 +760,7 @@ mod tests {
     /// The scanner changes how fast a file is read, never what is read.
     #[test]
     fn with_and_without_the_scanner_the_rows_are_the_same() {
-        for_random_texts(|text, end, how| {
+        for_random_strings(|text, end, how| {
             let expected =
                 read(text.as_bytes(), usize::MAX, end, How { with_scanner: false, ..how });
             for step in [1, 7, 64, usize::MAX] {
@@ -792,7 +792,7 @@ mod tests {
     #[test]
     fn rows_that_pass_a_filter_are_the_same_whenever_it_is_tried() {
         let mut dropped_count = 0;
-        for_random_texts(|text, end, how| {
+        for_random_strings(|text, end, how| {
             if how.on_error == OnError::Reject {
                 return;
             }

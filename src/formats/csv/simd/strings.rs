@@ -56,7 +56,7 @@ struct Dictionary {
     /// Places in `entries`, the first of which is no text.
     slots: Box<[u16; SLOT_COUNT]>,
     entries: Vec<Entry>,
-    texts: Vec<u8>,
+    strings: Vec<u8>,
     /// The texts as the last array has them.
     shared: Buffer,
     has_overflowed: bool,
@@ -74,7 +74,7 @@ impl Dictionary {
         Dictionary {
             slots: Box::new([0; SLOT_COUNT]),
             entries: vec![Entry::default()],
-            texts: Vec::new(),
+            strings: Vec::new(),
             shared: Buffer::default(),
             has_overflowed: false,
         }
@@ -133,7 +133,7 @@ impl Dictionary {
             if ends[0] == first
                 && ends[1] == last
                 && *view as u32 as usize == text.len()
-                && (are_all || self.texts[(view >> OFFSET_SHIFT) as usize..].starts_with(text))
+                && (are_all || self.strings[(view >> OFFSET_SHIFT) as usize..].starts_with(text))
             {
                 return Ok(*view);
             }
@@ -146,21 +146,21 @@ impl Dictionary {
 
     #[cold]
     fn add(&mut self, text: &[u8], slot: usize) -> Option<u128> {
-        self.has_overflowed |= self.texts.len() + text.len() > DICTIONARY_LEN_MAX;
+        self.has_overflowed |= self.strings.len() + text.len() > DICTIONARY_LEN_MAX;
         if self.has_overflowed || std::str::from_utf8(text).is_err() {
             return None;
         }
-        let (ends, view) = (ends_of(text)?, long_view(text, 0, self.texts.len())?);
+        let (ends, view) = (ends_of(text)?, long_view(text, 0, self.strings.len())?);
         self.slots[slot] = u16::try_from(self.entries.len()).ok()?;
         self.entries.push(Entry { ends, view });
-        self.texts.extend_from_slice(text);
+        self.strings.extend_from_slice(text);
         Some(view)
     }
 
     /// The block of its texts: the same one until there are more.
     fn block(&mut self) -> Buffer {
-        if self.shared.len() != self.texts.len() {
-            self.shared = Buffer::from_slice_ref(&self.texts);
+        if self.shared.len() != self.strings.len() {
+            self.shared = Buffer::from_slice_ref(&self.strings);
         }
         self.shared.clone()
     }
@@ -328,7 +328,7 @@ impl TextBuilder {
         self.pause = self.pause.saturating_sub(1);
         if let Some(dictionary) = &mut self.dictionary {
             // Arrays of few rows shall not have a long copy each.
-            let len = dictionary.texts.len();
+            let len = dictionary.strings.len();
             let is_wasteful = len != dictionary.shared.len() && len > (views.len() + 16) * COPY_LEN;
             blocks.insert(0, dictionary.block());
             if dictionary.has_overflowed || is_wasteful {

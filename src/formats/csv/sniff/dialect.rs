@@ -428,13 +428,13 @@ pub(super) fn score(
     let (mut widths, mut empties, mut quoted) =
         (Vec::<usize>::with_capacity(32), Vec::with_capacity(32), false);
     // For each column: texts with quotes, and without.
-    let mut texts: Vec<(usize, usize)> = Vec::new();
+    let mut strings: Vec<(usize, usize)> = Vec::new();
     let is_apostrophe = guesses_quote && dialect.quote == Some(b'\'');
     let mut is_over_lines = false;
     let malformed = walk_records(dialect, body, cut, SCORED_RECORDS_MAX, |fields, _, bytes| {
         if is_apostrophe && !widths.is_empty() {
-            texts.resize(texts.len().max(fields.len()), (0, 0));
-            for (field, counts) in fields.iter().zip(&mut texts) {
+            strings.resize(strings.len().max(fields.len()), (0, 0));
+            for (field, counts) in fields.iter().zip(&mut strings) {
                 // Two marks of feet, and no text between them.
                 let text = &bytes[field.start..field.end];
                 is_over_lines |= field.quoted && memchr::memchr(dialect.newline, text).is_some();
@@ -459,7 +459,7 @@ pub(super) fn score(
         return Some(Score { even: 1.0, width: widths[preamble], preamble, quoted });
     }
     // Who quotes with apostrophes quotes all texts of a column; else they are apostrophes: 'cause.
-    if is_over_lines || texts.iter().any(|(quoted, bare)| *quoted > 0 && *bare > 0) {
+    if is_over_lines || strings.iter().any(|(quoted, bare)| *quoted > 0 && *bare > 0) {
         return None;
     }
     // The width of most records; ties go to the width of the first one, which is the header.

@@ -203,16 +203,16 @@ impl<'a> Spool<'a> {
             return Ok(());
         }
         for (values, field) in self.values.iter_mut().zip(self.schema.fields()) {
-            let texts: ArrayRef = Arc::new(values.finish());
-            let cast = |texts: &ArrayRef| {
-                cast_input(texts, field.data_type())
+            let strings: ArrayRef = Arc::new(values.finish());
+            let cast = |strings: &ArrayRef| {
+                cast_input(strings, field.data_type())
                     .map_err(|it| ClientError::from(Error::from(it)))
             };
             let error_in = |(row, line): (usize, &usize)| {
-                Some(at_value(cast(&texts.slice(row, 1)).err()?, *line, field.name()))
+                Some(at_value(cast(&strings.slice(row, 1)).err()?, *line, field.name()))
             };
             let locate = |error| lines.iter().enumerate().find_map(error_in).unwrap_or(error);
-            arrays.push(cast(&texts).map_err(locate)?);
+            arrays.push(cast(&strings).map_err(locate)?);
         }
         Ok(self.writer.write(&RecordBatch::try_new(Arc::clone(&self.schema), arrays)?)?)
     }
@@ -269,9 +269,9 @@ fn to_text(value: Param) -> Result<Option<String>> {
             String::from_utf8_lossy(&text).into_owned()
         }
         Param::List(items) => {
-            let mut texts = Vec::new();
+            let mut strings = Vec::new();
             for item in items {
-                texts.push(match (matches!(item, Param::List(_)), to_text(item)?) {
+                strings.push(match (matches!(item, Param::List(_)), to_text(item)?) {
                     (_, None) => "NULL".to_string(),
                     (true, Some(array)) => array,
                     (_, Some(it)) => {
@@ -279,7 +279,7 @@ fn to_text(value: Param) -> Result<Option<String>> {
                     }
                 });
             }
-            format!("{{{}}}", texts.join(","))
+            format!("{{{}}}", strings.join(","))
         }
     }))
 }

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::DeltaTable;
 use super::maintain::Change;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::Result;
 use crate::common::notes::Notes;
 use crate::storage::delta::paths::file_id;
@@ -32,7 +32,7 @@ impl CombinedCommit {
     pub(crate) fn prepare(log: &PendingLog) -> Result<Option<Self>> {
         let (base, commits) = (log.base.clone(), log.commits.lock().clone());
         let (mut infos, mut latest) = (Vec::new(), BTreeMap::new());
-        for (text, _) in &commits.texts {
+        for (text, _) in &commits.strings {
             for action in serde_json::Deserializer::from_slice(text).into_iter::<Value>() {
                 let action = action.map_err(|error| base.invalid(error))?;
                 match action.get("commitInfo") {
@@ -67,7 +67,7 @@ impl CombinedCommit {
 
     /// It cannot be canceled.
     pub(crate) fn commit(&self, notes: &Notes) -> Result<()> {
-        self.base.commit_change(&CommitGate::default(), notes, |latest, _| {
+        self.base.commit_change(&CommitPoint::default(), notes, |latest, _| {
             self.check_conflict(latest)?;
             let (details, actions) = (self.details.clone(), self.actions.clone());
             Ok(Change { details, actions, ..Change::default() })

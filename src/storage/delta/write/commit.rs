@@ -16,7 +16,7 @@ use url::Url;
 
 use super::actions::now_ms;
 use super::{DeltaTable, Files, LiveFile, Operation, Transaction};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::replaced::Replaced;
 
@@ -51,10 +51,14 @@ impl DeltaTable {
     /// # Errors
     /// When the log cannot be written or the statement is canceled. A conflict with another commit
     /// is a transient error, after which the statement can run again.
-    pub(crate) fn commit(&self, transaction: &Transaction, gate: &CommitGate) -> Result<Outcome> {
+    pub(crate) fn commit(
+        &self,
+        transaction: &Transaction,
+        commit_point: &CommitPoint,
+    ) -> Result<Outcome> {
         let mut latest = self.clone();
         for attempt in 0..ATTEMPTS_MAX {
-            gate.check()?;
+            commit_point.check()?;
             let checked = latest.version();
             latest.refresh()?;
             if matches!(transaction.operation, Operation::Change(..)) {
@@ -90,8 +94,8 @@ impl DeltaTable {
             let timestamp = latest.next_timestamp()?;
             let text = transaction.serialize(&removed, &superseded, latest.version(), timestamp);
             let url = self.commit_url(version)?;
-            gate.pass()?;
-            match self.race(&url, (text + &record).into()).inspect_err(|_| gate.reopen())? {
+            commit_point.pass()?;
+            match self.race(&url, (text + &record).into()).inspect_err(|_| commit_point.reopen())? {
                 Race::Won => {
                     if transaction.reads_table
                         || matches!(
@@ -105,7 +109,7 @@ impl DeltaTable {
                     return Ok(Outcome::Committed { replaced: sum_up(&removed), checkpoint_error });
                 }
                 Race::Unknown(cause) => return Ok(Outcome::Unknown(self.unknown(version, &cause))),
-                Race::Lost => gate.reopen(),
+                Race::Lost => commit_point.reopen(),
             }
             back_off(attempt);
         }

@@ -230,9 +230,9 @@ pub(super) fn check_header_safe(key_id: Option<&str>, token: Option<&str>) -> Re
 /// The causes of an error on one line, without the generic wrappers.
 fn describe(error: &CredentialsError) -> String {
     let specific = causes(error).filter(|cause| !cause.is::<CredentialsError>());
-    let mut texts: Vec<String> = specific.map(|cause| cause.to_string()).collect();
-    texts.dedup();
-    let text = if texts.is_empty() { error.to_string() } else { texts.join(": ") };
+    let mut strings: Vec<String> = specific.map(|cause| cause.to_string()).collect();
+    strings.dedup();
+    let text = if strings.is_empty() { error.to_string() } else { strings.join(": ") };
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 

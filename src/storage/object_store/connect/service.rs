@@ -51,7 +51,7 @@ impl Objects {
             .build()
             .map_err(|error| invalid_setting(format!("cannot start HTTP: {}", reason(&error))))?;
         let client = Transport::new(&self.0)?.wrap(HttpClient::new(client));
-        let sandbox = self.0.roots.clone();
+        let sandbox = self.0.sandbox.clone();
         Ok(ServiceClient { client, sandbox, response_len_max_bytes, signer: None })
     }
 

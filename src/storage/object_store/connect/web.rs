@@ -33,11 +33,15 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
     let mut transport = Transport::new(registry)?;
     // A server that generates the file would start over if the request were repeated.
     transport.first_wait = transport.timeout;
-    let roots = registry.roots.clone();
+    let sandbox = registry.sandbox.clone();
     let store = HttpBuilder::new()
         .with_url(root)
         .with_retry(transport.retry_config())
-        .with_http_connector(Connector { transport, roots, is_plain: root.starts_with("http://") })
+        .with_http_connector(Connector {
+            transport,
+            sandbox,
+            is_plain: root.starts_with("http://"),
+        })
         .build();
     Ok(Arc::new(store.map_err(|error| misconfigured(root, &error))?))
 }
@@ -45,14 +49,14 @@ pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStor
 #[derive(Debug)]
 struct Connector {
     transport: Transport,
-    roots: Sandbox,
+    sandbox: Sandbox,
     is_plain: bool,
 }
 
 impl HttpConnector for Connector {
     fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
-        let roots = self.roots.clone();
-        let redirects = Policy::custom(move |next| match roots.check_url(next.url().as_str()) {
+        let sandbox = self.sandbox.clone();
+        let redirects = Policy::custom(move |next| match sandbox.check_url(next.url().as_str()) {
             Ok(()) => Policy::default().redirect(next),
             Err(error) => next.error(format!("cannot follow the redirect: {}", error.message())),
         });

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::Change;
 use super::retention::normalize_duration;
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::Notes;
 use crate::common::units::quote_literal;
@@ -343,10 +343,10 @@ impl Alteration {
         Ok(protocol.into_iter().chain([json!({"metaData": metadata})]).collect())
     }
 
-    pub(crate) fn commit(self, gate: &CommitGate, notes: &Notes) -> Result<()> {
+    pub(crate) fn commit(self, commit_point: &CommitPoint, notes: &Notes) -> Result<()> {
         let (table, Some(operation)) = (&self.table, self.operation) else { return Ok(()) };
         let (actions, before) = (self.actions()?, (table.metadata_json()?, table.protocol()?));
-        table.commit_change(gate, notes, |latest, _| {
+        table.commit_change(commit_point, notes, |latest, _| {
             if (latest.metadata_json()?, latest.protocol()?) != before
                 || self.reads_table && latest.version() != table.version()
             {

@@ -16,7 +16,7 @@ pub(crate) use self::alter::{Alteration, DECLARATIONS};
 use super::actions::now_ms;
 use super::commit::{Race, back_off};
 use super::{DeltaTable, Files, LiveFile};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::Result;
 use crate::common::notes::{NoteKind, Notes};
 
@@ -39,13 +39,13 @@ impl DeltaTable {
     /// whenever another writer was faster.
     pub(super) fn commit_change(
         &self,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
         notes: &Notes,
         mut prepare: impl FnMut(&DeltaTable, &[LiveFile]) -> Result<Change>,
     ) -> Result<()> {
         let mut latest = self.clone();
         for attempt in 0..ATTEMPTS_MAX {
-            gate.check()?;
+            commit_point.check()?;
             latest.refresh()?;
             let Files { live, mut superseded } = latest.files()?;
             let Change { operation, parameters, details, mut actions } = prepare(&latest, &live)?;
@@ -73,8 +73,8 @@ impl DeltaTable {
             let text: String = actions.iter().map(|action| format!("{action}\n")).collect();
             let version = latest.next_version();
             let url = self.commit_url(version)?;
-            gate.pass()?;
-            match self.race(&url, text.into()).inspect_err(|_| gate.reopen())? {
+            commit_point.pass()?;
+            match self.race(&url, text.into()).inspect_err(|_| commit_point.reopen())? {
                 Race::Won => {
                     self.set_exclusive();
                     if let Err(error) = latest.checkpoint_if_due(version) {
@@ -85,7 +85,7 @@ impl DeltaTable {
                     return Ok(());
                 }
                 Race::Unknown(cause) => return Err(self.unknown(version, &cause)),
-                Race::Lost => gate.reopen(),
+                Race::Lost => commit_point.reopen(),
             }
             back_off(attempt);
         }

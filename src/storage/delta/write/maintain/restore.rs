@@ -13,7 +13,7 @@ use super::alter::MAX_COLUMN_ID;
 use super::inventory::identify;
 use super::vacuum::OLDEST_VERSION;
 use super::{Change, DAY_MS, file_fields, remove_action};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, Result};
 use crate::common::notes::Notes;
 use crate::storage::delta::TableVersion;
@@ -41,7 +41,7 @@ impl DeltaTable {
     pub(crate) fn restore(
         &self,
         version: u64,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
         notes: &Notes,
     ) -> Result<[u64; 2]> {
         let snapshot = self.log.snapshot(Some(version))?;
@@ -58,7 +58,7 @@ impl DeltaTable {
         };
         let wanted_ids: HashSet<_> = wanted.iter().map(id).collect();
         let mut counts = [0; 2];
-        self.commit_change(gate, notes, |latest, live| {
+        self.commit_change(commit_point, notes, |latest, live| {
             latest.check_writable(&Operation::Overwrite)?;
             let live_ids: HashSet<_> = live.iter().map(id).collect();
             let removed = live.iter().filter(|file| !wanted_ids.contains(&id(file)));

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use super::inventory::{Inventory, identify};
 use super::{Change, DAY_MS, file_fields};
-use crate::common::commit_gate::CommitGate;
+use crate::common::commit_point::CommitPoint;
 use crate::common::error::Result;
 use crate::common::notes::{NoteKind, Notes};
 use crate::common::units::format_counted;
@@ -46,7 +46,7 @@ impl DeltaTable {
         &self,
         retention: Duration,
         is_dry_run: bool,
-        gate: &CommitGate,
+        commit_point: &CommitPoint,
         notes: &Notes,
     ) -> Result<Vec<(String, u64)>> {
         self.check_writable(&Operation::Optimize(Vec::new()))?;
@@ -57,7 +57,7 @@ impl DeltaTable {
             return Ok(expired.into_values().map(|file| (file.name, file.size)).collect());
         }
         let mut unread = self.next_version();
-        self.commit_change(gate, notes, |latest, _| {
+        self.commit_change(commit_point, notes, |latest, _| {
             latest.check_writable(&Operation::Optimize(Vec::new()))?;
             self.spare_added(&mut unread, &mut expired)?;
             let oldest = expired.keys().filter_map(|id| Some(uses.get(id)?.removed_in)).max();
@@ -68,10 +68,10 @@ impl DeltaTable {
             Ok(Change { operation: "VACUUM", parameters, ..Change::default() })
         })?;
         // Deleting can take long, and stopping it does no harm.
-        gate.reopen();
+        commit_point.reopen();
         let mut deleted = Vec::new();
         while !expired.is_empty() {
-            gate.check()?;
+            commit_point.check()?;
             // The RESTORE of another tool does not look for our commit.
             self.spare_added(&mut unread, &mut expired)?;
             let files = std::iter::from_fn(|| Some(expired.pop_first()?.1));
@@ -79,7 +79,7 @@ impl DeltaTable {
             self.delete_stored(&files)?;
             deleted.extend(files.into_iter().map(|file| (file.name, file.size)));
         }
-        gate.pass().map(|()| deleted)
+        commit_point.pass().map(|()| deleted)
     }
 
     /// Takes the files that were added since the version `unread` out of `expired`.

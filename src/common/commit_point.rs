@@ -13,7 +13,7 @@ use super::notes::Notes;
 
 /// The gate of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct CommitGate {
+pub(crate) struct CommitPoint {
     state: watch::Sender<State>,
     fatal_notes: Option<Notes>,
     pub(crate) lock_timeout: Option<Duration>,
@@ -27,7 +27,7 @@ enum State {
     Closed,
 }
 
-impl CommitGate {
+impl CommitPoint {
     /// Makes this handle and its clones refuse to pass if one of these notes is a warning.
     pub(crate) fn refuse_warnings(&mut self, notes: &Notes) {
         notes.set_fatal(true);
@@ -112,13 +112,13 @@ mod tests {
 
     #[test]
     fn it_is_passed_or_closed_and_never_both() {
-        let gate = CommitGate::default();
-        assert!(gate.pass().is_ok());
-        let mut closing = Box::pin(gate.close());
+        let commit_point = CommitPoint::default();
+        assert!(commit_point.pass().is_ok());
+        let mut closing = Box::pin(commit_point.close());
         assert_eq!((&mut closing).now_or_never(), None);
-        gate.reopen();
+        commit_point.reopen();
         assert_eq!(closing.now_or_never(), Some(()));
-        gate.reopen();
-        assert!(gate.pass().is_err());
+        commit_point.reopen();
+        assert!(commit_point.pass().is_err());
     }
 }
