@@ -213,6 +213,33 @@ impl DatasetFile {
     }
 }
 
+/// Opens only as many files as `limit` rows need. `open` opens that many of the first files.
+///
+/// `row_counts` are those of the log, which may not count deleted rows, so the footers decide.
+pub(super) fn open_for_limit<D: AsRef<[Dataset]>>(
+    mut row_counts: impl ExactSizeIterator<Item = u64>,
+    limit: Option<usize>,
+    open: impl Fn(usize) -> Result<D>,
+) -> Result<D> {
+    let file_count = row_counts.len();
+    if let Some(limit) = limit.map(|limit| limit as u64) {
+        let mut total = 0_u64;
+        let last = row_counts.position(|count| {
+            total = total.saturating_add(count);
+            total >= limit
+        });
+        if let Some(last) = last.filter(|last| last + 1 < file_count) {
+            let opened = open(last + 1)?;
+            let files = opened.as_ref().iter().flat_map(|dataset| &dataset.files);
+            let footers = files.filter_map(|file| file.layout.as_ref().ok()?.parquet());
+            if footers.map(|footer| footer.row_count()).sum::<u64>() >= limit {
+                return Ok(opened);
+            }
+        }
+    }
+    open(file_count)
+}
+
 /// The spelling that a statement already uses for the name of a column.
 pub(super) fn spell_column(request: &OpenRequest<'_>, name: &str) -> String {
     request.spelling.get(&name.to_lowercase()).map_or(name, String::as_str).to_string()

@@ -196,6 +196,24 @@ impl TableLog {
     }
 }
 
+/// `FROM` reads the metadata file of an Iceberg table as JSON, which is easily taken for the table.
+#[cfg(feature = "iceberg")]
+pub(crate) fn note_metadata_file(locations: &[String], request: &OpenRequest<'_>) {
+    use crate::common::notes::{NoteKind, NoteTag};
+    use crate::common::units::quote_literal;
+    use crate::storage::table_format::is_iceberg_metadata;
+
+    if let ([location], None) = (locations, request.options.format.format)
+        && location.rsplit(['/', '\\']).next().is_some_and(is_iceberg_metadata)
+    {
+        let file = quote_literal(&object_store::shown(location));
+        let message = format!(
+            "{file} was read as JSON; for the rows of its Iceberg table: FROM iceberg_scan({file})"
+        );
+        request.notes.add_tagged(NoteKind::Layout, NoteTag::Routine, message);
+    }
+}
+
 /// Whether it is worth a request to look for a log below a URL.
 fn may_be_directory(url: &str) -> bool {
     let extension = url.rsplit_once('.').map(|(_, extension)| extension.to_lowercase());

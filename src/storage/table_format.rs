@@ -329,13 +329,17 @@ pub(crate) fn time_travel_error(table: &str, message: String) -> Error {
 
 fn refusal(target: &Path, relation: &str, Table { format, root }: &Table) -> Error {
     let target = object_store::shown(&target.to_string_lossy());
-    let remedy = match format {
-        TableFormat::Delta => "write to its root: COPY ... (FORMAT delta, APPEND)".to_string(),
-        _ => format!("use a tool that supports {format}"),
+    let hint = match format {
+        TableFormat::Delta => "write to another directory; to change the table, write to its \
+            root: COPY ... (FORMAT delta, APPEND)"
+            .to_string(),
+        _ => {
+            format!("swath cannot write {format} tables; use a tool that can, or another directory")
+        }
     };
     Error::usage(format!("cannot write {target}: {relation} the {format} table {root}"))
         .with_code(ErrorCode::FeatureNotSupported)
-        .hint(format!("write to another directory; to change the table, {remedy}"))
+        .hint(hint)
 }
 
 /// An absolute path without links and `..`. Unlike [`fs::canonicalize`], it accepts directories

@@ -1,13 +1,19 @@
 """Finding a table, defaults, refusals, damaged files, and the rest of swath on an Iceberg table."""
 
+import datetime
 import gzip
+import itertools
 import json
+import operator
+import pathlib
 import random
 import socket
 import subprocess
 import time
 
 import pytest
+from pyiceberg.transforms import BucketTransform
+from pyiceberg.types import TimeType
 
 from .conftest import CODECS, PROGRAM, SEEDS
 from .writer import Table, field, numbers
@@ -30,7 +36,10 @@ def test_each_spelling_reads_the_same_rows(swath):
         "iceberg_scan('t/metadata/v2.metadata.json')",
     ]:
         assert swath.lines(f"{view} {SUM} {table}") == ["8,36"], table
-    assert swath.lines(f"SELECT \"format-version\" FROM '{file}'") == ["3"]
+    as_json = swath.run(f"SELECT \"format-version\" FROM '{file}'", "--fatal-notes")
+    assert as_json.stdout.split() == ["format-version", "3"]
+    assert swath.lines(f"SELECT count(*) {as_json.stderr.split('Iceberg table: ')[1].splitlines()[0]}") == ["6"]
+    assert "iceberg_scan" not in swath.run(f"SELECT count(*) FROM read_json('{file}')").stderr
     assert [line[:12] for line in swath.lines("DESCRIBE HISTORY 't' LIMIT 2")] == ["3,1970-01-04", "2,1970-01-03"]
     assert swath.lines("SELECT parse_filename(filename), file_row_number FROM 't' WHERE id = 8") == ["2.parquet,3"]
     assert swath.lines("SELECT count(*) FROM files('t')") == ["2"]
@@ -102,6 +111,28 @@ def test_what_cannot_be_read_is_refused_by_name(swath, change, message):
     change(table)
     table.commit()
     assert message in swath.error("FROM 't'")
+
+
+def test_transforms_that_pyiceberg_cannot_write_prune_correctly(swath):
+    table = Table(swath.directory / "t", [field(1, "t", "time"), field(2, "b", "binary")])
+    table.partition_by((1, "bucket[5]"), (2, "truncate[2]"))
+    values, paths = [b"", b"a", b"ab", b"abc", b"ac", b"a\xff\xff", b"\xff\xff\x01"], []
+    for hour, value in enumerate(values):
+        bucket = BucketTransform(5).transform(TimeType())(hour * 3_600_000_000)
+        entry = table.write([{"t": datetime.time(hour), "b": value}], partition=(bucket, value[:2]))
+        paths.append(pathlib.Path(entry["file_path"]))
+    table.commit()
+    comparisons = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+    counts = {f"t = TIME '0{hour}:00:00'": 1 for hour in range(len(values))}
+    for value, (sign, compare) in itertools.product(values, comparisons.items()):
+        counts[f"b {sign} from_hex('{value.hex()}')"] = sum(compare(it, value) for it in values)
+    results = swath.tables([f"FROM 't' WHERE {condition}" for condition in counts])
+    assert dict(zip(counts, map(len, results), strict=True)) == counts
+    # A file that is pruned is not opened.
+    paths[0].unlink()
+    assert "does not exist" in swath.error("FROM 't' WHERE t = TIME '00:00:00'")
+    for condition in ["t = TIME '03:00:00'", "b = 'abc'::BLOB"]:
+        assert swath.lines(f"SELECT count(*) FROM 't' WHERE {condition}") == ["1"]
 
 
 def test_every_write_is_refused(swath):

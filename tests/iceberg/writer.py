@@ -10,6 +10,7 @@ import pyarrow.parquet as pq
 import pyroaring
 
 ARROW_TYPES = {"int": pa.int32(), "long": pa.int64(), "string": pa.string(), "double": pa.float64()}
+ARROW_TYPES |= {"time": pa.time64("us"), "binary": pa.binary()}
 POSITION_FIELDS = [
     {"id": 2147483546, "name": "file_path", "type": "string"},
     {"id": 2147483545, "name": "pos", "type": "long"},
@@ -42,7 +43,7 @@ def optional(kind):
 
 
 class Table:
-    """A table of format version 3 with a version hint. Partitions are integers."""
+    """A table of format version 3 with a version hint. Partitions are integers or bytes."""
 
     def __init__(self, root, fields, location=None, compression="snappy"):
         self.root, self.location, self.compression = root, location or str(root), compression
@@ -103,6 +104,7 @@ class Table:
         return path, local.stat().st_size
 
     def write_manifest(self, spec, has_deletes, files, sequence):
+        kinds = {key: "bytes" for file in files for key, it in file["partition"].items() if isinstance(it, bytes)}
         schema = record(
             "manifest_entry",
             status="int",
@@ -112,7 +114,9 @@ class Table:
                 content="int",
                 file_path="string",
                 file_format="string",
-                partition=record("r102", **{it["name"]: optional("long") for it in self.specs[spec]}),
+                partition=record(
+                    "r102", **{it["name"]: optional(kinds.get(it["name"], "long")) for it in self.specs[spec]}
+                ),
                 record_count="long",
                 key_metadata=optional("bytes"),
                 equality_ids=optional({"type": "array", "items": "int"}),

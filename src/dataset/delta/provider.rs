@@ -15,6 +15,7 @@ use super::DeltaTable;
 use super::statistics::file_statistics;
 use crate::common::forward_scan::forward_scan;
 use crate::dataset::Dataset;
+use crate::dataset::data_files::open_for_limit;
 use crate::dataset::provider::{DatasetTable, depends_only_on, matching_partitions};
 use crate::dataset::pruning::FilePruner;
 use crate::storage::delta::DataFile;
@@ -125,23 +126,10 @@ impl DeltaTable {
 
     /// Opens the files at `positions`, or only the first ones if these have `limit` rows.
     fn open_for_scan(&self, positions: &[usize], limit: Option<usize>) -> crate::Result<Dataset> {
-        if let Some(limit) = limit.map(|limit| limit as u64) {
-            let mut row_count = 0_u64;
-            let enough = positions.iter().position(|idx| {
-                row_count =
-                    row_count.saturating_add(live_row_count(&self.0.files[*idx]).unwrap_or(1));
-                row_count >= limit
-            });
-            if let Some(last) = enough {
-                let dataset = self.open_files(&positions[..=last])?;
-                let footers =
-                    dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet());
-                if footers.map(|footer| footer.row_count()).sum::<u64>() >= limit {
-                    return Ok(dataset);
-                }
-            }
-        }
-        self.open_files(positions)
+        let row_counts =
+            positions.iter().map(|idx| live_row_count(&self.0.files[*idx]).unwrap_or(1));
+        let open = |count: usize| self.open_files(&positions[..count]).map(|dataset| [dataset]);
+        open_for_limit(row_counts, limit, open).map(|[dataset]| dataset)
     }
 }
 

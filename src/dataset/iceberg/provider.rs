@@ -17,13 +17,12 @@ use datafusion::scalar::ScalarValue;
 
 use super::deletes::DeleteBudget;
 use super::pruning::{Leaf, Pruner};
-use super::{Files, IcebergTable, footer_of};
+use super::{Files, IcebergTable};
 use crate::common::forward_scan::forward_scan;
 use crate::common::notes::Notes;
-use crate::dataset::Dataset;
+use crate::dataset::data_files::open_for_limit;
 use crate::dataset::provider::{DatasetTable, depends_only_on, matching_partitions};
 use crate::dataset::table_log::VersionedTable;
-use crate::storage::iceberg::ContentFile;
 
 /// Bounds for choosing between plans are estimated from at most about this many manifests, and of
 /// their files.
@@ -77,31 +76,6 @@ impl IcebergTable {
             files.retain(|file| file.spec_id != spec_id || matches.next().unwrap_or(true));
         }
         Ok(())
-    }
-
-    /// Opens data files, or only the first ones if these have `limit` rows. Blocks.
-    fn open_for_scan(
-        &self,
-        data: &[Arc<ContentFile>],
-        deletes: &[Arc<ContentFile>],
-        limit: Option<usize>,
-        budget: &DeleteBudget,
-    ) -> crate::Result<Vec<Dataset>> {
-        if let Some(limit) = limit.map(|limit| limit as u64) {
-            let mut row_count = 0_u64;
-            let enough = data.iter().position(|file| {
-                row_count = row_count.saturating_add(file.row_count);
-                row_count >= limit
-            });
-            if let Some(last) = enough.filter(|last| last + 1 < data.len()) {
-                let datasets = self.open_datasets(&data[..=last], deletes, budget)?;
-                let footers = datasets.iter().flat_map(|it| &it.files).flat_map(footer_of);
-                if footers.map(|footer| footer.row_count()).sum::<u64>() >= limit {
-                    return Ok(datasets);
-                }
-            }
-        }
-        self.open_datasets(data, deletes, budget)
     }
 
     fn estimate_statistics(&self) -> Statistics {
@@ -160,7 +134,10 @@ impl IcebergTable {
         let (table, row_limit) = (self.clone(), limit.filter(|_| filters.is_empty()));
         let budget = Arc::new(DeleteBudget::new(&state.runtime_env().memory_pool));
         let _cancel = CancelOnDrop(Arc::clone(&budget));
-        let open = move || table.open_for_scan(&data, &deletes, row_limit, &budget);
+        let open = move || {
+            let open_first = |count: usize| table.open_datasets(&data[..count], &deletes, &budget);
+            open_for_limit(data.iter().map(|file| file.row_count), row_limit, open_first)
+        };
         let mut scans = Vec::new();
         for dataset in opener.run_blocking(open).await? {
             let projection = opener.project(&dataset, projection)?;

@@ -237,6 +237,8 @@ impl DatasetOpener {
                 return Ok((table, stored));
             }
         }
+        #[cfg(feature = "iceberg")]
+        crate::dataset::table_log::note_metadata_file(&source.locations, &request);
         let dataset = Arc::new(Dataset::open(request)?);
         if let Some(reads) = read_set {
             reads.add_files(dataset.files.iter().map(|file| &file.source));

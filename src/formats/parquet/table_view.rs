@@ -139,11 +139,12 @@ impl ParquetLayout {
     }
 }
 
+fn children(node: &Type) -> &[TypePtr] {
+    if node.is_group() { node.get_fields() } else { &[] }
+}
+
 /// Whether [`rename`] has left all names and annotations as they were.
 fn is_unchanged(stored: &Type, renamed: &Type) -> bool {
-    fn children(node: &Type) -> &[TypePtr] {
-        if node.is_group() { node.get_fields() } else { &[] }
-    }
     stored.name() == renamed.name()
         && variant::is_annotated(stored) == variant::is_annotated(renamed)
         && children(stored).iter().zip(children(renamed)).all(|(old, new)| is_unchanged(old, new))
@@ -151,7 +152,7 @@ fn is_unchanged(stored: &Type, renamed: &Type) -> bool {
 
 /// A node of a Parquet schema under a new name, with the names of the table for the fields in it.
 fn rename(node: &TypePtr, name: &str, mapping: &ColumnMapping) -> ParquetResult<TypePtr> {
-    let children = if node.is_group() { node.get_fields() } else { &[] };
+    let children = children(node);
     let is_repeated = |node: &Type| {
         let info = node.get_basic_info();
         info.has_repetition() && info.repetition() == Repetition::REPEATED
