@@ -11,9 +11,9 @@ pub struct Running {
     pub address: SocketAddr,
 }
 
-/// The host that others reach a role by.
-pub(super) fn advertised_host(named: Option<&str>, listen: IpAddr) -> Result<String> {
-    match named {
+/// The host name at which other processes reach a scheduler or an executor.
+pub(super) fn advertised_host(advertise: Option<&str>, listen: IpAddr) -> Result<String> {
+    match advertise {
         Some(name) => Ok(name.to_string()),
         None if listen.is_ipv6() && !listen.is_unspecified() => Ok(format!("[{listen}]")),
         None if listen.is_unspecified() => {
@@ -24,12 +24,12 @@ pub(super) fn advertised_host(named: Option<&str>, listen: IpAddr) -> Result<Str
     }
 }
 
-/// The port, or a free one for 0: Ballista tells others of it before it listens.
+/// Checks that a port is free, or picks one for 0. Ballista advertises the port before it binds it.
 pub(super) fn free_port(host: IpAddr, port: u16) -> Result<u16> {
-    let cannot = |error: std::io::Error| {
+    let listen_error = |error: std::io::Error| {
         Error::usage(format!("cannot listen on {host}:{port}: {error}"))
             .hint("use an address of this machine and a free port; port 0 picks one")
     };
-    let listener = TcpListener::bind((host, port)).map_err(cannot)?;
-    Ok(listener.local_addr().map_err(cannot)?.port())
+    let listener = TcpListener::bind((host, port)).map_err(listen_error)?;
+    Ok(listener.local_addr().map_err(listen_error)?.port())
 }

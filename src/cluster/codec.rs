@@ -26,7 +26,7 @@ use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalPlanNode};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
-use super::functions::{internal_in_keys, with_internal};
+use super::functions::{internal_functions_in_keys, with_internal_functions};
 use super::scan_codec;
 use crate::common::traverse::Traverse;
 use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
@@ -34,16 +34,16 @@ use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::functions;
 use crate::functions::list::higher_order;
 
-/// What the bytes of a node begin with.
+/// The first byte of an encoded node, which identifies its operator.
 const SCAN: u8 = b's';
-const GROUP_TOP: u8 = b'g';
-const PADDED: u8 = b'p';
+const PARTITIONED_TOP_N: u8 = b'g';
+const PROPERTY_BARRIER: u8 = b'p';
 const BALLISTA: u8 = b'b';
-/// One of Ballista's operators, after the names of the internal functions in its hash keys. Ballista
-/// decodes these keys without our codec.
+/// One of Ballista's operators, after the names of the internal functions in its hash keys.
+/// Ballista decodes these keys without our codec.
 const BALLISTA_WITH_FUNCTIONS: u8 = b'f';
 
-/// Our operators and functions, and Ballista's.
+/// Encodes our operators and functions, and delegates to Ballista's codec for the rest.
 #[derive(Debug, Default)]
 pub(super) struct Codec {
     ballista: BallistaPhysicalExtensionCodec,
@@ -51,7 +51,7 @@ pub(super) struct Codec {
 
 /// A [`PartitionedTopNExec`] without its input.
 #[derive(Debug, Serialize, Deserialize)]
-struct SentTop {
+struct EncodedTopN {
     keys: Vec<Vec<u8>>,
     order: Vec<u8>,
     descending: bool,
@@ -77,7 +77,7 @@ impl PhysicalExtensionCodec for Codec {
             let expr = |expr: &Arc<dyn PhysicalExpr>| -> Result<Vec<u8>> {
                 Ok(converter.physical_expr_to_proto(expr, self)?.encode_to_vec())
             };
-            let sent = SentTop {
+            let encoded = EncodedTopN {
                 keys: top.keys().iter().map(expr).collect::<Result<_>>()?,
                 order: expr(&top.order().expr)?,
                 descending: top.order().options.descending,
@@ -86,28 +86,28 @@ impl PhysicalExtensionCodec for Codec {
                 keeps_ties: top.limit().keeps_ties,
                 is_final: top.is_final(),
             };
-            bytes.push(GROUP_TOP);
-            return match postcard::to_stdvec(&sent) {
-                Ok(sent) => {
-                    bytes.extend(sent);
+            bytes.push(PARTITIONED_TOP_N);
+            return match postcard::to_stdvec(&encoded) {
+                Ok(encoded) => {
+                    bytes.extend(encoded);
                     Ok(())
                 }
                 Err(error) => internal_err!("cannot encode an operator: {error}"),
             };
         }
         if node.is::<PropertyBarrierExec>() {
-            bytes.push(PADDED);
+            bytes.push(PROPERTY_BARRIER);
             return Ok(());
         }
-        let names = internal_in_keys(node.properties().output_partitioning());
+        let names = internal_functions_in_keys(node.properties().output_partitioning());
         if names.is_empty() {
             bytes.push(BALLISTA);
         } else {
-            let Ok(sent) = postcard::to_stdvec(&names) else {
+            let Ok(encoded) = postcard::to_stdvec(&names) else {
                 return internal_err!("cannot encode the functions of an exchange");
             };
             bytes.push(BALLISTA_WITH_FUNCTIONS);
-            bytes.extend(sent);
+            bytes.extend(encoded);
         }
         self.ballista.try_encode(node, bytes, converter)
     }
@@ -121,8 +121,8 @@ impl PhysicalExtensionCodec for Codec {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match (bytes.split_first(), inputs) {
             (Some((&SCAN, rest)), _) => scan_codec::decode(rest, context, self, converter),
-            (Some((&GROUP_TOP, rest)), [input]) => {
-                let Ok(sent) = postcard::from_bytes::<SentTop>(rest) else {
+            (Some((&PARTITIONED_TOP_N, rest)), [input]) => {
+                let Ok(encoded) = postcard::from_bytes::<EncodedTopN>(rest) else {
                     return internal_err!("cannot decode an operator");
                 };
                 let decoding = PhysicalPlanDecodeContext::new(context, self);
@@ -131,20 +131,22 @@ impl PhysicalExtensionCodec for Codec {
                     Ok(node) => converter.proto_to_physical_expr(&node, &schema, &decoding),
                     Err(error) => internal_err!("cannot decode an expression: {error}"),
                 };
-                let keys = sent.keys.iter().map(expr).collect::<Result<_>>()?;
-                let options =
-                    SortOptions { descending: sent.descending, nulls_first: sent.nulls_first };
-                let order = PhysicalSortExpr::new(expr(&sent.order)?, options);
+                let keys = encoded.keys.iter().map(expr).collect::<Result<_>>()?;
+                let options = SortOptions {
+                    descending: encoded.descending,
+                    nulls_first: encoded.nulls_first,
+                };
+                let order = PhysicalSortExpr::new(expr(&encoded.order)?, options);
                 let input = Arc::clone(input);
                 Ok(Arc::new(PartitionedTopNExec::new(
                     input,
                     keys,
                     order,
-                    GroupLimit { count: sent.count, keeps_ties: sent.keeps_ties },
-                    sent.is_final,
+                    GroupLimit { count: encoded.count, keeps_ties: encoded.keeps_ties },
+                    encoded.is_final,
                 )))
             }
-            (Some((&PADDED, _)), [input]) => {
+            (Some((&PROPERTY_BARRIER, _)), [input]) => {
                 Ok(Arc::new(PropertyBarrierExec::new(Arc::clone(input))))
             }
             (Some((&BALLISTA, rest)), _) => {
@@ -154,7 +156,12 @@ impl PhysicalExtensionCodec for Codec {
                 let Ok((names, rest)) = postcard::take_from_bytes::<Vec<String>>(rest) else {
                     return internal_err!("cannot decode the functions of an exchange");
                 };
-                self.ballista.try_decode(rest, inputs, &with_internal(context, names), converter)
+                self.ballista.try_decode(
+                    rest,
+                    inputs,
+                    &with_internal_functions(context, names),
+                    converter,
+                )
             }
             _ => internal_err!("cannot decode an operator of unknown type"),
         }
@@ -179,21 +186,21 @@ impl PhysicalExtensionCodec for Codec {
     }
 }
 
-/// The bytes of a plan, with the values of its scalar subqueries in their places.
+/// Serializes a plan, with each scalar subquery replaced by its value.
 ///
 /// # Errors
-/// When something of it cannot be sent.
+/// When the plan contains something that cannot be serialized.
 pub(super) fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &Codec) -> Result<Vec<u8>> {
-    let node = Sending.execution_plan_to_proto(plan, codec)?;
+    let node = InlineSubqueries.execution_plan_to_proto(plan, codec)?;
     let mut bytes = Vec::new();
     node.try_encode(&mut bytes)?;
     Ok(bytes)
 }
 
-/// Puts the values of scalar subqueries, which have run before, into what is sent.
-struct Sending;
+/// Replaces scalar subqueries, which have already run, with literals during serialization.
+struct InlineSubqueries;
 
-impl PhysicalProtoConverterExtension for Sending {
+impl PhysicalProtoConverterExtension for InlineSubqueries {
     fn proto_to_execution_plan(
         &self,
         node: &PhysicalPlanNode,
@@ -228,7 +235,7 @@ impl PhysicalProtoConverterExtension for Sending {
         expr: &Arc<dyn PhysicalExpr>,
         codec: &dyn PhysicalExtensionCodec,
     ) -> Result<PhysicalExprNode> {
-        let valued = Arc::clone(expr).transform_up(|expr| {
+        let inlined = Arc::clone(expr).transform_up(|expr| {
             if !expr.is::<ScalarSubqueryExpr>() {
                 return Ok(Transformed::no(expr));
             }
@@ -239,6 +246,6 @@ impl PhysicalProtoConverterExtension for Sending {
                 ColumnarValue::Array(_) => internal_err!("a scalar subquery evaluated to an array"),
             }
         });
-        serialize_physical_expr_with_converter(&valued.data()?, codec, self)
+        serialize_physical_expr_with_converter(&inlined.data()?, codec, self)
     }
 }

@@ -37,8 +37,9 @@ use super::{equal_keys, functions, scan_codec, stage_plan};
 use crate::common::traverse::Traverse;
 use crate::exec::window::calls::window_calls;
 
-/// Operators that were looked at: what a task gives of its partitions does not depend on others.
-const KNOWN: [&str; 28] = [
+/// The operators that were reviewed for distribution: a task's output does not depend on other
+/// tasks.
+const DISTRIBUTABLE_OPERATORS: [&str; 28] = [
     "AggregateExec",
     "BoundedWindowAggExec",
     "CoalesceBatchesExec",
@@ -70,18 +71,18 @@ const KNOWN: [&str; 28] = [
 ];
 
 /// Whether a plan for a cluster may have an operator of this name.
-pub(super) fn is_known(name: &str) -> bool {
-    KNOWN.contains(&name)
+pub(super) fn is_distributable(name: &str) -> bool {
+    DISTRIBUTABLE_OPERATORS.contains(&name)
 }
 
-/// Rows in memory up to this length are sent with the plan.
+/// In-memory tables up to this size are sent with the plan.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 
 /// Where a plan runs.
 pub(super) enum Placement {
-    /// On the cluster, in this shape.
+    /// On the cluster, as this rewritten plan.
     Remote(Arc<dyn ExecutionPlan>),
-    /// Here; with the reason, if it reads files and might have run there.
+    /// On the client. A plan that reads files has the reason why it cannot be distributed.
     Local(Option<String>),
 }
 
@@ -95,8 +96,8 @@ pub(super) fn distribute(
     plan.apply(|node| {
         let name = node.name();
         let mut found = match name {
-            _ if !KNOWN.contains(&name) => {
-                Some(format!("operator {} cannot be distributed", plain(name)))
+            _ if !DISTRIBUTABLE_OPERATORS.contains(&name) => {
+                Some(format!("operator {} cannot be distributed", display_name(name)))
             }
             "RepartitionExec" => node
                 .downcast_ref::<RepartitionExec>()
@@ -134,34 +135,34 @@ pub(super) fn distribute(
     if !reads_files || reason.is_some() {
         return Ok(Placement::Local(reason.filter(|_| reads_files)));
     }
-    let shaped = shaped(plan)?;
-    if stage_plan::has_exchange_within_stage(&shaped, options) {
+    let rewritten = rewrite_for_stages(plan)?;
+    if stage_plan::has_exchange_within_stage(&rewritten, options) {
         let reason = "an exchange inside a stage cannot be distributed";
         return Ok(Placement::Local(Some(reason.to_string())));
     }
-    let sent = shaped.transform_up(|node| {
+    let described = rewritten.transform_up(|node| {
         let scan = node
             .downcast_ref::<DataSourceExec>()
             .filter(|scan| !scan.data_source().is::<MemorySourceConfig>());
-        Ok(match scan.map(scan_codec::sent) {
-            Some(Ok(sent)) => Transformed::yes(sent),
-            Some(Err(why)) => {
-                reason = Some(why);
+        Ok(match scan.map(scan_codec::describe_scan) {
+            Some(Ok(described)) => Transformed::yes(described),
+            Some(Err(cause)) => {
+                reason = Some(cause);
                 Transformed::no(node)
             }
             None => Transformed::no(node),
         })
     });
-    let sent = sent.data()?;
+    let described = described.data()?;
     Ok(match reason {
-        Some(why) => Placement::Local(Some(why)),
-        None => Placement::Remote(sent),
+        Some(cause) => Placement::Local(Some(cause)),
+        None => Placement::Remote(described),
     })
 }
 
-/// The plan with joins and windows that stay correct when Ballista splits it into stages.
-pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let shaped = Arc::clone(plan).transform_up(|node| {
+/// Rewrites the operators that would give wrong results when Ballista splits the plan into stages.
+pub(super) fn rewrite_for_stages(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    let rewritten = Arc::clone(plan).transform_up(|node| {
         if let Some(window) = sort_by_all_partition_keys(&node)? {
             return Ok(Transformed::yes(window));
         }
@@ -185,28 +186,32 @@ pub(super) fn shaped(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         let Some(join) = node.downcast_ref::<NestedLoopJoinExec>() else {
             return Ok(Transformed::no(node));
         };
-        if !gives_unmatched_left(*join.join_type()) {
+        if !tracks_left_matches(*join.join_type()) {
             return Ok(Transformed::no(node));
         }
         // Only a task that sees all right rows knows which left rows have a match.
-        let right = in_one_partition(Arc::clone(join.right()));
+        let right = coalesce_to_one_partition(Arc::clone(join.right()));
         let children = vec![Arc::clone(join.left()), right];
         Ok(Transformed::yes(replace_children_if_necessary(node, children)?))
     });
-    remove_restoring_exchange(shaped.data()?)?.data.transform_up(equal_keys::add_exchanges).data()
+    remove_restoring_exchange(rewritten.data()?)?
+        .data
+        .transform_up(equal_keys::add_exchanges)
+        .data()
 }
 
-/// Ballista plans the exchanges of a stage again, and drops a gather that no operator requires. A limit
-/// requires one, even without a row count.
-fn in_one_partition(mut plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+/// Ballista plans the exchanges of a stage again, and drops a gather that no operator requires. A
+/// limit requires one, even without a row count.
+fn coalesce_to_one_partition(mut plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
     if plan.output_partitioning().partition_count() > 1 {
         plan = Arc::new(CoalescePartitionsExec::new(plan));
     }
     Arc::new(GlobalLimitExec::new(plan, 0, None))
 }
 
-/// Ends a stage after an OFFSET without LIMIT. When Ballista plans a stage again, it replaces the merge
-/// below the OFFSET with an unordered gather. It does not do so in a stage that feeds a merge.
+/// Ends a stage after an OFFSET without LIMIT. When Ballista plans a stage again, it replaces the
+/// merge below the OFFSET with an unordered gather. It does not do so in a stage that feeds a
+/// merge.
 fn isolate_offset(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
     node.downcast_ref::<GlobalLimitExec>()
         .filter(|limit| limit.skip() > 0 && limit.fetch().is_none())?;
@@ -252,7 +257,8 @@ fn sort_by_all_partition_keys(
     };
     let keys = call.partition_by();
     let is_explicit = input.downcast_ref::<SortExec>().is_some_and(|sort| {
-        keys.iter().all(|key| sort.expr().iter().take(keys.len()).any(|own| own.expr.eq(key)))
+        keys.iter()
+            .all(|key| sort.expr().iter().take(keys.len()).any(|sort_key| sort_key.expr.eq(key)))
     });
     if keys.is_empty() || is_explicit {
         return Ok(None);
@@ -276,7 +282,7 @@ fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
         if keys.iter().all(|key| key.downcast_ref::<UnKnownColumn>().is_none()));
     let fetch = join.fetch();
     let plan: Arc<dyn ExecutionPlan> = if partitioning.partition_count() == 1 {
-        in_one_partition(Arc::new(CoalescePartitionsExec::new(join).with_fetch(fetch)))
+        coalesce_to_one_partition(Arc::new(CoalescePartitionsExec::new(join).with_fetch(fetch)))
     } else if is_hashed {
         Arc::new(RepartitionExec::try_new(join, partitioning)?)
     } else {
@@ -286,8 +292,8 @@ fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionP
     Ok(Arc::new(SortExec::new(order, plan).with_preserve_partitioning(true)))
 }
 
-/// Removes the hash exchange or the limit of [`restore_properties`] from a plan whose consumer does not
-/// depend on its partitioning.
+/// Removes the hash exchange or the limit of [`restore_properties`] from a plan whose consumer does
+/// not depend on its partitioning.
 fn remove_restoring_exchange(
     plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
@@ -315,8 +321,8 @@ fn remove_restoring_exchange(
     }
 }
 
-/// Whether a join says something about rows of the left side beyond those that it joins.
-fn gives_unmatched_left(join_type: JoinType) -> bool {
+/// Whether the output of a join depends on which left rows have a match.
+fn tracks_left_matches(join_type: JoinType) -> bool {
     matches!(
         join_type,
         JoinType::Left
@@ -327,17 +333,16 @@ fn gives_unmatched_left(join_type: JoinType) -> bool {
     )
 }
 
-/// The name of an operator as one would say it.
-fn plain(name: &str) -> &str {
+fn display_name(name: &str) -> &str {
     name.strip_suffix("Exec").unwrap_or(name)
 }
 
-/// A function of an expression that executors do not have.
+/// The name of a function in an expression that executors do not have.
 fn unknown_function(expr: &Arc<dyn PhysicalExpr>) -> Result<Option<String>> {
     let mut unknown = None;
     expr.apply(|expr| {
         if let Some(call) = expr.downcast_ref::<ScalarFunctionExpr>()
-            && !functions::has(call.fun())
+            && !functions::is_builtin(call.fun())
         {
             unknown = Some(call.fun().name().to_string());
             return Ok(TreeNodeRecursion::Stop);
@@ -347,13 +352,13 @@ fn unknown_function(expr: &Arc<dyn PhysicalExpr>) -> Result<Option<String>> {
     Ok(unknown)
 }
 
-/// The scalar subqueries of one level of a plan, and where their values go.
+/// The scalar subqueries of one level of a plan, and the slots for their values.
 pub(super) struct Subqueries {
     pub(super) links: Vec<ScalarSubqueryLink>,
     pub(super) results: ScalarSubqueryResults,
 }
 
-/// The scalar subqueries of a plan, those first that others need.
+/// The scalar subqueries of a plan, in dependency order.
 pub(super) fn subqueries(plan: &Arc<dyn ExecutionPlan>) -> Vec<Subqueries> {
     fn collect(plan: &Arc<dyn ExecutionPlan>, found: &mut Vec<Subqueries>) {
         for child in plan.children() {

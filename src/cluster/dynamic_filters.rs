@@ -29,8 +29,8 @@ pub(super) fn push_down(plan: Plan) -> Result<Plan> {
     options.execution.parquet.pushdown_filters = false;
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
     options.optimizer.enable_join_dynamic_filter_pushdown = !plan
-        .exists(|node| Ok(node.downcast_ref::<HashJoinExec>().is_some_and(filters_wrongly)))?;
-    // The filter of a decoded top-N has an id from the client, which may be in use here.
+        .exists(|node| Ok(node.downcast_ref::<HashJoinExec>().is_some_and(has_unsafe_filter)))?;
+    // The filter of a decoded top-N has an ID from the client, which may be in use in this process.
     let plan = plan.transform_up(|node| {
         Ok(match node.downcast_ref::<SortExec>().filter(|sort| sort.fetch().is_some()) {
             Some(sort) => {
@@ -43,9 +43,10 @@ pub(super) fn push_down(plan: Plan) -> Result<Plan> {
         .optimize(plan.data, &options)
 }
 
-/// The filter of a partitioned join routes rows by a partition count that a task does not have, and
-/// bounds of floating-point keys distinguish -0.0 from 0.0.
-fn filters_wrongly(join: &HashJoinExec) -> bool {
+/// Whether the dynamic filter of a join could drop matching rows. That of a partitioned join routes
+/// rows by a partition count that a task does not have, and min/max bounds on floating-point keys
+/// distinguish -0.0 from 0.0.
+fn has_unsafe_filter(join: &HashJoinExec) -> bool {
     let schema = join.left().schema();
     *join.partition_mode() != PartitionMode::CollectLeft
         || join

@@ -1,8 +1,8 @@
 //! Exchanges that are redundant only because of an equality that an earlier stage has established.
 //!
-//! After a join on `a = b`, rows that are partitioned by `a` are also partitioned by `b`. A later stage
-//! does not know this. Ballista plans it again, and puts the missing exchange inside the stage, where a
-//! task sees only some of its input.
+//! After a join on `a = b`, rows that are partitioned by `a` are also partitioned by `b`. A later
+//! stage does not know this. Ballista plans it again, and puts the missing exchange inside the
+//! stage, where a task sees only some of its input.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use datafusion::physical_plan::{
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// Adds an exchange to each input whose stage cannot tell that it is partitioned as required.
+/// Adds an exchange to each input whose stage cannot infer that it is partitioned as required.
 pub(super) fn add_exchanges(node: Plan) -> Result<Transformed<Plan>> {
     let required = node.input_distribution_requirements();
     let mut inputs: Vec<Plan> = node.children().into_iter().cloned().collect();
@@ -51,7 +51,8 @@ pub(super) fn add_exchanges(node: Plan) -> Result<Transformed<Plan>> {
     Ok(Transformed::new_transformed(replace_children_if_necessary(node, inputs)?, is_changed))
 }
 
-/// The top stage of a plan, with readers in place of the stages that are shuffled or broadcast to it.
+/// The top stage of a plan, with readers in place of the stages that are shuffled or broadcast to
+/// it.
 fn within_stage(plan: &Plan) -> Result<Plan> {
     let reader = |stage: &Plan| -> Plan {
         Arc::new(UnresolvedShuffleExec::new(0, stage.schema(), stage.output_partitioning().clone()))

@@ -25,9 +25,10 @@ use tonic::Status;
 
 use super::address::{Running, advertised_host, free_port};
 use super::codec::Codec;
-use super::executor::{Host, TaskEngine};
-use super::flight_actions::{Answer, Question, Service};
-use super::scan_codec::FileVersion;
+use super::executor::TaskEngine;
+use super::executor_state::ExecutorState;
+use super::file_version::FileVersion;
+use super::flight_actions::{ActionRequest, ActionResponse, ActionService};
 use super::tls::Key;
 use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions};
 use crate::common::error::{Error, ErrorCode, Result};
@@ -35,20 +36,21 @@ use crate::dataset::listing::places::Places;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
 use crate::exec::resources::{self, default_memory_bytes};
 
-/// Where Ballista takes tasks if there is a key: it speaks no TLS there. The port must be that which others know.
-const GUARDED_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
-/// How long an executor waits for its scheduler when it starts, ...
-const SCHEDULER_WAIT: Duration = Duration::from_secs(30);
-/// ... and between two tries.
-const RETURN_PAUSE: Duration = Duration::from_secs(1);
-/// How long an executor may take to stop, with the tasks that it has.
-const STOP_MAX: Duration = Duration::from_secs(20);
-/// How often an executor that waits looks whether it is to stop.
-const STOP_LOOK: Duration = Duration::from_millis(100);
-/// What was left in a work directory is deleted after this time, looked for at this interval.
+/// Where Ballista's task server, which has no TLS, listens if there is a key. It must use the
+/// advertised port, so it needs an address of its own.
+const PLAINTEXT_TASK_HOST: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
+/// How long a starting executor waits for its scheduler.
+const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(30);
+/// The delay between two attempts to reach the scheduler.
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+/// How long an executor may take to shut down, including its running tasks.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
+/// The interval at which an executor checks whether it should stop.
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The age at which job data in the work directory is deleted, and the interval between sweeps.
 /// Nothing else deletes the result of a client that died, and no fetch can take longer than this.
-const WORK_KEPT_SECONDS: u64 = 24 * 3600;
-const WORK_SWEEP_SECONDS: u64 = 600;
+const JOB_DATA_TTL_SECONDS: u64 = 24 * 3600;
+const JOB_DATA_SWEEP_SECONDS: u64 = 600;
 
 /// Options for [`run_executor`].
 #[derive(Debug, Clone)]
@@ -93,7 +95,7 @@ pub async fn run_executor(
     };
     let endpoints = Endpoints::resolve(&options)?;
     let task_address = internal_task_address(&options.key, endpoints.tasks)?;
-    options.key.guard(endpoints.tasks, task_address).await?;
+    options.key.spawn_proxy(endpoints.tasks, task_address).await?;
     let default_name = || format!("{}:{}", endpoints.external_host, endpoints.data.port());
     let name = options.name.clone().unwrap_or_else(default_name);
     let memory_bytes =
@@ -104,19 +106,19 @@ pub async fn run_executor(
         Arc::make_mut(&mut resources.environment).memory_pool =
             Arc::new(UnboundedMemoryPool::default());
     }
-    let mut places = options.places.clone().confined().into_context();
-    places.objects =
-        places.objects.with_memory_pool(Arc::clone(&resources.environment.memory_pool));
-    let host = Arc::new(Host::new(name, places, memory_limit));
-    let has_joined = Arc::new(AtomicBool::new(false));
+    let mut storage = options.places.clone().confined().into_context();
+    storage.objects =
+        storage.objects.with_memory_pool(Arc::clone(&resources.environment.memory_pool));
+    let executor = Arc::new(ExecutorState::new(name, storage, memory_limit));
+    let has_registered = Arc::new(AtomicBool::new(false));
     let flight = flight_service(
-        Arc::clone(&host),
+        Arc::clone(&executor),
         options.key.clone(),
         endpoints.data,
-        Arc::clone(&has_joined),
+        Arc::clone(&has_registered),
     );
     let engine = TaskEngine {
-        host,
+        executor,
         resources,
         cores: options.cores,
         // Compression costs more time than it saves unless the rows cross a network.
@@ -124,7 +126,7 @@ pub async fn run_executor(
     };
     let config = process_config(&options, &endpoints, task_address, work_dir, engine, flight);
     let started = || started(Running { address: endpoints.data });
-    run_until_stopped(config, &options.scheduler, &has_joined, started, is_stopped).await
+    run_until_stopped(config, &options.scheduler, &has_registered, started, is_stopped).await
 }
 
 /// The addresses of an executor and of its scheduler.
@@ -168,35 +170,36 @@ fn internal_task_address(key: &Key, public: SocketAddr) -> Result<SocketAddr> {
             Err(Error::usage("an executor with a cluster key must listen on a specific address")
                 .hint("use --listen ADDRESS with the address at which other machines reach it"))
         }
-        true => Ok(SocketAddr::new(GUARDED_HOST.into(), public.port())),
+        true => Ok(SocketAddr::new(PLAINTEXT_TASK_HOST.into(), public.port())),
         false => Ok(public),
     }
 }
 
 /// The Flight service for shuffle data and our actions.
 ///
-/// Ballista starts it once a scheduler has accepted the executor, which sets `has_joined`.
+/// Ballista starts it once a scheduler has accepted the executor, which sets `has_registered`.
 fn flight_service(
-    host: Arc<Host>,
+    executor: Arc<ExecutorState>,
     key: Key,
     address: SocketAddr,
-    has_joined: Arc<AtomicBool>,
+    has_registered: Arc<AtomicBool>,
 ) -> Arc<ArrowFlightServerProvider> {
     Arc::new(
         move |work_dir: String,
               _: SocketAddr,
               mut stop: ballista_executor::shutdown::Shutdown,
               config| {
-            has_joined.store(true, Ordering::Relaxed);
-            let host = Arc::clone(&host);
-            let service = Service::new(BallistaFlightService::new(work_dir), move |question| {
-                let host = Arc::clone(&host);
-                async move { handle_action(host, question).await }.boxed()
-            });
+            has_registered.store(true, Ordering::Relaxed);
+            let executor = Arc::clone(&executor);
+            let service =
+                ActionService::new(BallistaFlightService::new(work_dir), move |request| {
+                    let executor = Arc::clone(&executor);
+                    async move { handle_action(executor, request).await }.boxed()
+                });
             let service = FlightServiceServer::new(service)
                 .max_encoding_message_size(MESSAGE_LEN_MAX)
                 .max_decoding_message_size(MESSAGE_LEN_MAX);
-            let server = key.asked_by(create_grpc_server(&config));
+            let server = key.configure_server(create_grpc_server(&config));
             tokio::spawn(async move {
                 let server = server.map_err(BallistaError::TonicError)?.add_service(service);
                 let served = server.serve_with_shutdown(address, stop.recv()).await;
@@ -214,7 +217,7 @@ fn process_config(
     engine: TaskEngine,
     flight: Arc<ArrowFlightServerProvider>,
 ) -> ExecutorProcessConfig {
-    let customized = options.key.of_ballista();
+    let endpoint_override = options.key.endpoint_override();
     ExecutorProcessConfig {
         bind_host: match task_address.ip() {
             IpAddr::V4(host) => host.to_string(),
@@ -229,8 +232,8 @@ fn process_config(
         vcores: options.cores,
         task_scheduling_policy: TaskSchedulingPolicy::PushStaged,
         work_dir: Some(work_dir),
-        job_data_ttl_seconds: WORK_KEPT_SECONDS,
-        job_data_clean_up_interval_seconds: WORK_SWEEP_SECONDS,
+        job_data_ttl_seconds: JOB_DATA_TTL_SECONDS,
+        job_data_clean_up_interval_seconds: JOB_DATA_SWEEP_SECONDS,
         grpc_max_decoding_message_size: MESSAGE_LEN_MAX as u32,
         grpc_max_encoding_message_size: MESSAGE_LEN_MAX as u32,
         executor_heartbeat_interval_seconds: HEARTBEAT_SECONDS,
@@ -238,12 +241,12 @@ fn process_config(
         memory_pool_size: Some(0),
         override_execution_engine: Some(Arc::new(engine)),
         override_function_registry: Some(functions::registry()),
-        override_config_producer: Some(Arc::new(move || match &customized {
+        override_config_producer: Some(Arc::new(move || match &endpoint_override {
             Some(key) => SessionConfig::new_with_ballista()
                 .with_ballista_override_create_grpc_client_endpoint(Arc::clone(key)),
             None => SessionConfig::new_with_ballista(),
         })),
-        override_create_grpc_client_endpoint: options.key.of_ballista(),
+        override_create_grpc_client_endpoint: options.key.endpoint_override(),
         override_physical_codec: Some(Arc::new(Codec::default())),
         override_arrow_flight_service: Some(flight),
         ..ExecutorProcessConfig::default()
@@ -254,17 +257,18 @@ fn process_config(
 async fn run_until_stopped(
     config: ExecutorProcessConfig,
     scheduler: &str,
-    has_joined: &AtomicBool,
+    has_registered: &AtomicBool,
     started: impl FnOnce(),
     is_stopped: impl Fn() -> bool,
 ) -> Result<()> {
     let stopped = async {
         while !is_stopped() {
-            tokio::time::sleep(STOP_LOOK).await;
+            tokio::time::sleep(STOP_POLL_INTERVAL).await;
         }
-        // Ballista ends it by itself, if it has listened by then: that is some time after it has joined.
-        if has_joined.load(Ordering::Relaxed) {
-            tokio::time::sleep(STOP_MAX).await;
+        // Ballista shuts down by itself if it is already listening for the signal, which it starts
+        // to do some time after it has registered.
+        if has_registered.load(Ordering::Relaxed) {
+            tokio::time::sleep(SHUTDOWN_TIMEOUT).await;
         }
     };
     tokio::pin!(stopped);
@@ -274,27 +278,28 @@ async fn run_until_stopped(
     }
     started();
     let config = Arc::new(config);
-    let mut was_in = false;
+    let mut ever_registered = false;
     loop {
-        // Set where one ends, for all of the process.
+        // Ballista sets this process-wide flag when an executor ends.
         TERMINATING.store(false, Ordering::Release);
-        let done = tokio::select! {
-            done = start_executor_process(Arc::clone(&config)) => done,
+        let result = tokio::select! {
+            result = start_executor_process(Arc::clone(&config)) => result,
             () = &mut stopped => return Ok(()),
         };
         if is_stopped() {
             return Ok(());
         }
-        was_in |= has_joined.swap(false, Ordering::Relaxed);
-        if let (Err(error), false) = (&done, was_in) {
+        ever_registered |= has_registered.swap(false, Ordering::Relaxed);
+        if let (Err(error), false) = (&result, ever_registered) {
             return Err(Error::data(format!(
                 "cannot register with the scheduler at {scheduler}: {error}"
             ))
             .with_code(ErrorCode::ConnectionFailure)
             .hint("start the scheduler first: swath scheduler"));
         }
-        // The scheduler took it for dead, as after a pause of the machine, or is gone itself: another one may come.
-        let reason = done.map_or_else(
+        // The scheduler considered the executor dead, as after the machine was suspended, or has
+        // stopped itself and may be restarted.
+        let reason = result.map_or_else(
             |error| error.to_string(),
             |()| "the scheduler removed the executor".to_string(),
         );
@@ -302,7 +307,7 @@ async fn run_until_stopped(
             std::io::stderr(),
             "note: lost the connection to the scheduler ({reason}); reconnecting"
         );
-        tokio::time::sleep(RETURN_PAUSE).await;
+        tokio::time::sleep(RECONNECT_DELAY).await;
     }
 }
 
@@ -312,34 +317,40 @@ async fn wait_for_scheduler(scheduler: &str) -> Result<()> {
     loop {
         match tokio::net::TcpStream::connect(scheduler).await {
             Ok(_) => return Ok(()),
-            Err(error) if started.elapsed() > SCHEDULER_WAIT => {
+            Err(error) if started.elapsed() > SCHEDULER_TIMEOUT => {
                 return Err(Error::data(format!(
                     "cannot reach the scheduler at {scheduler}: {error}"
                 ))
                 .with_code(ErrorCode::ConnectionFailure)
                 .hint("start it first: swath scheduler"));
             }
-            Err(_) => tokio::time::sleep(RETURN_PAUSE).await,
+            Err(_) => tokio::time::sleep(RECONNECT_DELAY).await,
         }
     }
 }
 
-async fn handle_action(host: Arc<Host>, question: Question) -> Result<Answer, Status> {
-    let files = match question {
-        Question::Look(files) => files,
-        Question::Busy(job) => return Ok(Answer::Busy(host.busy(job.as_deref()))),
+async fn handle_action(
+    executor: Arc<ExecutorState>,
+    request: ActionRequest,
+) -> Result<ActionResponse, Status> {
+    let files = match request {
+        ActionRequest::CheckFiles(files) => files,
+        ActionRequest::Activity(job) => {
+            return Ok(ActionResponse::Activity(executor.activity(job.as_deref())));
+        }
         _ => return Err(Status::unimplemented("this request must be sent to the scheduler")),
     };
-    let looked = tokio::task::spawn_blocking(move || find_changed_files(&host, &files)).await;
-    looked.map(Answer::Missing).map_err(|error| Status::internal(error.to_string()))
+    let checked = tokio::task::spawn_blocking(move || find_changed_files(&executor, &files)).await;
+    checked.map(ActionResponse::Missing).map_err(|error| Status::internal(error.to_string()))
 }
 
-/// What is wrong with the first file that is not as the client saw it, and how many there are.
-fn find_changed_files(host: &Host, files: &[FileVersion]) -> Option<(Error, u64)> {
-    let are_far = files.first().is_some_and(|file| file.is_object);
-    let thread_count = if are_far { REQUESTS_MAX } else { 1 };
-    let looked = in_parallel(files.len(), thread_count, |idx| files[idx].found(host).err());
-    let mut wrong = looked.into_iter().flatten().flatten();
-    let first = wrong.next()?;
-    Some((first, 1 + wrong.count() as u64))
+/// The error for the first file that differs from what the client saw, and the number of such
+/// files.
+fn find_changed_files(executor: &ExecutorState, files: &[FileVersion]) -> Option<(Error, u64)> {
+    let are_remote = files.first().is_some_and(|file| file.is_object);
+    let thread_count = if are_remote { REQUESTS_MAX } else { 1 };
+    let checked = in_parallel(files.len(), thread_count, |idx| files[idx].resolve(executor).err());
+    let mut errors = checked.into_iter().flatten().flatten();
+    let first = errors.next()?;
+    Some((first, 1 + errors.count() as u64))
 }

@@ -16,8 +16,8 @@ use crate::explain::stages::{keys_of, order_of, stage_of};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// The stages of a plan on a cluster, those of scalar subqueries before the others; None if it would
-/// run here.
+/// The stages of a plan on a cluster, starting with those of its scalar subqueries. Returns `None`
+/// if the plan would run locally.
 ///
 /// # Errors
 /// When Ballista cannot plan them.
@@ -26,17 +26,17 @@ pub(crate) fn stages(plan: &Plan, options: &ConfigOptions) -> Result<Option<Stag
         return Ok(None);
     }
     let mut graph = StageGraph::default();
-    for stages in plan_jobs(&distribute::shaped(plan)?, options)? {
-        add(&stages, &mut graph);
+    for stages in plan_jobs(&distribute::rewrite_for_stages(plan)?, options)? {
+        add_job_stages(&stages, &mut graph);
     }
     Ok(Some(graph))
 }
 
 /// Adds the stages of one job.
-fn add(stages: &Stages, graph: &mut StageGraph) {
-    let before = graph.stages.len();
+fn add_job_stages(stages: &Stages, graph: &mut StageGraph) {
+    let id_offset = graph.stages.len();
     let input = |node: &Plan| {
-        node.downcast_ref::<UnresolvedShuffleExec>().map(|input| before + input.stage_id)
+        node.downcast_ref::<UnresolvedShuffleExec>().map(|input| id_offset + input.stage_id)
     };
     for writer in stages {
         let Some(top) = writer.children().first().map(|top| Arc::clone(top)) else { continue };
@@ -48,15 +48,15 @@ fn add(stages: &Stages, graph: &mut StageGraph) {
             None => stages
                 .iter()
                 .flat_map(|reader| reader.children())
-                .find_map(|reader| taken_in(reader, writer.stage_id()))
+                .find_map(|reader| find_exchange(reader, writer.stage_id()))
                 .unwrap_or(Exchange::Answer),
         };
-        graph.stages.push(stage_of(&top, before + writer.stage_id(), exchange, &input));
+        graph.stages.push(stage_of(&top, id_offset + writer.stage_id(), exchange, &input));
     }
 }
 
-/// How a plan takes in the rows of a stage, if it does.
-fn taken_in(plan: &Plan, stage_id: usize) -> Option<Exchange> {
+/// The exchange through which a plan reads the output of a stage, if it reads it.
+fn find_exchange(plan: &Plan, stage_id: usize) -> Option<Exchange> {
     for child in plan.children() {
         let input = child.downcast_ref::<UnresolvedShuffleExec>();
         if let Some(input) = input.filter(|input| input.stage_id == stage_id) {
@@ -67,7 +67,7 @@ fn taken_in(plan: &Plan, stage_id: usize) -> Option<Exchange> {
                 None => Exchange::Deal { into: child.output_partitioning().partition_count() },
             });
         }
-        if let Some(found) = taken_in(child, stage_id) {
+        if let Some(found) = find_exchange(child, stage_id) {
             return Some(found);
         }
     }

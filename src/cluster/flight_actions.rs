@@ -19,81 +19,83 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::MESSAGE_LEN_MAX;
-use super::jobs::{JobRecord, Submission};
-use super::scan_codec::FileVersion;
+use super::file_version::FileVersion;
+use super::job_queue::{JobRecord, Submission};
 use super::tls::Key;
 use crate::common::notes::Record;
 use crate::exec::stage_graph::Measured;
 
-/// What may be asked.
+/// A request to the scheduler or an executor. The encoding is positional, so new variants go last.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Question {
-    /// The executors: [`Answer::Members`].
+pub(super) enum ActionRequest {
+    /// Lists the executors: [`ActionResponse::Members`].
     Members,
-    /// How far a job has come: [`Answer::Progress`].
+    /// The progress of a Ballista job: [`ActionResponse::Progress`].
     Progress(String),
-    /// What there is to be known of a job that has ended: [`Answer::Ended`].
+    /// The summary of a finished Ballista job: [`ActionResponse::Ended`].
     Ended(String),
-    /// What an executor does for a job, or for all: [`Answer::Busy`].
-    Busy(Option<String>),
-    /// A job stands still: the scheduler is to count the cores of idle executors anew.
+    /// The activity of an executor, for one job or for all: [`ActionResponse::Activity`].
+    #[serde(rename = "Busy")]
+    Activity(Option<String>),
+    /// Makes the scheduler recount the free cores of idle executors, after a job has stalled.
     Recount,
-    /// Keeps a job: [`Answer::Submitted`].
+    /// Adds a job to the queue: [`ActionResponse::Submitted`].
     Submit(Submission),
-    /// All jobs that are kept: [`Answer::Jobs`].
+    /// Lists the job queue: [`ActionResponse::Jobs`].
     Jobs,
-    /// Stops a job: [`Answer::Done`].
+    /// Cancels a job of the queue: [`ActionResponse::Done`].
     Cancel(u64),
-    /// A piece of a job's result from an offset on: [`Answer::Piece`].
-    Piece(u64, u64),
-    /// Which of these files an executor does not see as the client does: [`Answer::Missing`].
-    Look(Vec<FileVersion>),
-    /// Waits until a job has ended, or for a short time: [`Answer::Done`].
+    /// Reads the result of a job of the queue, by ID and offset: [`ActionResponse::ResultChunk`].
+    #[serde(rename = "Piece")]
+    ResultChunk(u64, u64),
+    /// Checks that an executor sees these file versions: [`ActionResponse::Missing`].
+    #[serde(rename = "Look")]
+    CheckFiles(Vec<FileVersion>),
+    /// Waits until a Ballista job has finished, or for a short time: [`ActionResponse::Done`].
     AwaitEnd(String),
 }
 
-/// What is answered.
+/// The response to an [`ActionRequest`].
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Answer {
-    /// The executors that the scheduler knows.
+pub(super) enum ActionResponse {
+    /// The executors that are registered with the scheduler.
     Members(Vec<Member>),
     /// The stages of a job; empty if it is not running.
     Progress(Vec<StageProgress>),
-    /// What there is to be known of a job that has ended.
-    Ended(End),
-    /// What an executor does.
-    Busy(Busy),
-    /// The number of a job.
+    Ended(JobSummary),
+    #[serde(rename = "Busy")]
+    Activity(Activity),
+    /// The ID of the job in the queue.
     Submitted(u64),
-    /// The jobs, by number.
+    /// The job queue, ordered by ID.
     Jobs(Vec<JobRecord>),
-    /// Bytes.
-    Piece(Vec<u8>),
-    /// It was done.
+    #[serde(rename = "Piece")]
+    ResultChunk(Vec<u8>),
     Done,
-    /// The first file that is not the same, and how many there are.
+    /// The error for the first missing or changed file, and the number of such files.
     Missing(Option<(crate::Error, u64)>),
 }
 
-/// What there is to be known of a job that has ended.
+/// What the scheduler reports about a finished job.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct End {
-    /// What tasks noted and counted.
-    pub(super) said: Vec<(Record, u64)>,
-    /// Why its rows are not to be believed, if so.
+pub(super) struct JobSummary {
+    /// The notes of its tasks, each with its count.
+    #[serde(rename = "said")]
+    pub(super) notes: Vec<(Record, u64)>,
+    /// Why the shuffle consistency check failed, if it did.
     pub(super) fault: Option<String>,
-    /// What its stages did, by number.
+    /// The metrics of its stages, ordered by stage ID.
     pub(super) stages: Vec<Measured>,
 }
 
-/// What an executor does for a job, or for all of them.
+/// The activity of an executor, for one job or for all.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Busy {
-    /// Tasks that run now.
+pub(super) struct Activity {
+    /// The number of running tasks.
     pub(super) task_count: usize,
-    /// Rows that have come out of files.
+    /// The rows that scans have produced.
     pub(super) rows_read: u64,
-    /// Bytes of files that tasks have come past.
+    /// The file bytes that scans have processed.
     pub(super) bytes_read: u64,
 }
 
@@ -117,43 +119,41 @@ impl Member {
     }
 }
 
-/// How far a stage has come.
+/// The progress of a stage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct StageProgress {
-    /// Its number.
     pub id: usize,
-    /// Its partitions.
     pub partition_count: usize,
-    /// Those that are done.
+    /// The number of completed partitions.
     pub done_count: usize,
 }
 
-/// The type of the actions.
-const ACTION: &str = "swath";
-const CONNECT_WAIT: Duration = Duration::from_secs(5);
+/// The Flight action type of all our requests.
+const ACTION_TYPE: &str = "swath";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-type Boxed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + 'static>>;
-type Answering = dyn Fn(Question) -> BoxFuture<'static, Result<Answer, Status>> + Send + Sync;
+type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + 'static>>;
+type Handler =
+    dyn Fn(ActionRequest) -> BoxFuture<'static, Result<ActionResponse, Status>> + Send + Sync;
 
-/// A Flight service that answers our questions and leaves all else to another one.
-pub(super) struct Service<S> {
+/// A Flight service that handles our actions and forwards all other calls to `inner`.
+pub(super) struct ActionService<S> {
     inner: S,
-    answering: Arc<Answering>,
+    handler: Arc<Handler>,
 }
 
-impl<S> Service<S> {
+impl<S> ActionService<S> {
     pub(super) fn new(
         inner: S,
-        answering: impl Fn(Question) -> BoxFuture<'static, Result<Answer, Status>>
+        handler: impl Fn(ActionRequest) -> BoxFuture<'static, Result<ActionResponse, Status>>
         + Send
         + Sync
         + 'static,
     ) -> Self {
-        Service { inner, answering: Arc::new(answering) }
+        ActionService { inner, handler: Arc::new(handler) }
     }
 }
 
-/// Questions and answers as bytes.
 fn to_bytes(message: &impl Serialize) -> Vec<u8> {
     postcard::to_stdvec(message).unwrap_or_default()
 }
@@ -166,38 +166,41 @@ fn from_bytes<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Status> {
     })
 }
 
-/// Connects to a process of the cluster.
+/// Connects to a scheduler or an executor.
 ///
 /// # Errors
-/// Why it cannot be reached, in words.
+/// The root cause of the failure, as a string.
 pub(super) async fn connect(address: &str, key: &Key) -> Result<Channel, String> {
     let config = GrpcClientConfig {
-        connect_timeout_seconds: CONNECT_WAIT.as_secs(),
+        connect_timeout_seconds: CONNECT_TIMEOUT.as_secs(),
         max_message_size: MESSAGE_LEN_MAX,
         ..GrpcClientConfig::default()
     };
     let address = format!("{}://{address}", key.scheme());
     let endpoint =
         create_grpc_client_endpoint(address, Some(&config)).map_err(|error| error.to_string())?;
-    let endpoint = key.shown(endpoint).map_err(|error| error.to_string())?;
+    let endpoint = key.configure_client(endpoint).map_err(|error| error.to_string())?;
     endpoint.connect().await.map_err(|error| {
         let mut cause: &dyn std::error::Error = &error;
-        while let Some(deeper) = cause.source() {
-            cause = deeper;
+        while let Some(source) = cause.source() {
+            cause = source;
         }
         cause.to_string()
     })
 }
 
-/// Asks a process of the cluster something.
+/// Sends a request to a scheduler or an executor, and waits for the response.
 ///
 /// # Errors
-/// What it says instead of an answer.
-pub(super) async fn ask(channel: Channel, question: &Question) -> Result<Answer, Status> {
+/// The status of the peer or of the transport.
+pub(super) async fn send_action(
+    channel: Channel,
+    request: &ActionRequest,
+) -> Result<ActionResponse, Status> {
     let mut client = FlightServiceClient::new(channel)
         .max_encoding_message_size(MESSAGE_LEN_MAX)
         .max_decoding_message_size(MESSAGE_LEN_MAX);
-    let action = Action { r#type: ACTION.to_string(), body: to_bytes(question).into() };
+    let action = Action { r#type: ACTION_TYPE.to_string(), body: to_bytes(request).into() };
     let mut results = client.do_action(action).await?.into_inner();
     match results.message().await? {
         Some(result) => from_bytes(&result.body),
@@ -206,9 +209,9 @@ pub(super) async fn ask(channel: Channel, question: &Question) -> Result<Answer,
 }
 
 #[tonic::async_trait]
-impl<S> FlightService for Service<S>
+impl<S> FlightService for ActionService<S>
 where
-    S: FlightService<DoActionStream = Boxed<arrow_flight::Result>>,
+    S: FlightService<DoActionStream = ResponseStream<arrow_flight::Result>>,
 {
     type DoActionStream = S::DoActionStream;
     type DoExchangeStream = S::DoExchangeStream;
@@ -222,13 +225,13 @@ where
         &self,
         request: Request<Action>,
     ) -> Result<Response<Self::DoActionStream>, Status> {
-        if request.get_ref().r#type != ACTION {
+        if request.get_ref().r#type != ACTION_TYPE {
             super::job_ids::check_request(&request.get_ref().body)?;
             return self.inner.do_action(request).await;
         }
-        let question = from_bytes(&request.get_ref().body)?;
-        let answer = (self.answering)(question).await?;
-        let result = arrow_flight::Result { body: to_bytes(&answer).into() };
+        let action = from_bytes(&request.get_ref().body)?;
+        let response = (self.handler)(action).await?;
+        let result = arrow_flight::Result { body: to_bytes(&response).into() };
         Ok(Response::new(Box::pin(futures::stream::iter([Ok(result)]))))
     }
 

@@ -19,28 +19,30 @@ use crate::exec::resources::hide_local_filesystem;
 use crate::exec::window::calls::{function_flags, has_filter, window_calls};
 use crate::functions;
 
-/// What a session without functions of its own has.
-static KNOWN: LazyLock<Arc<BallistaFunctionRegistry>> = LazyLock::new(|| {
+/// The built-in functions: those of a session without UDFs.
+static BUILTINS: LazyLock<Arc<BallistaFunctionRegistry>> = LazyLock::new(|| {
     let state = SessionStateBuilder::new().with_default_features().build();
     let mut context = SessionContext::new_with_state(state);
     functions::register(&mut context);
     Arc::new(BallistaFunctionRegistry::from(&context.state()))
 });
 
-/// All of them.
 pub(super) fn registry() -> Arc<BallistaFunctionRegistry> {
-    Arc::clone(&KNOWN)
+    Arc::clone(&BUILTINS)
 }
 
-/// Whether a function is one of them, and not another one of that name.
-pub(super) fn has(function: &ScalarUDF) -> bool {
+/// Whether a function is built in, as opposed to a UDF, which may have the same name.
+pub(super) fn is_builtin(function: &ScalarUDF) -> bool {
     let function = functions::bounds::calls::without_bounds(function);
     functions::internal_function(function.name()).is_some()
-        || KNOWN.scalar_functions.get(function.name()).is_some_and(|known| **known == *function)
+        || BUILTINS
+            .scalar_functions
+            .get(function.name())
+            .is_some_and(|builtin| **builtin == *function)
 }
 
 /// The internal functions in the keys of a partitioning. They are in no registry.
-pub(super) fn internal_in_keys(partitioning: &Partitioning) -> Vec<String> {
+pub(super) fn internal_functions_in_keys(partitioning: &Partitioning) -> Vec<String> {
     let Partitioning::Hash(keys, _) = partitioning else { return Vec::new() };
     let (mut pending, mut names) = (Vec::from_iter(keys), Vec::new());
     while let Some(expr) = pending.pop() {
@@ -54,8 +56,8 @@ pub(super) fn internal_in_keys(partitioning: &Partitioning) -> Vec<String> {
     names
 }
 
-/// A context whose registry also has the internal functions of these names.
-pub(super) fn with_internal(context: &TaskContext, names: Vec<String>) -> TaskContext {
+/// Copies a context, and adds the internal functions with these names to its registry.
+pub(super) fn with_internal_functions(context: &TaskContext, names: Vec<String>) -> TaskContext {
     let mut scalars = context.scalar_functions().clone();
     for name in names {
         if let Some(function) = functions::internal_function(&name) {
@@ -88,7 +90,7 @@ pub(super) fn find_lost_window_option(node: &dyn ExecutionPlan) -> Option<&'stat
     })
 }
 
-/// An aggregate or window function of an operator that is not one of them.
+/// The name of an aggregate or window function in an operator that is not built in.
 pub(super) fn unknown_aggregate_or_window(node: &dyn ExecutionPlan) -> Option<&str> {
     let mut names: Vec<&str> = Vec::new();
     if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
@@ -96,8 +98,8 @@ pub(super) fn unknown_aggregate_or_window(node: &dyn ExecutionPlan) -> Option<&s
     }
     names.extend(window_calls(node).iter().filter_map(window_function_name));
     names.into_iter().find(|name| {
-        !KNOWN.aggregate_functions.contains_key(*name)
-            && !KNOWN.window_functions.contains_key(*name)
+        !BUILTINS.aggregate_functions.contains_key(*name)
+            && !BUILTINS.window_functions.contains_key(*name)
     })
 }
 
@@ -114,13 +116,13 @@ fn window_function_name(call: &Arc<dyn WindowExpr>) -> Option<&str> {
 }
 
 /// The state of a scheduler's session.
-pub(super) fn state(config: SessionConfig) -> SessionState {
+pub(super) fn session_state(config: SessionConfig) -> SessionState {
     let state = SessionStateBuilder::new()
         .with_default_features()
         .with_config(config)
-        .with_scalar_functions(KNOWN.scalar_functions.values().cloned().collect())
-        .with_aggregate_functions(KNOWN.aggregate_functions.values().cloned().collect())
-        .with_window_functions(KNOWN.window_functions.values().cloned().collect())
+        .with_scalar_functions(BUILTINS.scalar_functions.values().cloned().collect())
+        .with_aggregate_functions(BUILTINS.aggregate_functions.values().cloned().collect())
+        .with_window_functions(BUILTINS.window_functions.values().cloned().collect())
         .build();
     hide_local_filesystem(state.runtime_env());
     state

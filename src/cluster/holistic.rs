@@ -1,6 +1,6 @@
-//! A median or another holistic aggregate shuffles its rows, and runs in one phase. Its partial states
-//! would hold every value anyway, and take longer to build and to merge. So does a DISTINCT aggregate of
-//! strings that rarely repeat.
+//! Single-phase aggregation for holistic aggregates such as the median: the input rows are shuffled
+//! instead of partial states, which would hold every value anyway, and take longer to build and to
+//! merge. The same applies to a DISTINCT aggregate of strings that rarely repeat.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use crate::functions::registry::{Property, has_property};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// The rule. It runs before exchanges are planned.
+/// Must run before exchanges are planned.
 #[derive(Debug)]
 pub(super) struct SinglePhase;
 
@@ -69,21 +69,21 @@ fn holistic_partial(plan: &Plan) -> Option<&AggregateExec> {
     .then_some(partial)
 }
 
-/// Whether the statistics show a column of strings that its writer did not encode with a dictionary.
+/// Whether the statistics show a string column that its writer did not dictionary-encode.
 fn rarely_repeats(value: &Arc<dyn PhysicalExpr>, input: &Plan) -> bool {
-    /// The code of a value in a dictionary takes at most four bytes.
+    /// A dictionary index takes at most four bytes.
     const ENCODED_BYTES_MIN: usize = 8;
     let encoded_bytes = || {
         let index = value.downcast_ref::<Column>()?.index();
-        let known =
+        let statistics =
             StatisticsContext::new().compute(input.as_ref(), &StatisticsArgs::new()).ok()?;
-        known
+        statistics
             .column_statistics
             .get(index)?
             .byte_size
             .get_value()?
-            .checked_div(*known.num_rows.get_value()?)
+            .checked_div(*statistics.num_rows.get_value()?)
     };
-    value.data_type(&input.schema()).is_ok_and(|of| of.is_string())
+    value.data_type(&input.schema()).is_ok_and(|data_type| data_type.is_string())
         && encoded_bytes() >= Some(ENCODED_BYTES_MIN)
 }

@@ -53,7 +53,7 @@ fn is_idempotent_statement(statement: &Statement, has_catalog: bool) -> bool {
         | Statement::Summarize(_)
         | Statement::Transaction(_) => true,
         Statement::Delegated(delegated) => delegated.kind != DelegatedKind::Other,
-        // No INSERT is idempotent: a table name may stand for a directory.
+        // No INSERT is idempotent: a table name may refer to a directory.
         other => other.only_inspects(),
     }
 }

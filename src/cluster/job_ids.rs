@@ -14,29 +14,30 @@ use tonic::Status;
 
 use crate::common::traverse::Traverse;
 
-/// Refuses a task that would write or read rows outside an executor's own folder.
+/// Rejects a task that would write or read shuffle files outside the executor's work directory.
 pub(super) fn check_task(job_id: &JobId, plan: &Arc<dyn ExecutionPlan>) -> Result<()> {
     plan.apply(|node| {
         let by_hash = node.downcast_ref::<ShuffleReaderExec>().map(|reader| &reader.partition);
         let by_range =
             node.downcast_ref::<RangeShuffleReaderExec>().map(|reader| &reader.partition);
-        for read in by_hash.or(by_range).into_iter().flatten().flatten() {
-            check(&read.partition_id.job_id)?;
+        for location in by_hash.or(by_range).into_iter().flatten().flatten() {
+            check_job_id(&location.partition_id.job_id)?;
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
-    check(job_id)
+    check_job_id(job_id)
 }
 
-/// Refuses a request for rows from there; what is none is left to Ballista.
+/// Rejects a shuffle fetch with an invalid job ID. Any other request is left to Ballista.
 pub(super) fn check_request(body: &[u8]) -> Result<(), Status> {
     let Ok(Action::FetchPartition { job_id, .. }) = decode_protobuf(body) else { return Ok(()) };
-    check(&job_id).map_err(|error| Status::invalid_argument(error.message()))
+    check_job_id(&job_id).map_err(|error| Status::invalid_argument(error.message()))
 }
 
-fn check(job_id: &JobId) -> Result<()> {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
-    if job_id.to_string().chars().all(is_plain) {
+fn check_job_id(job_id: &JobId) -> Result<()> {
+    let is_allowed =
+        |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '_');
+    if job_id.to_string().chars().all(is_allowed) {
         Ok(())
     } else {
         plan_err!("invalid job ID '{job_id}'")
@@ -50,14 +51,14 @@ mod tests {
     use prost::Message;
 
     #[test]
-    fn a_path_is_no_id() {
-        for (id, is_one) in [("Ab3xK9z", true), ("/home", false), ("..", false), ("a/b", false)] {
+    fn paths_are_rejected_as_job_ids() {
+        for (id, is_valid) in [("Ab3xK9z", true), ("/home", false), ("..", false), ("a/b", false)] {
             let fetch = FetchPartition { job_id: id.into(), ..Default::default() };
             let action = protobuf::Action {
                 action_type: Some(ActionType::FetchPartition(fetch)),
                 ..Default::default()
             };
-            assert_eq!(check_request(&action.encode_to_vec()).is_ok(), is_one, "{id}");
+            assert_eq!(check_request(&action.encode_to_vec()).is_ok(), is_valid, "{id}");
         }
     }
 }

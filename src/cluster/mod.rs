@@ -19,19 +19,22 @@ mod dynamic_filters;
 mod equal_keys;
 mod executor;
 mod executor_process;
+mod executor_state;
 mod explain;
+mod file_version;
 mod flight_actions;
 mod functions;
 mod holistic;
 mod idempotence;
 mod job_ids;
-mod jobs;
+mod job_queue;
 mod operator;
 mod scan_codec;
 mod scheduler;
 mod shuffle_audit;
 mod stage_boundary;
 mod stage_plan;
+mod task_errors;
 mod tls;
 mod verify;
 
@@ -52,7 +55,7 @@ pub(crate) use self::broadcast::physical_rules;
 pub(crate) use self::client::Cluster;
 pub use self::executor_process::{ExecutorOptions, run_executor};
 pub(crate) use self::explain::stages;
-pub(crate) use self::jobs::{JobRecord, JobState, Submission};
+pub(crate) use self::job_queue::{JobRecord, JobState, Submission};
 pub(crate) use self::operator::submit;
 pub(crate) use self::scheduler::serve_scheduler;
 pub use self::scheduler::{SchedulerOptions, run_scheduler};
@@ -61,12 +64,13 @@ pub use tls::Key;
 
 /// The default port of a scheduler.
 pub const PORT_DEFAULT: u16 = 50050;
-/// The longest message between two processes, in bytes: a plan over very many files.
+/// The size limit of a message between two processes, in bytes. It must fit a plan over very many
+/// files.
 const MESSAGE_LEN_MAX: usize = 256 << 20;
 /// The interval at which executors send heartbeats.
 const HEARTBEAT_SECONDS: u64 = 2;
-/// The name of a job that runs with [`LowMemoryMode`]. A scheduler forwards only the settings that it
-/// knows, and those of all releases know the job name.
+/// The name of a job that runs with [`LowMemoryMode`]. A scheduler forwards only the settings that
+/// it knows, and every release knows the job name.
 const LOW_MEMORY_JOB_NAME: &str = "swath-frugal";
 
 /// Disables the optimizations that only work within one process, for planning a cluster query.
@@ -77,34 +81,35 @@ pub fn configure(options: &mut ConfigOptions) {
     optimizer.enable_topk_dynamic_filter_pushdown = false;
     optimizer.enable_join_dynamic_filter_pushdown = false;
     optimizer.enable_aggregate_dynamic_filter_pushdown = false;
-    // Ballista takes exchanges that only deal rows out of the plan.
+    // Ballista removes round-robin repartitions from the plan.
     optimizer.enable_round_robin_repartition = false;
     optimizer.prefer_existing_sort = false;
 }
 
-/// The settings that go with a plan as a job.
+/// The configuration with which a plan runs as a job.
 fn job_options(options: &ConfigOptions, plan: &Arc<dyn ExecutionPlan>) -> ConfigOptions {
     let mut options = options.clone();
     configure(&mut options);
-    // Ballista plans each stage again, and repartitions an input that has fewer partitions than this
-    // inside the stage. A task would then write partitions that belong to others.
-    options.execution.target_partitions = narrowest_exchange(plan).unwrap_or_else(|| widest(plan));
+    // Ballista plans each stage again, and repartitions an input that has fewer partitions than
+    // this inside the stage. A task would then write partitions that belong to other tasks.
+    options.execution.target_partitions =
+        min_hash_partitions(plan).unwrap_or_else(|| max_partitions(plan));
     options
 }
 
-/// The fewest partitions that an exchange of a plan hashes rows into.
-fn narrowest_exchange(plan: &Arc<dyn ExecutionPlan>) -> Option<usize> {
-    let own = match plan.downcast_ref::<RepartitionExec>().map(RepartitionExec::partitioning) {
+/// The smallest partition count among the hash repartitions of a plan.
+fn min_hash_partitions(plan: &Arc<dyn ExecutionPlan>) -> Option<usize> {
+    let current = match plan.downcast_ref::<RepartitionExec>().map(RepartitionExec::partitioning) {
         Some(Partitioning::Hash(_, count)) => Some(*count),
         _ => None,
     };
-    plan.children().into_iter().filter_map(narrowest_exchange).chain(own).min()
+    plan.children().into_iter().filter_map(min_hash_partitions).chain(current).min()
 }
 
-/// The most partitions that an operator of a plan has.
-fn widest(plan: &Arc<dyn ExecutionPlan>) -> usize {
-    let own = plan.output_partitioning().partition_count();
-    plan.children().into_iter().map(widest).fold(own, usize::max)
+/// The largest partition count among the operators of a plan.
+fn max_partitions(plan: &Arc<dyn ExecutionPlan>) -> usize {
+    let current = plan.output_partitioning().partition_count();
+    plan.children().into_iter().map(max_partitions).fold(current, usize::max)
 }
 
 /// Returns Ballista's logical optimizer rules followed by the given ones.

@@ -23,43 +23,45 @@ use crate::exec::ordered_coalesce::preserve_partition_order;
 use crate::exec::progress::RemoteProgress;
 use crate::optimizer;
 
-/// Runs a plan on a cluster; its one partition has all rows, in the order of the plan's partitions.
+/// Runs a plan on a cluster. Its single partition has all rows, in the order of the plan's
+/// partitions.
 #[derive(Debug)]
 pub(crate) struct ClusterExec {
     cluster: Cluster,
     plan: Arc<dyn ExecutionPlan>,
-    /// The plan as it would run here, and the share of its files that is run here as well.
+    /// For `--verify-local`: the local plan, and the fraction of its files to verify.
     sample: Option<(Arc<dyn ExecutionPlan>, f64)>,
     notes: Notes,
-    elsewhere: RemoteProgress,
+    progress: RemoteProgress,
     properties: Arc<PlanProperties>,
 }
 
-/// The plan as it is to be run: on the cluster if it can be, else here, which is noted.
+/// Returns a [`ClusterExec`] if the plan can run on the cluster, and otherwise the local plan, with
+/// a note that says why.
 ///
 /// # Errors
-/// When executors do not see the plan's files as they were seen here.
+/// When the scheduler is unreachable, or the executors do not see the same files as the client.
 pub(crate) async fn submit(
     plan: Arc<dyn ExecutionPlan>,
     options: &ConfigOptions,
     cluster: &Cluster,
     notes: &Notes,
-    elsewhere: &RemoteProgress,
+    progress: &RemoteProgress,
 ) -> crate::Result<Arc<dyn ExecutionPlan>> {
     match distribute::distribute(&plan, options)? {
         Placement::Local(reason) => {
             let plan = optimizer::apply_executor_rules(plan)?;
             let Some(reason) = reason else {
-                // It reads no files: its few rows come in their order.
+                // The plan reads no files, so it is small, and its rows can keep their order.
                 return Ok(preserve_partition_order(plan)?);
             };
             notes
                 .add(NoteKind::RanHere, format!("ran locally instead of on the cluster: {reason}"));
             Ok(plan)
         }
-        Placement::Remote(sent) => {
-            let sample = cluster.verified_share().map(|share| (plan, share));
-            let plan = sent;
+        Placement::Remote(remote_plan) => {
+            let sample = cluster.verify_fraction().map(|fraction| (plan, fraction));
+            let plan = remote_plan;
             let members = cluster.members().await?;
             cluster.check_files(&members, &plan).await?;
             let properties = PlanProperties::new(
@@ -73,7 +75,7 @@ pub(crate) async fn submit(
                 plan,
                 sample,
                 notes: notes.clone(),
-                elsewhere: elsewhere.clone(),
+                progress: progress.clone(),
                 properties: Arc::new(properties),
             }))
         }
@@ -122,13 +124,13 @@ impl ExecutionPlan for ClusterExec {
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let (cluster, plan) = (self.cluster.clone(), Arc::clone(&self.plan));
-        let (notes, elsewhere) = (self.notes.clone(), self.elsewhere.clone());
+        let (notes, progress) = (self.notes.clone(), self.progress.clone());
         let sample = self.sample.clone();
         let rows = async move {
-            if let (Some((plain, share)), 0) = (sample, partition) {
-                verify::verify(&plain, share, &cluster, &context, &notes).await?;
+            if let (Some((local_plan, fraction)), 0) = (sample, partition) {
+                verify::verify(&local_plan, fraction, &cluster, &context, &notes).await?;
             }
-            let rows = cluster.run(plan, &context, &notes, &elsewhere).await?;
+            let rows = cluster.run(plan, &context, &notes, &progress).await?;
             Ok::<_, DataFusionError>(rows.map_err(DataFusionError::from))
         };
         let rows = futures::stream::once(rows).try_flatten();

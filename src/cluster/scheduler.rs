@@ -28,11 +28,12 @@ use tonic::service::RoutesBuilder;
 
 use super::address::{Running, advertised_host};
 use super::codec::Codec;
-use super::executor::record_of;
+use super::executor::note_from_metric_name;
 use super::flight_actions::{
-    Answer, Busy, End, Member, Question, Service, StageProgress, ask, connect,
+    ActionRequest, ActionResponse, ActionService, Activity, JobSummary, Member, StageProgress,
+    connect, send_action,
 };
-use super::jobs::{Jobs, Terms};
+use super::job_queue::{JobEnvironment, JobQueue};
 use super::tls::Key;
 use super::{HEARTBEAT_SECONDS, MESSAGE_LEN_MAX, functions, shuffle_audit};
 use crate::common::error::{Error, ErrorCode, Result};
@@ -42,16 +43,16 @@ use crate::explain::stages::summarize_metrics;
 use crate::storage::sandbox::Sandbox;
 
 /// An executor without a heartbeat for this long is considered dead.
-const SILENCE_MAX_SECONDS: u64 = 12;
+const EXECUTOR_TIMEOUT_SECONDS: u64 = 12;
 /// How long jobs wait for executors, if there are none.
-const WITHOUT_EXECUTORS_MAX_SECONDS: u64 = 30;
+const NO_EXECUTORS_GRACE_SECONDS: u64 = 30;
 /// How long the state of a finished job is kept. Fetching and deleting its result do not need it.
-const JOB_STATE_KEPT_SECONDS: u64 = 300;
-/// How long the records of a job that has ended may take to be written down.
-const WRITING_MAX: Duration = Duration::from_secs(20);
+const JOB_STATE_TTL_SECONDS: u64 = 300;
+/// How long the scheduler may take to store the execution graph of a finished job.
+const GRAPH_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a request waits for the end of a job. The client then asks for its progress.
-const AWAIT_MAX: Duration = Duration::from_millis(100);
+const LONG_POLL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Options for [`run_scheduler`].
 #[derive(Debug, Clone)]
@@ -88,34 +89,35 @@ pub(crate) async fn serve_scheduler(
     started: impl FnOnce(Running),
     stop: impl Future<Output = ()> + Send + 'static,
 ) -> Result<()> {
-    let cannot = |error: std::io::Error| {
+    let listen_error = |error: std::io::Error| {
         Error::usage(format!("cannot listen on {}: {error}", options.listen))
             .hint("check that the port is free and that the address belongs to this machine")
     };
-    let listener = tokio::net::TcpListener::bind(options.listen).await.map_err(cannot)?;
-    let address = listener.local_addr().map_err(cannot)?;
+    let listener = tokio::net::TcpListener::bind(options.listen).await.map_err(listen_error)?;
+    let address = listener.local_addr().map_err(listen_error)?;
     let host = advertised_host(options.advertise.as_deref(), address.ip())?;
-    let kept = options.jobs_dir.as_deref().map(Jobs::open).transpose()?.map(Arc::new);
-    let own_address = format!("{host}:{}", address.port());
+    let queue = options.jobs_dir.as_deref().map(JobQueue::open).transpose()?.map(Arc::new);
+    let external_address = format!("{host}:{}", address.port());
     let config = Arc::new(scheduler_config(host, address, &options.key));
-    let failed = |error: BallistaError| Error::data(format!("the scheduler failed: {error}"));
-    let cluster = BallistaCluster::new_from_config(&config).await.map_err(failed)?;
+    let scheduler_error =
+        |error: BallistaError| Error::data(format!("the scheduler failed: {error}"));
+    let cluster = BallistaCluster::new_from_config(&config).await.map_err(scheduler_error)?;
     let jobs = cluster.job_state();
     let scheduler = create_scheduler::<LogicalPlanNode, PhysicalPlanNode>(cluster, config)
         .await
-        .map_err(failed)?;
+        .map_err(scheduler_error)?;
     let grpc = SchedulerGrpcServer::new(scheduler.clone())
         .max_encoding_message_size(MESSAGE_LEN_MAX)
         .max_decoding_message_size(MESSAGE_LEN_MAX);
-    let customized =
-        options.key.of_ballista().map(|key| Arc::new(BallistaConfigGrpcEndpoint::new(key)));
+    let endpoint_override =
+        options.key.endpoint_override().map(|key| Arc::new(BallistaConfigGrpcEndpoint::new(key)));
     let proxy =
-        BallistaFlightProxyService::new(MESSAGE_LEN_MAX, MESSAGE_LEN_MAX, false, customized);
-    let asked =
-        Arc::new(ActionHandler { scheduler, jobs, kept: kept.clone(), key: options.key.clone() });
-    let service = Service::new(proxy, move |question| {
-        let asked = Arc::clone(&asked);
-        async move { asked.answer(question).await }.boxed()
+        BallistaFlightProxyService::new(MESSAGE_LEN_MAX, MESSAGE_LEN_MAX, false, endpoint_override);
+    let handler =
+        Arc::new(ActionHandler { scheduler, jobs, queue: queue.clone(), key: options.key.clone() });
+    let service = ActionService::new(proxy, move |request| {
+        let handler = Arc::clone(&handler);
+        async move { handler.handle(request).await }.boxed()
     });
     let mut routes = RoutesBuilder::default();
     routes.add_service(grpc).add_service(
@@ -127,12 +129,17 @@ pub(crate) async fn serve_scheduler(
     // Otherwise the first job would wait for this.
     drop(functions::registry());
     started(Running { address });
-    if let Some(jobs) = kept {
+    if let Some(jobs) = queue {
         let key = options.key.clone();
-        drop(tokio::spawn(jobs.work(Terms { scheduler: own_address, sandbox, key, has_catalog })));
+        drop(tokio::spawn(jobs.run_queued(JobEnvironment {
+            scheduler: external_address,
+            sandbox,
+            key,
+            has_catalog,
+        })));
     }
     let incoming = tonic::transport::server::TcpIncoming::from(listener).with_nodelay(Some(true));
-    let server = options.key.asked_by(tonic::transport::Server::builder());
+    let server = options.key.configure_server(tonic::transport::Server::builder());
     let mut server = server.map_err(|error| Error::data(format!("cannot set up TLS: {error}")))?;
     let server = server.add_routes(routes.routes());
     let served = server.serve_with_incoming_shutdown(incoming, stop).await;
@@ -152,33 +159,33 @@ fn scheduler_config(host: String, address: SocketAddr, key: &Key) -> SchedulerCo
         // Zero disables the timer, which would delete a result even while it is being fetched. The
         // client deletes its result, and executors sweep those of clients that died.
         finished_job_data_clean_up_interval_seconds: 0,
-        finished_job_state_clean_up_interval_seconds: JOB_STATE_KEPT_SECONDS,
+        finished_job_state_clean_up_interval_seconds: JOB_STATE_TTL_SECONDS,
         grpc_server_max_decoding_message_size: MESSAGE_LEN_MAX as u32,
         grpc_server_max_encoding_message_size: MESSAGE_LEN_MAX as u32,
         grpc_client_max_message_size: MESSAGE_LEN_MAX as u32,
-        executor_timeout_seconds: SILENCE_MAX_SECONDS,
+        executor_timeout_seconds: EXECUTOR_TIMEOUT_SECONDS,
         expire_dead_executor_interval_seconds: HEARTBEAT_SECONDS,
-        no_executors_grace_period_seconds: WITHOUT_EXECUTORS_MAX_SECONDS,
+        no_executors_grace_period_seconds: NO_EXECUTORS_GRACE_SECONDS,
         override_physical_codec: Some(Arc::new(Codec::default())),
-        override_session_builder: Some(Arc::new(|config| Ok(functions::state(config)))),
-        override_create_grpc_client_endpoint: key.of_ballista(),
+        override_session_builder: Some(Arc::new(|config| Ok(functions::session_state(config)))),
+        override_create_grpc_client_endpoint: key.endpoint_override(),
         ..SchedulerConfig::default()
     }
 }
 
-/// What a scheduler answers from.
+/// Handles our Flight actions on the scheduler.
 struct ActionHandler {
     scheduler: SchedulerServer<LogicalPlanNode, PhysicalPlanNode>,
     jobs: Arc<dyn JobState>,
-    kept: Option<Arc<Jobs>>,
+    queue: Option<Arc<JobQueue>>,
     key: Key,
 }
 
 impl ActionHandler {
-    async fn answer(&self, question: Question) -> Result<Answer, Status> {
+    async fn handle(&self, request: ActionRequest) -> Result<ActionResponse, Status> {
         let (scheduler, jobs) = (&self.scheduler, self.jobs.as_ref());
-        match question {
-            Question::Members => {
+        match request {
+            ActionRequest::Members => {
                 let executors = scheduler.state.executor_manager.get_executors_state().await;
                 let executors = executors.map_err(|error| Status::internal(error.to_string()))?;
                 let mut members: Vec<Member> = executors
@@ -191,56 +198,57 @@ impl ActionHandler {
                     })
                     .collect();
                 members.sort_by(|a, b| (&a.host, a.port).cmp(&(&b.host, b.port)));
-                Ok(Answer::Members(members))
+                Ok(ActionResponse::Members(members))
             }
-            Question::Progress(job) => {
+            ActionRequest::Progress(job) => {
                 let jobs = scheduler.state.task_manager.get_running_job_cache();
                 let Some(job) = jobs.get(job.as_str()) else {
-                    return Ok(Answer::Progress(Vec::new()));
+                    return Ok(ActionResponse::Progress(Vec::new()));
                 };
                 let graph = job.execution_graph.read().await;
                 let mut stages: Vec<StageProgress> =
-                    graph.stages().iter().map(|(id, stage)| progress_of(*id, stage)).collect();
+                    graph.stages().iter().map(|(id, stage)| stage_progress(*id, stage)).collect();
                 stages.sort_by_key(|stage| stage.id);
-                Ok(Answer::Progress(stages))
+                Ok(ActionResponse::Progress(stages))
             }
-            Question::Ended(job) => {
-                let graph = ended_graph(jobs, &job).await?;
+            ActionRequest::Ended(job) => {
+                let graph = await_execution_graph(jobs, &job).await?;
                 let mut stages: Vec<_> = graph.stages().iter().collect();
                 stages.sort_by_key(|(id, _)| **id);
-                Ok(Answer::Ended(End {
-                    said: stages.iter().flat_map(|(_, stage)| notes_of(stage)).collect(),
-                    fault: shuffle_audit::find_fault(&graph),
-                    stages: stages.iter().filter_map(|(_, stage)| measured(stage)).collect(),
+                Ok(ActionResponse::Ended(JobSummary {
+                    notes: stages.iter().flat_map(|(_, stage)| stage_notes(stage)).collect(),
+                    fault: shuffle_audit::find_inconsistency(&graph),
+                    stages: stages.iter().filter_map(|(_, stage)| stage_metrics(stage)).collect(),
                 }))
             }
-            Question::AwaitEnd(job) => {
-                let _ = tokio::time::timeout(AWAIT_MAX, await_end(jobs, &job.into())).await;
-                Ok(Answer::Done)
+            ActionRequest::AwaitEnd(job) => {
+                let _ = tokio::time::timeout(LONG_POLL_TIMEOUT, await_end(jobs, &job.into())).await;
+                Ok(ActionResponse::Done)
             }
-            Question::Recount => {
-                self.recount().await;
-                Ok(Answer::Done)
+            ActionRequest::Recount => {
+                self.reregister_idle_executors().await;
+                Ok(ActionResponse::Done)
             }
-            Question::Submit(_) | Question::Jobs | Question::Cancel(_) | Question::Piece(..) => {
-                handle_queue_action(self.kept.as_deref(), question)
-            }
-            Question::Look(_) | Question::Busy(_) => {
+            ActionRequest::Submit(_)
+            | ActionRequest::Jobs
+            | ActionRequest::Cancel(_)
+            | ActionRequest::ResultChunk(..) => handle_queue_action(self.queue.as_deref(), request),
+            ActionRequest::CheckFiles(_) | ActionRequest::Activity(_) => {
                 Err(Status::unimplemented("this request must be sent to an executor"))
             }
         }
     }
 
-    /// Lets executors that run nothing register anew, with all their cores.
+    /// Removes idle executors, so that they register again with all their cores.
     ///
-    /// Where executors are lost, Ballista may forget to count cores as free that tasks have left.
-    async fn recount(&self) {
+    /// After executors are lost, Ballista may fail to release the cores of finished tasks.
+    async fn reregister_idle_executors(&self) {
         let manager = &self.scheduler.state.executor_manager;
         for (executor, ..) in manager.get_executors_state().await.unwrap_or_default() {
             let address = format!("{}:{}", executor.host, executor.port);
             let Ok(channel) = connect(&address, &self.key).await else { continue };
-            let busy = ask(channel, &Question::Busy(None)).await;
-            if matches!(busy, Ok(Answer::Busy(Busy { task_count: 0, .. }))) {
+            let activity = send_action(channel, &ActionRequest::Activity(None)).await;
+            if matches!(activity, Ok(ActionResponse::Activity(Activity { task_count: 0, .. }))) {
                 let reason = Some("re-registering to reset its free core count".to_string());
                 let _ = manager.remove_executor(&executor.id, reason).await;
             }
@@ -248,28 +256,35 @@ impl ActionHandler {
     }
 }
 
-fn handle_queue_action(jobs: Option<&Jobs>, question: Question) -> Result<Answer, Status> {
-    let Some(jobs) = jobs else {
+fn handle_queue_action(
+    queue: Option<&JobQueue>,
+    request: ActionRequest,
+) -> Result<ActionResponse, Status> {
+    let Some(queue) = queue else {
         let error = Error::usage("the job queue is not enabled on this scheduler").hint(
             "start it with --jobs DIR; anyone who can connect can then write files on its machine",
         );
         return Err(Status::failed_precondition(error.to_word()));
     };
-    let answer = match question {
-        Question::Submit(submission) => jobs.submit(submission).map(Answer::Submitted),
-        Question::Cancel(id) => jobs.cancel(id).map(|()| Answer::Done),
-        Question::Piece(id, offset) => jobs.piece(id, offset).map(Answer::Piece),
-        _ => Ok(Answer::Jobs(jobs.list())),
+    let response = match request {
+        ActionRequest::Submit(submission) => {
+            queue.submit(submission).map(ActionResponse::Submitted)
+        }
+        ActionRequest::Cancel(id) => queue.cancel(id).map(|()| ActionResponse::Done),
+        ActionRequest::ResultChunk(id, offset) => {
+            queue.read_result_chunk(id, offset).map(ActionResponse::ResultChunk)
+        }
+        _ => Ok(ActionResponse::Jobs(queue.list())),
     };
-    answer.map_err(|error| Status::failed_precondition(error.to_word()))
+    response.map_err(|error| Status::failed_precondition(error.to_word()))
 }
 
-fn progress_of(id: usize, stage: &ExecutionStage) -> StageProgress {
+fn stage_progress(id: usize, stage: &ExecutionStage) -> StageProgress {
     let (partition_count, done_count) = match stage {
         ExecutionStage::Successful(stage) => (stage.partitions, stage.partitions),
         ExecutionStage::Running(stage) => {
-            let open = stage.available_tasks() + stage.running_tasks().len();
-            (stage.partitions, stage.partitions.saturating_sub(open))
+            let unfinished = stage.available_tasks() + stage.running_tasks().len();
+            (stage.partitions, stage.partitions.saturating_sub(unfinished))
         }
         ExecutionStage::Resolved(stage) => (stage.partitions, 0),
         ExecutionStage::UnResolved(_) | ExecutionStage::Failed(_) => (1, 0),
@@ -290,14 +305,18 @@ async fn await_end(jobs: &dyn JobState, job: &JobId) -> Result<(), BallistaError
     Ok(())
 }
 
-/// What is known of a job that has ended: its end is told before all of that is written down.
-async fn ended_graph(jobs: &dyn JobState, job: &str) -> Result<ExecutionGraphBox, Status> {
-    let asked = Instant::now();
+/// Waits for the execution graph of a finished job. Ballista reports the job as finished before it
+/// has stored the graph.
+async fn await_execution_graph(
+    jobs: &dyn JobState,
+    job: &str,
+) -> Result<ExecutionGraphBox, Status> {
+    let started = Instant::now();
     loop {
         let graph = jobs.get_execution_graph(&job.to_string().into()).await;
         match graph.map_err(|error| Status::internal(error.to_string()))? {
             Some(graph) => return Ok(graph),
-            None if asked.elapsed() > WRITING_MAX => {
+            None if started.elapsed() > GRAPH_TIMEOUT => {
                 return Err(Status::not_found("the job does not exist"));
             }
             None => tokio::time::sleep(Duration::from_millis(1)).await,
@@ -305,22 +324,24 @@ async fn ended_graph(jobs: &dyn JobState, job: &str) -> Result<ExecutionGraphBox
     }
 }
 
-/// What the tasks of a stage noted, which goes with their metrics.
-fn notes_of(stage: &ExecutionStage) -> Vec<(Record, u64)> {
+/// The notes of a stage's tasks, which are sent as metrics.
+fn stage_notes(stage: &ExecutionStage) -> Vec<(Record, u64)> {
     let ExecutionStage::Successful(stage) = stage else { return Vec::new() };
     let metrics = stage.stage_metrics.iter().flat_map(MetricsSet::iter);
     metrics
         .filter_map(|metric| match metric.value() {
-            MetricValue::Count { name, count } => Some((record_of(name)?, count.value() as u64)),
+            MetricValue::Count { name, count } => {
+                Some((note_from_metric_name(name)?, count.value() as u64))
+            }
             _ => None,
         })
         .collect()
 }
 
-/// What a stage that has ended did.
-fn measured(stage: &ExecutionStage) -> Option<Measured> {
+/// The metrics of a successful stage.
+fn stage_metrics(stage: &ExecutionStage) -> Option<Measured> {
     let ExecutionStage::Successful(stage) = stage else { return None };
-    // The first operator is the one that writes the rows down.
+    // The first operator is the shuffle writer.
     let rows = stage.stage_metrics.first().and_then(MetricsSet::output_rows);
     Some(Measured {
         task_done_count: stage.partitions,

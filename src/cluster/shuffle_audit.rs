@@ -11,11 +11,11 @@ use ballista_core::serde::protobuf::task_status::Status;
 use ballista_scheduler::state::execution_graph::ExecutionGraphBox;
 use ballista_scheduler::state::execution_stage::{ExecutionStage, SuccessfulStage};
 
-/// Rows that a task has given: partition, task, file.
-type Given = (usize, usize, Option<u64>);
+/// One output of a task: its partition ID, task ID and file ID.
+type TaskOutput = (usize, usize, Option<u64>);
 
-/// What is wrong with the records of a job, if anything is.
-pub(super) fn find_fault(graph: &ExecutionGraphBox) -> Option<String> {
+/// Describes the first inconsistency in the execution graph of a job, if there is one.
+pub(super) fn find_inconsistency(graph: &ExecutionGraphBox) -> Option<String> {
     let stages: Option<Vec<&SuccessfulStage>> = graph
         .stages()
         .values()
@@ -27,31 +27,31 @@ pub(super) fn find_fault(graph: &ExecutionGraphBox) -> Option<String> {
     let Some(stages) = stages else { return Some("a stage has not finished".into()) };
     for stage in &stages {
         let id = stage.stage_id;
-        let expected = match given(stage) {
-            Ok(given) => given,
+        let expected = match task_outputs(stage) {
+            Ok(outputs) => outputs,
             Err(fault) => return Some(format!("stage {id}: {fault}")),
         };
-        let of_answer = stage.output_links.is_empty().then(|| {
+        let read_by_client = stage.output_links.is_empty().then(|| {
             let locations = graph.output_locations().into_iter();
             locations.filter(|location| location.partition_id.stage_id == id).collect::<Vec<_>>()
         });
-        let of_readers = stages.iter().filter_map(|reader| {
+        let read_by_stages = stages.iter().filter_map(|reader| {
             let input = reader.inputs.get(&id)?;
             Some(input.partition_locations.values().flatten().cloned().collect::<Vec<_>>())
         });
-        for taken in of_readers.chain(of_answer) {
-            let count = taken.len();
-            let taken: BTreeSet<Given> = taken
+        for inputs in read_by_stages.chain(read_by_client) {
+            let count = inputs.len();
+            let inputs: BTreeSet<TaskOutput> = inputs
                 .into_iter()
                 .map(|location| {
                     let partition = location.partition_id.partition_id;
                     (partition, location.map_partition_id, location.file_id)
                 })
                 .collect();
-            if taken.len() != count {
+            if inputs.len() != count {
                 return Some(format!("the output of stage {id} was read twice"));
             }
-            if taken != expected {
+            if inputs != expected {
                 return Some(format!(
                     "the output of stage {id} differs from what was read from it"
                 ));
@@ -61,10 +61,10 @@ pub(super) fn find_fault(graph: &ExecutionGraphBox) -> Option<String> {
     None
 }
 
-/// What the tasks of a stage gave that count; each of its partitions must be of one of them.
-fn given(stage: &SuccessfulStage) -> Result<BTreeSet<Given>, &'static str> {
+/// The outputs of a stage's successful tasks. Exactly one of them must cover each input partition.
+fn task_outputs(stage: &SuccessfulStage) -> Result<BTreeSet<TaskOutput>, &'static str> {
     let mut partitions = BTreeSet::new();
-    let mut given = BTreeSet::new();
+    let mut outputs = BTreeSet::new();
     for task in &stage.task_infos {
         let Status::Successful(done) = &task.task_status else { continue };
         for partition in &task.global_input_partition_ids {
@@ -73,11 +73,11 @@ fn given(stage: &SuccessfulStage) -> Result<BTreeSet<Given>, &'static str> {
             }
         }
         for written in &done.partitions {
-            given.insert((written.partition_id as usize, task.task_id, written.file_id));
+            outputs.insert((written.partition_id as usize, task.task_id, written.file_id));
         }
     }
     if partitions.len() != stage.partitions {
         return Err("a partition is missing");
     }
-    Ok(given)
+    Ok(outputs)
 }

@@ -19,7 +19,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 /// The stages of one job, each after its inputs.
 pub(super) type Stages = Vec<Arc<dyn ShuffleWriter>>;
 
-/// The jobs of a plan from [`distribute::shaped`]: one for each scalar subquery, then the main one.
+/// The jobs of a plan from [`distribute::rewrite_for_stages`]: one for each scalar subquery, then the main one.
 pub(super) fn plan_jobs(plan: &Plan, options: &ConfigOptions) -> Result<Vec<Stages>> {
     let options = super::job_options(options, plan);
     let subqueries = distribute::subqueries(plan);
@@ -41,8 +41,9 @@ fn plan_job(plan: &Plan, options: &ConfigOptions) -> Result<Stages> {
     })
 }
 
-/// Whether Ballista would put an exchange inside a stage. It would see only the input of its own task,
-/// and the result would be wrong. A plan that Ballista rejects is left for the scheduler to report.
+/// Whether Ballista would put an exchange inside a stage. It would see only the input of its own
+/// task, and the result would be wrong. A plan that Ballista rejects is left for the scheduler to
+/// report.
 pub(super) fn has_exchange_within_stage(plan: &Plan, options: &ConfigOptions) -> bool {
     let has_exchange = |plan: &Plan| {
         plan.exists(|node| Ok(node.is::<RepartitionExec>())).is_ok_and(|is_found| is_found)

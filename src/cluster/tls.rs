@@ -24,14 +24,13 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::files::{create_private_file, sync_file};
 use crate::common::platform::paths::canonicalize;
 
-/// The name in each certificate: it is the same for all hosts.
-const NAME: &str = "swath";
-/// An answer may begin late: a task of the other side may run for long before.
-const ANSWER_MAX: Duration = Duration::from_secs(3600);
-/// After a connection that could not be taken.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// How long a connection may take to show its key.
-const SHOWING_MAX: Duration = Duration::from_secs(10);
+/// The server name in the certificate, which is the same for all hosts.
+const SERVER_NAME: &str = "swath";
+/// This is long because a task on the peer may run for a long time before the response begins.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The delay after a failed `accept`.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -56,9 +55,10 @@ impl Key {
     /// # Errors
     /// When the file already exists or cannot be written.
     pub fn create(path: &Path) -> Result<()> {
-        let made = rcgen::generate_simple_self_signed([NAME.to_string()]);
-        let made = made.map_err(|error| Error::data(format!("cannot generate a key: {error}")))?;
-        let text = made.cert.pem() + &made.signing_key.serialize_pem();
+        let generated = rcgen::generate_simple_self_signed([SERVER_NAME.to_string()]);
+        let generated =
+            generated.map_err(|error| Error::data(format!("cannot generate a key: {error}")))?;
+        let text = generated.cert.pem() + &generated.signing_key.serialize_pem();
         let written = create_private_file(path).and_then(|mut file| {
             file.write_all(text.as_bytes())?;
             sync_file(&file)
@@ -95,28 +95,31 @@ impl Key {
         self.0.is_some()
     }
 
-    /// Where it was read.
+    /// The file that the key was read from.
     pub(super) fn path(&self) -> Option<&Path> {
         self.0.as_ref().map(|pem| pem.path.as_path())
     }
 
-    /// How addresses begin.
+    /// The URL scheme of gRPC endpoints.
     pub(super) fn scheme(&self) -> &'static str {
         if self.is_set() { "https" } else { "http" }
     }
 
-    /// Shows the key where an endpoint leads to.
-    pub(super) fn shown(&self, endpoint: Endpoint) -> Result<Endpoint, tonic::transport::Error> {
+    /// Makes a client endpoint present the key, and require it of the server.
+    pub(super) fn configure_client(
+        &self,
+        endpoint: Endpoint,
+    ) -> Result<Endpoint, tonic::transport::Error> {
         let Some(pem) = &self.0 else { return Ok(endpoint) };
         let config = ClientTlsConfig::new()
-            .domain_name(NAME)
+            .domain_name(SERVER_NAME)
             .ca_certificate(Certificate::from_pem(&pem.text))
             .identity(Identity::from_pem(&pem.text, &pem.text));
         endpoint.tls_config(config)
     }
 
-    /// What Ballista calls with each of its endpoints; it names them all by http.
-    pub(super) fn of_ballista(&self) -> Option<EndpointOverrideFn> {
+    /// The hook that switches Ballista's client endpoints, which always use `http`, to TLS.
+    pub(super) fn endpoint_override(&self) -> Option<EndpointOverrideFn> {
         if !self.is_set() {
             return None;
         }
@@ -126,12 +129,15 @@ impl Key {
             let config = GrpcClientConfig::default();
             let secure = create_grpc_client_endpoint(format!("https://{address}"), Some(&config))
                 .map_err(|error| -> BoxError { error.to_string().into() })?;
-            Ok(key.shown(secure.timeout(ANSWER_MAX))?)
+            Ok(key.configure_client(secure.timeout(REQUEST_TIMEOUT))?)
         }))
     }
 
-    /// A server that asks for the key.
-    pub(super) fn asked_by(&self, server: Server) -> Result<Server, tonic::transport::Error> {
+    /// Makes a server present the key, and require it of clients.
+    pub(super) fn configure_server(
+        &self,
+        server: Server,
+    ) -> Result<Server, tonic::transport::Error> {
         let Some(pem) = &self.0 else { return Ok(server) };
         let config = ServerTlsConfig::new()
             .identity(Identity::from_pem(&pem.text, &pem.text))
@@ -166,11 +172,12 @@ impl Key {
         Ok(Some(TlsAcceptor::from(Arc::new(config))))
     }
 
-    /// Listens in front of a port of this machine that speaks no TLS, and lets those through who show the key.
+    /// Starts a TLS-terminating proxy on `address` that forwards clients with the key to the
+    /// plaintext address `inner`. Does nothing without a key.
     ///
     /// # Errors
     /// When it cannot listen.
-    pub(super) async fn guard(&self, address: SocketAddr, inner: SocketAddr) -> Result<()> {
+    pub(super) async fn spawn_proxy(&self, address: SocketAddr, inner: SocketAddr) -> Result<()> {
         let Some(acceptor) = self.acceptor()? else { return Ok(()) };
         let listener = TcpListener::bind(address).await.map_err(|error| {
             Error::usage(format!("cannot listen on {address}: {error}"))
@@ -179,14 +186,15 @@ impl Key {
         drop(tokio::spawn(async move {
             loop {
                 let Ok((stream, _)) = listener.accept().await else {
-                    // Too many files are open, perhaps.
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                    // The process may be out of file descriptors.
+                    tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 };
                 let acceptor = acceptor.clone();
                 drop(tokio::spawn(async move {
-                    let shown = tokio::time::timeout(SHOWING_MAX, acceptor.accept(stream)).await;
-                    let mut outer = shown.map_err(std::io::Error::from)??;
+                    let handshake =
+                        tokio::time::timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await;
+                    let mut outer = handshake.map_err(std::io::Error::from)??;
                     let mut inner = TcpStream::connect(inner).await?;
                     inner.set_nodelay(true)?;
                     tokio::io::copy_bidirectional(&mut outer, &mut inner).await

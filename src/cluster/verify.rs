@@ -23,39 +23,44 @@ use crate::values::display::Values;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// Runs the plan over this share of its files and pieces on the cluster and here.
+/// Runs the plan over this fraction of its file splits, on the cluster and locally.
 ///
 /// # Errors
-/// When the rows differ, and those of running it.
+/// When the rows differ, or either run fails.
 pub(super) async fn verify(
     plan: &Plan,
-    share: f64,
+    fraction: f64,
     cluster: &Cluster,
     context: &Arc<TaskContext>,
     notes: &Notes,
 ) -> Result<()> {
-    let (sample, taken, all) = sampled(plan, share)?;
+    let (sample, sampled_count, total_count) = sample_splits(plan, fraction)?;
     let options = context.session_config().options();
-    let Placement::Remote(sent) = distribute::distribute(&sample, options)? else {
+    let Placement::Remote(remote_plan) = distribute::distribute(&sample, options)? else {
         return Ok(());
     };
-    let (unheard, unseen) = (Notes::default(), RemoteProgress::default());
-    let there: Vec<RecordBatch> =
-        cluster.run(sent, context, &unheard, &unseen).await?.try_collect().await?;
-    // The values of scalar subqueries are found out anew.
+    let (ignored_notes, ignored_progress) = (Notes::default(), RemoteProgress::default());
+    let remote_rows: Vec<RecordBatch> = cluster
+        .run(remote_plan, context, &ignored_notes, &ignored_progress)
+        .await?
+        .try_collect()
+        .await?;
+    // The local run must compute the scalar subqueries again.
     distribute::subqueries(&sample).iter().for_each(|subqueries| subqueries.results.clear());
     let local = optimizer::apply_executor_rules(sample)?;
-    let here: Vec<RecordBatch> = execute_stream(local, Arc::clone(context))?.try_collect().await?;
-    let (mut there, mut here) = (rows(&there)?, rows(&here)?);
-    if keeps_any_rows(plan) {
-        // Which rows a limit keeps is open: how many they are is not.
-        there.iter_mut().chain(&mut here).for_each(Vec::clear);
+    let local_rows: Vec<RecordBatch> =
+        execute_stream(local, Arc::clone(context))?.try_collect().await?;
+    let (mut remote_rows, mut local_rows) = (format_rows(&remote_rows)?, format_rows(&local_rows)?);
+    if has_limit(plan) {
+        // A limit may keep any rows, so only their number is compared.
+        remote_rows.iter_mut().chain(&mut local_rows).for_each(Vec::clear);
     }
-    there.sort();
-    here.sort();
-    if there == here {
-        let of = format!("{taken} of {all} file splits");
-        notes.add(NoteKind::Verified, format!("verified {of}: local and cluster results match"));
+    remote_rows.sort();
+    local_rows.sort();
+    if remote_rows == local_rows {
+        let splits = format!("{sampled_count} of {total_count} file splits");
+        notes
+            .add(NoteKind::Verified, format!("verified {splits}: local and cluster results match"));
         return Ok(());
     }
     let only = |these: &[Row], those: &[Row]| {
@@ -63,16 +68,16 @@ pub(super) async fn verify(
         let cells = row.into_iter().flatten().map(|cell| cell.as_deref().unwrap_or("NULL"));
         cells.collect::<Vec<_>>().join(", ")
     };
-    let counts = format!("{} rows on the cluster, {} locally", there.len(), here.len());
+    let counts = format!("{} rows on the cluster, {} locally", remote_rows.len(), local_rows.len());
     Err(Error::data(format!("cluster and local results differ on a sample of the files: {counts}"))
-        .hint(format!("only on the cluster: {}", only(&there, &here)))
-        .hint(format!("only locally: {}", only(&here, &there))))
+        .hint(format!("only on the cluster: {}", only(&remote_rows, &local_rows)))
+        .hint(format!("only locally: {}", only(&local_rows, &remote_rows))))
 }
 
-/// The plan over some of its files and pieces, how many these are, and how many there are.
-fn sampled(plan: &Plan, share: f64) -> Result<(Plan, usize, usize)> {
-    let (mut taken, mut all) = (0, 0);
-    let every = (1.0 / share.clamp(1e-6, 1.0)).round() as usize;
+/// Returns the plan over a sample of its file splits, the size of the sample, and the total.
+fn sample_splits(plan: &Plan, fraction: f64) -> Result<(Plan, usize, usize)> {
+    let (mut sampled_count, mut total_count) = (0, 0);
+    let step = (1.0 / fraction.clamp(1e-6, 1.0)).round() as usize;
     let plan = Arc::clone(plan).transform_up(|node| {
         let config = node
             .downcast_ref::<DataSourceExec>()
@@ -83,43 +88,43 @@ fn sampled(plan: &Plan, share: f64) -> Result<(Plan, usize, usize)> {
             .file_groups
             .iter()
             .map(|group| {
-                let some = group.files().iter().filter(|_| {
+                let selected = group.files().iter().filter(|_| {
                     number += 1;
-                    (number - 1) % every == 0
+                    (number - 1) % step == 0
                 });
-                FileGroup::new(some.cloned().collect())
+                FileGroup::new(selected.cloned().collect())
             })
             .collect();
-        taken += groups.iter().map(FileGroup::len).sum::<usize>();
-        all += number;
+        sampled_count += groups.iter().map(FileGroup::len).sum::<usize>();
+        total_count += number;
         let mut builder = FileScanConfigBuilder::from(config.clone()).with_file_groups(groups);
-        // What is read twice is noted once.
+        // The full run reports the same notes, so those of the sample are discarded.
         if let Some(rows) = config.file_source().downcast_ref::<RowSource>() {
             builder = builder.with_source(Arc::new(rows.with_notes(Notes::default())));
         }
         Ok(Transformed::yes(DataSourceExec::from_data_source(builder.build()) as Plan))
     });
-    Ok((plan.data()?, taken, all))
+    Ok((plan.data()?, sampled_count, total_count))
 }
 
-/// Whether an operator keeps some rows of which it does not matter which.
-fn keeps_any_rows(plan: &Plan) -> bool {
-    plan.fetch().is_some() || plan.children().into_iter().any(keeps_any_rows)
+/// Whether any operator has a row limit.
+fn has_limit(plan: &Plan) -> bool {
+    plan.fetch().is_some() || plan.children().into_iter().any(has_limit)
 }
 
-/// Values as text, None for NULL.
+/// Formatted values, with `None` for NULL.
 type Row = Vec<Option<String>>;
 
-/// Rows as text, numbers with the digits that do not depend on the order of additions.
-fn rows(batches: &[RecordBatch]) -> Result<Vec<Row>> {
-    let cannot = |error: std::io::Error| Error::new(ErrorKind::Internal, error.to_string());
+/// Formats rows. Floats are rounded to the digits that do not depend on the order of additions.
+fn format_rows(batches: &[RecordBatch]) -> Result<Vec<Row>> {
+    let format_error = |error: std::io::Error| Error::new(ErrorKind::Internal, error.to_string());
     let mut rows = Vec::new();
     for batch in batches {
-        let columns = Values::of(batch).map_err(cannot)?;
+        let columns = Values::of(batch).map_err(format_error)?;
         for row in 0..batch.num_rows() {
             let mut cells = Vec::with_capacity(columns.len());
             for (array, values) in batch.columns().iter().zip(&columns) {
-                let cell = values.get(row).map_err(cannot)?;
+                let cell = values.get(row).map_err(format_error)?;
                 cells.push(cell.map(|cell| match cell.parse::<f64>() {
                     Ok(number) if array.data_type().is_floating() => format!("{number:.9e}"),
                     _ => cell,

@@ -9,44 +9,44 @@ use tonic::Code;
 use super::Cluster;
 use crate::common::error::{Error, ErrorCode, ErrorKind};
 
-/// What to do where someone is there, and does not understand.
-const SAME_KEY: &str =
+/// The hint for a server that accepts the TCP connection but then fails the handshake.
+const KEY_HINT: &str =
     "if the cluster uses a key, pass the same one with --cluster-key FILE or SWATH_CLUSTER_KEY";
 
 impl Cluster {
     /// The error for a connection that could not be established.
     pub(super) fn connect_error(&self, cause: &str) -> Error {
         let address = &self.inner.address;
-        // What the system says is that nobody is there.
+        // An OS error means that nothing is listening, so the key is not the cause.
         let hint = match cause.contains("os error") || !self.inner.key.is_set() {
             true => "to start one: swath cluster up, or swath scheduler --listen HOST:PORT",
-            false => SAME_KEY,
+            false => KEY_HINT,
         };
         let error = Error::data(format!("cannot reach the scheduler at {address}: {cause}"))
             .with_code(ErrorCode::ConnectionFailure);
-        // It was there: somebody may be starting it anew.
-        match self.had_members() {
+        // The cluster was working before, so the scheduler may be restarting.
+        match self.had_executors() {
             true => error.hint(hint).transient(),
             false => error.hint(hint),
         }
     }
 
-    /// What a scheduler said no with.
+    /// The error for a failed gRPC call to the scheduler.
     pub(super) fn status_error(&self, status: &tonic::Status) -> Error {
-        let text = status.message();
-        if let Some(own) = Error::from_word(text) {
-            return own;
+        let message = status.message();
+        if let Some(decoded) = Error::from_word(message) {
+            return decoded;
         }
         let address = &self.inner.address;
-        let is_from_it = std::error::Error::source(status).is_none();
-        // Whoever has no key is cut off later.
-        let is_there = !text.contains("tcp connect error");
+        let is_from_scheduler = std::error::Error::source(status).is_none();
+        // A client without the key can connect over TCP, and is disconnected afterwards.
+        let is_listening = !message.contains("tcp connect error");
         match status.code() {
-            _ if is_there && !is_from_it && !self.had_members() => {
-                Error::data(format!("the scheduler at {address} rejected the connection: {text}"))
-                    .with_code(ErrorCode::ConnectionFailure)
-                    .hint(SAME_KEY)
-            }
+            _ if is_listening && !is_from_scheduler && !self.had_executors() => Error::data(
+                format!("the scheduler at {address} rejected the connection: {message}"),
+            )
+            .with_code(ErrorCode::ConnectionFailure)
+            .hint(KEY_HINT),
             Code::Unimplemented => Error::data(format!(
                 "the server at {address} is not a swath scheduler"
             ))
@@ -55,16 +55,17 @@ impl Cluster {
                 "start it with swath scheduler; a plain Ballista scheduler cannot run swath plans",
             ),
             Code::Unavailable => {
-                Error::data(format!("lost the connection to the scheduler at {address}: {text}"))
+                Error::data(format!("lost the connection to the scheduler at {address}: {message}"))
                     .with_code(ErrorCode::ConnectionFailure)
                     .hint("run the statement again when the scheduler is back")
                     .transient()
             }
-            _ => Error::data(format!("the scheduler at {address} returned an error: {text}")),
+            _ => Error::data(format!("the scheduler at {address} returned an error: {message}")),
         }
     }
 
-    /// A call that failed; the next one connects anew if the connection broke.
+    /// Like [`Self::status_error`], but also discards a broken connection so that the next call
+    /// reconnects.
     pub(super) fn reset_and_map_error(&self, status: &tonic::Status) -> Error {
         if matches!(status.code(), Code::Unavailable | Code::Unknown) {
             *self.inner.channel.lock() = None;
@@ -73,24 +74,24 @@ impl Cluster {
     }
 }
 
-pub(super) fn unexpected_reply(what: &str) -> Error {
-    Error::internal(format!("unexpected reply from the cluster: expected {what}"))
+pub(super) fn unexpected_reply(expected: &str) -> Error {
+    Error::internal(format!("unexpected reply from the cluster: expected {expected}"))
 }
 
-/// The error that a job ended with.
-pub(super) fn job_error(text: &str) -> Error {
-    if let Some(own) = Error::from_word(text) {
-        return own;
+/// The error of a failed job.
+pub(super) fn job_error(message: &str) -> Error {
+    if let Some(decoded) = Error::from_word(message) {
+        return decoded;
     }
-    if text.contains("Cancelled") || text.contains("cancelled") {
+    if message.contains("Cancelled") || message.contains("cancelled") {
         return Error::new(ErrorKind::Interrupted, "the job was canceled on the cluster");
     }
-    if text.contains("No space left on device") {
+    if message.contains("No space left on device") {
         return Error::new(ErrorKind::Limit, "no space left for shuffle files on an executor")
             .with_code(ErrorCode::DiskFull)
             .hint("start executors with --work-dir on a larger disk");
     }
-    let error = Error::data(format!("the statement failed on the cluster: {text}"));
-    // A disk that fails stays so; of lost executors the next attempt knows.
-    if text.contains("IO error") { error } else { error.transient() }
+    let error = Error::data(format!("the statement failed on the cluster: {message}"));
+    // A disk failure will recur, whereas the next attempt avoids lost executors.
+    if message.contains("IO error") { error } else { error.transient() }
 }

@@ -19,14 +19,14 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt};
 
 use super::errors::unexpected_reply;
-use super::{CLEANUP_WAIT, Cluster};
+use super::{CLEANUP_TIMEOUT, Cluster};
 use crate::cluster::MESSAGE_LEN_MAX;
 use crate::cluster::compact::detach_buffers;
 use crate::common::error::{Error, ErrorCode, Result};
 
 pub(super) type Rows = BoxStream<'static, Result<RecordBatch>>;
 
-/// How often, and after what time, a fetch of rows is tried again.
+/// The number of retries of a fetch, and the delay between them.
 const FETCH_RETRIES: u8 = 3;
 const FETCH_RETRY_MS: u64 = 500;
 
@@ -49,12 +49,12 @@ impl JobData {
     /// Deletes the result over the existing connection, which is cheaper than dropping it.
     pub(super) async fn delete(mut self) {
         let Some(request) = self.request.clone() else { return };
-        let sent = async {
+        let call = async {
             if let Ok(mut scheduler) = self.cluster.scheduler().await {
                 let _ = scheduler.clean_job_data(request).await;
             }
         };
-        let _ = tokio::time::timeout(CLEANUP_WAIT, sent).await;
+        let _ = tokio::time::timeout(CLEANUP_TIMEOUT, call).await;
         self.request = None;
     }
 }
@@ -68,20 +68,20 @@ impl Drop for JobData {
     }
 }
 
-/// The rows of one partition after another.
+/// Fetches the partitions sequentially.
 pub(super) fn fetch_in_order(
     locations: Vec<PartitionLocation>,
-    key: Option<EndpointOverrideFn>,
+    endpoint_override: Option<EndpointOverrideFn>,
 ) -> Rows {
     futures::stream::iter(locations)
-        .flat_map(move |file| fetch_partition(file, key.clone()))
+        .flat_map(move |file| fetch_partition(file, endpoint_override.clone()))
         .boxed()
 }
 
 /// The output of `merge`, given the sorted partitions of its input.
 pub(super) fn fetch_merged(
     locations: Vec<PartitionLocation>,
-    key: Option<EndpointOverrideFn>,
+    endpoint_override: Option<EndpointOverrideFn>,
     merge: &SortPreservingMergeExec,
     context: &TaskContext,
 ) -> Result<Rows> {
@@ -89,7 +89,7 @@ pub(super) fn fetch_merged(
         return Ok(futures::stream::empty().boxed());
     }
     let inputs = locations.into_iter().map(|file| {
-        let rows = fetch_partition(file, key.clone()).map_err(DataFusionError::from);
+        let rows = fetch_partition(file, endpoint_override.clone()).map_err(DataFusionError::from);
         Box::pin(RecordBatchStreamAdapter::new(merge.schema(), rows)) as SendableRecordBatchStream
     });
     let merged = StreamingMergeBuilder::new()
@@ -104,10 +104,9 @@ pub(super) fn fetch_merged(
     Ok(merged.map_err(Error::from).boxed())
 }
 
-/// The rows of one partition.
 fn fetch_partition(
     location: PartitionLocation,
-    key: Option<EndpointOverrideFn>,
+    endpoint_override: Option<EndpointOverrideFn>,
 ) -> impl Stream<Item = Result<RecordBatch>> + Send {
     let fetch = async move {
         let layout = location.layout();
@@ -115,10 +114,10 @@ fn fetch_partition(
         else {
             return Err(unexpected_reply("the location of a partition"));
         };
-        let lost = {
-            let place = format!("{}:{}", executor.host, executor.port);
+        let fetch_error = {
+            let address = format!("{}:{}", executor.host, executor.port);
             move |error: &dyn fmt::Display| {
-                Error::data(format!("cannot fetch the result from executor {place}: {error}"))
+                Error::data(format!("cannot fetch the result from executor {address}: {error}"))
                     .with_code(ErrorCode::ConnectionFailure)
                     .hint("run the statement again; it will use the remaining executors")
                     .transient()
@@ -131,18 +130,20 @@ fn fetch_partition(
             port,
             MESSAGE_LEN_MAX,
             false,
-            key.map(|key| Arc::new(BallistaConfigGrpcEndpoint::new(key))),
+            endpoint_override.map(|endpoint_override| {
+                Arc::new(BallistaConfigGrpcEndpoint::new(endpoint_override))
+            }),
             retries,
             FETCH_RETRY_MS,
             0,
             0,
         );
-        let mut client = client.await.map_err(|error| lost(&error))?;
+        let mut client = client.await.map_err(|error| fetch_error(&error))?;
         let (id, file) = (executor.id.as_str(), location.file_id);
         // As raw blocks: Flight messages would be decoded and compressed again by the executor.
         let rows = client.fetch_partition(id, &partition.into(), file, layout, false).await;
-        Ok(rows.map_err(|error| lost(&error))?.map(move |batch| -> Result<RecordBatch> {
-            let batch = batch.map_err(|error| lost(&error))?;
+        Ok(rows.map_err(|error| fetch_error(&error))?.map(move |batch| -> Result<RecordBatch> {
+            let batch = batch.map_err(|error| fetch_error(&error))?;
             Ok(detach_buffers(&batch, batch.schema())?)
         }))
     };

@@ -27,7 +27,7 @@ use super::Cluster;
 use super::errors::unexpected_reply;
 use super::fetch::{JobData, Rows, fetch_in_order, fetch_merged};
 use crate::cluster::distribute::{self, Subqueries};
-use crate::cluster::flight_actions::{Answer, End, Question};
+use crate::cluster::flight_actions::{ActionRequest, ActionResponse, JobSummary};
 use crate::cluster::{codec, scan_codec};
 use crate::common::error::{Error, Result};
 use crate::common::notes::{Notes, Record};
@@ -35,58 +35,58 @@ use crate::exec::progress::RemoteProgress;
 use crate::exec::stage_graph::Measured;
 
 impl Cluster {
-    /// Runs a plan and gives its rows; scalar subqueries run before.
+    /// Runs the scalar subqueries of a plan and then the plan itself, and returns its rows.
     ///
     /// # Errors
-    /// Those of the statement, and of the cluster.
+    /// When the statement or the cluster fails.
     pub(in crate::cluster) async fn run(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         context: &TaskContext,
         notes: &Notes,
-        elsewhere: &RemoteProgress,
+        progress: &RemoteProgress,
     ) -> Result<Rows> {
         let settings = crate::cluster::job_settings(context.session_config(), &plan);
         for Subqueries { links, results } in distribute::subqueries(&plan) {
             results.clear();
             for link in links {
-                let rows = self.run_job(&link.plan, &settings, context, notes, elsewhere).await?;
+                let rows = self.run_job(&link.plan, &settings, context, notes, progress).await?;
                 results.set(link.index, scalar_value(rows, &link.plan).await?)?;
             }
         }
-        let files = scan_codec::files_of(&plan);
-        elsewhere.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
-        self.run_job(&plan, &settings, context, notes, elsewhere).await
+        let files = scan_codec::scanned_files(&plan);
+        progress.set_total(files.len() as u64, files.iter().map(|file| file.len).sum());
+        self.run_job(&plan, &settings, context, notes, progress).await
     }
 
-    /// A final merge runs here, on the rows as they are fetched. As a stage, it would read and write
-    /// the whole result once more on a single core.
+    /// Runs one job. A final merge runs on the client, as the rows are fetched. As a stage, it
+    /// would read and write the whole result once more on a single core.
     async fn run_job(
         &self,
         mut plan: &Arc<dyn ExecutionPlan>,
         settings: &[KeyValuePair],
         context: &TaskContext,
         notes: &Notes,
-        elsewhere: &RemoteProgress,
+        progress: &RemoteProgress,
     ) -> Result<Rows> {
         while let Some(subqueries) = plan.downcast_ref::<ScalarSubqueryExec>() {
             plan = subqueries.input();
         }
         let merge = plan.downcast_ref::<SortPreservingMergeExec>();
-        let sent = merge.map_or(plan, SortPreservingMergeExec::input);
-        let job = self.submit(sent, settings.to_vec()).await?;
-        let (locations, mut stages, data) = job.finish(notes, elsewhere).await?;
-        let key = self.inner.key.of_ballista();
+        let remote_plan = merge.map_or(plan, SortPreservingMergeExec::input);
+        let job = self.submit(remote_plan, settings.to_vec()).await?;
+        let (locations, mut stages, data) = job.finish(notes, progress).await?;
+        let endpoint_override = self.inner.key.endpoint_override();
         let rows = match merge {
             Some(merge) => {
                 let sorted = stages.last().map_or(0, |stage| stage.row_count);
                 let row_count = merge.fetch().map_or(sorted, |limit| sorted.min(limit as u64));
                 stages.push(Measured { task_done_count: 1, row_count, ..Measured::default() });
-                fetch_merged(locations, key, merge, context)?
+                fetch_merged(locations, endpoint_override, merge, context)?
             }
-            None => fetch_in_order(locations, key),
+            None => fetch_in_order(locations, endpoint_override),
         };
-        elsewhere.add_measured(stages);
+        progress.add_measured(stages);
         let deleted =
             futures::stream::once(data.delete()).filter_map(|()| std::future::ready(None));
         Ok(rows.chain(deleted).boxed())
@@ -98,7 +98,7 @@ impl Cluster {
         settings: Vec<KeyValuePair>,
     ) -> Result<Job> {
         let bytes = codec::encode_plan(plan, &self.inner.codec)?;
-        let session = self.new_session();
+        let session = self.new_session_id();
         let params = ExecuteQueryParams {
             session_id: session.clone(),
             settings,
@@ -107,11 +107,11 @@ impl Cluster {
         };
         let mut request = Request::new(params);
         insert_version_header(request.metadata_mut());
-        let answer = self.scheduler().await?.execute_query(request).await;
-        let answer = answer.map_err(|status| self.reset_and_map_error(&status))?.into_inner();
-        match answer.result {
+        let response = self.scheduler().await?.execute_query(request).await;
+        let response = response.map_err(|status| self.reset_and_map_error(&status))?.into_inner();
+        match response.result {
             Some(Submitted::Success(success)) => {
-                Ok(Job { cluster: self.clone(), id: success.job_id, session, is_open: true })
+                Ok(Job { cluster: self.clone(), id: success.job_id, session, cancel_on_drop: true })
             }
             Some(Submitted::Failure(failure)) => {
                 Err(Error::internal(format!("the scheduler rejected the job: {failure:?}")))
@@ -120,8 +120,8 @@ impl Cluster {
         }
     }
 
-    /// A name that no other client gives.
-    fn new_session(&self) -> String {
+    /// A session ID that is unique among clients.
+    fn new_session_id(&self) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_nanos());
         let nth = self.inner.next_session.fetch_add(1, Ordering::Relaxed);
         format!("swath-{}-{now:x}-{nth}", std::process::id())
@@ -134,8 +134,8 @@ async fn scalar_value(
     plan: &Arc<dyn ExecutionPlan>,
 ) -> Result<ScalarValue> {
     let batches: Vec<RecordBatch> = rows.try_collect().await?;
-    let mut filled = batches.iter().filter(|batch| batch.num_rows() > 0);
-    match (filled.next(), filled.next()) {
+    let mut non_empty = batches.iter().filter(|batch| batch.num_rows() > 0);
+    match (non_empty.next(), non_empty.next()) {
         (None, _) => Ok(ScalarValue::try_from(plan.schema().field(0).data_type())?),
         (Some(one), None) if one.num_rows() == 1 => {
             Ok(ScalarValue::try_from_array(one.column(0), 0)?)
@@ -144,12 +144,12 @@ async fn scalar_value(
     }
 }
 
-/// A job of the scheduler; cancelled when it is dropped before its end.
+/// A submitted Ballista job. Dropping it before it has finished cancels it.
 pub(super) struct Job {
     pub(super) cluster: Cluster,
     pub(super) id: String,
     session: String,
-    pub(super) is_open: bool,
+    pub(super) cancel_on_drop: bool,
 }
 
 impl Job {
@@ -157,33 +157,33 @@ impl Job {
     async fn finish(
         mut self,
         notes: &Notes,
-        elsewhere: &RemoteProgress,
+        progress: &RemoteProgress,
     ) -> Result<(Vec<PartitionLocation>, Vec<Measured>, JobData)> {
-        let mut locations = self.wait_until_finished(elsewhere).await?;
+        let mut locations = self.wait_until_finished(progress).await?;
         locations.sort_by_key(|file| file.partition_id.as_ref().map(|id| id.partition_id));
-        let end = self.end().await?;
+        let summary = self.fetch_summary().await?;
         let mut records: BTreeMap<Record, u64> = BTreeMap::new();
-        for (record, count) in end.said {
+        for (record, count) in summary.notes {
             *records.entry(record).or_default() += count;
         }
         for (record, count) in records {
             notes.take_over(record, count);
         }
-        self.is_open = false;
+        self.cancel_on_drop = false;
         let data = JobData::new(self.cluster.clone(), self.id.clone());
         let session = self.session.clone();
-        drop(tokio::spawn(forget_session(self.cluster.clone(), session)));
-        Ok((locations, end.stages, data))
+        drop(tokio::spawn(remove_session(self.cluster.clone(), session)));
+        Ok((locations, summary.stages, data))
     }
 
-    /// What there is to be known of the job once it has ended, if its rows can be believed.
-    async fn end(&self) -> Result<End> {
-        let answer = self.cluster.ask_scheduler(Question::Ended(self.id.clone())).await?;
-        let Answer::Ended(end) = answer else {
+    /// Fetches the summary of the finished job, and fails if its shuffles were inconsistent.
+    async fn fetch_summary(&self) -> Result<JobSummary> {
+        let response = self.cluster.ask_scheduler(ActionRequest::Ended(self.id.clone())).await?;
+        let ActionResponse::Ended(summary) = response else {
             return Err(unexpected_reply("the final job status"));
         };
-        match &end.fault {
-            None => Ok(end),
+        match &summary.fault {
+            None => Ok(summary),
             Some(fault) => Err(Error::data(format!("shuffle consistency check failed: {fault}"))
                 .hint("executors were lost during execution; run the statement again")
                 .transient()),
@@ -193,7 +193,7 @@ impl Job {
 
 impl Drop for Job {
     fn drop(&mut self) {
-        if !self.is_open {
+        if !self.cancel_on_drop {
             return;
         }
         let params = CancelJobParams { job_id: self.id.clone() };
@@ -203,7 +203,7 @@ impl Drop for Job {
     }
 }
 
-async fn forget_session(cluster: Cluster, session_id: String) {
+async fn remove_session(cluster: Cluster, session_id: String) {
     if let Ok(mut scheduler) = cluster.scheduler().await {
         let _ = scheduler.remove_session(RemoveSessionParams { session_id }).await;
     }

@@ -20,26 +20,26 @@ use tonic::transport::Channel;
 
 use self::errors::unexpected_reply;
 use super::codec::Codec;
-use super::flight_actions::{Answer, Member, Question, ask, connect};
+use super::flight_actions::{ActionRequest, ActionResponse, Member, connect, send_action};
 use super::tls::Key;
 use super::{MESSAGE_LEN_MAX, scan_codec};
 use crate::common::error::{Error, Result};
 
 /// The longest interval between two status requests.
-const POLL_LAST: Duration = Duration::from_millis(100);
-/// So long executors may take to find a scheduler that was started anew.
-const COMEBACK_WAIT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
+/// How long executors may take to register with a restarted scheduler.
+const REREGISTER_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a statement waits for the scheduler to cancel its job or to delete its result.
-const CLEANUP_WAIT: Duration = Duration::from_secs(2);
-/// Of more objects, about so many are looked at by each executor before a statement runs.
-const OBJECTS_LOOKED_AT: usize = 32;
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(2);
+/// The approximate size of the sample of objects that each executor checks before a statement runs.
+const OBJECT_SAMPLE_SIZE: usize = 32;
 
-/// A cluster as its clients know it: the address of its scheduler. Cheap to clone.
+/// A client's handle to a cluster. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Cluster {
     inner: Arc<Inner>,
-    /// The share of a statement's files that is run here as well, to compare.
-    verified_share: Option<f64>,
+    /// For `--verify-local`: the fraction of a statement's files that also runs locally.
+    verify_fraction: Option<f64>,
 }
 
 struct Inner {
@@ -47,8 +47,8 @@ struct Inner {
     key: Key,
     codec: Codec,
     channel: Mutex<Option<Channel>>,
-    /// Whether there were executors when it was asked last.
-    had_members: AtomicBool,
+    /// Whether the last call of [`Cluster::members`] found any executors.
+    had_executors: AtomicBool,
     next_session: AtomicU64,
 }
 
@@ -60,7 +60,7 @@ impl Inner {
             codec: Codec::default(),
             channel: Mutex::default(),
             next_session: AtomicU64::new(0),
-            had_members: AtomicBool::new(false),
+            had_executors: AtomicBool::new(false),
         }
     }
 }
@@ -74,10 +74,10 @@ impl fmt::Debug for Cluster {
 type Scheduler = SchedulerGrpcClient<Channel>;
 
 impl Cluster {
-    /// A cluster by the address of its scheduler, as in `df://host:50050`.
+    /// Creates a client from a scheduler address such as `df://host:50050`, without connecting.
     ///
     /// # Errors
-    /// When the text is no address.
+    /// When the address is invalid.
     pub(crate) fn new(address: &str) -> Result<Self> {
         let bare = address.strip_prefix("df://").unwrap_or(address).trim_end_matches('/');
         let fail = || {
@@ -94,25 +94,24 @@ impl Cluster {
         if bare.contains(['/', ' ', '@']) {
             return Err(fail());
         }
-        Ok(Cluster { inner: Arc::new(Inner::new(bare, Key::default())), verified_share: None })
+        Ok(Cluster { inner: Arc::new(Inner::new(bare, Key::default())), verify_fraction: None })
     }
 
-    /// The same cluster, whose processes ask for this key.
+    /// Sets the cluster key that the client presents.
     #[must_use]
     pub(crate) fn with_key(self, key: Key) -> Self {
         let inner = Arc::new(Inner::new(self.inner.address.clone(), key));
         Cluster { inner, ..self }
     }
 
-    /// The same cluster, with this share of each statement's files run here as well, to compare.
+    /// Sets the fraction of each statement's files that also runs locally, for comparison.
     #[must_use]
-    pub(crate) fn verified(self, share: f64) -> Self {
-        Cluster { verified_share: Some(share), ..self }
+    pub(crate) fn with_verify_fraction(self, fraction: f64) -> Self {
+        Cluster { verify_fraction: Some(fraction), ..self }
     }
 
-    /// The share of a statement's files that is run here as well.
-    pub(super) fn verified_share(&self) -> Option<f64> {
-        self.verified_share
+    pub(super) fn verify_fraction(&self) -> Option<f64> {
+        self.verify_fraction
     }
 
     /// The scheduler's host and port.
@@ -120,51 +119,52 @@ impl Cluster {
         &self.inner.address
     }
 
-    /// The executors that the scheduler knows.
+    /// The executors that are registered with the scheduler.
     ///
     /// # Errors
-    /// When the scheduler cannot be reached, or is none of ours.
+    /// When the scheduler cannot be reached, or is not a swath scheduler.
     pub(crate) async fn members(&self) -> Result<Vec<Member>> {
-        let asked = Instant::now();
+        let started = Instant::now();
         loop {
-            let found = self.members_now().await;
-            let are_there = found.as_ref().is_ok_and(|members| !members.is_empty());
-            let were_there = self.inner.had_members.swap(are_there, Ordering::Relaxed);
-            // Executors come back to a scheduler that was started anew.
-            if are_there || !were_there || asked.elapsed() > COMEBACK_WAIT {
+            let found = self.fetch_executors().await;
+            let has_executors = found.as_ref().is_ok_and(|members| !members.is_empty());
+            let had_any = self.inner.had_executors.swap(has_executors, Ordering::Relaxed);
+            // If the executors have disappeared, wait: they reconnect to a restarted scheduler.
+            if has_executors || !had_any || started.elapsed() > REREGISTER_TIMEOUT {
                 return found;
             }
-            self.inner.had_members.store(true, Ordering::Relaxed);
-            tokio::time::sleep(POLL_LAST).await;
+            self.inner.had_executors.store(true, Ordering::Relaxed);
+            tokio::time::sleep(POLL_INTERVAL_MAX).await;
         }
     }
 
-    async fn members_now(&self) -> Result<Vec<Member>> {
-        match self.ask_scheduler(Question::Members).await? {
-            Answer::Members(members) => Ok(members),
+    async fn fetch_executors(&self) -> Result<Vec<Member>> {
+        match self.ask_scheduler(ActionRequest::Members).await? {
+            ActionResponse::Members(members) => Ok(members),
             _ => Err(unexpected_reply("the list of executors")),
         }
     }
 
-    /// Finds out whether all executors see the files of a plan as they were seen here.
+    /// Checks that all executors see the same versions of the plan's files as the client.
     pub(super) async fn check_files(
         &self,
         members: &[Member],
         plan: &Arc<dyn ExecutionPlan>,
     ) -> Result<()> {
-        let mut files = scan_codec::files_of(plan);
+        let mut files = scan_codec::scanned_files(plan);
         if files.is_empty() {
             return Ok(());
         }
-        // All see the same objects or none: whoever reads one looks at its state anyway.
-        if files.iter().all(|file| file.is_object) && files.len() > OBJECTS_LOOKED_AT {
-            let step = files.len() / OBJECTS_LOOKED_AT;
+        // A sample is enough, since executors see all objects or none, and a task checks the
+        // version of each object that it opens.
+        if files.iter().all(|file| file.is_object) && files.len() > OBJECT_SAMPLE_SIZE {
+            let step = files.len() / OBJECT_SAMPLE_SIZE;
             files = files.into_iter().step_by(step).collect();
         }
-        // Who is gone does not answer: the scheduler will notice, and gives it nothing to do.
-        let answers = self.ask_members(members, &Question::Look(files)).await;
-        let missing = answers.into_iter().find_map(|answer| match answer {
-            Answer::Missing(missing) => missing,
+        // A lost executor does not respond. The scheduler will notice, and assign it no tasks.
+        let responses = self.ask_executors(members, &ActionRequest::CheckFiles(files)).await;
+        let missing = responses.into_iter().find_map(|response| match response {
+            ActionResponse::Missing(missing) => missing,
             _ => None,
         });
         let Some((error, count)) = missing else { return Ok(()) };
@@ -177,23 +177,27 @@ impl Cluster {
         })
     }
 
-    /// What executors answer to a question, those that answer at all.
-    async fn ask_members(&self, members: &[Member], question: &Question) -> Vec<Answer> {
-        let asked = members.iter().map(|member| async move {
+    /// Sends a request to all executors concurrently, and ignores those that fail.
+    async fn ask_executors(
+        &self,
+        members: &[Member],
+        request: &ActionRequest,
+    ) -> Vec<ActionResponse> {
+        let calls = members.iter().map(|member| async move {
             let channel = connect(&member.address(), &self.inner.key).await.ok()?;
-            ask(channel, question).await.ok()
+            send_action(channel, request).await.ok()
         });
-        futures::future::join_all(asked).await.into_iter().flatten().collect()
+        futures::future::join_all(calls).await.into_iter().flatten().collect()
     }
 
-    async fn ask_scheduler(&self, question: Question) -> Result<Answer> {
+    async fn ask_scheduler(&self, request: ActionRequest) -> Result<ActionResponse> {
         let channel = self.channel().await?;
-        ask(channel, &question).await.map_err(|status| self.status_error(&status))
+        send_action(channel, &request).await.map_err(|status| self.status_error(&status))
     }
 
     async fn channel(&self) -> Result<Channel> {
-        let known = self.inner.channel.lock().clone();
-        if let Some(channel) = known {
+        let cached = self.inner.channel.lock().clone();
+        if let Some(channel) = cached {
             return Ok(channel);
         }
         let channel = connect(&self.inner.address, &self.inner.key).await;
@@ -219,17 +223,17 @@ impl Cluster {
                     }
                 };
                 let _ =
-                    runtime.block_on(async { tokio::time::timeout(CLEANUP_WAIT, called).await });
+                    runtime.block_on(async { tokio::time::timeout(CLEANUP_TIMEOUT, called).await });
             }
             let _ = sender.send(());
         });
         if thread.is_ok() {
-            let _ = receiver.recv_timeout(CLEANUP_WAIT);
+            let _ = receiver.recv_timeout(CLEANUP_TIMEOUT);
         }
     }
 
-    fn had_members(&self) -> bool {
-        self.inner.had_members.load(Ordering::Relaxed)
+    fn had_executors(&self) -> bool {
+        self.inner.had_executors.load(Ordering::Relaxed)
     }
 
     async fn scheduler(&self) -> Result<Scheduler> {

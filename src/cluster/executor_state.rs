@@ -1,0 +1,100 @@
+//! The state that outlives a task on an executor: storage, cached layouts and the progress of jobs.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use super::flight_actions::Activity;
+use super::scan_codec::LayoutCache;
+use crate::common::notes::Notes;
+use crate::dataset::listing::StorageContext;
+
+/// Once this many jobs are tracked, those without running tasks are evicted.
+const TRACKED_JOBS_MAX: usize = 64;
+
+/// The state that all tasks of an executor share.
+#[derive(Debug)]
+pub(super) struct ExecutorState {
+    /// The name of the executor in error messages.
+    pub(super) name: String,
+    pub(super) storage: StorageContext,
+    pub(super) layouts: LayoutCache,
+    /// The memory limit of all tasks together.
+    pub(super) memory_bytes: Option<usize>,
+    /// The progress of each job, by job ID.
+    jobs: Mutex<BTreeMap<String, JobProgress>>,
+}
+
+impl ExecutorState {
+    pub(super) fn new(name: String, storage: StorageContext, memory_bytes: Option<usize>) -> Self {
+        ExecutorState {
+            name,
+            storage,
+            memory_bytes,
+            layouts: LayoutCache::default(),
+            jobs: Mutex::default(),
+        }
+    }
+
+    /// The activity of this executor, for one job or for all.
+    pub(super) fn activity(&self, job: Option<&str>) -> Activity {
+        let jobs = self.jobs.lock();
+        let selected = jobs.iter().filter(|(id, _)| job.is_none_or(|job| job == id.as_str()));
+        let mut activity = Activity::default();
+        for (_, JobProgress { running, rows_read, bytes_read }) in selected {
+            let counts = || running.iter().map(Notes::counts);
+            activity.task_count += running.len();
+            activity.rows_read +=
+                rows_read + counts().map(|counts| load(&counts.rows_read)).sum::<u64>();
+            activity.bytes_read +=
+                bytes_read + counts().map(|counts| load(&counts.bytes_passed)).sum::<u64>();
+        }
+        activity
+    }
+}
+
+fn load(count: &AtomicU64) -> u64 {
+    count.load(Ordering::Relaxed)
+}
+
+/// The progress of one job on this executor.
+#[derive(Debug, Default)]
+struct JobProgress {
+    /// The notes of the running tasks, which hold their scan counters.
+    running: Vec<Notes>,
+    /// The totals of the finished tasks.
+    rows_read: u64,
+    bytes_read: u64,
+}
+
+/// Counts a task as running until it is dropped.
+#[derive(Debug)]
+pub(super) struct RunningTask {
+    job: String,
+    pub(super) executor: Arc<ExecutorState>,
+    notes: Notes,
+}
+
+impl RunningTask {
+    pub(super) fn new(job: String, executor: Arc<ExecutorState>, notes: Notes) -> Self {
+        let mut jobs = executor.jobs.lock();
+        if jobs.len() >= TRACKED_JOBS_MAX {
+            jobs.retain(|_, job| !job.running.is_empty());
+        }
+        jobs.entry(job.clone()).or_default().running.push(notes.clone());
+        drop(jobs);
+        RunningTask { job, executor, notes }
+    }
+}
+
+impl Drop for RunningTask {
+    fn drop(&mut self) {
+        if let Some(job) = self.executor.jobs.lock().get_mut(&self.job) {
+            job.running.retain(|running| !running.is_same(&self.notes));
+            job.rows_read += load(&self.notes.counts().rows_read);
+            job.bytes_read += load(&self.notes.counts().bytes_passed);
+        }
+    }
+}
