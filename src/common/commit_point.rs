@@ -1,8 +1,8 @@
 //! The commit point: decides, once, whether a statement takes effect or is canceled.
 //!
-//! A writer passes the gate just before the step that publishes its work. A cancellation closes the
-//! gate before it is reported. Only one of them can succeed, so a user who sees "interrupted" can
-//! safely run an INSERT again.
+//! A writer passes the commit point just before the step that publishes its work. A cancellation
+//! closes it before it is reported. Only one of them can succeed, so a user who sees "interrupted"
+//! can safely run an INSERT again.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::error::{Error, ErrorCode, ErrorKind, Result};
 use super::notes::Notes;
 
-/// The gate of one statement. Cheap to clone.
+/// The commit point of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CommitPoint {
     state: watch::Sender<State>,
@@ -28,18 +28,19 @@ enum State {
 }
 
 impl CommitPoint {
-    /// Makes this handle and its clones refuse to pass if one of these notes is a warning.
-    pub(crate) fn refuse_warnings(&mut self, notes: &Notes) {
+    /// Makes [`Self::pass`] fail on this handle and its clones if `notes` contains a warning.
+    pub(crate) fn fail_on_warnings(&mut self, notes: &Notes) {
         notes.set_fatal(true);
         self.fatal_notes = Some(notes.clone());
     }
 
-    /// Fails if the statement is stopped: what is left to do would be in vain.
+    /// Fails if the statement is canceled.
     pub(crate) fn check(&self) -> Result<()> {
         if *self.state.borrow() == State::Closed { Err(interrupted()) } else { Ok(()) }
     }
 
-    /// Fails if a wait for a lock has to end. After the commit point, it never has to.
+    /// Fails if the statement is canceled, or if a lock wait that began at `started` has timed out.
+    /// Neither applies once the commit point is passed.
     pub(crate) fn check_lock_wait(&self, started: Instant) -> Result<()> {
         match self.lock_timeout {
             Some(timeout) if started.elapsed() >= timeout && !self.is_passed() => {
@@ -52,48 +53,48 @@ impl CommitPoint {
         }
     }
 
-    /// Fails if the statement is stopped; else it no longer can be.
+    /// Fails if the statement is canceled. Otherwise, it can no longer be canceled.
     pub(crate) fn pass(&self) -> Result<()> {
         if let Some(notes) = &self.fatal_notes {
             notes.check_fatal()?;
             notes.set_fatal(false);
         }
-        self.turn(State::Open, State::Passed);
+        self.transition(State::Open, State::Passed);
         self.check()
     }
 
-    /// Whether the statement takes effect, or has.
+    /// Whether the statement is committing or has committed.
     pub(crate) fn is_passed(&self) -> bool {
         *self.state.borrow() == State::Passed
     }
 
-    /// Says that the step behind the gate has failed, and changed nothing.
+    /// Allows cancellation again, after the publishing step has failed without any effect.
     pub(crate) fn reopen(&self) {
-        self.turn(State::Passed, State::Open);
+        self.transition(State::Passed, State::Open);
     }
 
-    /// Closes it; waits for as long as it is passed.
+    /// Cancels the statement. If the commit point is passed, waits until it is reopened.
     pub(crate) async fn close(&self) {
         let mut changes = self.state.subscribe();
         while self.check().is_ok() {
-            self.turn(State::Open, State::Closed);
-            // This gate holds the sender: it is never gone.
+            self.transition(State::Open, State::Closed);
+            // `self` holds the sender, so the channel cannot close.
             let _ = changes.changed().await;
         }
     }
 
-    fn turn(&self, from: State, to: State) {
+    fn transition(&self, from: State, to: State) {
         self.state.send_if_modified(|state| {
-            let turns = *state == from;
-            if turns {
+            let applies = *state == from;
+            if applies {
                 *state = to;
             }
-            turns
+            applies
         });
     }
 }
 
-/// The error of a statement that the user has stopped.
+/// The error of a canceled statement.
 pub(crate) fn interrupted() -> Error {
     Error::new(ErrorKind::Interrupted, "interrupted")
 }
@@ -111,7 +112,7 @@ mod tests {
     use futures::FutureExt;
 
     #[test]
-    fn it_is_passed_or_closed_and_never_both() {
+    fn a_commit_point_is_passed_or_closed_but_never_both() {
         let commit_point = CommitPoint::default();
         assert!(commit_point.pass().is_ok());
         let mut closing = Box::pin(commit_point.close());

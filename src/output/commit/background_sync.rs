@@ -11,7 +11,7 @@ use std::thread::{Builder, JoinHandle};
 
 use crate::common::platform::files::sync_data;
 
-/// A sync starts once this much has been written since the start of the one before.
+/// A sync starts once this much has been written since the start of the previous one.
 const UNSYNCED_LEN_MIN_BYTES: usize = 8 << 20;
 
 /// A regular file with at most one sync in progress. `flush` waits for it, and must be called.

@@ -1,7 +1,7 @@
 //! A row change in a local Parquet directory: patched files and new rows in one commit.
 //!
 //! Invariant: the commit fails with a transient error if a file that the statement has read was
-//! changed or removed. Files that were appended meanwhile stay.
+//! changed or removed. Files that were appended concurrently are kept.
 
 use std::fs::{self, Metadata};
 use std::io;
@@ -13,19 +13,20 @@ use parking_lot::Mutex;
 
 use super::destination::{Destination, join};
 use super::journal::Journal;
-use super::origins::{FROM, PATCH, origin_key_of};
+use super::origins::{FROM, PATCH, origin_key_from_metadata};
+use super::publish::bump_versions;
 use super::replace::STEM_LEN_MAX_BYTES;
-use super::turn::{Turn, dataset_root};
-use super::{Commit, JOURNAL, Version, bump_all};
+use super::row_change_lock::{RowChangeLock, dataset_root};
+use super::{Commit, DirectoryVersion, JOURNAL};
 use crate::common::error::{Error, Result};
 use crate::common::platform::files::common_permissions;
 use crate::common::platform::paths::{canonicalize, path_text};
 use crate::output::partition::names::record_varchar_keys;
 use crate::output::{
-    FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
+    FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
 };
 
-/// Starts the replacement of a file, on any thread.
+/// Creates the replacement of a file. It can be called on any thread.
 pub(crate) type CreateFile = Box<dyn FnOnce() -> Result<OutputFile> + Send>;
 
 /// How files with new rows are written.
@@ -53,24 +54,24 @@ impl DirectoryChange {
     pub(crate) fn begin(
         target: &Path,
         mut read: Vec<(PathBuf, Metadata)>,
-        turn: Option<&Turn>,
+        row_lock: Option<&RowChangeLock>,
         new: NewFiles,
     ) -> Result<Self> {
         let PartitionedWriteOptions { sandbox, commit_point, transaction, .. } =
             new.options.clone();
         let options =
             PartitionedWriteOptions { sandbox, commit_point, transaction, ..Default::default() };
-        let mut commit = Commit::begin_within(target, options)?;
+        let mut commit = Commit::begin_append(target, options)?;
         // A new file may have the rows of any old one.
         commit.permissions = read.iter().map(|(_, it)| it.permissions()).reduce(common_permissions);
-        read.extend(turn.map(|turn| turn.file.clone()));
+        read.extend(row_lock.map(|row_lock| row_lock.file.clone()));
         commit.moves_rows = true;
         (commit.read, commit.declarations) = (read, new.options.declarations.clone());
         Ok(DirectoryChange { commit: Arc::new(Mutex::new(commit)), new })
     }
 
-    /// Removes a file. The result starts its replacement, if it gets one. If the statement
-    /// `only_deletes`, the other rows keep their values.
+    /// Marks a file for removal, and returns a function that creates its replacement, if it needs
+    /// one. `only_deletes` means that the remaining rows keep their values.
     pub(crate) fn replace(&self, file: usize, only_deletes: bool) -> Result<CreateFile> {
         let mut commit = self.commit.lock();
         let (path, metadata) = commit.read[file].clone();
@@ -86,8 +87,8 @@ impl DirectoryChange {
         let (stem, extension) = split.unwrap_or((name.as_str(), "parquet"));
         let stem = stem.split_once(PATCH).map_or(stem, |(original, _)| original);
         let stem = &stem[..stem.floor_char_boundary(STEM_LEN_MAX_BYTES)];
-        let origin =
-            only_deletes.then(|| format!("{FROM}{:016x}", origin_key_of(&absolute, &metadata)));
+        let origin = only_deletes
+            .then(|| format!("{FROM}{:016x}", origin_key_from_metadata(&absolute, &metadata)));
         let (id, origin) = (&commit.id, origin.unwrap_or_default());
         let name = format!("{stem}{PATCH}{id}-{file:05}{origin}.{extension}");
         let directory = path_text(path.parent().unwrap_or(Path::new("")));
@@ -101,7 +102,7 @@ impl DirectoryChange {
         }))
     }
 
-    /// A writer of new rows. Its files wait for [`DirectoryChange::publish`].
+    /// Returns a writer for new rows. Its files stay staged until [`DirectoryChange::publish`].
     pub(crate) fn row_writer(&self) -> Result<PartitionedWriter> {
         let NewFiles { schema, keys, file, options, .. } = self.new.clone();
         let (destination, format) = (Box::new(self.clone()), OutputFormat::Parquet);
@@ -122,10 +123,10 @@ impl DirectoryChange {
         file.check(format, 0).map(drop)
     }
 
-    /// With `made_from`, even an append since that version is a conflict.
-    pub(crate) fn publish(&self, made_from: Option<Version>) -> Result<()> {
+    /// With a `read_version`, even an append since that version is a conflict.
+    pub(crate) fn publish(&self, read_version: Option<DirectoryVersion>) -> Result<()> {
         let mut commit = self.commit.lock();
-        commit.made_from = made_from;
+        commit.read_version = read_version;
         let published = match &commit.transaction {
             Some((writes, earlier)) => commit.defer(&writes.directories, earlier),
             None => commit.publish_change(),
@@ -150,30 +151,30 @@ impl Destination for DirectoryChange {
         commit.create(&directory, extension)
     }
 
-    fn commit(self: Box<Self>, _files: &mut [Written]) -> Result<bool> {
+    fn commit(self: Box<Self>, _files: &mut [WrittenFile]) -> Result<bool> {
         Ok(true)
     }
 }
 
 impl Commit {
     pub(super) fn publish_change(&self) -> io::Result<()> {
-        let directories = self.parents_of(self.replaced.iter().map(|(path, _)| path));
+        let directories = self.parent_directories(self.replaced.iter().map(|(path, _)| path));
         // The writers of a subdirectory that is not a partition lock only its own journal.
-        let mut held = Vec::new();
+        let mut journals = Vec::new();
         for directory in directories.iter().rev() {
             if dataset_root(directory) == directory.as_path() && directory.join(JOURNAL).is_dir() {
-                held.push(Journal::lock(directory, &self.disk, &self.commit_point)?);
+                journals.push(Journal::lock(directory, &self.disk, &self.commit_point)?);
             }
         }
-        let datasets = self.lock_dataset()?;
+        let datasets = self.lock_parent_datasets()?;
         self.publish_through_journal()?;
-        bump_all(&datasets);
-        // The name of an empty directory is a deleted value. The lock keeps other commits from
-        // moving files into one.
+        bump_versions(&datasets);
+        // The name of an empty partition directory would still show a deleted value. The lock keeps
+        // other commits from moving files into it meanwhile.
         if let Ok(_journal) = Journal::lock(&self.target, &self.disk, &self.commit_point) {
-            self.remove_empty(&directories);
+            self.remove_empty_directories(&directories);
         }
-        drop((held, datasets));
+        drop((journals, datasets));
         Ok(())
     }
 }

@@ -5,11 +5,11 @@
 use datafusion::arrow::array::RecordBatch;
 use parking_lot::Mutex;
 
+use super::Commit;
 use super::atomic_file::OutputFile;
-use super::{Commit, IfExists};
 use crate::common::error::Result;
 use crate::common::platform::paths::path_text;
-use crate::output::partition::writer::Written;
+use crate::output::partition::writer::WrittenFile;
 
 /// A local directory, a directory in an object store, or a Delta table.
 pub(in crate::output) trait Destination: Send + Sync {
@@ -23,24 +23,17 @@ pub(in crate::output) trait Destination: Send + Sync {
         true
     }
 
-    /// Starts a file in a partition such as `year=2024`. Files are numbered in the order of calls.
+    /// Starts a file in a partition such as `year=2024`. Files are numbered in call order.
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile>;
 
-    /// Sees the rows that go into a file.
+    /// Called with the rows that are written to the file `number`.
     fn observe(&self, _number: usize, _rows: &RecordBatch) -> Result<()> {
         Ok(())
     }
 
     /// Makes the finished files visible, and sets their paths. Returns false if another writer
     /// committed the same batch first.
-    fn commit(self: Box<Self>, files: &mut [Written]) -> Result<bool>;
-}
-
-impl IfExists {
-    /// Whether new files join existing ones, which they must therefore match.
-    pub(crate) fn adds(self) -> bool {
-        matches!(self, IfExists::Append | IfExists::ReplacePartitions)
-    }
+    fn commit(self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool>;
 }
 
 impl Destination for Mutex<Commit> {
@@ -48,7 +41,7 @@ impl Destination for Mutex<Commit> {
         self.lock().create(partition, extension)
     }
 
-    fn commit(self: Box<Self>, files: &mut [Written]) -> Result<bool> {
+    fn commit(self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool> {
         let commit = self.into_inner();
         for (file, (partition, path)) in files.iter_mut().zip(commit.paths()) {
             file.path = path_text(&path);
@@ -58,7 +51,7 @@ impl Destination for Mutex<Commit> {
     }
 }
 
-/// A name below a directory or URL, which may be empty.
+/// Appends a name to a directory or URL, which may be empty.
 pub(in crate::output) fn join(directory: &str, name: &str) -> String {
     match directory {
         "" => name.to_string(),

@@ -13,16 +13,16 @@ use crate::storage::sandbox::Sandbox;
 
 /// The file in a staging directory that its writer keeps locked.
 pub(super) const STAGE_LOCK: &str = ".swath.lock";
-/// Ends the name of a staging directory that is being deleted.
+/// The suffix of a staging directory that is being deleted.
 const SWEPT_SUFFIX: &str = "-swept";
 
-/// The disk, as far as it lies in some roots.
+/// The local file system, restricted to a sandbox.
 #[derive(Debug, Clone)]
 pub(in crate::output) struct Disk(pub(in crate::output) Sandbox);
 
 impl Disk {
     pub(in crate::output) fn create_dir(&self, path: &Path) -> io::Result<()> {
-        step()?;
+        fail_point()?;
         fs::create_dir(self.0.pin(path)?)
     }
 
@@ -30,59 +30,59 @@ impl Disk {
         let missing: Vec<_> =
             path.ancestors().take_while(|directory| !directory.is_dir()).collect();
         missing.into_iter().rev().try_for_each(|directory| match self.create_dir(directory) {
-            // Another writer has been quicker.
+            // Another writer has created it.
             Err(_) if directory.is_dir() => Ok(()),
             made => made,
         })
     }
 
     pub(in crate::output) fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        step()?;
+        fail_point()?;
         let mut file =
             self.0.open_with(path, File::options().write(true).create(true).truncate(true))?;
         file.write_all(bytes)?;
-        step()?;
+        fail_point()?;
         sync_file(&file)
     }
 
     /// The file is durable once its directory is synced.
     pub(super) fn create_empty(&self, path: &Path) -> io::Result<()> {
-        step()?;
+        fail_point()?;
         self.0.open_with(path, File::options().write(true).create_new(true)).map(drop)
     }
 
     pub(in crate::output) fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        step()?;
+        fail_point()?;
         rename(self.0.pin(from)?, self.0.pin(to)?)
     }
 
-    /// Gives two folders each other's name: in one step where the system can, else in three.
+    /// Swaps two directories: atomically where the system supports it, otherwise in three renames.
     pub(in crate::output) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
-        step()?;
+        fail_point()?;
         let pinned = (self.0.pin(one)?, self.0.pin(other)?);
         exchange(pinned.0.as_ref(), pinned.1.as_ref())
     }
 
-    /// Deletes a file, if it is there.
+    /// Deletes a file if it exists.
     pub(in crate::output) fn remove_file(&self, path: &Path) -> io::Result<()> {
-        step()?;
+        fail_point()?;
         match self.0.pin(path).and_then(fs::remove_file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             result => result,
         }
     }
 
-    /// Deletes a file or folder that was staged; what stays is swept by the next writer.
+    /// Deletes a staged file or directory. If that fails, the next writer sweeps it.
     pub(in crate::output) fn discard(&self, path: &Path) {
         let remove = if path.is_dir() { fs::remove_dir_all } else { fs::remove_file };
         let _ = self.0.pin(path).and_then(remove);
     }
 
-    /// Deletes what dead writers left: the lock of a file or folder that they staged is free.
+    /// Deletes the staged files and directories of crashed writers, which are no longer locked.
     pub(in crate::output) fn sweep(&self, directory: &Path, prefix: &str) {
         for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
             let name = entry.file_name().to_string_lossy().into_owned();
-            // Where folders cannot be exchanged in one step, that may be all that is left of the old one.
+            // After an interrupted non-atomic exchange, `-old` may be the only copy of the data.
             if name.starts_with(prefix)
                 && !name.ends_with("-old")
                 && entry.file_type().is_ok_and(|kind| kind.is_file() || kind.is_dir())
@@ -93,7 +93,8 @@ impl Disk {
                 if !path.is_dir() || name.ends_with(SWEPT_SUFFIX) {
                     self.discard(&path);
                 } else if !may_be_between_locks(&path) && !self.is_locked(&path.join(STAGE_LOCK)) {
-                    // If its writer lives after all, it must not publish a half-deleted directory.
+                    // Rename first, so that a writer that is still alive cannot publish a
+                    // half-deleted directory.
                     let swept = directory.join(format!("{name}{SWEPT_SUFFIX}"));
                     if self.rename(&path, &swept).is_ok() {
                         self.discard(&swept);
@@ -103,7 +104,8 @@ impl Disk {
         }
     }
 
-    /// Opens a staged file or directory; `None` for a directory on a system that opens only files.
+    /// Opens a staged file or directory. Returns `None` for a directory if the system cannot open
+    /// directories.
     pub(super) fn open_staged(&self, path: &Path) -> io::Result<Option<File>> {
         (OPENS_DIRECTORIES || !path.is_dir()).then(|| self.0.open(path)).transpose()
     }
@@ -118,11 +120,11 @@ impl Disk {
         !file.or_else(|_| self.0.open(path)).is_ok_and(|file| try_advisory_lock(&file).is_ok())
     }
 
-    /// Makes the names in a folder survive a power cut.
+    /// Makes the entries of a directory survive a power failure.
     pub(in crate::output) fn sync_directory(&self, path: &Path) -> io::Result<()> {
-        step()?;
+        fail_point()?;
         match self.0.sync_directory(path) {
-            // Some file systems cannot.
+            // Some file systems cannot sync directories.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
             result => result,
         }
@@ -130,7 +132,7 @@ impl Disk {
 }
 
 /// A live stage has no lock file just after it is created and just before it is renamed. Without a
-/// lock on the directory, only its age tells it from a dead one.
+/// lock on the directory, only its age distinguishes it from an abandoned one.
 fn may_be_between_locks(stage: &Path) -> bool {
     let age = || stage.metadata().ok()?.modified().ok()?.elapsed().ok();
     !OPENS_DIRECTORIES
@@ -138,20 +140,21 @@ fn may_be_between_locks(stage: &Path) -> bool {
         && age().is_none_or(|age| age.as_secs() < 60)
 }
 
-/// Locks what has just been made; false if another writer has taken it for that of a dead one meanwhile.
-pub(super) fn claim(stage: &File, path: &Path) -> io::Result<bool> {
+/// Locks a newly staged file or directory. Returns false if another writer is already sweeping it.
+pub(super) fn lock_new_stage(stage: &File, path: &Path) -> io::Result<bool> {
     match try_advisory_lock(stage) {
         Err(fs::TryLockError::WouldBlock) => Ok(false),
         locked => locked.map_err(io::Error::from).and_then(|()| path.try_exists()),
     }
 }
 
-fn step() -> io::Result<()> {
+/// Lets tests fail a step. It does nothing in other builds.
+fn fail_point() -> io::Result<()> {
     #[cfg(test)]
     match STEPS_LEFT.get().checked_sub(1) {
         Some(left) => STEPS_LEFT.set(left),
         None => {
-            STEPS_LEFT.set(if DIES.get() { 0 } else { usize::MAX });
+            STEPS_LEFT.set(if CRASHES.get() { 0 } else { usize::MAX });
             return Err(io::Error::other("injected"));
         }
     }
@@ -162,6 +165,6 @@ fn step() -> io::Result<()> {
 thread_local! {
     /// How many more steps succeed.
     pub(super) static STEPS_LEFT: std::cell::Cell<usize> = const { std::cell::Cell::new(usize::MAX) };
-    /// Whether all steps behind the one that fails do so too.
-    pub(super) static DIES: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    /// Whether all steps after the failing one fail too, as in a crash.
+    pub(super) static CRASHES: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }

@@ -9,18 +9,19 @@
 //!        commit-ID    begin-ID renamed: the commit point; readers now skip the removed files
 //!                     ... the removed files are deleted, then commit-ID ...
 //!        versions/ID  gets a new name with each begin and each commit
-//!        turn         locked by a statement that changes rows, from before it lists the files
+//!        turn         the row change lock, held from before a statement lists the files
 //!        done-BATCH   marks a committed batch, so that a writer can safely run again
 //!        loaded/PART  names files that COPY INTO has loaded
-//!        origins/     names the files whose rows compacted files have
-//!        declared/    spells the constraints and defaults of the directory
+//!        origins/     lists the source files of each compacted file
+//!        declared/    stores the constraints and defaults of the directory
 //! ```
 //!
 //! A reader checks the journal before and after it lists a directory, and lists again if it changed
-//! ([`State`]). The next writer rolls back what a dead writer began and finishes what it committed.
+//! ([`JournalState`]). After a crash, the next writer rolls back `begin` entries and completes
+//! `commit` entries.
 //!
-//! Between commits all these files are empty, because Polars refuses a directory that contains any
-//! other file with content. The first release keeps its version as the content of a file named
+//! Between commits all these files are empty, because Polars rejects a directory that contains any
+//! other file with content. The first release stores its version as the content of a file named
 //! `version`: readers compare that too, and writers delete it.
 //!
 //! The file names and the JSON form of [`Change`] are a stored format that other releases read.
@@ -35,7 +36,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::fs_ops::Disk;
-use super::loaded::{list_parts, part_path};
+use super::load_record::{list_load_parts, load_part_path};
 use super::new_id;
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode};
@@ -43,14 +44,14 @@ use crate::common::platform::identity::Inode;
 use crate::common::platform::paths::canonicalize;
 use crate::storage::sandbox::without_links;
 
-/// The folder of the journal.
+/// The name of the journal directory.
 pub(crate) const JOURNAL: &str = ".swath";
-/// The directory of the version's file. It is small enough to be listed in one atomic call.
+/// The directory of the version file. It is small enough to be listed in one atomic call.
 const VERSIONS: &str = "versions";
 /// The file in which writers of the first release keep the version.
 const LEGACY_VERSION: &str = "version";
 
-/// What one commit does, as the journal has it. Paths are relative to the folder.
+/// A journal entry: the files that one commit adds and removes, relative to the target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Change {
     pub(super) add: Vec<PathBuf>,
@@ -58,7 +59,7 @@ pub(super) struct Change {
     pub(super) batch: Option<String>,
 }
 
-/// The journal of a folder, while its lock is held.
+/// The journal of a directory, locked for as long as this value exists.
 pub(super) struct Journal {
     disk: Disk,
     target: PathBuf,
@@ -67,69 +68,70 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// Waits for the lock, unless the statement is stopped.
+    /// Acquires the commit lock. Fails if the statement is canceled or its lock timeout expires.
     pub(super) fn lock(target: &Path, disk: &Disk, commit_point: &CommitPoint) -> io::Result<Self> {
         Journal::lock_named("lock", target, disk, commit_point)
     }
 
-    /// The same for any lock file in the journal.
+    /// Like [`Journal::lock`], for any lock file in the journal.
     pub(super) fn lock_named(
         name: &str,
         target: &Path,
         disk: &Disk,
         commit_point: &CommitPoint,
     ) -> io::Result<Self> {
-        const ASKED_EVERY: Duration = Duration::from_millis(2);
+        const POLL_INTERVAL: Duration = Duration::from_millis(2);
         let directory = target.join(JOURNAL);
         check_journal(&directory)?;
         disk.create_dir_all(&directory)?;
-        let place = directory.join(name);
+        let lock_path = directory.join(name);
         let lock =
-            disk.0.open_with(&place, File::options().create(true).truncate(false).write(true));
-        // That of another user can be locked all the same.
-        let lock = lock.or_else(|error| disk.0.open(&place).or(Err(error)))?;
+            disk.0.open_with(&lock_path, File::options().create(true).truncate(false).write(true));
+        // A lock file that belongs to another user can still be locked through read access.
+        let lock = lock.or_else(|error| disk.0.open(&lock_path).or(Err(error)))?;
         let started = std::time::Instant::now();
         while let Err(error) = lock.try_lock() {
             if let fs::TryLockError::Error(error) = error {
                 return Err(error);
             }
             commit_point.check_lock_wait(started).map_err(io::Error::other)?;
-            std::thread::sleep(ASKED_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         let locked = Inode::of_file(&lock, &lock.metadata()?);
-        if locked.id != Inode::of_path(&place, &fs::metadata(&place)?).id {
+        if locked.id != Inode::of_path(&lock_path, &fs::metadata(&lock_path)?).id {
             let message = "another writer replaced the directory";
             return Err(io::Error::new(io::ErrorKind::NotFound, message));
         }
         Ok(Journal { disk: disk.clone(), target: target.to_path_buf(), directory, _lock: lock })
     }
 
-    pub(super) fn at(&self, name: &str) -> PathBuf {
+    pub(super) fn file_path(&self, name: &str) -> PathBuf {
         self.directory.join(name)
     }
 
-    /// Writes a file of the journal as a whole.
+    /// Writes a journal file atomically and durably.
     pub(super) fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        let staged = self.at("new");
+        let staged = self.file_path("new");
         self.disk.write(&staged, bytes)?;
         self.disk.rename(&staged, path)?;
         self.disk.sync_directory(&self.directory)
     }
 
     /// Gives the journal a version that it never had before.
-    pub(super) fn bump(&self) -> io::Result<()> {
-        let (old, directory) = (versions(&self.directory)?, self.at(VERSIONS));
+    pub(super) fn bump_version(&self) -> io::Result<()> {
+        let (old, directory) = (list_versions(&self.directory)?, self.file_path(VERSIONS));
         self.disk.create_dir_all(&directory)?;
-        // The new one comes first: having no version is a state that could recur.
+        // Add the new version first: the state without a version could recur, and hide a commit.
         self.write(&directory.join(new_id()), b"")?;
         old.iter().try_for_each(|name| self.disk.remove_file(&directory.join(name)))?;
-        self.disk.remove_file(&self.at(LEGACY_VERSION))
+        self.disk.remove_file(&self.file_path(LEGACY_VERSION))
     }
 
-    /// Ends what dead writers left: the lock says that they are dead.
+    /// Rolls back or completes the entries of crashed writers. The lock is held, so no entry can
+    /// belong to a live one.
     pub(super) fn recover(&self) -> io::Result<()> {
-        for (name, change) in entries(&self.directory)? {
-            let path = self.at(&name);
+        for (name, change) in read_entries(&self.directory)? {
+            let path = self.file_path(&name);
             if name.starts_with("begin-") {
                 self.roll_back(&path, &change)?;
             } else {
@@ -146,10 +148,10 @@ impl Journal {
 
     pub(super) fn finish(&self, committed: &Path, change: &Change) -> io::Result<()> {
         if let Some(batch) = &change.batch {
-            self.write(&self.at(&done_name(batch)), b"")?;
+            self.write(&self.file_path(&batch_marker_name(batch)), b"")?;
         }
         self.remove(&change.remove)?;
-        self.bump()?;
+        self.bump_version()?;
         self.disk.remove_file(committed)
     }
 
@@ -158,19 +160,20 @@ impl Journal {
         paths.iter().try_for_each(|path| self.disk.remove_file(&self.target.join(path)))
     }
 
-    /// The files that say which batches and loads are in.
-    pub(super) fn markers(&self) -> io::Result<Vec<PathBuf>> {
-        let mut files: Vec<_> = list_parts(&self.target)?.into_iter().map(part_path).collect();
+    /// The markers of committed batches and loads, relative to the target.
+    pub(super) fn list_batch_and_load_markers(&self) -> io::Result<Vec<PathBuf>> {
+        let mut files: Vec<_> =
+            list_load_parts(&self.target)?.into_iter().map(load_part_path).collect();
         for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
-            if name.to_string_lossy().starts_with(&done_name("")) {
+            if name.to_string_lossy().starts_with(&batch_marker_name("")) {
                 files.push(Path::new(JOURNAL).join(name));
             }
         }
         Ok(files)
     }
 
-    /// Refuses files that lie outside the folder, by their names or by links on the way.
+    /// Rejects paths that lead outside the target, through `..`, a root or a symbolic link.
     pub(super) fn check_within<'a>(
         &self,
         files: impl IntoIterator<Item = &'a PathBuf>,
@@ -195,10 +198,10 @@ impl Journal {
     }
 }
 
-/// Refuses a journal that is a link, or holds one.
+/// Rejects a journal that is a symbolic link or contains one.
 pub(in crate::output) fn check_journal(journal: &Path) -> io::Result<()> {
-    let within = fs::read_dir(journal).into_iter().flatten().flatten();
-    let mut kinds = within.filter_map(|entry| entry.file_type().ok());
+    let listing = fs::read_dir(journal).into_iter().flatten().flatten();
+    let mut kinds = listing.filter_map(|entry| entry.file_type().ok());
     if journal.is_symlink() || kinds.any(|kind| kind.is_symlink()) {
         let error = Error::data(format!(
             "the journal {} is a symbolic link or contains one",
@@ -212,8 +215,8 @@ pub(in crate::output) fn check_journal(journal: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The bytes of a file of a journal; None if it is gone, or is a link or the like.
-fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
+/// Reads a journal file. Returns `None` if it is missing or is not a regular file.
+fn read_regular_file(path: &Path) -> io::Result<Option<Vec<u8>>> {
     let read = |kind: fs::Metadata| kind.is_file().then(|| fs::read(path)).transpose();
     match fs::symlink_metadata(path).and_then(read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -221,32 +224,33 @@ fn read_own(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// What the journal of a folder says at one moment; None where there is none.
+/// The version and the unfinished entries of a journal at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct State {
+pub(crate) struct JournalState {
     legacy_version: Vec<u8>,
     versions: BTreeSet<OsString>,
     pub(super) changes: Vec<(String, Change)>,
 }
 
-impl State {
-    /// Looks at a folder's journal.
+impl JournalState {
+    /// Reads the journal of a directory. Returns `None` if it has none.
     ///
     /// # Errors
-    /// When there is one that cannot be read.
-    pub(crate) fn of(directory: &Path) -> io::Result<Option<Self>> {
+    /// When the journal cannot be read.
+    pub(crate) fn read(directory: &Path) -> io::Result<Option<Self>> {
         let journal = directory.join(JOURNAL);
         if !journal.is_dir() || journal.is_symlink() {
             return Ok(None);
         }
         // In this order: a writer deletes the legacy version only after it has added its own.
-        let legacy_version = read_own(&journal.join(LEGACY_VERSION))?.unwrap_or_default();
-        let versions = versions(&journal)?;
-        Ok(Some(State { legacy_version, versions, changes: entries(&journal)? }))
+        let legacy_version = read_regular_file(&journal.join(LEGACY_VERSION))?.unwrap_or_default();
+        let versions = list_versions(&journal)?;
+        Ok(Some(JournalState { legacy_version, versions, changes: read_entries(&journal)? }))
     }
 
-    /// Files below the folder that are not part of it: not yet, or no more.
-    pub(crate) fn left_out(&self) -> impl Iterator<Item = &Path> {
+    /// The files that readers must skip: those added by an uncommitted entry, and those removed by
+    /// a committed one. Paths are relative to the directory.
+    pub(crate) fn invisible_files(&self) -> impl Iterator<Item = &Path> {
         self.changes.iter().flat_map(|(name, change)| {
             let paths = if name.starts_with("begin-") { &change.add } else { &change.remove };
             paths.iter().map(PathBuf::as_path)
@@ -254,8 +258,8 @@ impl State {
     }
 }
 
-/// The names of the version files: one, unless a writer is changing it or died doing so.
-fn versions(journal: &Path) -> io::Result<BTreeSet<OsString>> {
+/// The names of the version files: one, unless a writer is changing it or crashed doing so.
+fn list_versions(journal: &Path) -> io::Result<BTreeSet<OsString>> {
     let directory = journal.join(VERSIONS);
     if directory.is_symlink() {
         return Ok(BTreeSet::new());
@@ -266,8 +270,8 @@ fn versions(journal: &Path) -> io::Result<BTreeSet<OsString>> {
     }
 }
 
-/// The changes that are under way, in the order of their names.
-fn entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
+/// The unfinished entries, sorted by name.
+fn read_entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
     let mut changes = Vec::new();
     for entry in fs::read_dir(journal)? {
         let name = entry?.file_name().to_string_lossy().into_owned();
@@ -275,12 +279,13 @@ fn entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
             continue;
         }
         let path = journal.join(&name);
-        match read_own(&path)? {
+        match read_regular_file(&path)? {
             Some(bytes) => changes.push((name, serde_json::from_slice(&bytes)?)),
             None if path.is_symlink() => {
                 return Err(io::Error::other(format!("{name} is a symbolic link")));
             }
-            // Gone meanwhile: the version tells.
+            // The entry was renamed or deleted after it was listed. Readers detect a commit by the
+            // version.
             None => {}
         }
     }
@@ -288,7 +293,7 @@ fn entries(journal: &Path) -> io::Result<Vec<(String, Change)>> {
     Ok(changes)
 }
 
-pub(super) fn done_name(batch: &str) -> String {
+pub(super) fn batch_marker_name(batch: &str) -> String {
     let name: String = batch.bytes().map(|byte| format!("{byte:02x}")).collect();
     format!("done-{name}")
 }

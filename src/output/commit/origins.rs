@@ -1,5 +1,5 @@
-//! Marks the files that swath writes in place of others, so that COPY INTO does not take their rows
-//! for new ones.
+//! File lineage: marks the files that replace others, so that COPY INTO does not load their rows
+//! again.
 //!
 //! ```text
 //! STEM.patch-ID-N.EXT           has the rows of one file, some with other values
@@ -20,13 +20,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use super::JOURNAL;
-use super::loaded::list_markers;
+use super::markers::list_markers;
 use crate::formats::source_file::Identity;
 use crate::storage::load_record::{hash, hash_stamp};
 use crate::storage::sandbox::Sandbox;
 
-/// These follow the stem of a replaced file. They sort next to its extension, so files keep their
-/// order.
+/// These infixes follow the stem of a replaced file. They sort next to its extension, so files keep
+/// their order.
 pub(super) const PATCH: &str = ".patch-";
 pub(super) const COMPACTED: &str = ".compacted-";
 pub(super) const MOVED_ROWS: &str = ".patch-new";
@@ -34,11 +34,11 @@ pub(super) const FROM: &str = "-from-";
 
 const ORIGINS: &str = "origins";
 const OVERWRITTEN: &str = "overwritten";
-/// So many fit into a file name.
+/// The number of keys that fit in a file name.
 const KEYS_PER_MARKER: usize = 16;
 
-/// Identifies one version of a file among those of a dataset, wherever that lies. A file that only
-/// lacks some rows of another one has the key of that.
+/// Identifies one version of a file within a dataset, independently of the location of the dataset.
+/// A file that was made by deleting rows from another inherits its key.
 pub(crate) fn origin_key(path: &Path, stamp: u64) -> u64 {
     let mut names = path.iter().rev().map(|name| name.to_string_lossy());
     let name = names.next().unwrap_or_default();
@@ -48,7 +48,7 @@ pub(crate) fn origin_key(path: &Path, stamp: u64) -> u64 {
     })
 }
 
-pub(super) fn origin_key_of(path: &Path, metadata: &Metadata) -> u64 {
+pub(super) fn origin_key_from_metadata(path: &Path, metadata: &Metadata) -> u64 {
     let Identity { len, modified_ns, .. } = Identity::of(path, metadata);
     origin_key(path, hash_stamp(len, modified_ns))
 }
@@ -58,7 +58,7 @@ fn inherited_key(name: &str) -> Option<u64> {
     u64::from_str_radix(key, 16).ok().filter(|_| compaction_id(name).is_none())
 }
 
-/// `ID-N`, if compaction was the last to write the file.
+/// The `ID-N` part of a name, if the file was last written by compaction.
 fn compaction_id(name: &str) -> Option<&str> {
     let (_, rest) = name.rsplit_once(COMPACTED)?;
     Some(rest.split_once('.')?.0).filter(|_| !rest.contains(PATCH))
@@ -68,7 +68,7 @@ fn marker_path(name: &str) -> PathBuf {
     Path::new(JOURNAL).join(ORIGINS).join(name)
 }
 
-/// The marker of a directory that was overwritten with rows that were computed from its own.
+/// The marker of a directory that was overwritten with rows computed from its previous rows.
 pub(super) fn overwrite_marker() -> PathBuf {
     marker_path(OVERWRITTEN)
 }
@@ -108,9 +108,9 @@ fn read_markers_by_id(directory: &Path) -> io::Result<MarkersById> {
 /// Where the rows of a file come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// It did not take the place of other files.
+    /// The file replaced no other file.
     Original,
-    /// Each row is an unchanged one of the files with these keys.
+    /// Its rows are unchanged rows of the files with these keys.
     Files(Vec<u64>),
     /// Its rows may be those of files that it has replaced.
     Rewritten,

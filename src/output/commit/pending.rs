@@ -3,7 +3,7 @@
 //! A statement stages its files as usual, and then moves them to a stage that lasts as long as the
 //! transaction. Listings of the transaction show them at their final paths.
 //!
-//! Invariant: until the commit, nothing is added to a directory or removed from it but stages.
+//! Invariant: until the commit, only staging directories are added to a directory or removed.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::{self, Metadata};
@@ -13,15 +13,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+use super::declarations::read_declarations;
+use super::directory_schema::DirectorySchema;
 use super::fs_ops::Disk;
 use super::journal::check_journal;
-use super::loaded::{PART_LEN_MAX_BYTES, read_load_record};
-use super::prepared::Shape;
+use super::listing::collect_files;
+use super::load_record::{PART_LEN_MAX_BYTES, read_load_record};
 use super::stage::{STAGED_SUFFIX, Stage};
-use super::{
-    Commit, DeclarationsChange, IfExists, JOURNAL, STAGE_PREFIX, Version, files_below,
-    read_declarations,
-};
+use super::{Commit, DeclarationsChange, DirectoryVersion, IfExists, JOURNAL, STAGE_PREFIX};
 use crate::common::commit_point::transaction_ended;
 use crate::common::error::{Error, Result};
 use crate::common::platform::paths::canonicalize;
@@ -32,21 +31,21 @@ use crate::storage::sandbox::without_links;
 #[derive(Debug)]
 pub(crate) struct PendingDirectories(Mutex<Option<DirectoryChanges>>);
 
-/// Their state at one point of the transaction, by canonical path. Cheap to clone.
+/// The changes of a transaction at one moment, by canonical directory path. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct DirectoryChanges(pub(super) BTreeMap<PathBuf, Arc<Changes>>);
+pub(crate) struct DirectoryChanges(pub(super) BTreeMap<PathBuf, Arc<PendingChanges>>);
 
 /// The net effect of some statements on one directory. Paths are relative to it.
 #[derive(Debug, Clone)]
-pub(super) struct Changes {
+pub(super) struct PendingChanges {
     pub(super) workspace: Arc<Workspace>,
     pub(super) added: BTreeSet<PathBuf>,
     pub(super) removed: BTreeMap<PathBuf, Metadata>,
     /// The committed files on which row changes depend; `None` without a row change.
     pub(super) read: Option<BTreeMap<PathBuf, Metadata>>,
-    /// Set if any other commit is a conflict.
-    pub(super) made_from: Option<Version>,
-    /// Whether the committed batches and loads are forgotten.
+    /// The version that was read. If it is set, any later commit of another writer is a conflict.
+    pub(super) read_version: Option<DirectoryVersion>,
+    /// Whether the markers of committed batches and loads are removed.
     pub(super) resets_markers: bool,
     pub(super) batches: BTreeSet<String>,
     pub(super) load: Option<Arc<Load>>,
@@ -59,8 +58,8 @@ pub(super) struct Workspace {
     pub(super) root: PathBuf,
     /// Dropped before the directories that contain it.
     stage: Stage,
-    /// As it was before the first write.
-    pub(super) shape: Shape,
+    /// The schema of the directory before the first write.
+    pub(super) schema: DirectorySchema,
     _created: CreatedDirectories,
 }
 
@@ -84,7 +83,12 @@ impl Workspace {
         let created = CreatedDirectories(disk.clone(), missing.map(Path::to_path_buf).collect());
         disk.create_dir_all(&journal)?;
         let (root, stage) = (canonicalize(root)?, Stage::new(disk, &journal, STAGE_PREFIX)?);
-        Ok(Workspace { shape: Shape::of(&root, &disk.0)?, root, stage, _created: created })
+        Ok(Workspace {
+            schema: DirectorySchema::read(&root, &disk.0)?,
+            root,
+            stage,
+            _created: created,
+        })
     }
 
     pub(super) fn staged_path(&self, file: &Path) -> PathBuf {
@@ -109,13 +113,13 @@ impl PendingDirectories {
         *self.0.lock() = Some(changes);
     }
 
-    /// Later writes fail. Dropping the result undoes the earlier ones.
+    /// Ends the transaction, so that later writes fail. Dropping the result undoes its writes.
     pub(in crate::output) fn end(&self) -> DirectoryChanges {
         self.0.lock().take().unwrap_or_default()
     }
 
     /// The changes so far to a directory that a statement is about to write to.
-    pub(super) fn open(&self, target: &Path, disk: &Disk) -> Result<Arc<Changes>> {
+    pub(super) fn open(&self, target: &Path, disk: &Disk) -> Result<Arc<PendingChanges>> {
         let (all, fail) = (self.changes(), |error| Error::cannot_write(target, &error));
         let root = without_links(target).ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
         if let Some(changes) = all.0.get(&root) {
@@ -128,12 +132,12 @@ impl PendingDirectories {
             ))
             .hint("name the outer directory in all statements"));
         }
-        Ok(Arc::new(Changes {
+        Ok(Arc::new(PendingChanges {
             workspace: Arc::new(Workspace::new(&root, disk).map_err(fail)?),
             added: BTreeSet::new(),
             removed: BTreeMap::new(),
             read: None,
-            made_from: None,
+            read_version: None,
             resets_markers: false,
             batches: BTreeSet::new(),
             load: None,
@@ -147,23 +151,23 @@ impl DirectoryChanges {
         self.0.is_empty()
     }
 
-    /// A changed directory that is a canonical path, contains it or lies in it.
+    /// Finds a changed directory that equals, contains or is inside the canonical `path`.
     pub(in crate::output) fn find_overlap(&self, path: &Path) -> Option<&PathBuf> {
         self.0.keys().find(|root| root.starts_with(path) || path.starts_with(root))
     }
 
     /// The changes to the directory that contains a path, and the rest of the path.
-    fn locate(&self, path: &Path) -> Option<(&Changes, PathBuf)> {
+    fn locate(&self, path: &Path) -> Option<(&PendingChanges, PathBuf)> {
         let path = (!self.is_empty()).then(|| without_links(&Path::new(".").join(path)))??;
         let below = |root| Some(path.strip_prefix(root).ok()?.to_path_buf());
         self.0.iter().find_map(|(root, changes)| Some((changes.as_ref(), below(root)?)))
     }
 
-    fn get(&self, directory: &Path) -> Option<&Changes> {
+    fn get(&self, directory: &Path) -> Option<&PendingChanges> {
         self.locate(directory).filter(|(_, rest)| rest == Path::new("")).map(|(it, _)| it)
     }
 
-    /// Where a new file is stored until the commit, or the new files below a directory.
+    /// The staged path of a new file, or of a directory that contains new files.
     pub(crate) fn find_staged(&self, path: &Path) -> Option<PathBuf> {
         let (changes, path) = self.locate(path)?;
         Some(match *changes.added_below(&path).next()? == path {
@@ -191,7 +195,7 @@ impl DirectoryChanges {
         }
     }
 
-    /// The parts of its load record.
+    /// The parts of the load record of a directory, as the transaction sees them.
     pub(crate) fn read_load_record(&self, directory: &Path) -> io::Result<HashSet<String>> {
         let changes = self.get(directory);
         let load = changes.and_then(|changes| changes.load.as_deref());
@@ -205,7 +209,7 @@ impl DirectoryChanges {
     }
 }
 
-impl Changes {
+impl PendingChanges {
     fn added_below<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = &'a PathBuf> {
         self.added.range(path.to_path_buf()..).take_while(move |file| file.starts_with(path))
     }
@@ -222,15 +226,22 @@ impl Changes {
 }
 
 impl Commit {
-    /// Makes the write a part of its transaction, which had these changes when it began.
-    pub(super) fn defer(&self, pending: &PendingDirectories, before: &Changes) -> io::Result<()> {
+    /// Adds the write to its transaction instead of publishing it. `before` has the changes of the
+    /// transaction when the write began.
+    pub(super) fn defer(
+        &self,
+        pending: &PendingDirectories,
+        before: &PendingChanges,
+    ) -> io::Result<()> {
         self.check_staged()?;
-        let made_from = match &self.made_from {
-            None if self.if_exists != IfExists::Append => Some(Version::of(&self.target)?),
+        let read_version = match &self.read_version {
+            None if self.if_exists != IfExists::Append => {
+                Some(DirectoryVersion::read(&self.target)?)
+            }
             version => version.clone(),
         };
         let removed = self.find_removed(before)?;
-        self.announce_removal(&Vec::from_iter(removed.keys().cloned()));
+        self.notify_removal(&Vec::from_iter(removed.keys().cloned()));
 
         let mut all = pending.0.lock();
         let all = all.as_mut().ok_or_else(|| io::Error::other(transaction_ended()))?;
@@ -264,7 +275,7 @@ impl Commit {
         if self.resets_markers {
             (changes.resets_markers, changes.load, changes.batches) = (true, None, BTreeSet::new());
         }
-        changes.made_from = changes.made_from.or(made_from);
+        changes.read_version = changes.read_version.or(read_version);
         changes.batches.extend(self.batch.clone());
         self.load.iter().for_each(|load| changes.add_load(load));
         if let Some(change) = &self.declarations {
@@ -276,7 +287,7 @@ impl Commit {
     }
 
     /// The committed and the staged files that the write removes.
-    fn find_removed(&self, changes: &Changes) -> io::Result<BTreeMap<PathBuf, Metadata>> {
+    fn find_removed(&self, changes: &PendingChanges) -> io::Result<BTreeMap<PathBuf, Metadata>> {
         let directories = match self.if_exists {
             IfExists::Overwrite => vec![PathBuf::new()],
             IfExists::ReplacePartitions => {
@@ -287,7 +298,7 @@ impl Commit {
         let mut removed = BTreeMap::from_iter(self.replaced.iter().cloned());
         for directory in directories {
             let mut committed = Vec::new();
-            files_below(&self.target, &directory, &mut committed)?;
+            collect_files(&self.target, &directory, &mut committed)?;
             for path in committed.into_iter().filter(|it| !changes.removed.contains_key(it)) {
                 removed.insert(path.clone(), self.target.join(path).symlink_metadata()?);
             }

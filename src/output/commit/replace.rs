@@ -1,10 +1,11 @@
 //! File replacement: a commit that removes given files and adds others with the same rows.
 //!
 //! It is optimistic. The files are read without a lock, and the commit fails with a transient error
-//! if one of them has changed or been removed since. Files that were added meanwhile stay.
+//! if one of them has changed or been removed since. Files that were added meanwhile are kept.
 //!
-//! A program that appends to a file takes no lock, and can write between that check and the removal.
-//! So the files are first moved out of its reach, and deleted only if they are still unchanged.
+//! A program that appends to a file takes no lock, and can write between that check and the
+//! removal. So the files are first moved to the stage, and deleted only if they are still
+//! unchanged.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs::{self, Metadata};
@@ -13,8 +14,8 @@ use std::path::{Path, PathBuf};
 
 use super::fs_ops::Disk;
 use super::journal::check_journal;
-use super::origins::{COMPACTED, compaction_markers, origin_key_of};
-use super::{Commit, IfExists, JOURNAL, STAGE_PREFIX, State};
+use super::origins::{COMPACTED, compaction_markers, origin_key_from_metadata};
+use super::{Commit, IfExists, JOURNAL, JournalState, STAGE_PREFIX};
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::identity::is_same_file;
@@ -44,7 +45,7 @@ impl Replacement {
     ) -> Result<Self> {
         let (sandbox, commit_point) = (sandbox.clone(), commit_point.clone());
         let options = PartitionedWriteOptions { sandbox, commit_point, ..Default::default() };
-        Ok(Replacement { commit: Commit::begin_within(target, options)?, created_count: 0 })
+        Ok(Replacement { commit: Commit::begin_append(target, options)?, created_count: 0 })
     }
 
     /// Cleans up after killed writers. A directory that needs no cleanup is not written to.
@@ -57,18 +58,18 @@ impl Replacement {
         commit_point: &CommitPoint,
     ) -> Result<()> {
         let fail = |error: io::Error| Error::cannot_write(target, &error);
-        let Some(state) = State::of(target).map_err(fail)? else { return Ok(()) };
+        let Some(state) = JournalState::read(target).map_err(fail)? else { return Ok(()) };
         if state.changes.is_empty() {
             check_journal(&target.join(JOURNAL)).map_err(fail)?;
             Disk(sandbox.clone()).sweep(&target.join(JOURNAL), STAGE_PREFIX);
             return Ok(());
         }
         let commit = Replacement::begin(target, sandbox, commit_point)?.commit;
-        let locked = commit.lock_dataset().and_then(|_held| commit.lock_journal());
+        let locked = commit.lock_parent_datasets().and_then(|_journals| commit.lock_journal());
         locked.map(drop).map_err(|error| commit.to_error(&error))
     }
 
-    /// Stages a file whose name sorts next to `{stem}.{extension}`, so that readers meet rows and
+    /// Stages a file whose name sorts next to `{stem}.{extension}`, so that readers see rows and
     /// columns in the same order as before.
     ///
     /// # Errors
@@ -94,7 +95,7 @@ impl Replacement {
         origins: impl Iterator<Item = (&'a Path, &'a Metadata)>,
     ) {
         let keys: Vec<u64> =
-            origins.map(|(path, metadata)| origin_key_of(path, metadata)).collect();
+            origins.map(|(path, metadata)| origin_key_from_metadata(path, metadata)).collect();
         let name = file.target().file_name().unwrap_or_default().to_string_lossy();
         self.commit.origin_markers.extend(compaction_markers(&name, &keys));
     }
@@ -115,7 +116,7 @@ impl Replacement {
     /// its metadata from before it was read.
     ///
     /// # Errors
-    /// When a replaced file has changed or the disk fails. The directory is then as it was, unless
+    /// When a replaced file has changed or the disk fails. The directory is then unchanged, unless
     /// the error names a file that was written to after the commit point.
     pub(crate) fn publish(mut self, replaced: Vec<(PathBuf, Metadata)>) -> Result<()> {
         self.commit.replaced = replaced;
@@ -125,9 +126,9 @@ impl Replacement {
 
 impl Commit {
     /// Starts a commit that keeps the other files of an existing directory.
-    pub(super) fn begin_within(target: &Path, options: PartitionedWriteOptions) -> Result<Self> {
+    pub(super) fn begin_append(target: &Path, options: PartitionedWriteOptions) -> Result<Self> {
         let options = PartitionedWriteOptions { if_exists: IfExists::Append, ..options };
-        let commit = Commit::begin(target, &options)?.filter(|commit| !commit.is_beside());
+        let commit = Commit::begin(target, &options)?.filter(|commit| !commit.is_staged_outside());
         commit.ok_or_else(|| Error::cannot_write(target, &io::ErrorKind::NotFound.into()))
     }
 
@@ -140,11 +141,11 @@ impl Commit {
             }
         }
         let parents = self.replaced.iter().flat_map(|(path, _)| path.ancestors().skip(1));
-        // A writer that died in a partition leaves files that only its own journal marks as removed.
+        // After a crash in a partition, only the journal of that partition marks files as removed.
         let mut removed = HashSet::new();
         for parent in parents.collect::<BTreeSet<_>>() {
-            let state = State::of(&self.target.join(parent))?.unwrap_or_default();
-            removed.extend(state.left_out().map(|path| parent.join(path)));
+            let state = JournalState::read(&self.target.join(parent))?.unwrap_or_default();
+            removed.extend(state.invisible_files().map(|path| parent.join(path)));
         }
         let is_removed =
             |path: &&PathBuf| removed.contains(*path) || !self.target.join(path).exists();
@@ -163,8 +164,8 @@ impl Commit {
         busy.map_or(Ok(()), |(path, _)| Err(conflict(path)))
     }
 
-    /// Takes the replaced files from their names, after the commit point. Returns where each one
-    /// is that could be moved.
+    /// Moves the replaced files to the stage, after the commit point. Returns the new path of each
+    /// file that could be moved.
     pub(super) fn move_replaced_to_stage(&self) -> HashMap<PathBuf, PathBuf> {
         let mut moved = HashMap::new();
         for (idx, (path, _)) in self.replaced.iter().enumerate() {
@@ -208,7 +209,7 @@ impl Commit {
     }
 }
 
-/// Whether a file is as it was `then`, and nobody can add to it without opening it.
+/// Whether a file still matches the metadata `then`, and no process has it open for writing.
 fn is_idle(path: &Path, then: &Metadata, open: &OpenFiles) -> bool {
     fs::symlink_metadata(path)
         .is_ok_and(|now| is_unchanged(then, &now) && !open.contains(path, &now))
@@ -258,7 +259,7 @@ mod tests {
         for steps in 0.. {
             let (_dir, target) = dataset();
             fs_ops::STEPS_LEFT.set(steps);
-            fs_ops::DIES.set(true);
+            fs_ops::CRASHES.set(true);
             let merged = merge(&target, || {});
             let left = fs_ops::STEPS_LEFT.replace(usize::MAX);
             let expected = set(if merged.is_ok() { &MERGED } else { &OLD });

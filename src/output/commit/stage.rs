@@ -1,8 +1,8 @@
 //! Staging directory: where the files of a commit wait until they are published.
 //!
-//! Its writer holds two locks, which keep [`Disk::sweep`] away. The one on a regular file is the
-//! only one that other NFS clients see. The one on the directory is the only one that the first
-//! release looks at; Windows does not have it.
+//! Its writer holds two locks, which keep [`Disk::sweep`] from deleting it. The lock on a regular
+//! file is the only one that other NFS clients see. The lock on the directory is the only one that
+//! the first release checks; Windows does not have it.
 //!
 //! Invariant: a stage that was deleted is never created again. Where locks do not work, a write
 //! fails instead of publishing some of its files.
@@ -11,10 +11,11 @@ use std::fs::{File, Permissions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::fs_ops::{Disk, STAGE_LOCK, claim};
+use super::fs_ops::{Disk, STAGE_LOCK, lock_new_stage};
 use super::new_id;
 
-/// Ends the name of a file that waits inside its table, where other programs look for `**/*.parquet`.
+/// The suffix of files that are staged inside their table, where other programs would otherwise
+/// find them with `**/*.parquet`.
 pub(crate) const STAGED_SUFFIX: &str = ".tmp";
 
 /// A locked staging directory, which is deleted when dropped.
@@ -46,7 +47,7 @@ impl Stage {
     fn lock(disk: &Disk, path: &Path) -> io::Result<Option<Self>> {
         let directory = disk.open_staged(path)?;
         if let Some(directory) = &directory
-            && !claim(directory, path)?
+            && !lock_new_stage(directory, path)?
         {
             return Ok(None);
         }
@@ -54,7 +55,7 @@ impl Stage {
         let lock_file =
             disk.0.open_with(&lock_path, File::options().write(true).create_new(true))?;
         // Where files cannot be locked, a sweep cannot lock this one either.
-        if !claim(&lock_file, &lock_path).unwrap_or(true) {
+        if !lock_new_stage(&lock_file, &lock_path).unwrap_or(true) {
             return Ok(None);
         }
         let (disk, path) = (disk.clone(), path.to_path_buf());
@@ -73,7 +74,7 @@ impl Stage {
             path.push(component);
             if !path.is_dir()
                 && let Err(error) = self.disk.create_dir(&path)
-                // Another thread may have been faster.
+                // Another thread may have created it.
                 && !path.is_dir()
             {
                 return Err(error);

@@ -25,13 +25,13 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::output::format::{FileOptions, OutputFormat};
 use crate::output::partition::names::partition_id;
 use crate::output::partition::writer::{
-    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written, run,
+    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile, try_map_parallel,
 };
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::{TableFormat, check_outside_table};
 
-/// The object that says that a directory is complete, as in Hadoop.
+/// The object that marks a directory as complete, as in Hadoop.
 const SUCCESS: &str = "_SUCCESS";
 const CONCURRENT_UPLOADS_MAX: usize = 8;
 
@@ -134,7 +134,7 @@ struct Upload {
     keys: Vec<Field>,
     id: String,
     stage: TempDir,
-    /// Where each file goes.
+    /// The destination of each file.
     urls: Mutex<Vec<String>>,
 }
 
@@ -148,12 +148,12 @@ impl Destination for Upload {
         Ok(file)
     }
 
-    fn commit(self: Box<Self>, files: &mut [Written]) -> Result<bool> {
+    fn commit(self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool> {
         let urls = std::mem::take(&mut *self.urls.lock());
         for (file, url) in files.iter_mut().zip(&urls) {
             file.path.clone_from(url);
         }
-        let replaced = self.replaced(files);
+        let replaced = self.find_replaced(files);
         if let Some(observer) = &self.observer {
             observer.observe(&replaced.iter().map(PathBuf::from).collect::<Vec<_>>());
         }
@@ -165,7 +165,7 @@ impl Destination for Upload {
         }
         if let Err(error) = self.upload_all(&urls) {
             if let Err(cleanup) = objects.delete_all(&urls) {
-                return Err(self.incomplete(
+                return Err(self.incomplete_error(
                     &error,
                     &format!(
                         "objects named part-{}-* may remain and must be deleted ({})",
@@ -175,16 +175,16 @@ impl Destination for Upload {
                 ));
             }
             if self.directory.has_success {
-                // The first error says more.
+                // The upload error is the more useful one to report.
                 let _ = self.write_success(&success);
             }
             return Err(error);
         }
         objects.delete_all(&replaced).map_err(|error| {
-            self.incomplete(&error, "all new files were written, but replaced files remain")
+            self.incomplete_error(&error, "all new files were written, but replaced files remain")
         })?;
         self.write_success(&success).map_err(|error| {
-            self.incomplete(&error, "all rows were written; only _SUCCESS is missing")
+            self.incomplete_error(&error, "all rows were written; only _SUCCESS is missing")
         })?;
         Ok(true)
     }
@@ -196,7 +196,7 @@ impl Upload {
     }
 
     /// The URLs of the objects that the new files replace.
-    fn replaced(&self, files: &[Written]) -> Vec<String> {
+    fn find_replaced(&self, files: &[WrittenFile]) -> Vec<String> {
         let partitions: HashSet<_> =
             files.iter().filter_map(|file| partition_id(&file.partition, &self.keys)).collect();
         let is_replaced = |name: &&String| match self.if_exists {
@@ -221,7 +221,8 @@ impl Upload {
                 .and_then(|file| self.directory.objects.upload(url, file, true, &self.commit_point))
                 .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
         };
-        run(urls.iter().enumerate().collect(), CONCURRENT_UPLOADS_MAX, upload).map(drop)
+        try_map_parallel(urls.iter().enumerate().collect(), CONCURRENT_UPLOADS_MAX, upload)
+            .map(drop)
     }
 
     fn write_success(&self, url: &str) -> Result<()> {
@@ -231,7 +232,7 @@ impl Upload {
     }
 
     /// An error after which the directory has changed, so the statement must not restart.
-    fn incomplete(&self, cause: &Error, state: &str) -> Error {
+    fn incomplete_error(&self, cause: &Error, state: &str) -> Error {
         let shown = object_store::shown(&self.directory.url);
         Error::data(format!("the write to {shown} is incomplete: {}", cause.message()))
             .with_code(ErrorCode::IoError)

@@ -1,7 +1,7 @@
-//! The constraints and defaults of a directory: one SQL text, as the names of empty files in
-//! `.swath/declared`.
+//! The constraints and defaults of a directory: one SQL string, stored in the names of marker files
+//! in `.swath/declared`.
 //!
-//! A name is `ID.NUMBER.PIECE`, with a piece of the text in URL-safe Base64. A commit lists these
+//! A name is `ID.NUMBER.CHUNK`, with a chunk of the SQL in URL-safe Base64. A commit lists these
 //! files among those that it adds and removes. The names are a stored format.
 
 use std::collections::HashSet;
@@ -11,17 +11,17 @@ use std::{fs, io};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-use super::loaded::{list_markers, read_markers};
+use super::markers::{list_markers, read_markers};
 use super::{Commit, JOURNAL, new_id};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::paths::canonicalize;
 use crate::storage::sandbox::Sandbox;
 
 const DECLARED: &str = "declared";
-/// So many bytes of text fit into a file name.
-const PIECE_LEN_BYTES: usize = 120;
+/// The number of bytes that fit in a file name after Base64 encoding.
+const CHUNK_LEN_BYTES: usize = 120;
 
-/// The declarations that a write has enforced, and those that it leaves.
+/// The declarations that a write has enforced, and those that apply after it.
 #[derive(Debug, Clone)]
 pub(crate) struct DeclarationsChange {
     pub(crate) before: Option<String>,
@@ -29,7 +29,7 @@ pub(crate) struct DeclarationsChange {
 }
 
 impl DeclarationsChange {
-    pub(crate) fn keeping(text: Option<String>) -> Self {
+    pub(crate) fn unchanged(text: Option<String>) -> Self {
         DeclarationsChange { before: text.clone(), after: text }
     }
 }
@@ -53,10 +53,11 @@ pub(super) fn read_declarations(target: &Path) -> io::Result<Option<String>> {
     decode(&read_markers(target, DECLARED)?)
 }
 
-/// Refuses a write to a part of a directory that has declarations, which would not enforce them.
+/// Rejects a write to a path inside a directory that has declarations, because it would bypass
+/// them.
 ///
 /// # Errors
-/// With the name of that directory.
+/// When there is such a directory.
 pub(crate) fn check_outside_declared(path: &Path, sandbox: &Sandbox) -> Result<()> {
     let resolve = |existing: &Path| {
         Some(canonicalize(existing).ok()?.join(path.strip_prefix(existing).ok()?))
@@ -81,10 +82,10 @@ pub(crate) fn check_outside_declared(path: &Path, sandbox: &Sandbox) -> Result<(
 }
 
 fn encode(text: &str) -> Vec<PathBuf> {
-    let (id, pieces) = (new_id(), text.as_bytes().chunks(PIECE_LEN_BYTES).enumerate());
-    pieces
-        .map(|(number, piece)| {
-            marker_path(&format!("{id}.{number}.{}", URL_SAFE_NO_PAD.encode(piece)))
+    let (id, chunks) = (new_id(), text.as_bytes().chunks(CHUNK_LEN_BYTES).enumerate());
+    chunks
+        .map(|(number, chunk)| {
+            marker_path(&format!("{id}.{number}.{}", URL_SAFE_NO_PAD.encode(chunk)))
         })
         .collect()
 }
@@ -93,15 +94,15 @@ fn decode(names: &HashSet<String>) -> io::Result<Option<String>> {
     let invalid = || {
         io::Error::other(format!("the entries of {JOURNAL}/{DECLARED} are incomplete or invalid"))
     };
-    let mut pieces = vec![None; names.len()];
+    let mut chunks = vec![None; names.len()];
     for name in names {
-        let [_, number, piece] = name.split('.').collect::<Vec<_>>()[..] else {
+        let [_, number, chunk] = name.split('.').collect::<Vec<_>>()[..] else {
             return Err(invalid());
         };
-        let place = number.parse::<usize>().ok().and_then(|number| pieces.get_mut(number));
-        *place.ok_or_else(invalid)? = URL_SAFE_NO_PAD.decode(piece).ok();
+        let slot = number.parse::<usize>().ok().and_then(|number| chunks.get_mut(number));
+        *slot.ok_or_else(invalid)? = URL_SAFE_NO_PAD.decode(chunk).ok();
     }
-    let bytes = pieces.into_iter().collect::<Option<Vec<_>>>().ok_or_else(invalid)?.concat();
+    let bytes = chunks.into_iter().collect::<Option<Vec<_>>>().ok_or_else(invalid)?.concat();
     Ok(Some(String::from_utf8(bytes).map_err(|_| invalid())?).filter(|text| !text.is_empty()))
 }
 
@@ -130,7 +131,7 @@ impl Commit {
             .collect()
     }
 
-    /// The files to add and to remove in a directory that stays. The caller holds the lock.
+    /// The markers to add and to remove in a commit through the journal. The caller holds the lock.
     pub(super) fn changed_declaration_markers(&self) -> io::Result<[Vec<PathBuf>; 2]> {
         if self.declarations.as_ref().is_none_or(|change| change.before == change.after) {
             return Ok(Default::default());
@@ -145,13 +146,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_read_back_only_from_all_its_pieces() {
+    fn decoding_requires_all_chunks() {
         let text = format!("(a ANY DEFAULT '{}')", "é/".repeat(200));
         let name = |path: PathBuf| path.file_name().expect("a name").to_string_lossy().into_owned();
         let mut names: HashSet<String> = encode(&text).into_iter().map(name).collect();
         assert!(names.iter().all(|name| name.len() < 255));
         assert_eq!(decode(&names).expect("complete"), Some(text));
         names.retain(|name| !name.contains(".1."));
-        decode(&names).expect_err("a piece is missing");
+        decode(&names).expect_err("a chunk is missing");
     }
 }

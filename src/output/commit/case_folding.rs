@@ -17,9 +17,9 @@ use crate::output::key_and_value;
 use crate::storage::sandbox::Sandbox;
 
 impl Commit {
-    /// Fails if a partition of this commit has the directory of another value below `top`, which is
-    /// the stage or the target.
-    pub(super) fn check_not_folded(&self, top: &Path) -> io::Result<()> {
+    /// Fails if a partition of this commit resolves to the directory of another value below `root`,
+    /// which is the stage or the target.
+    pub(super) fn check_not_folded(&self, root: &Path) -> io::Result<()> {
         // Linux can mount such file systems too.
         if !FOLDS_NAMES && !self.stage.path.join(STAGE_LOCK.to_uppercase()).exists() {
             return Ok(());
@@ -28,12 +28,13 @@ impl Commit {
         for directory in
             self.files.iter().flat_map(|(directory, _)| Path::new(directory).ancestors())
         {
-            if let Some(parent) = directory.parent().filter(|_| top.join(directory).is_dir()) {
+            if let Some(parent) = directory.parent().filter(|_| root.join(directory).is_dir()) {
                 by_parent.entry(parent).or_default().insert(directory);
             }
         }
         for (parent, directories) in by_parent {
-            let listed = fs::read_dir(top.join(parent))?.map(|it| Ok(parse_partition(&it?.path())));
+            let listed =
+                fs::read_dir(root.join(parent))?.map(|it| Ok(parse_partition(&it?.path())));
             let listed = listed.collect::<io::Result<BTreeSet<_>>>()?;
             if let Some(directory) =
                 directories.iter().find(|it| !listed.contains(&parse_partition(it)))
@@ -52,7 +53,7 @@ impl Commit {
     }
 }
 
-/// Refuses a path that the user wrote with one partition value, but which leads to another.
+/// Rejects a path that names one partition value, but resolves to the directory of another.
 pub(crate) fn check_partition_spelling(path: &Path, sandbox: &Sandbox) -> Result<()> {
     for typed in path.ancestors().take_while(|_| FOLDS_NAMES) {
         if let Some(partition) = parse_partition(typed)

@@ -1,0 +1,272 @@
+//! Publication of a staged commit: by renaming its staging directory, or through the journal.
+//!
+//! Invariant: the commit point is passed after all checks and all waits for other writers, just
+//! before the rename that makes the files visible.
+
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use super::journal::{Change, Journal, batch_marker_name};
+use super::listing::{collect_files, contains_files};
+use super::{Commit, DirectoryVersion, IfExists, JOURNAL, load_record, origins, parent_and_name};
+use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::platform::open_files::OpenFiles;
+use crate::common::platform::paths::portable_path;
+use crate::common::platform::rename::REPLACES_DIRECTORIES;
+use crate::output::key_and_value;
+
+impl Commit {
+    /// Makes all files visible. Returns false if another writer committed the same batch first.
+    ///
+    /// # Errors
+    /// When an I/O operation fails or another writer conflicts. The directory is then unchanged.
+    pub(crate) fn publish(mut self) -> Result<bool> {
+        if self.files.is_empty()
+            && self.batch.is_none()
+            && self.load.is_none()
+            && !self.is_staged_outside()
+            && self.if_exists != IfExists::Overwrite
+        {
+            return Ok(true);
+        }
+        if let Some((writes, earlier)) = &self.transaction {
+            let deferred = self.defer(&writes.directories, earlier);
+            return deferred.map(|()| true).map_err(|error| self.to_error(&error));
+        }
+        let published = self.lock_parent_datasets().and_then(|journals| {
+            let published = if self.is_staged_outside() {
+                self.publish_by_rename()
+            } else {
+                self.publish_through_journal()
+            };
+            published.inspect(|_| bump_versions(&journals))
+        });
+        published.map_err(|error| self.to_error(&error))
+    }
+
+    /// If the target is a partition, locks the journals of the directories that contain it,
+    /// outermost first, and recovers their interrupted commits.
+    pub(super) fn lock_parent_datasets(&self) -> io::Result<Vec<Journal>> {
+        use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
+        let is_partition = |directory: &&Path| {
+            parent_and_name(directory).is_ok_and(|(_, name)| key_and_value(&name).is_some())
+        };
+        let parents: Vec<_> =
+            self.target.ancestors().take_while(is_partition).filter_map(Path::parent).collect();
+        let mut journals = Vec::new();
+        for directory in parents.into_iter().rev() {
+            if journals.is_empty() || directory.join(JOURNAL).is_dir() {
+                match Journal::lock(directory, &self.disk, &self.commit_point) {
+                    // The user may have write access to the partition only.
+                    Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem) => {
+                    }
+                    locked => journals.push(locked?),
+                }
+            }
+        }
+        journals.iter().try_for_each(Journal::recover)?;
+        Ok(journals)
+    }
+
+    /// Syncs `root` and all directories between it and the new files, so that their entries survive
+    /// a power failure.
+    fn sync_directories(&self, root: &Path) -> io::Result<()> {
+        let ancestors =
+            self.files.iter().flat_map(|(directory, _)| Path::new(directory).ancestors());
+        let directories: BTreeSet<&Path> = ancestors.chain([Path::new("")]).collect();
+        directories.into_iter().rev().try_for_each(|directory| {
+            self.commit_point.check().map_err(io::Error::other)?;
+            self.disk.sync_directory(&root.join(directory))
+        })
+    }
+
+    /// Locks the journal, recovers interrupted commits, and checks for conflicts. Returns `None` if
+    /// the batch is already committed.
+    pub(super) fn lock_journal(&self) -> io::Result<Option<Journal>> {
+        let journal = Journal::lock(&self.target, &self.disk, &self.commit_point)?;
+        if let Some(read) = &self.read_version
+            && *read != DirectoryVersion::read(&self.target)?
+        {
+            let message = "another writer modified the directory after it was read";
+            return Err(io::Error::new(io::ErrorKind::ResourceBusy, message));
+        }
+        journal.recover()?;
+        self.check_declarations()?;
+        let is_committed = self
+            .batch
+            .as_deref()
+            .is_some_and(|batch| journal.file_path(&batch_marker_name(batch)).exists());
+        Ok((!is_committed).then_some(journal))
+    }
+
+    /// Renames the staging directory to the target.
+    fn publish_by_rename(&mut self) -> io::Result<bool> {
+        self.check_not_folded(&self.stage.path)?;
+        let mut markers =
+            [self.load_markers(&HashSet::new())?, self.declaration_markers()].concat();
+        markers.extend(self.moves_rows.then(origins::overwrite_marker));
+        markers.extend(
+            self.batch.iter().map(|batch| Path::new(JOURNAL).join(batch_marker_name(batch))),
+        );
+        self.write_markers(&self.stage.path, &markers)?;
+        self.sync_directories(&self.stage.path)?;
+        if REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite && self.target.is_dir() {
+            // A concurrent append either commits first, or finds that the directory was replaced.
+            let Some(journal) = self.lock_journal()? else { return Ok(false) };
+            // A rewrite of the directory from itself keeps its record of batches and loads.
+            if self.read_version.is_some() {
+                self.write_markers(&self.stage.path, &journal.list_batch_and_load_markers()?)?;
+            }
+            let mut replaced = Vec::new();
+            collect_files(&self.target, Path::new(""), &mut replaced)?;
+            self.notify_removal(&replaced);
+            self.check_not_open_for_writing(&replaced)?;
+            self.seal_stage()?;
+            self.disk.exchange(&self.stage.path, &self.target)?;
+            // The old directory is deleted with the stage.
+        } else {
+            self.seal_stage()?;
+            self.disk.rename(&self.stage.path, &self.target)?;
+        }
+        let _ =
+            parent_and_name(&self.target).and_then(|(parent, _)| self.disk.sync_directory(parent));
+        Ok(true)
+    }
+
+    pub(super) fn notify_removal(&self, removed: &[PathBuf]) {
+        if let Some(observer) = &self.observer {
+            observer
+                .observe(&removed.iter().map(|path| self.target.join(path)).collect::<Vec<_>>());
+        }
+    }
+
+    /// Rejects a rewrite of a directory from itself while a replaced file is open for writing.
+    fn check_not_open_for_writing(&self, replaced: &[PathBuf]) -> io::Result<()> {
+        if self.read_version.is_none() {
+            return Ok(());
+        }
+        let open = OpenFiles::scan();
+        let is_open =
+            |path: &PathBuf| path.symlink_metadata().is_ok_and(|it| open.contains(path, &it));
+        let Some(path) = replaced.iter().map(|path| self.target.join(path)).find(is_open) else {
+            return Ok(());
+        };
+        let message = format!(
+            "cannot replace {}: it is open for writing, and what is added to it would be lost",
+            path.display()
+        );
+        let error = Error::data(message).with_code(ErrorCode::IoError);
+        Err(io::Error::other(error.hint("run the statement again once the file is closed")))
+    }
+
+    /// The last steps before the stage is renamed, after all waiting for other writers.
+    fn seal_stage(&mut self) -> io::Result<()> {
+        self.check_staged()?;
+        self.stage.remove_lock_file()?;
+        self.commit_point.pass().map_err(io::Error::other)
+    }
+
+    /// Moves the staged files to their final paths under a journal entry.
+    pub(super) fn publish_through_journal(&self) -> io::Result<bool> {
+        let Some(journal) = self.lock_journal()? else { return Ok(false) };
+        self.check_staged()?;
+        self.check_replaced()?;
+        if !REPLACES_DIRECTORIES
+            && self.if_exists == IfExists::Error
+            && contains_files(&self.target)?
+        {
+            return Err(io::ErrorKind::DirectoryNotEmpty.into());
+        }
+        self.check_not_folded(&self.stage.path)?;
+        self.check_not_folded(&self.target)?;
+        let [declared, mut remove] = self.changed_declaration_markers()?;
+        let loaded = self.load_markers(&load_record::list_load_parts(&self.target)?)?;
+        let markers =
+            [loaded, declared, self.origin_markers.clone(), self.new_batch_markers()?].concat();
+        let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
+        let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
+        remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
+        if self.if_exists == IfExists::ReplacePartitions {
+            for partition in self.find_replaced_partitions(&[&self.target])? {
+                collect_files(&self.target, &partition, &mut remove)?;
+            }
+        }
+        if self.if_exists == IfExists::Overwrite {
+            collect_files(&self.target, Path::new(""), &mut remove)?;
+        }
+        if self.resets_markers {
+            let mut kept: HashSet<PathBuf> =
+                self.load_markers(&HashSet::new())?.into_iter().collect();
+            kept.extend(self.batch_markers.iter().cloned());
+            remove.extend(
+                journal.list_batch_and_load_markers()?.into_iter().filter(|it| !kept.contains(it)),
+            );
+        }
+        remove.extend(origins::obsolete_markers(&self.target, &remove)?);
+        journal.check_within(add.iter().chain(&remove))?;
+        self.notify_removal(&remove);
+        self.check_not_open_for_writing(&remove)?;
+        let [add, remove] =
+            [add, remove].map(|paths| paths.into_iter().map(portable_path).collect::<Vec<_>>());
+        let mut change = Change { add, remove, batch: self.batch.clone() };
+        let begin = journal.file_path(&format!("begin-{}", self.id));
+        let committed = journal.file_path(&format!("commit-{}", self.id));
+        let published = (|| {
+            let json = serde_json::to_vec(&change).map_err(io::Error::other)?;
+            journal.write(&begin, &json)?;
+            journal.bump_version()?;
+            for (directory, name) in &self.files {
+                let parent = self.target.join(directory);
+                self.disk.create_dir_all(&parent)?;
+                self.disk.rename(&self.staged_path(directory, name), &parent.join(name))?;
+            }
+            self.sync_directories(&self.target)?;
+            self.write_markers(&self.target, &markers)?;
+            // Other programs take no lock, so this check comes as late as possible.
+            self.check_replaced_idle()?;
+            self.commit_point.pass().map_err(io::Error::other)?;
+            self.disk.rename(&begin, &committed)
+        })();
+        if let Err(error) = published {
+            // If the rollback fails, readers skip the added files and the next writer deletes them.
+            let _ = journal.roll_back(&begin, &change);
+            return Err(error);
+        }
+        // The commit has taken effect. If a later step fails, the next writer completes it.
+        let _ = self.disk.sync_directory(&journal.directory);
+        let moved = self.move_replaced_to_stage();
+        change.remove.retain(|path| !moved.contains_key(path));
+        let _ = journal.finish(&committed, &change);
+        if !REPLACES_DIRECTORIES && self.if_exists == IfExists::Overwrite {
+            self.remove_empty_directories(&self.parent_directories(change.remove.iter()));
+        }
+        self.keep_late_writes(&moved).map(|()| true)
+    }
+
+    /// The directories between the target and `files`, which are relative to it.
+    pub(super) fn parent_directories<'a>(
+        &self,
+        files: impl Iterator<Item = &'a PathBuf>,
+    ) -> BTreeSet<PathBuf> {
+        let parents = files.flat_map(|path| path.ancestors().skip(1));
+        let parents = parents.filter(|directory| !directory.as_os_str().is_empty());
+        parents.map(|directory| self.target.join(directory)).collect()
+    }
+
+    /// Deletes those of the directories that are empty. The caller holds the lock.
+    pub(super) fn remove_empty_directories(&self, directories: &BTreeSet<PathBuf>) {
+        for directory in directories.iter().rev() {
+            let _ = self.disk.0.pin(directory).and_then(fs::remove_dir);
+        }
+    }
+}
+
+/// Changes the versions of the enclosing datasets, so that transactions that have read them detect
+/// a commit to one of their partitions.
+pub(super) fn bump_versions(datasets: &[Journal]) {
+    for journal in datasets {
+        // The commit has taken effect, so it must not report an error.
+        let _ = journal.bump_version();
+    }
+}
