@@ -70,36 +70,36 @@ impl std::str::FromStr for OutputFormat {
     }
 }
 
-/// How a file is written; what is `None` is the format's own choice.
+/// The options of an output file. `None` selects the default of the format.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct FileOptions {
-    /// What packs the pages of Parquet, or the whole of a text file.
+    /// The codec for Parquet pages, or for a whole text file.
     pub compression: Option<Compression>,
-    /// Rows of a Parquet row group at most.
+    /// The most rows in a Parquet row group.
     pub row_group_rows: Option<usize>,
-    /// Bytes of a Parquet row group, about, at most.
+    /// The approximate size limit of a Parquet row group.
     pub row_group_len_bytes: Option<usize>,
     /// Columns that get a bloom filter.
     pub bloom_filters: Vec<String>,
-    /// Whether Parquet tells no bounds of its columns.
+    /// Whether Parquet column statistics are omitted.
     pub no_statistics: bool,
     /// Types that Parquet keeps in nanoseconds, even if the first rows fit microseconds.
     pub nanosecond_types: Vec<DataType>,
     /// The Parquet file whose schema and metadata this one takes.
     pub template: Option<std::sync::Arc<super::ParquetTemplate>>,
-    /// The byte between two fields of CSV.
+    /// The CSV field delimiter.
     pub delimiter: Option<u8>,
     /// Whether CSV has no header.
     pub no_header: bool,
     /// What CSV writes for NULL.
     pub null_text: String,
-    /// Whether CSV keeps spreadsheets from taking strings for formulas.
+    /// Whether CSV escapes strings that a spreadsheet would evaluate as formulas.
     pub escapes_formulas: bool,
     /// Whether CSV starts with a byte order mark, without which Excel does not read it as UTF-8.
     pub has_byte_order_mark: bool,
-    /// Whether COPY embeds JSON values in JSON, if the statement says so itself.
+    /// Whether COPY embeds JSON values in JSON output, if the statement specifies it.
     pub embeds_json: Option<bool>,
-    /// Whether JSON is one array, if the statement says so itself.
+    /// Whether JSON is one array, if the statement specifies it.
     pub is_json_array: Option<bool>,
     /// The `strftime` format of DATE columns.
     pub date_format: Option<String>,
@@ -109,10 +109,10 @@ pub(crate) struct FileOptions {
     pub thread_count: usize,
 }
 
-/// What packs bytes.
+/// A compression codec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Compression {
-    /// Nothing.
+    /// No compression.
     None,
     /// Snappy, in Parquet only.
     Snappy,
@@ -130,7 +130,7 @@ impl Compression {
     /// The names to choose from.
     pub(crate) const NAMES: [&str; 6] = ["none", "snappy", "lz4", "brotli", "gzip", "zstd"];
 
-    /// What a name stands for.
+    /// Parses the name of a codec.
     pub(crate) fn parse(name: &str) -> Option<Self> {
         Some(match name.to_lowercase().as_str() {
             "none" | "uncompressed" => Compression::None,
@@ -143,7 +143,7 @@ impl Compression {
         })
     }
 
-    fn of_pages(self) -> ParquetCompression {
+    fn to_parquet(self) -> ParquetCompression {
         match self {
             Compression::None => ParquetCompression::UNCOMPRESSED,
             Compression::Snappy => ParquetCompression::SNAPPY,
@@ -192,7 +192,7 @@ impl OutputFormat {
     /// The format of a name.
     ///
     /// # Errors
-    /// When there is none of that name.
+    /// When the name is unknown.
     pub(crate) fn parse(name: &str) -> Result<Self> {
         let lower = name.to_lowercase();
         let found = Self::ALL.into_iter().find(|(known, _)| *known == lower);
@@ -208,11 +208,11 @@ impl OutputFormat {
         Self::ALL.iter().find(|(_, format)| *format == self).map_or("table", |(name, _)| name)
     }
 
-    /// The format that a file's extension asks for; `.gz` and `.zst` behind it are allowed.
+    /// Infers the format from a file extension, which may be followed by `.gz` or `.zst`.
     ///
     /// # Errors
     /// When the extension is unknown.
-    pub(crate) fn of_path(path: &Path) -> Result<Self> {
+    pub(crate) fn from_path(path: &Path) -> Result<Self> {
         let name = path.file_name().map(|name| name.to_string_lossy().to_lowercase());
         let name = name.unwrap_or_default();
         let plain = name.trim_end_matches(".gz").trim_end_matches(".zst");
@@ -251,7 +251,7 @@ impl OutputFormat {
         }
     }
 
-    /// Whether a terminal would show it as noise.
+    /// Whether the format is binary, and so unsuitable for a terminal.
     pub(crate) fn is_binary(self) -> bool {
         matches!(self, OutputFormat::Arrow | OutputFormat::Parquet | OutputFormat::Xlsx)
     }
@@ -268,8 +268,8 @@ impl OutputFormat {
         )
     }
 
-    /// What is lost of a batch that is written in this format.
-    pub(crate) fn loss(self, batch: &RecordBatch) -> Option<&'static str> {
+    /// Describes the information that is lost when a batch is written in this format, if any.
+    pub(crate) fn describe_loss(self, batch: &RecordBatch) -> Option<&'static str> {
         let is_json = matches!(self, OutputFormat::Json | OutputFormat::Jsonl);
         if is_json && !is_finite(batch) {
             return Some("NaN and infinity were written as null in JSON");
@@ -285,23 +285,23 @@ impl OutputFormat {
         if self == OutputFormat::Xlsx && batch.columns().iter().any(has_empty_string) {
             return Some("empty strings were written as empty cells, which read back as NULL");
         }
-        // An empty line would be no row there.
-        let is_null_text =
+        // In a single-column file, an empty line would not be read as a row.
+        let has_null_string =
             |column: &ArrayRef| column.null_count() > 0 && column.data_type().is_string();
-        let is_alone =
+        let is_single_column =
             matches!(self, OutputFormat::Csv | OutputFormat::Tsv) && batch.num_columns() == 1;
-        (is_alone && batch.columns().iter().any(is_null_text)).then_some(
+        (is_single_column && batch.columns().iter().any(has_null_string)).then_some(
             "NULL was written as an empty string because the output has a single VARCHAR \
              column",
         )
     }
 
-    /// Whether a file holds one answer of this format and no other behind it.
-    pub(crate) fn fills_file(self) -> bool {
+    /// Whether a file can hold only one result, so that no other can be appended.
+    pub(crate) fn is_single_result(self) -> bool {
         self.is_binary() || self == OutputFormat::Json
     }
 
-    /// The extension of a file of this format, with that of its packing.
+    /// The file extension, including that of the compression.
     pub(crate) fn extension(self, options: &FileOptions) -> String {
         let plain = match self {
             OutputFormat::Table | OutputFormat::Box | OutputFormat::Line | OutputFormat::List => {
@@ -318,10 +318,10 @@ impl OutputFormat {
         }
     }
 
-    /// Looks at a file that was written: whether it can be read, as far as that is cheap to tell.
+    /// Verifies a written file as far as that is cheap: the footer and row count of Parquet.
     ///
     /// # Errors
-    /// When it cannot.
+    /// When the footer cannot be read or has another row count.
     pub(crate) fn check(self, file: &std::fs::File, row_count: u64) -> io::Result<()> {
         if self != OutputFormat::Parquet {
             return Ok(());
@@ -355,9 +355,9 @@ impl OutputFormat {
             }
             OutputFormat::Parquet => {
                 let out = BufWriter::with_capacity(1 << 16, out);
-                // No reader could tell two columns of one name apart.
+                // Readers cannot distinguish columns with the same name.
                 let schema = with_unique_names(schema);
-                let properties = properties(options, &schema)?;
+                let properties = parquet_properties(options, &schema)?;
                 parquet_lookahead::writer(out, schema, properties, options)
             }
             _ => {
@@ -424,19 +424,19 @@ impl OutputFormat {
                 match seekable {
                     true => {
                         let schema = without_dictionaries(&schema);
-                        Box::new(Arrow(
+                        Box::new(IpcWriter(
                             FileWriter::try_new(out, &schema).map_err(io::Error::other)?,
                             schema,
                         ))
                     }
-                    false => Box::new(Arrow(
+                    false => Box::new(IpcWriter(
                         StreamWriter::try_new(out, &schema).map_err(io::Error::other)?,
                         schema,
                     )),
                 }
             }
             OutputFormat::Parquet => {
-                let options = properties(&FileOptions::default(), schema)?;
+                let options = parquet_properties(&FileOptions::default(), schema)?;
                 parquet_lookahead::writer(
                     out,
                     with_unique_names(schema),
@@ -448,11 +448,11 @@ impl OutputFormat {
     }
 }
 
-/// How Parquet is written: Zstandard pages unless told otherwise.
-fn properties(options: &FileOptions, schema: &SchemaRef) -> io::Result<WriterProperties> {
+/// The Parquet writer properties. The default codec is Zstandard.
+fn parquet_properties(options: &FileOptions, schema: &SchemaRef) -> io::Result<WriterProperties> {
     let compression = options.compression.unwrap_or(Compression::Zstd);
     let mut builder = WriterProperties::builder()
-        .set_compression(compression.of_pages())
+        .set_compression(compression.to_parquet())
         .set_created_by(concat!("swath ", env!("CARGO_PKG_VERSION")).to_string());
     if let Some(rows) = options.row_group_rows {
         builder = builder.set_max_row_group_row_count(Some(rows));
@@ -489,10 +489,10 @@ fn without_dictionaries(schema: &Schema) -> SchemaRef {
     Schema::new_with_metadata(fields.collect::<Vec<_>>(), schema.metadata.clone()).into()
 }
 
-/// A writer, and the types that it takes.
-struct Arrow<W>(W, SchemaRef);
+/// An Arrow IPC writer, and the schema that batches are cast to.
+struct IpcWriter<W>(W, SchemaRef);
 
-impl<W: RecordBatchWriter + Send> RowWriter for Arrow<W> {
+impl<W: RecordBatchWriter + Send> RowWriter for IpcWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         let columns = batch.columns().iter().zip(self.1.fields());
         // IPC writes every buffer of a string view array, however little of it the batch uses.

@@ -26,7 +26,7 @@ pub use self::format::OutputFormat;
 pub(crate) use self::format::{Compression, FileOptions, RowWriter};
 pub(crate) use self::partition::names::{is_code, key_and_value};
 pub(crate) use self::partition::writer::{
-    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, Written,
+    PartitionedWriteOptions, PartitionedWriter, RemovalObserver, WrittenFile,
 };
 pub(crate) use self::terminal::line::text_lines;
-pub(crate) use self::terminal::table::{Table, TableOptions, UPRIGHT_LINES_MAX, fit};
+pub(crate) use self::terminal::table::{Table, TableOptions, VERTICAL_LINES_MAX, truncate_end};

@@ -13,7 +13,7 @@ use crate::common::platform::paths::path_text;
 use crate::storage::delta::pending::SavedLogs;
 use crate::storage::sandbox::Sandbox;
 
-/// Dropping it undoes the writes.
+/// The uncommitted writes of a transaction. Dropping it undoes them.
 #[derive(Debug, Default)]
 pub(crate) struct PendingWrites {
     pub(crate) directories: PendingDirectories,
@@ -71,7 +71,7 @@ impl PendingWrites {
     ) -> Result<Vec<PreparedWrite>> {
         let directories = self.directories.end().prepare(sandbox, commit_point)?.into_iter();
         let writes = directories.map(|it| PreparedWrite::Directory(Box::new(it)));
-        // Their writers take no locks, so they come first, soon after their check.
+        // Delta writers take no locks, so these commit first, soon after their conflict check.
         #[cfg(feature = "delta")]
         let writes = (self.tables.prepare()?.into_iter())
             .map(|it| PreparedWrite::Table(Box::new(it)))
@@ -90,7 +90,7 @@ impl PreparedWrite {
         }
     }
 
-    /// Its directory, if any commit since the transaction first read that is a conflict.
+    /// The directory, if any commit to it since the transaction first read it is a conflict.
     pub(crate) fn exclusive_directory(&self) -> Option<&Path> {
         match self {
             PreparedWrite::Directory(directory) if directory.is_exclusive() => {

@@ -15,7 +15,7 @@ use crate::common::notes::Notes;
 use crate::output::commit::CreateFile;
 use crate::output::commit::destination::{Destination, join};
 use crate::output::{
-    FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
+    FileOptions, OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
 };
 use crate::storage::delta::write::{DeltaTable, Layout, NewFile, Operation};
 use crate::storage::object_store::Objects;
@@ -100,7 +100,7 @@ impl DeltaChange {
     pub(crate) fn commit(
         self,
         mut removed: HashMap<&str, Option<(u64, ParquetMetaData)>>,
-        mut added: Vec<Written>,
+        mut added: Vec<WrittenFile>,
         reads_table: bool,
     ) -> Result<()> {
         let matches_field_ids = self.matches_field_ids();
@@ -127,7 +127,8 @@ impl DeltaChange {
                 path: self.replacements[&file.path].clone(),
                 size,
                 row_count: footer.file_metadata().num_rows().unsigned_abs(),
-                // Another spelling could mean another value in another time zone.
+                // Copied verbatim: a reformatted value could change its meaning in another time
+                // zone.
                 partition_values: file.partition_values.clone(),
                 statistics: footer_statistics(&footer, schema, indexed_columns, matches_field_ids),
             });
@@ -154,7 +155,7 @@ impl Destination for NewRows {
         self.0.observe(number, rows)
     }
 
-    fn commit(self: Box<Self>, _files: &mut [Written]) -> Result<bool> {
+    fn commit(self: Box<Self>, _files: &mut [WrittenFile]) -> Result<bool> {
         Ok(true)
     }
 }

@@ -128,7 +128,7 @@ impl DataFiles {
         }
         let file = match &self.objects {
             Some(objects) => OutputFile::upload(path, objects)?,
-            // A writer that fails deletes its empty directories, which this one may have just found.
+            // A failing writer deletes its empty directories, which this one may have just found.
             None => self.create_local(path).or_else(|_| self.create_local(path))?,
         };
         self.files.lock().push(location);

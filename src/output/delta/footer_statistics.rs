@@ -36,7 +36,7 @@ pub(super) fn footer_statistics(
             with_values.extend((count != group.num_rows().unsigned_abs()).then_some(group));
         }
         let has_bounds = match field.data_type() {
-            // Parquet leaves NaN out of its bounds.
+            // Parquet excludes NaN from its min/max statistics.
             DataType::Float32 | DataType::Float64 | DataType::Binary | DataType::Boolean => false,
             other => other == found.data_type(),
         };

@@ -30,7 +30,7 @@ use super::commit::destination::{Destination, join};
 use super::encode::json::with_unique_names;
 use super::format::{FileOptions, OutputFormat};
 use super::partition::names::key_and_value;
-use super::partition::writer::{PartitionedWriteOptions, PartitionedWriter, Written};
+use super::partition::writer::{PartitionedWriteOptions, PartitionedWriter, WrittenFile};
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::{NoteKind, Notes};
@@ -39,7 +39,7 @@ use crate::storage::delta::write::{
 };
 use crate::storage::object_store::Objects;
 
-/// How many columns get statistics, unless the table says otherwise.
+/// How many columns get statistics, unless a table property overrides it.
 const INDEXED_COLUMNS_DEFAULT: usize = 32;
 
 /// A planned write to a Delta table.
@@ -205,7 +205,7 @@ impl Destination for TableDestination {
     }
 
     fn create(&self, partition: &str, extension: &str) -> Result<OutputFile> {
-        // Refuses a value before its rows are written.
+        // Rejects an invalid partition value before its rows are written.
         self.partition_values(partition)?;
         let mut statistics = self.statistics.lock();
         let name = format!("part-{:05}-{}.{extension}", statistics.len(), uuid::Uuid::new_v4());
@@ -221,7 +221,7 @@ impl Destination for TableDestination {
         Ok(())
     }
 
-    fn commit(mut self: Box<Self>, files: &mut [Written]) -> Result<bool> {
+    fn commit(mut self: Box<Self>, files: &mut [WrittenFile]) -> Result<bool> {
         let statistics = std::mem::take(self.statistics.get_mut());
         for (file, (name, statistics)) in files.iter_mut().zip(statistics) {
             file.path = join(self.table.location(), &name);

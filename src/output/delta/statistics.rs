@@ -73,7 +73,7 @@ impl Statistics {
         for (name, column) in names.iter().zip(&self.0) {
             json.null_count.insert(name, column.null_count);
             let Some((min, max)) = &column.bounds else { continue };
-            // NaN sorts to either end, and readers disagree on which. So it voids both bounds.
+            // NaN sorts to either end, and readers disagree on which. So both bounds are omitted.
             let raw = |text: Option<String>| RawValue::from_string(text?).ok();
             if let Some((min, max)) = raw(bound(min, false)).zip(raw(bound(max, true))) {
                 json.min_values.insert(name, min);

@@ -17,7 +17,7 @@ use crate::storage::delta::write::Layout;
 #[derive(Debug)]
 pub(crate) struct StoredRows {
     pub(crate) layout: Layout,
-    /// The columns of the query that the table has. The write adds or refuses the others.
+    /// The columns of the query that the table has. The write adds or rejects the others.
     columns: Vec<usize>,
     converter: Converter,
 }

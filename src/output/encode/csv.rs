@@ -96,8 +96,8 @@ impl<W: Write + Send> RowWriter for CsvWriter<W> {
             return self.encoder.push(batch, &mut |text| self.out.write_marked(text));
         };
         self.out.add_plain(batch.num_rows(), |text| self.dialect.write_rows(batch, text))?;
-        let Marks { rows: marks, is_void, is_last_undecided } = marker.find_marks(batch)?;
-        self.write_undecided(is_void)?;
+        let Marks { rows: marks, is_all_null, is_last_undecided } = marker.find_marks(batch)?;
+        self.write_undecided(is_all_null)?;
         let decided_count = batch.num_rows() - usize::from(is_last_undecided);
         if is_last_undecided {
             let (last, mut plain, mut marked) =
@@ -189,7 +189,7 @@ impl Dialect {
         self.write_range(&self.columns(batch)?, 0..batch.num_rows(), out)
     }
 
-    /// Writes a batch in which some rows get needless quotes.
+    /// Writes a batch, with redundant quotes in the marked rows.
     fn write_marked(
         &self,
         batch: &RecordBatch,
@@ -295,14 +295,14 @@ impl Dialect {
         out.extend(is_quoted.then_some(b'"'));
     }
 
-    /// Whether a text would be trimmed without quotes, or read as NULL or as a comment.
+    /// Whether a string would be trimmed without quotes, or read as NULL or as a comment.
     #[inline]
     fn is_ambiguous(&self, text: &[u8]) -> bool {
         matches!(text, [] | [b' ' | b'#', ..] | [.., b' '] | b"\\N")
             || text == self.null_text.as_bytes()
     }
 
-    /// Whether a text has a delimiter, a quote or a line break.
+    /// Whether a string has a delimiter, a quote or a line break.
     #[inline]
     fn has_special(&self, text: &[u8]) -> bool {
         // Without branches, so that the loop is vectorized.

@@ -1,7 +1,7 @@
-//! Rows of a CSV file that get needless quotes, so that the reader does not skip them.
+//! Marks: redundant quotes on the rows of a CSV file that the reader would otherwise skip.
 //!
 //! The reader skips totals, units, remarks, repeated headers and empty rows, but never a row with
-//! needless quotes. It finds most of these only at the start and the end of a file, so the rest of
+//! redundant quotes. It finds most of these only at the start and the end of a file, so the rest of
 //! a large result is not examined.
 
 use std::io;
@@ -33,8 +33,8 @@ pub(super) struct Mark {
 pub(super) struct Marks {
     pub(super) rows: Vec<Mark>,
     /// Whether all its values are NULL.
-    pub(super) is_void: bool,
-    /// Whether its last row needs a mark if the next batch is void.
+    pub(super) is_all_null: bool,
+    /// Whether its last row needs a mark if the next batch has only NULLs.
     pub(super) is_last_undecided: bool,
 }
 
@@ -55,8 +55,9 @@ impl Marker {
         self.typed_column = self.typed_column.or_else(|| rows.find_typed_column());
         let has_nulls = batch.columns().iter().all(|array| array.logical_null_count() > 0);
         // A batch without any value does not show which columns will have one.
-        let is_void = batch.columns().iter().all(|it| it.logical_null_count() == it.len());
-        let declared = batch.columns().iter().position(|it| is_void && is_scalar(it.data_type()));
+        let is_all_null = batch.columns().iter().all(|it| it.logical_null_count() == it.len());
+        let declared =
+            batch.columns().iter().position(|it| is_all_null && is_scalar(it.data_type()));
         let null_column = self.typed_column.or(declared);
         let has_only_strings = rows.strings.len() == batch.num_columns();
         let tail_start = batch.num_rows().saturating_sub(TAIL_ROWS);
@@ -91,7 +92,7 @@ impl Marker {
         let is_last_undecided = last_filled.is_some_and(|last| {
             last + 1 == batch.num_rows() && marks.last().is_none_or(|mark| mark.row != last)
         });
-        Ok(Marks { rows: marks, is_void, is_last_undecided })
+        Ok(Marks { rows: marks, is_all_null, is_last_undecided })
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Marks go on every row that the reader might skip. But scripts compare the text of short results,
 //! and some programs read a quoted NULL as a string. A result that fits in the reader's sample is
-//! therefore shown to the reader, and keeps its marks only if that would lose a row.
+//! therefore sniffed, and keeps its marks only if a row would be lost without them.
 
 use std::io::{self, Write};
 

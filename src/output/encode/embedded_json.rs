@@ -15,8 +15,8 @@ use crate::common::nested_values::map_values_at;
 use crate::common::units::quote_literal;
 use crate::values::display::json::JSON_WITHIN;
 
-/// The key in the metadata of a column whose JSON is embedded. Its value is a JSON array of the paths
-/// that lead to that JSON.
+/// The key in the metadata of a column whose JSON is embedded. Its value is a JSON array of the
+/// paths that lead to that JSON.
 pub(crate) const EMBEDDED_JSON: &str = "swath.embedded_json";
 /// How many characters of an invalid value an error shows.
 const SHOWN_LEN_MAX: usize = 40;
@@ -45,8 +45,8 @@ pub(super) fn embed_json(column: &ArrayRef, path: &[String], name: &str) -> Resu
     Ok(map_values_at(column, path, &mark)?)
 }
 
-/// Validates JSON, which a table or a file need not have done. In valid JSON a line break can only be
-/// whitespace.
+/// Validates JSON, because tables and files may hold invalid values, and removes its line breaks.
+/// In valid JSON a line break can only be whitespace.
 fn to_line<'a>(json: &'a str, column: &str) -> Result<Cow<'a, str>> {
     if let Err(error) = serde_json::from_str::<IgnoredAny>(json) {
         let shown = quote_literal(&json.chars().take(SHOWN_LEN_MAX).collect::<String>());

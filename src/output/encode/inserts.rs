@@ -9,7 +9,7 @@ use crate::common::units::quote_literal;
 use crate::output::format::RowWriter;
 use crate::values::display::{Values, is_number, names};
 
-/// Where the rows go; whoever reads them may put another name.
+/// A placeholder for the name of the target table.
 const TABLE: &str = "\"table\"";
 
 pub(in crate::output) struct InsertWriter<W> {

@@ -54,12 +54,12 @@ impl<W: Write> JsonWriter<W> {
     }
 }
 
-/// Arrow's writer puts the text of an error where a date has no text.
+/// Rejects dates that cannot be formatted, for which Arrow's writer would output an error message.
 fn check_dates(batch: &RecordBatch) -> io::Result<()> {
     for (field, column) in batch.schema().fields().iter().zip(batch.columns()) {
         let Some(dates) = column.as_primitive_opt::<Date32Type>() else { continue };
         let bounds = [min(dates), max(dates)];
-        if let Some(days) = bounds.into_iter().flatten().find(|days| !has_text(*days)) {
+        if let Some(days) = bounds.into_iter().flatten().find(|days| !can_format_date(*days)) {
             let message = format!(
                 "cannot write `{}` as JSON: date out of range ({days} days from 1970-01-01)",
                 field.name()
@@ -75,7 +75,7 @@ fn check_dates(batch: &RecordBatch) -> io::Result<()> {
     Ok(())
 }
 
-/// The same schema with each name once: `x` and `x_1`, as in a CSV file that is read.
+/// Makes duplicate column names unique, as the CSV reader does: `x`, `x_1`.
 pub(crate) fn with_unique_names(schema: &Schema) -> SchemaRef {
     let names = unique_names(schema.fields().iter().map(|field| field.name().clone()));
     let fields = schema.fields().iter().zip(names);
@@ -84,8 +84,8 @@ pub(crate) fn with_unique_names(schema: &Schema) -> SchemaRef {
     Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
 }
 
-/// Keys are texts in JSON.
-fn with_text_keys(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
+/// Casts the keys of a map to strings, as JSON requires.
+fn with_string_keys(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
     let DataType::Map(entries, is_sorted) = column.data_type() else {
         return Ok(Arc::clone(column));
     };
@@ -99,7 +99,7 @@ fn with_text_keys(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
     cast(column, &DataType::Map(Arc::new(entries), *is_sorted))
 }
 
-fn has_text(days: i32) -> bool {
+fn can_format_date(days: i32) -> bool {
     Date32Type::to_naive_date_opt(days).is_some()
 }
 
@@ -110,11 +110,11 @@ fn write_rows(
     is_array: bool,
     out: &mut Vec<u8>,
 ) -> io::Result<()> {
-    // Readers keep one value of a key.
+    // Readers keep only one value of a duplicate key.
     let schema = with_unique_names(&batch.schema());
     let (mut fields, mut columns) = (Vec::new(), Vec::new());
     for (position, (field, column)) in schema.fields().iter().zip(batch.columns()).enumerate() {
-        let mut column = with_text_keys(column).map_err(io::Error::other)?;
+        let mut column = with_string_keys(column).map_err(io::Error::other)?;
         for path in embedded.get(position).into_iter().flatten() {
             column = embed_json(&column, path, field.name())?;
         }

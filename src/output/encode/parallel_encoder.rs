@@ -11,7 +11,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use datafusion::arrow::array::RecordBatch;
 use parking_lot::Mutex;
 
-use crate::output::partition::buffer::own_len_bytes;
+use crate::output::partition::buffer::unshared_len_bytes;
 
 /// Threads are started once this many rows have been encoded.
 const SERIAL_ROWS_MAX: usize = 16_384;
@@ -52,7 +52,7 @@ impl ParallelEncoder {
 
     /// Starts to encode a batch, and passes the text of earlier batches to `sink`.
     pub(super) fn push(&mut self, batch: &RecordBatch, sink: Sink) -> io::Result<()> {
-        let len_bytes: usize = batch.columns().iter().map(own_len_bytes).sum();
+        let len_bytes: usize = batch.columns().iter().map(unshared_len_bytes).sum();
         let step = batch.num_rows().div_ceil(len_bytes.div_ceil(CHUNK_LEN_BYTES).max(1)).max(1);
         for start in (0..batch.num_rows()).step_by(step) {
             let chunk = batch.slice(start, step.min(batch.num_rows() - start));

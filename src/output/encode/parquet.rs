@@ -69,14 +69,14 @@ pub(super) struct ParquetWriter<W: Write + Send> {
 /// A row group that is being encoded.
 struct Group {
     columns: Vec<ArrowColumnWriter>,
-    pages: Vec<Blobs>,
+    pages: Vec<PageBuffers>,
     queue: Queue,
     /// Includes the rows in the queue.
     row_count: usize,
 }
 
-/// The headers and bodies of a column's pages by turns, in the order in which they were encoded.
-type Blobs = Arc<Mutex<Vec<Bytes>>>;
+/// The pages of a column in the order of encoding, as alternating headers and bodies.
+type PageBuffers = Arc<Mutex<Vec<Bytes>>>;
 
 /// The writer of a file, which puts the Arrow schema into the footer, and its encoders.
 fn begin_file<W: Write + Send>(
@@ -97,7 +97,8 @@ impl<W: Write + Send> ParquetWriter<W> {
         (properties, template): (WriterProperties, Option<&ParquetTemplate>),
         thread_count: usize,
     ) -> io::Result<Self> {
-        // The crate would write the signs of these, which other readers take for large values.
+        // The crate would write the negative parts of these, which other readers take for large
+        // values.
         let is_partial_interval = |field: &&FieldRef| matches!(field.data_type(), DataType::Interval(unit) if *unit != IntervalUnit::MonthDayNano);
         if let Some(field) = schema.fields().iter().find(is_partial_interval) {
             return Err(parquet_intervals::unwritable(field.name()).into());
@@ -194,7 +195,7 @@ impl<W: Write + Send> ParquetWriter<W> {
         };
         let group = self.group.insert(group);
         let room = self.rows_max.map_or(usize::MAX, |max| max - group.row_count);
-        // Whether the bytes fit is told from those of the rows before.
+        // Estimate how many rows fit from the average size of the earlier ones.
         let room = match self.len_max_bytes.zip(group.len_bytes().checked_div(group.row_count)) {
             Some((max, row_len)) => {
                 let left = max.saturating_sub(group.len_bytes());
@@ -237,10 +238,10 @@ impl<W: Write + Send> ParquetWriter<W> {
         group.queue.encode(&mut group.columns, self.thread_count)?;
         let declared = self.file.schema_descr().columns().to_vec();
         let mut written = self.file.next_row_group()?;
-        for ((column, blobs), leaf) in group.columns.into_iter().zip(group.pages).zip(declared) {
+        for ((column, buffers), leaf) in group.columns.into_iter().zip(group.pages).zip(declared) {
             let close = declare_chunk(column.close()?.close().clone(), leaf)?;
-            let blobs = std::mem::take(&mut *blobs.lock());
-            let (pages, close) = with_checksums(blobs, close)?;
+            let buffers = std::mem::take(&mut *buffers.lock());
+            let (pages, close) = with_checksums(buffers, close)?;
             written.append_column(&pages, close)?;
         }
         written.close()?;
@@ -271,36 +272,36 @@ impl<W: Write + Send> RowWriter for ParquetWriter<W> {
     }
 }
 
-/// Keeps the pages of the columns where the writer finds them again.
+/// Collects the encoded pages of each column, so that the writer can add checksums.
 #[derive(Debug, Default)]
-struct Pages(Mutex<Vec<Blobs>>);
+struct Pages(Mutex<Vec<PageBuffers>>);
 
 impl Pages {
-    /// Those of the columns that were begun since the last call.
-    fn take(&self) -> Vec<Blobs> {
+    /// The pages of the columns that were started since the last call.
+    fn take(&self) -> Vec<PageBuffers> {
         std::mem::take(&mut *self.0.lock())
     }
 }
 
 impl PageStoreFactory for Pages {
     fn create(&self, _args: &PageStoreArgs<'_>) -> Result<Box<dyn PageStore>> {
-        let blobs = Blobs::default();
-        self.0.lock().push(Arc::clone(&blobs));
-        Ok(Box::new(Shared { blobs, len_bytes: 0 }))
+        let buffers = PageBuffers::default();
+        self.0.lock().push(Arc::clone(&buffers));
+        Ok(Box::new(SharedPageStore { buffers, len_bytes: 0 }))
     }
 }
 
-struct Shared {
-    blobs: Blobs,
+struct SharedPageStore {
+    buffers: PageBuffers,
     len_bytes: usize,
 }
 
-impl PageStore for Shared {
+impl PageStore for SharedPageStore {
     fn put(&mut self, value: Bytes) -> Result<PageKey> {
         self.len_bytes += value.len();
-        let mut blobs = self.blobs.lock();
-        blobs.push(value);
-        Ok(PageKey::new(blobs.len() as u64 - 1))
+        let mut buffers = self.buffers.lock();
+        buffers.push(value);
+        Ok(PageKey::new(buffers.len() as u64 - 1))
     }
 
     fn take(&mut self, _key: PageKey) -> Result<Bytes> {
@@ -312,15 +313,15 @@ impl PageStore for Shared {
     }
 }
 
-/// The pages of a column chunk as they stand in the file, each with its checksum, and what is to be said of
-/// them in the footer.
+/// Adds a checksum to each page of a column chunk. Returns the pages in file order, and the
+/// metadata with adjusted offsets and sizes.
 pub(in crate::output) fn with_checksums(
-    blobs: Vec<Bytes>,
+    buffers: Vec<Bytes>,
     mut close: ColumnCloseResult,
 ) -> Result<(Chunk, ColumnCloseResult)> {
-    let len_before: usize = blobs.iter().map(Bytes::len).sum();
+    let len_before: usize = buffers.iter().map(Bytes::len).sum();
     let (mut dictionary, mut data) = (Vec::new(), Vec::new());
-    for page in blobs.chunks_exact(2) {
+    for page in buffers.chunks_exact(2) {
         let (header, is_dictionary) = with_checksum(&page[0], &page[1])
             .ok_or_else(|| ParquetError::General("invalid page header".into()))?;
         let pages = if is_dictionary { &mut dictionary } else { &mut data };
@@ -330,26 +331,27 @@ pub(in crate::output) fn with_checksums(
     let dictionary_len: usize = dictionary.iter().map(len_of).sum();
     let lens: Vec<usize> = data.iter().map(len_of).collect();
     let len = dictionary_len + lens.iter().sum::<usize>();
-    // The dictionary is encoded last, and stands first.
-    let blobs = dictionary.into_iter().chain(data).flat_map(|(header, body)| [header, body]);
-    let chunk = Chunk { blobs: blobs.collect(), len };
-    let unpacked_len = close.metadata.uncompressed_size() + (len - len_before) as i64;
+    // The dictionary is encoded last, but stored first.
+    let buffers = dictionary.into_iter().chain(data).flat_map(|(header, body)| [header, body]);
+    let chunk = Chunk { buffers: buffers.collect(), len };
+    let uncompressed_len = close.metadata.uncompressed_size() + (len - len_before) as i64;
     let metadata = close
         .metadata
         .into_builder()
         .set_total_compressed_size(len as i64)
-        .set_total_uncompressed_size(unpacked_len)
+        .set_total_uncompressed_size(uncompressed_len)
         .set_dictionary_page_offset((dictionary_len > 0).then_some(0))
         .set_data_page_offset(dictionary_len as i64);
     close.metadata = metadata.build()?;
     close.bytes_written = len as u64;
-    close.offset_index =
-        close.offset_index.map(|index| moved(&index, &lens, dictionary_len, close.rows_written));
+    close.offset_index = close
+        .offset_index
+        .map(|index| rebuild_offset_index(&index, &lens, dictionary_len, close.rows_written));
     Ok((chunk, close))
 }
 
-/// An index of pages that have these lengths and follow each other from `start`.
-fn moved(
+/// Rebuilds an offset index for consecutive pages of sizes `lens` that begin at `start`.
+fn rebuild_offset_index(
     index: &OffsetIndexMetaData,
     lens: &[usize],
     start: usize,
@@ -371,11 +373,12 @@ fn moved(
     builder.build()
 }
 
-/// A page's header with the checksum of its body, and whether it is a dictionary's; None if it has one, or
-/// is no header.
+/// Adds the checksum of `body` to a page header, and also returns whether it is a dictionary page.
+/// Returns `None` if the header is invalid or already has a checksum.
 ///
-/// A field of the compact protocol is the difference between its number and that of the field before, four
-/// bits of type, and the value. Numbers 1 to 3 are the kind of page and two lengths, 4 is the checksum.
+/// In the Thrift compact protocol, a field is four bits for the difference from the previous field
+/// ID, four bits for the type, and the value. Fields 1 to 3 are the page type and two sizes; field
+/// 4 is the checksum.
 fn with_checksum(header: &[u8], body: &[u8]) -> Option<(Bytes, bool)> {
     const NEXT_INT: u8 = 0x15;
     const DICTIONARY: u8 = 2 << 1;
@@ -387,7 +390,7 @@ fn with_checksum(header: &[u8], body: &[u8]) -> Option<(Bytes, bool)> {
         end += 2 + header.get(end + 1..)?.iter().take_while(|byte| **byte >= 0x80).count();
     }
     let following = *header.get(end)?;
-    // Further on than number 4.
+    // The next field ID must be greater than 4.
     if following >> 4 < 2 {
         return None;
     }
@@ -395,28 +398,28 @@ fn with_checksum(header: &[u8], body: &[u8]) -> Option<(Bytes, bool)> {
     crc.update(body);
     let crc = crc.sum() as i32;
     let mut zigzag = ((crc << 1) ^ (crc >> 31)) as u32;
-    let mut with = Vec::with_capacity(header.len() + 6);
-    with.extend_from_slice(&header[..end]);
-    with.push(NEXT_INT);
+    let mut patched = Vec::with_capacity(header.len() + 6);
+    patched.extend_from_slice(&header[..end]);
+    patched.push(NEXT_INT);
     while zigzag >= 0x80 {
-        with.push(zigzag as u8 | 0x80);
+        patched.push(zigzag as u8 | 0x80);
         zigzag >>= 7;
     }
-    with.push(zigzag as u8);
-    with.push(following - 0x10);
-    with.extend_from_slice(&header[end + 1..]);
-    Some((with.into(), header[1] == DICTIONARY))
+    patched.push(zigzag as u8);
+    patched.push(following - 0x10);
+    patched.extend_from_slice(&header[end + 1..]);
+    Some((patched.into(), header[1] == DICTIONARY))
 }
 
-/// Pages that follow each other.
+/// The bytes of a column chunk, as consecutive buffers.
 pub(in crate::output) struct Chunk {
-    blobs: VecDeque<Bytes>,
+    buffers: VecDeque<Bytes>,
     len: usize,
 }
 
 impl From<Bytes> for Chunk {
     fn from(pages: Bytes) -> Self {
-        Chunk { len: pages.len(), blobs: VecDeque::from([pages]) }
+        Chunk { len: pages.len(), buffers: VecDeque::from([pages]) }
     }
 }
 
@@ -427,12 +430,12 @@ impl Length for Chunk {
 }
 
 impl ChunkReader for Chunk {
-    type T = Blob;
+    type T = ChunkCursor;
 
-    fn get_read(&self, start: u64) -> Result<Blob> {
-        let mut blobs = Blob(self.blobs.clone());
-        blobs.skip(start as usize);
-        Ok(blobs)
+    fn get_read(&self, start: u64) -> Result<ChunkCursor> {
+        let mut buffers = ChunkCursor(self.buffers.clone());
+        buffers.skip(start as usize);
+        Ok(buffers)
     }
 
     fn get_bytes(&self, start: u64, length: usize) -> Result<Bytes> {
@@ -442,10 +445,10 @@ impl ChunkReader for Chunk {
     }
 }
 
-/// What is left to be read of pages.
-pub(in crate::output) struct Blob(VecDeque<Bytes>);
+/// A reader over the remaining buffers of a [`Chunk`].
+pub(in crate::output) struct ChunkCursor(VecDeque<Bytes>);
 
-impl Blob {
+impl ChunkCursor {
     fn skip(&mut self, mut count: usize) {
         while let Some(first) = self.0.front_mut() {
             if count < first.len() {
@@ -458,7 +461,7 @@ impl Blob {
     }
 }
 
-impl Read for Blob {
+impl Read for ChunkCursor {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         self.skip(0);
         let Some(first) = self.0.front() else { return Ok(0) };
@@ -484,7 +487,7 @@ mod tests {
     use parquet::file::metadata::PageIndexPolicy;
     use parquet::file::properties::WriterPropertiesBuilder;
 
-    /// Texts that repeat and texts that do not, NULLs, numbers, lists and structs.
+    /// Repeated and unique strings, NULLs, numbers, lists and structs.
     fn rows(start: i64, count: i64) -> RecordBatch {
         let range = start..start + count;
         let lists = range.clone().map(|n| {
@@ -536,7 +539,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_again_whole_and_by_pages() {
+    fn files_round_trip_with_and_without_page_skipping() {
         for compression in [Compression::UNCOMPRESSED, Compression::SNAPPY] {
             let properties = WriterProperties::builder().set_compression(compression);
             let (bytes, rows) = file(properties.set_max_row_group_row_count(Some(700)));
@@ -606,10 +609,10 @@ mod tests {
     }
 
     #[test]
-    fn a_header_gets_one_field_more_and_only_once() {
+    fn a_header_gets_exactly_one_checksum() {
         // Kind 0, lengths 200 and 3, then field 5, a struct.
         let header = [0x15, 0, 0x15, 0x90, 0x03, 0x15, 6, 0x2c, 0x15, 2, 0, 0];
-        let (with, is_dictionary) = with_checksum(&header, b"abc").expect("a header");
+        let (patched, is_dictionary) = with_checksum(&header, b"abc").expect("a header");
         assert!(!is_dictionary);
         // CRC-32 of `abc` is 0x352441c2.
         let zigzag: u32 = 0x352441c2 << 1;
@@ -617,8 +620,8 @@ mod tests {
             .map(|group| (zigzag >> (7 * group)) as u8 & 0x7f | if group < 4 { 0x80 } else { 0 })
             .collect();
         let expected = [&header[..7], &[0x15], &varint, &[0x1c], &header[8..]].concat();
-        assert_eq!(with, expected);
-        assert!(with_checksum(&with, b"abc").is_none());
+        assert_eq!(patched, expected);
+        assert!(with_checksum(&patched, b"abc").is_none());
         assert!(with_checksum(&header[..6], b"abc").is_none());
     }
 }

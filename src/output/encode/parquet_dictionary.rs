@@ -6,9 +6,9 @@
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 
-use crate::output::partition::buffer::own_len_bytes;
+use crate::output::partition::buffer::unshared_len_bytes;
 
-/// Fewer values say too little.
+/// A smaller sample is not representative.
 const SAMPLE_MIN: usize = 1024;
 const SAMPLE_MAX: usize = 4096;
 
@@ -30,7 +30,7 @@ pub(super) fn would_overflow(column: &ArrayRef, limit_bytes: usize) -> bool {
     hashes.dedup();
     // The birthday problem: n draws from d values repeat about n² / 2d times.
     let distinct = count * count / (2 * (count - hashes.len() + 1));
-    count >= SAMPLE_MIN && distinct * own_len_bytes(&sample) / sample.len() > limit_bytes
+    count >= SAMPLE_MIN && distinct * unshared_len_bytes(&sample) / sample.len() > limit_bytes
 }
 
 #[cfg(test)]

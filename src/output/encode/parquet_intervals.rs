@@ -1,7 +1,7 @@
 //! Parquet's INTERVAL: months, days and milliseconds, as three unsigned integers of 32 bits.
 //!
-//! The `parquet` crate writes only intervals that lack one of the parts. So it gets the twelve bytes
-//! of each value, and a Parquet schema that declares them as intervals.
+//! The `parquet` crate writes only intervals that lack one of the parts. So it is given the twelve
+//! bytes of each value, and a Parquet schema that declares them as intervals.
 
 use std::sync::Arc;
 

@@ -17,7 +17,7 @@ use super::parquet_template::ParquetTemplate;
 use super::parquet_types::{has_nanosecond_digits, has_nanoseconds, storable_type};
 use crate::common::error::{Error, ErrorCode};
 use crate::output::format::{FileOptions, RowWriter};
-use crate::output::partition::buffer::own_len_bytes;
+use crate::output::partition::buffer::unshared_len_bytes;
 
 /// The most that is held back, unless row groups are smaller.
 const HELD_LEN_MAX_BYTES: usize = 64 << 20;
@@ -102,7 +102,7 @@ impl<W: Write + Send> RowWriter for Lookahead<W> {
         };
         self.narrowed.retain(|idx| !needs_nanoseconds(idx));
         held.batches.push(batch.clone());
-        let len_bytes: usize = batch.columns().iter().map(own_len_bytes).sum();
+        let len_bytes: usize = batch.columns().iter().map(unshared_len_bytes).sum();
         held.room_bytes = held.room_bytes.saturating_sub(len_bytes);
         if held.room_bytes == 0 || self.narrowed.is_empty() { self.begin() } else { Ok(()) }
     }

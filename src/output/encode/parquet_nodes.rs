@@ -1,4 +1,4 @@
-//! Changes to the nodes of a Parquet schema, which the `parquet` crate can only build anew.
+//! Changes to the nodes of a Parquet schema, which are immutable and so must be rebuilt.
 
 use std::sync::Arc;
 

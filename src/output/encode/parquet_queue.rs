@@ -12,7 +12,7 @@ use parquet::arrow::arrow_writer::{ArrowColumnWriter, ArrowLeafColumn, compute_l
 use parquet::errors::{ParquetError, Result};
 
 use crate::common::parallel::in_parallel;
-use crate::output::partition::buffer::own_len_bytes;
+use crate::output::partition::buffer::unshared_len_bytes;
 
 /// Fewer values are encoded faster than threads are started.
 const PARALLEL_VALUES_MIN: usize = 16_384;
@@ -37,7 +37,7 @@ impl Queue {
     /// Adds the next column of a batch.
     pub(super) fn push(&mut self, field: &FieldRef, array: ArrayRef) -> Result<()> {
         let (row_count, leaf_count) = (array.len(), self.leaves.len());
-        self.len_bytes += array.get_array_memory_size().max(own_len_bytes(&array));
+        self.len_bytes += array.get_array_memory_size().max(unshared_len_bytes(&array));
         if field.data_type().is_nested() {
             let leaves = compute_leaves(field, &array)?;
             self.leaves.extend(leaves.into_iter().map(Box::new).map(Leaf::Nested));

@@ -1,8 +1,8 @@
 //! Parquet templates: an existing file, whose schema and metadata a new one takes.
 //!
-//! swath reads many Parquet types as one SQL type. Other tools tell them apart, and refuse a directory
-//! whose files differ in a time zone, an annotation or the kind of string. So a column that has the
-//! name and the SQL type of one in the template is declared as it is there.
+//! swath reads many Parquet types as one SQL type. Other tools distinguish them, and reject a
+//! directory whose files differ in a time zone, an annotation or the kind of string. So a column
+//! with the name and the SQL type of one in the template gets the same declaration.
 //!
 //! Invariant: a template changes how values are declared, never which values are written.
 
@@ -23,7 +23,8 @@ use crate::formats::parquet::ParquetLayout;
 use crate::formats::parquet::original::{map_leaf_types, value_field};
 use crate::formats::parquet::raw_types::has_raw_values;
 
-/// The schemas of other tools, which prefer them to the Parquet schema but can do without.
+/// The metadata keys in which other tools store a schema. They prefer it to the Parquet schema, but
+/// do not require it.
 pub(in crate::output) const SCHEMA_KEYS: [&str; 3] =
     ["org.apache.spark.sql.parquet.row.metadata", "parquet.avro.schema", "avro.schema"];
 const PANDAS: &str = "pandas";
@@ -243,7 +244,8 @@ fn edit_json(
     }
 }
 
-/// Leaves pandas to take the types of the other columns from the file.
+/// Restricts the pandas metadata to the columns `kept`, so that pandas takes the types of the
+/// others from the file.
 fn restrict_pandas(pandas: &mut Value, kept: &[&str], schema: &Schema) -> Option<()> {
     let is_written = |name: &Value| name.as_str().is_some_and(|it| schema.index_of(it).is_ok());
     let indexes = pandas.get_mut("index_columns")?.as_array_mut()?;

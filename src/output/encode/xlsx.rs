@@ -116,7 +116,7 @@ fn number_format(data_type: &DataType) -> &'static str {
     }
 }
 
-/// The number that stands for a formatted value in Excel, if there is an exact one.
+/// The number that represents a formatted value in Excel, if there is an exact one.
 fn to_number(data_type: &DataType, text: &str) -> Option<f64> {
     match data_type {
         DataType::Date32 => serial_day(text.parse().ok()?),

@@ -68,7 +68,7 @@ impl PartitionBuffer {
             };
             self.partitions[position].rows.push((self.batches.len(), row));
         }
-        self.len_bytes += batch.columns().iter().map(own_len_bytes).sum::<usize>();
+        self.len_bytes += batch.columns().iter().map(unshared_len_bytes).sum::<usize>();
         self.len_bytes += batch.num_rows() * size_of::<(usize, usize)>();
         self.batches.push(batch);
         Ok(())
@@ -110,14 +110,14 @@ fn to_string(column: &ArrayRef, row: usize) -> Result<Option<String>, ArrowError
 }
 
 /// The approximate size of a column, without the bytes that it shares with other rows.
-pub(in crate::output) fn own_len_bytes(column: &ArrayRef) -> usize {
+pub(in crate::output) fn unshared_len_bytes(column: &ArrayRef) -> usize {
     match column.data_type() {
         DataType::Utf8View => column.as_string_view().lengths().map(|len| len as usize).sum(),
-        DataType::Struct(_) => column.as_struct().columns().iter().map(own_len_bytes).sum(),
+        DataType::Struct(_) => column.as_struct().columns().iter().map(unshared_len_bytes).sum(),
         DataType::List(_) => {
             let (lists, offsets) = (column.as_list::<i32>(), column.as_list::<i32>().offsets());
             let (start, end) = (offsets[0] as usize, offsets[lists.len()] as usize);
-            own_len_bytes(&lists.values().slice(start, end - start)) + 4 * lists.len()
+            unshared_len_bytes(&lists.values().slice(start, end - start)) + 4 * lists.len()
         }
         _ => column.to_data().get_slice_memory_size().unwrap_or_default(),
     }

@@ -1,6 +1,6 @@
 //! The names of partition directories: `key=value`, escaped as Hive escapes them.
 //!
-//! A name does not say what type its value has, and programs spell the same value differently
+//! A name does not record the type of its value, and programs format the same value differently
 //! (`true` and `True`, a timestamp with `T` or a space). So Parquet files record which keys were
 //! strings, and new rows join an existing directory with the same value.
 
@@ -34,8 +34,8 @@ pub(crate) fn key_and_value(directory: &str) -> Option<(String, Option<String>)>
     Some((decoded(key), (value != NULL_DIRECTORY).then(|| decoded(value))))
 }
 
-/// Whether the digits of a value are a code rather than a number. Only months, days and hours are
-/// numbers with a leading zero.
+/// Whether a string of digits is an identifier, such as a postal code, rather than a number. Only
+/// months, days and hours are numbers with a leading zero.
 pub(crate) fn is_code(value: &str) -> bool {
     value.starts_with('+') || value.starts_with('0') && value.len() > "01".len()
 }
@@ -95,7 +95,7 @@ fn value_type(key: &Field) -> &DataType {
     }
 }
 
-/// Finds the existing directory of a partition, however its value is spelled.
+/// Finds the existing directory of a partition, however its value is formatted.
 pub(super) struct ExistingPartitions {
     target: PathBuf,
     /// Whether the files of a partition are replaced, which covers only one directory.
@@ -150,8 +150,8 @@ fn list(parent: &Path, key: &Field) -> HashMap<String, Vec<String>> {
     found
 }
 
-/// The values of `keys` in the first directories of a path, equal for all their spellings. `None`
-/// if the path does not start with these keys.
+/// The canonical values of `keys` in the first directories of a path. `None` if the path does not
+/// start with these keys.
 pub(in crate::output) fn partition_id(path: &str, keys: &[Field]) -> Option<Vec<Option<String>>> {
     let mut directories = path.split('/');
     let value_of = |key: &Field| {
@@ -165,7 +165,8 @@ pub(in crate::output) fn partition_id(path: &str, keys: &[Field]) -> Option<Vec<
     keys.iter().map(value_of).collect()
 }
 
-/// One string for all spellings of a value; `None` if only identical names are known to match.
+/// One string for all representations of a value; `None` if only identical names are known to
+/// match.
 fn canonical_value(value: &str, data_type: &DataType) -> Option<String> {
     match data_type {
         DataType::Boolean => Some(value.to_ascii_lowercase()),
@@ -200,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spellings_of_one_value() {
+    fn representations_of_one_value_are_equal() {
         let check = |data_type: &DataType, a: &str, b: &str, is_same: bool| {
             let (a, b) = (canonical_value(a, data_type), canonical_value(b, data_type));
             assert_eq!(a.is_some() && a == b, is_same, "{a:?} and {b:?}");

@@ -12,7 +12,7 @@ use datafusion::arrow::compute::interleave_record_batch;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::row::{Row, RowConverter, Rows, SortField};
 
-use super::buffer::{GATHER_ROWS_MAX, own_len_bytes};
+use super::buffer::{GATHER_ROWS_MAX, unshared_len_bytes};
 use super::writer::data_error;
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::Result;
@@ -41,7 +41,8 @@ impl PartitionSorter {
         PartitionSorter { store, commit_point, keys, block_len_bytes, runs: Vec::new() }
     }
 
-    /// Whether all partitions without an open file must come here, as their earlier rows may have.
+    /// Whether all partitions without an open file must be spilled, because their earlier rows may
+    /// have been.
     pub(super) fn is_active(&self) -> bool {
         !self.runs.is_empty() || self.store.is_forced()
     }
@@ -159,7 +160,7 @@ fn gathered_len_bytes(column: &ArrayRef) -> usize {
             let children = data.child_data().iter().cloned().map(make_array);
             children.map(|child| gathered_len_bytes(&child)).sum()
         }
-        _ => own_len_bytes(column),
+        _ => unshared_len_bytes(column),
     }
 }
 

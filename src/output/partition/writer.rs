@@ -15,7 +15,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use parking_lot::Mutex;
 
-use super::buffer::{Partition, PartitionBuffer, own_len_bytes};
+use super::buffer::{Partition, PartitionBuffer, unshared_len_bytes};
 use super::names::{self, ExistingPartitions};
 use super::sorter::PartitionSorter;
 use crate::common::commit_point::CommitPoint;
@@ -24,7 +24,7 @@ use crate::common::parallel::in_parallel;
 use crate::common::spill_store::SpillStore;
 use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::Destination;
-use crate::output::commit::{Commit, DeclarationsChange, IfExists, Version};
+use crate::output::commit::{Commit, DeclarationsChange, DirectoryVersion, IfExists};
 use crate::output::format::{FileOptions, OutputFormat, RowWriter};
 use crate::output::transaction::PendingWrites;
 use crate::storage::load_record::Load;
@@ -40,46 +40,47 @@ const UNSPILLED_LEN_MAX_BYTES: usize = 512 << 20;
 /// A file can end only between two slices of a batch, of which it has at least this many.
 const SLICES_PER_FILE: u64 = 16;
 
-/// Sees the plain files that a write removes, just before its commit, while they can be read.
+/// Is notified of the plain files that a write removes, just before its commit, while they can
+/// still be read.
 pub(crate) trait RemovalObserver: std::fmt::Debug + Send + Sync {
     /// `removed` has absolute paths or URLs, and includes files that hold no data.
     fn observe(&self, removed: &[PathBuf]);
 }
 
-/// How rows go into a folder.
+/// The options of a write to a directory.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PartitionedWriteOptions {
-    /// Where files may be written, and wait until they are published.
+    /// Where files may be staged and written.
     pub sandbox: Sandbox,
-    /// Passed when they are.
+    /// Passed just before the files are published.
     pub commit_point: CommitPoint,
-    /// Set if they wait for the commit of a transaction.
+    /// Set if the files are published by the commit of a transaction.
     pub transaction: Option<Arc<PendingWrites>>,
-    /// What to do when it holds files.
+    /// What to do when the directory already contains files.
     pub if_exists: IfExists,
-    /// The name of what is written, so that writing it again changes nothing.
+    /// The BATCH name, which makes the write idempotent.
     pub batch: Option<String>,
     /// The source files that a local directory records as loaded.
     pub load: Option<Arc<Load>>,
-    /// Those of new files in a local directory, if not the default ones.
+    /// The permissions of new files in a local directory, if not the default ones.
     pub permissions: Option<std::fs::Permissions>,
     /// Whether a write without rows adds no file, because others record the columns.
     pub skips_empty_file: bool,
     /// The constraints and defaults of a local directory, if the write depends on them.
     pub declarations: Option<DeclarationsChange>,
-    /// The folder as it was read, if rows that replace some of it are made from it.
-    pub made_from: Option<Version>,
+    /// The version of the directory that was read, if the write depends on its contents.
+    pub read_version: Option<DirectoryVersion>,
     /// Whether the rows may be those of the files that they replace.
     pub moves_rows: bool,
-    /// Told which files are replaced.
+    /// Notified of the files that are replaced.
     pub observer: Option<Arc<dyn RemovalObserver>>,
-    /// Files are ended at about this length.
+    /// The approximate size at which a new file is started.
     pub file_len_bytes: Option<u64>,
     /// Whether partition keys are columns of the files, too.
     pub keeps_keys: bool,
     /// Whether rows arrive sorted by partition key.
     pub is_sorted: bool,
-    /// Needed to bound the number of open files if they do not.
+    /// Spill storage, which bounds the number of open files if the rows are not sorted.
     pub spill: Option<Arc<dyn SpillStore>>,
     /// The memory for buffered rows, and likewise for encoders and for row groups.
     pub memory_bytes: usize,
@@ -93,18 +94,18 @@ impl PartitionedWriteOptions {
 
 /// One file that was written.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Written {
-    /// Its path.
+pub(crate) struct WrittenFile {
+    /// Its path or URL.
     pub path: String,
-    /// Rows in it.
+    /// The number of rows.
     pub row_count: u64,
-    /// Its length.
+    /// The file size.
     pub len_bytes: u64,
     /// Its partition, `year=2024/month=1`.
     pub partition: String,
 }
 
-/// Writes rows into a directory, which shows none of them before the end.
+/// Writes rows to a directory, where they become visible only at the commit.
 pub(crate) struct PartitionedWriter {
     files: Files,
     schema: SchemaRef,
@@ -125,7 +126,7 @@ pub(crate) struct PartitionedWriter {
 struct Files {
     destination: Box<dyn Destination>,
     /// An entry for each file that was created.
-    written: Mutex<Vec<Written>>,
+    written: Mutex<Vec<WrittenFile>>,
     format: OutputFormat,
     schema: SchemaRef,
     file: FileOptions,
@@ -148,11 +149,12 @@ struct OpenFile {
 }
 
 impl PartitionedWriter {
-    /// Starts to write rows of a schema, whose columns `keys` name the folders; None if this batch
-    /// is in already.
+    /// Starts a write that is partitioned by the columns `keys`. Returns `None` if its batch is
+    /// already committed.
     ///
     /// # Errors
-    /// When the folder cannot be written to, holds files that must stay, or no column is left.
+    /// When the directory cannot be written to or contains files that `if_exists` forbids, or all
+    /// columns are partition keys.
     pub(crate) fn begin(
         target: &Path,
         format: OutputFormat,
@@ -174,12 +176,14 @@ impl PartitionedWriter {
         Ok(Some(PartitionedWriter { existing, ..writer }))
     }
 
-    /// Lets rows join the directories below `target` that spell their partition differently.
+    /// Makes rows go to the existing directories below `target` that format the same partition
+    /// value differently.
     pub(in crate::output) fn with_existing_partitions(self, target: &Path) -> Self {
         PartitionedWriter { existing: Some(ExistingPartitions::new(target, false)), ..self }
     }
 
-    /// Starts to write to any destination. `schema` is that of the rows after it has converted them.
+    /// Starts to write to any destination. `schema` is that of the rows after
+    /// [`Destination::convert`].
     pub(in crate::output) fn new(
         destination: Box<dyn Destination>,
         format: OutputFormat,
@@ -298,21 +302,25 @@ impl PartitionedWriter {
                 tasks.push((partition, open));
             }
             let files = &self.files;
-            let kept = run(tasks, files.file.thread_count, |(partition, mut open)| {
-                for rows in partition.gather(&batches) {
-                    files.write(&mut open, &rows.map_err(data_error)?)?;
-                }
-                if stays_open(&partition.key) {
-                    return Ok(Some((partition.key.clone(), open)));
-                }
-                files.finish(open.file).map(|()| None)
-            })?;
+            let kept =
+                try_map_parallel(tasks, files.file.thread_count, |(partition, mut open)| {
+                    for rows in partition.gather(&batches) {
+                        files.write(&mut open, &rows.map_err(data_error)?)?;
+                    }
+                    if stays_open(&partition.key) {
+                        return Ok(Some((partition.key.clone(), open)));
+                    }
+                    files.finish(open.file).map(|()| None)
+                })?;
             self.open.extend(kept.into_iter().flatten());
         }
         let is_done =
             |key: &[u8]| is_last || is_sorted && last_key.is_none_or(|last| **last != *key);
         let done = self.open.extract_if(.., |key, _| is_done(key)).collect();
-        run(done, self.files.file.thread_count, |(_, open)| self.files.finish(open.file)).map(drop)
+        try_map_parallel(done, self.files.file.thread_count, |(_, open)| {
+            self.files.finish(open.file)
+        })
+        .map(drop)
     }
 
     fn directory_of(&mut self, partition: &Partition) -> Result<String> {
@@ -332,7 +340,7 @@ impl PartitionedWriter {
     ///
     /// # Errors
     /// When the disk fails; the directory is then unchanged.
-    pub(crate) fn finish(self) -> Result<Option<Vec<Written>>> {
+    pub(crate) fn finish(self) -> Result<Option<Vec<WrittenFile>>> {
         self.stage()?.commit()
     }
 
@@ -361,7 +369,7 @@ impl PartitionedWriter {
 /// Complete files that no reader sees yet. Dropping it deletes them.
 pub(crate) struct StagedFiles {
     destination: Box<dyn Destination>,
-    written: Vec<Written>,
+    written: Vec<WrittenFile>,
 }
 
 impl StagedFiles {
@@ -370,7 +378,7 @@ impl StagedFiles {
     }
 
     /// See [`PartitionedWriter::finish`].
-    pub(crate) fn commit(mut self) -> Result<Option<Vec<Written>>> {
+    pub(crate) fn commit(mut self) -> Result<Option<Vec<WrittenFile>>> {
         Ok(self.destination.commit(&mut self.written)?.then_some(self.written))
     }
 }
@@ -393,7 +401,8 @@ impl Files {
         let (number, file) = {
             let mut written = self.written.lock();
             let file = self.destination.create(directory, &self.format.extension(options))?;
-            written.push(Written { partition: directory.to_string(), ..Written::default() });
+            written
+                .push(WrittenFile { partition: directory.to_string(), ..WrittenFile::default() });
             (written.len() - 1, file)
         };
         let handle = file.handle();
@@ -408,7 +417,7 @@ impl Files {
         self.options.commit_point.check()?;
         let row_count = rows.num_rows();
         let step = self.options.file_len_bytes.map_or(row_count, |len_max| {
-            let len: usize = rows.columns().iter().map(own_len_bytes).sum();
+            let len: usize = rows.columns().iter().map(unshared_len_bytes).sum();
             let row_len = (len / row_count.max(1)).max(1) as u64;
             (len_max / SLICES_PER_FILE / row_len).min(row_count as u64) as usize
         });
@@ -456,7 +465,7 @@ fn stored_columns(
 }
 
 /// Runs a task for each item on several threads. Returns the results in order, or the first error.
-pub(in crate::output) fn run<T: Send, R: Send>(
+pub(in crate::output) fn try_map_parallel<T: Send, R: Send>(
     items: Vec<T>,
     thread_count: usize,
     task: impl Fn(T) -> Result<R> + Sync,

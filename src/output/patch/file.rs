@@ -38,7 +38,7 @@ pub(super) fn patch(
     written.unwrap_or_else(|_| Err(malformed())).or_else(|error| {
         // A file that was changed meanwhile only seems to be damaged.
         source.open()?.verify()?;
-        let error = explain(error, "the file");
+        let error = convert_error(error, "the file");
         Err(if error.place().is_some() { error } else { error.at(Place::file(&source.name)) })
     })
 }
@@ -56,7 +56,7 @@ fn write_file(
         }
     };
     let original = Original::open(&source, options.memory_bytes)?;
-    // A file that cannot be rewritten can still lose all its rows, so an error waits.
+    // A file that cannot be rewritten can still lose all its rows, so the error is deferred.
     let mut unopened = Some((Plan::new(&original, &options, &edits, more.is_none()), output));
     let mut opened = None;
     let edits = edits.into_iter().chain(more.into_iter().flatten());
@@ -97,7 +97,8 @@ fn write_file(
             let thread_count = if is_edited { thread_count } else { 1 };
             let done = in_parallel(columns.len(), thread_count, |idx| group.patch(&columns[idx]));
             for (column, chunks) in columns.iter().zip(done) {
-                let fail = |error| explain(error, &format!("column `{}`", column.field.name()));
+                let fail =
+                    |error| convert_error(error, &format!("column `{}`", column.field.name()));
                 for (chunk, mut close) in
                     chunks.unwrap_or_else(|| Err(malformed())).map_err(fail)?
                 {
@@ -214,18 +215,18 @@ impl RowGroup<'_> {
     }
 }
 
-/// Stands for a panic, which the decoders of the `parquet` crate raise on some damaged pages.
+/// The error for a panic, which the decoders of the `parquet` crate raise on some damaged pages.
 fn malformed() -> ParquetError {
     ParquetError::General("malformed data".into())
 }
 
 /// `NYI` is the error of a change that cannot be made exactly.
-fn explain(error: ParquetError, what: &str) -> Error {
+fn convert_error(error: ParquetError, what: &str) -> Error {
     if let ParquetError::External(cause) = &error {
         if let Some(own) = cause.downcast_ref::<Error>() {
             return own.clone();
         }
-        // Codecs report damaged pages as I/O errors too, but not as those of the system.
+        // Codecs report damaged pages as I/O errors too, but without an OS error code.
         if let Some(cause) = cause.downcast_ref::<std::io::Error>()
             && (cause.raw_os_error().is_some()
                 || cause.get_ref().is_some_and(|inner| inner.is::<Error>()))

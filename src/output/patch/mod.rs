@@ -98,7 +98,7 @@ impl Patcher {
             if self.sender.as_ref().is_some_and(|sender| sender.send(edits).is_ok()) {
                 return Ok(());
             }
-            // A worker hangs up only when it fails.
+            // A worker closes its channel only when it fails.
             self.join_workers(0)?;
             return Err(Error::internal("row edits have no file"));
         };

@@ -61,7 +61,7 @@ pub(super) enum Origin {
 }
 
 impl Plan {
-    /// `is_complete` tells whether `edits` are all edits of the file.
+    /// `is_complete` is true if `edits` are all edits of the file.
     pub(super) fn new(
         original: &Original,
         options: &PatchOptions,
@@ -96,7 +96,7 @@ impl Plan {
                 return Err(ParquetError::NYI(format!("`{name}` has the type {type_name}")));
             }
             let column = Column { assignment: Some(idx), ..columns[root].clone() };
-            columns[root] = column.fit(root, field, is_complete.then_some(edits))?;
+            columns[root] = column.widen_to_fit(root, field, is_complete.then_some(edits))?;
         }
         for field in
             in_table.iter().filter(|it| it.metadata().contains_key(PARQUET_FIELD_ID_META_KEY))
@@ -183,7 +183,12 @@ impl Column {
 
     /// Changes the column as little as it takes to hold the values of `edits` or, if those are not
     /// known, any value of the table's type.
-    fn fit(mut self, root: usize, in_table: &FieldRef, edits: Option<&[RowEdits]>) -> Result<Self> {
+    fn widen_to_fit(
+        mut self,
+        root: usize,
+        in_table: &FieldRef,
+        edits: Option<&[RowEdits]>,
+    ) -> Result<Self> {
         let [own, wanted] = [&self.field, &value_field(in_table)].map(|field| {
             map_leaf_types(field, |leaf| match leaf {
                 DataType::Timestamp(unit, _) => DataType::Timestamp(*unit, None),

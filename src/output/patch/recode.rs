@@ -71,10 +71,10 @@ fn splice_codes(splice: &Splice<'_>) -> Option<(Vec<Bytes>, Vec<u32>)> {
     let mut known: HashMap<&[u8], u32, RandomState> = HashMap::default();
     let (mut renumbered, mut used, mut used_bytes) = (vec![NULL; values.len()], Vec::new(), 0);
     for code in codes.iter_mut().filter(|code| **code != NULL) {
-        let own = &mut renumbered[*code as usize];
-        if *own == NULL {
+        let new_code = &mut renumbered[*code as usize];
+        if *new_code == NULL {
             let value = &values[*code as usize];
-            *own = *known.entry(value).or_insert_with(|| {
+            *new_code = *known.entry(value).or_insert_with(|| {
                 used_bytes += value.len() + size_of::<u32>();
                 used.push(value.clone());
                 used.len() as u32 - 1
@@ -83,7 +83,7 @@ fn splice_codes(splice: &Splice<'_>) -> Option<(Vec<Bytes>, Vec<u32>)> {
                 return None;
             }
         }
-        *code = *own;
+        *code = *new_code;
     }
     (!used.is_empty()).then_some((used, codes))
 }
@@ -124,15 +124,17 @@ fn read_codes(splice: &Splice<'_>) -> Option<(Vec<Bytes>, Vec<u32>)> {
             _ => return None,
         };
         let null_count = levels.iter().filter(|level| **level == 0).count();
-        let own = read_hybrid(buf.get(1..)?, buf[0], count - null_count)?;
-        if own.iter().copied().max() >= Some(values.len() as u32) {
+        let page_codes = read_hybrid(buf.get(1..)?, buf[0], count - null_count)?;
+        if page_codes.iter().copied().max() >= Some(values.len() as u32) {
             return None;
         }
-        let mut own = own.into_iter();
+        let mut page_codes = page_codes.into_iter();
         match null_count {
-            0 => codes.extend(own),
+            0 => codes.extend(page_codes),
             _ => codes.extend(
-                levels.iter().filter_map(|it| if *it == 0 { Some(NULL) } else { own.next() }),
+                levels
+                    .iter()
+                    .filter_map(|it| if *it == 0 { Some(NULL) } else { page_codes.next() }),
             ),
         }
     }

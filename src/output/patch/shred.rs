@@ -60,7 +60,7 @@ impl<'a> Shredder<'a> {
         let to = column.field.data_type();
         let values = match column.is_uuid() && values.data_type().is_string() {
             true => parse_uuids(values)?,
-            false => convert_exactly(values, to).ok_or_else(|| misfit(to))?,
+            false => convert_exactly(values, to).ok_or_else(|| type_mismatch(to))?,
         };
         let slot = |row| Slot { index: Some(row), definition: 0, repetition: 0 };
         self.next_leaf = 0;
@@ -126,7 +126,7 @@ impl<'a> Shredder<'a> {
                 (_, Some(width)) => {
                     let value = &data.buffers()[0][(data.offset() + index) * width..][..width];
                     encode_primitive(value, data_type, leaf, bytes)
-                        .ok_or_else(|| misfit(data_type))?;
+                        .ok_or_else(|| type_mismatch(data_type))?;
                 }
                 (DataType::Boolean, _) => bytes.push(u8::from(array.as_boolean().value(index))),
                 (DataType::Utf8View, _) => {
@@ -136,10 +136,10 @@ impl<'a> Shredder<'a> {
                 (DataType::FixedSizeBinary(_), _) => {
                     bytes.extend(array.as_fixed_size_binary().value(index))
                 }
-                _ => return Err(misfit(data_type)),
+                _ => return Err(type_mismatch(data_type)),
             }
             if physical_len(leaf).is_some_and(|len| len != bytes.len() - start) {
-                return Err(misfit(data_type));
+                return Err(type_mismatch(data_type));
             }
             // Other readers reject a whole file for one such value.
             if leaf.converted_type() == ConvertedType::JSON
@@ -254,7 +254,7 @@ fn convert_exactly(values: &ArrayRef, to: &DataType) -> Option<ArrayRef> {
     is_exact.then_some(converted)
 }
 
-/// A table has UUIDs as strings, so any other spelling would be read back as another value.
+/// A table has UUIDs as strings, so a non-canonical one would be read back as another value.
 fn parse_uuids(strings: &ArrayRef) -> Result<ArrayRef> {
     let mut uuids = FixedSizeBinaryBuilder::new(16);
     for text in convert_column(strings, &DataType::Utf8View)?.as_string_view() {
@@ -269,7 +269,7 @@ fn parse_uuids(strings: &ArrayRef) -> Result<ArrayRef> {
     Ok(Arc::new(uuids.finish()))
 }
 
-fn misfit(data_type: &DataType) -> ParquetError {
+fn type_mismatch(data_type: &DataType) -> ParquetError {
     ParquetError::NYI(format!("a value cannot be stored exactly as {}", sql_type_name(data_type)))
 }
 

@@ -1,6 +1,6 @@
 //! Splicing: encodes a column chunk from runs of old and new values, in their physical type.
 //!
-//! The dictionary, statistics and Bloom filter are built anew, so no removed value survives.
+//! The dictionary, statistics and Bloom filter are rebuilt, so no removed value survives.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub(super) struct Splice<'a> {
     /// Actions and their row counts.
     pub(super) runs: &'a [(Action, usize)],
     pub(super) properties: WriterPropertiesPtr,
-    /// Whether the stored chunk will do if no value changes.
+    /// Whether the stored chunk can be copied if no value changes.
     pub(super) may_copy: bool,
 }
 

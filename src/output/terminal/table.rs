@@ -20,15 +20,15 @@ use crate::common::units::{format_counted, show_count};
 use crate::output::format::RowWriter;
 use crate::values::display::{Values, is_number};
 
-/// No column of texts is made narrower than this to fit, ...
+/// A string column is not truncated below this width.
 const COLUMN_WIDTH_MIN: usize = 10;
-/// ... and no name of a column shorter than this.
+/// A column name is not truncated below this width.
 const NAME_WIDTH_MIN: usize = 16;
-/// Rows that stand side by side are cut to no less than this.
-const TURNED_WIDTH_MIN: usize = 16;
+/// A table is transposed only if no column is truncated below this width.
+const TRANSPOSED_WIDTH_MIN: usize = 16;
 const ELLIPSIS: &str = "…";
-/// More lines than this are no easier to read than columns left out.
-pub(crate) const UPRIGHT_LINES_MAX: usize = 200;
+/// A vertical layout with more lines than this is no easier to read than omitting columns.
+pub(crate) const VERTICAL_LINES_MAX: usize = 200;
 
 const LIGHT: Lines = Lines::new()
     .header_lines(ContentLineStyle::none().junction('│'))
@@ -44,30 +44,31 @@ const BOXED: Lines = Lines::new()
 /// How a table is drawn.
 #[derive(Debug, Clone)]
 pub(crate) struct TableOptions {
-    /// Rows shown at most: half from the front, half from the back.
+    /// The most rows shown: half from the start, half from the end.
     pub rows_max: usize,
-    /// The terminal's width; `None` lets the table be as wide as it is.
+    /// The width of the terminal; `None` for no limit.
     pub width: Option<usize>,
     /// Whether NULL is dimmed.
     pub color: bool,
-    /// Lines or boxes.
+    /// Which borders are drawn.
     pub style: TableStyle,
-    /// Rows with more columns than fit are shown one value a line if that takes no more lines than this, and a single
-    /// row that would be cut in any case; 0 leaves columns out.
-    pub upright: usize,
-    /// Whether columns that do not fit go on below the others, however many lines that takes.
+    /// The most lines of a vertical layout, which is used if the columns do not fit or the only row
+    /// would be truncated. For a single row the limit is [`VERTICAL_LINES_MAX`]. 0 disables the
+    /// layout, so columns are omitted instead.
+    pub vertical_lines_max: usize,
+    /// Whether columns that do not fit continue below the others, however many lines that takes.
     pub wraps: bool,
-    /// Whether the names of columns are written, also by CSV and TSV.
+    /// Whether column names are written. Also applies to CSV and TSV.
     pub header: bool,
-    /// What stands for NULL; `None` leaves it to the format.
+    /// The string for NULL; `None` for the default of the format.
     pub null: Option<String>,
-    /// Whether CSV and TSV keep spreadsheets from taking strings for formulas.
+    /// Whether CSV and TSV escape strings that a spreadsheet would evaluate as formulas.
     pub escapes_formulas: bool,
     /// The threads that may encode data formats; 0 means only the calling thread.
     pub thread_count: usize,
 }
 
-/// The lines of a table.
+/// The borders of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TableStyle {
     /// A line under the header.
@@ -77,12 +78,12 @@ pub(crate) enum TableStyle {
 }
 
 impl TableOptions {
-    /// The same for all rows and columns, however wide.
-    pub(crate) fn whole(&self) -> Self {
-        TableOptions { rows_max: usize::MAX, width: None, upright: 0, ..self.clone() }
+    /// These options without limits on rows and width.
+    pub(crate) fn without_limits(&self) -> Self {
+        TableOptions { rows_max: usize::MAX, width: None, vertical_lines_max: 0, ..self.clone() }
     }
 
-    /// What stands for NULL where people look at it.
+    /// The string for NULL in human-readable formats.
     pub(in crate::output) fn null(&self) -> &str {
         self.null.as_deref().unwrap_or("NULL")
     }
@@ -96,7 +97,7 @@ impl Default for TableOptions {
             width: None,
             color: false,
             style,
-            upright: 0,
+            vertical_lines_max: 0,
             wraps: false,
             header: true,
             null: None,
@@ -122,9 +123,9 @@ pub(crate) struct Table {
 struct Column {
     name: String,
     type_name: String,
-    right: bool,
-    /// Whether the end of a value may be left out; of a number or a date it may not.
-    can_be_cut: bool,
+    is_right_aligned: bool,
+    /// Whether values may be truncated. Numbers and dates never are.
+    can_truncate: bool,
 }
 
 impl Table {
@@ -135,18 +136,23 @@ impl Table {
             .map(|field| Column {
                 name: printable(field.name()),
                 type_name: crate::common::sql_type::sql_type_name(field.data_type()).to_lowercase(),
-                right: is_number(field.data_type()),
-                can_be_cut: !(field.data_type().is_primitive() || field.data_type().is_temporal()),
+                is_right_aligned: is_number(field.data_type()),
+                can_truncate: !(field.data_type().is_primitive()
+                    || field.data_type().is_temporal()),
             })
             .collect();
         Table { columns, head: Vec::new(), tail: VecDeque::new(), row_count: 0, options }
     }
 
     /// A table of batches that share a schema.
-    pub(crate) fn of(schema: &SchemaRef, batches: &[RecordBatch], options: &TableOptions) -> Self {
+    pub(crate) fn from_batches(
+        schema: &SchemaRef,
+        batches: &[RecordBatch],
+        options: &TableOptions,
+    ) -> Self {
         let mut table = Table::new(schema, options.clone());
         for batch in batches {
-            // A value that cannot be shown is shown as an error by its own text.
+            // Ignore formatting errors, so that the rows before them are still shown.
             let _ = table.add(batch);
         }
         table
@@ -200,35 +206,36 @@ impl Table {
         self.columns.iter().enumerate().map(natural).collect()
     }
 
-    /// How narrow each column may become.
-    fn least_widths(&self) -> Vec<usize> {
-        let least = |(idx, column): (usize, &Column)| {
+    /// The minimum width of each column.
+    fn min_widths(&self) -> Vec<usize> {
+        let minimum = |(idx, column): (usize, &Column)| {
             let name =
                 if self.options.header { column.name.width().min(NAME_WIDTH_MIN) } else { 0 };
-            let value = if column.can_be_cut { COLUMN_WIDTH_MIN } else { self.value_width(idx) };
+            let value = if column.can_truncate { COLUMN_WIDTH_MIN } else { self.value_width(idx) };
             name.max(value)
         };
-        self.columns.iter().enumerate().map(least).collect()
+        self.columns.iter().enumerate().map(minimum).collect()
     }
 
-    /// Which columns are shown, and how wide; `None` is the mark for those left out.
+    /// The index and width of each column that is shown. `None` marks the omitted columns.
     fn layout(&self) -> Vec<Option<(usize, usize)>> {
         let mut widths = self.widths();
         let all = |widths: &[usize]| widths.iter().copied().enumerate().map(Some).collect();
         let Some(available) = self.options.width else { return all(&widths) };
-        // Two blanks and a line for each column, and the border.
+        // Two spaces and a separator for each column, plus the border.
         let total = |widths: &[usize]| widths.iter().map(|width| width + 3).sum::<usize>() + 1;
-        let least = self.least_widths();
+        let minimum = self.min_widths();
         while total(&widths) > available {
-            let wide = widths.iter_mut().zip(&least).filter(|(width, least)| **width > **least);
-            let Some((widest, least)) = wide.max() else { break };
-            let excess = total_excess(*widest, available);
-            *widest = (*widest - excess.max(1)).max(*least);
+            let wide =
+                widths.iter_mut().zip(&minimum).filter(|(width, minimum)| **width > **minimum);
+            let Some((widest, minimum)) = wide.max() else { break };
+            let excess = shrink_step(*widest, available);
+            *widest = (*widest - excess.max(1)).max(*minimum);
         }
         if total(&widths) <= available {
             return all(&widths);
         }
-        // Columns are left out from the middle.
+        // Omit columns from the middle.
         let mut keep = widths.len();
         while keep > 1 {
             keep -= 1;
@@ -260,13 +267,13 @@ impl Table {
         text
     }
 
-    fn footer_of_all(&self) -> String {
+    fn footer_with_all_columns(&self) -> String {
         let all: Vec<_> = (0..self.columns.len()).map(|idx| Some((idx, 0))).collect();
         self.footer(&all)
     }
 
-    /// One value a line under its name, for rows that are too wide.
-    fn write_upright(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Writes one line for each value, after its column name, for rows that are too wide.
+    fn write_vertical(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let width = self.columns.iter().map(|column| column.name.width()).max().unwrap_or(0);
         for (idx, row) in self.head.iter().chain(&self.tail).enumerate() {
             writeln!(f, "── row {} ──", idx + 1)?;
@@ -281,10 +288,10 @@ impl Table {
                 writeln!(f, "{padding}{} │ {value}", column.name)?;
             }
         }
-        writeln!(f, "{}", self.footer_of_all())
+        writeln!(f, "{}", self.footer_with_all_columns())
     }
 
-    /// The lines of the table, with the columns of a layout.
+    /// Writes the table with the columns of a layout.
     fn write_lines(
         &self,
         f: &mut fmt::Formatter<'_>,
@@ -305,13 +312,16 @@ impl Table {
         let names = layout.iter().map(|slot| match slot {
             Some((idx, width)) => {
                 let column = &self.columns[*idx];
-                let name = fit(&column.name, *width);
+                let name = truncate_end(&column.name, *width);
                 let text = match column.type_name.as_str() {
                     "" => name,
-                    type_name => format!("{name}\n{}", fit(type_name, *width)),
+                    type_name => format!("{name}\n{}", truncate_end(type_name, *width)),
                 };
-                let alignment =
-                    if column.right { CellAlignment::Right } else { CellAlignment::Left };
+                let alignment = if column.is_right_aligned {
+                    CellAlignment::Right
+                } else {
+                    CellAlignment::Left
+                };
                 Cell::new(text).set_alignment(alignment)
             }
             None => Cell::new(ELLIPSIS),
@@ -338,8 +348,10 @@ impl Table {
         }
         if self.hidden_rows() > 0 {
             let dots = layout.iter().map(|slot| {
-                let right = slot.is_some_and(|(idx, _)| self.columns[idx].right);
-                let alignment = if right { CellAlignment::Right } else { CellAlignment::Left };
+                let is_right_aligned =
+                    slot.is_some_and(|(idx, _)| self.columns[idx].is_right_aligned);
+                let alignment =
+                    if is_right_aligned { CellAlignment::Right } else { CellAlignment::Left };
                 Cell::new("·").set_alignment(alignment)
             });
             table.add_row(dots.collect::<Vec<_>>());
@@ -353,18 +365,18 @@ impl Table {
         writeln!(f, "{footer}")
     }
 
-    /// Layouts that show all columns between them, each behind the first one.
+    /// Divides the columns into layouts that each fit the width and start with the first column.
     fn bands(&self) -> Vec<Vec<Option<(usize, usize)>>> {
         let available = self.options.width.unwrap_or(usize::MAX);
-        let (widths, least) = (self.widths(), self.least_widths());
-        let width_of = |idx: usize| widths[idx].min(least[idx].max(available / 3));
-        let (mut bands, mut left) = (Vec::new(), 0);
+        let (widths, minimum) = (self.widths(), self.min_widths());
+        let width_of = |idx: usize| widths[idx].min(minimum[idx].max(available / 3));
+        let (mut bands, mut remaining) = (Vec::new(), 0);
         for idx in 1..widths.len() {
-            if left < width_of(idx) + 3 {
+            if remaining < width_of(idx) + 3 {
                 bands.push(vec![Some((0, width_of(0)))]);
-                left = available.saturating_sub(width_of(0) + 4);
+                remaining = available.saturating_sub(width_of(0) + 4);
             }
-            left = left.saturating_sub(width_of(idx) + 3);
+            remaining = remaining.saturating_sub(width_of(idx) + 3);
             if let Some(band) = bands.last_mut() {
                 band.push(Some((idx, width_of(idx))));
             }
@@ -372,18 +384,18 @@ impl Table {
         bands
     }
 
-    /// Columns as rows and rows as columns, if they fit that way.
-    fn turned(&self) -> Option<Table> {
+    /// The transposed table, if it fits.
+    fn transposed(&self) -> Option<Table> {
         let rows = || self.head.iter().chain(&self.tail);
         let names = (1..=rows().count()).map(|number| format!("row {number}"));
         let columns = std::iter::once("column".to_string()).chain(names);
         let columns = columns.map(|name| Column {
             name,
             type_name: String::new(),
-            right: false,
-            can_be_cut: true,
+            is_right_aligned: false,
+            can_truncate: true,
         });
-        let turned = Table {
+        let transposed = Table {
             columns: columns.collect(),
             head: (self.columns.iter().enumerate())
                 .map(|(idx, column)| {
@@ -395,29 +407,33 @@ impl Table {
             row_count: self.columns.len(),
             options: self.options.clone(),
         };
-        let natural = turned.widths();
+        let natural = transposed.widths();
         let is_readable = |slot: &Option<(usize, usize)>| {
-            slot.is_some_and(|(idx, width)| width >= natural[idx].min(TURNED_WIDTH_MIN))
+            slot.is_some_and(|(idx, width)| width >= natural[idx].min(TRANSPOSED_WIDTH_MIN))
         };
-        (self.row_count > 1 && turned.layout().iter().all(is_readable)).then_some(turned)
+        (self.row_count > 1 && transposed.layout().iter().all(is_readable)).then_some(transposed)
     }
 
-    /// Whether the values of a column differ only behind what fits, as paths below one folder do.
+    /// Whether truncation would make different values look the same, as with paths in one
+    /// directory.
     fn differ_at_end(&self, idx: usize, width: usize) -> bool {
         let mut cells = self.head.iter().chain(&self.tail).filter_map(|row| row[idx].as_deref());
         let Some(first) = cells.next() else { return false };
-        let shown = fit(first, width);
+        let shown = truncate_end(first, width);
         shown != first
             && cells.clone().any(|cell| cell != first)
-            && cells.all(|cell| fit(cell, width) == shown)
+            && cells.all(|cell| truncate_end(cell, width) == shown)
     }
 
     fn cell(&self, text: Option<&str>, idx: usize, width: usize, at_end: bool) -> Cell {
-        let alignment =
-            if self.columns[idx].right { CellAlignment::Right } else { CellAlignment::Left };
+        let alignment = if self.columns[idx].is_right_aligned {
+            CellAlignment::Right
+        } else {
+            CellAlignment::Left
+        };
         match text {
-            Some(text) if at_end => Cell::new(fit_end(text, width)).set_alignment(alignment),
-            Some(text) => Cell::new(fit(text, width)).set_alignment(alignment),
+            Some(text) if at_end => Cell::new(truncate_start(text, width)).set_alignment(alignment),
+            Some(text) => Cell::new(truncate_end(text, width)).set_alignment(alignment),
             None if self.options.color => Cell::new(self.options.null())
                 .set_alignment(alignment)
                 .add_attribute(Attribute::Dim),
@@ -426,13 +442,13 @@ impl Table {
     }
 }
 
-/// How much to take off the widest column at a time: large steps first.
-fn total_excess(widest: usize, available: usize) -> usize {
+/// How much to narrow the widest column in one step. The steps are large at first.
+fn shrink_step(widest: usize, available: usize) -> usize {
     widest.saturating_sub(available) / 2
 }
 
-/// Cuts a text to a width, with a mark.
-pub(crate) fn fit(text: &str, width: usize) -> String {
+/// Truncates a string to a display width, and marks that with an ellipsis.
+pub(crate) fn truncate_end(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_string();
     }
@@ -448,13 +464,13 @@ pub(crate) fn fit(text: &str, width: usize) -> String {
     shown + ELLIPSIS
 }
 
-/// Cuts the beginning of a text, with a mark.
-fn fit_end(text: &str, width: usize) -> String {
-    let turned = |text: &str| text.chars().rev().collect::<String>();
-    turned(&fit(&turned(text), width))
+/// Like [`truncate_end`], but keeps the end of the string.
+fn truncate_start(text: &str, width: usize) -> String {
+    let reverse = |text: &str| text.chars().rev().collect::<String>();
+    reverse(&truncate_end(&reverse(text), width))
 }
 
-/// A value that cannot move the cursor or break a line.
+/// Escapes control characters, so that a value cannot move the cursor or break a line.
 fn printable(text: &str) -> String {
     escape_control(text, &[]).into_owned()
 }
@@ -465,43 +481,52 @@ impl fmt::Display for Table {
             return writeln!(f, "{}", self.footer(&[]));
         }
         let layout = self.layout();
-        // What a cell cuts of the only row there is, nobody could see.
+        // With a single row, a truncated value is reason enough for a vertical layout.
         let widths = self.widths();
-        let is_cut = (self.row_count == 1 || self.options.wraps)
+        let is_truncated = (self.row_count == 1 || self.options.wraps)
             && layout.iter().flatten().any(|(idx, width)| *width < widths[*idx]);
-        let is_wanted = self.options.upright > 0 && (layout.contains(&None) || is_cut);
-        if is_wanted
+        let needs_other_layout =
+            self.options.vertical_lines_max > 0 && (layout.contains(&None) || is_truncated);
+        if needs_other_layout
             && self.options.wraps
             && self.row_count > 1
             && let [bands @ .., last] = &self.bands()[..]
         {
             bands.iter().try_for_each(|band| self.write_lines(f, band, ""))?;
-            return self.write_lines(f, last, &self.footer_of_all());
+            return self.write_lines(f, last, &self.footer_with_all_columns());
         }
-        if is_wanted && self.hidden_rows() == 0 {
-            let line_count_max =
-                if self.row_count == 1 { UPRIGHT_LINES_MAX } else { self.options.upright };
+        if needs_other_layout && self.hidden_rows() == 0 {
+            let line_count_max = if self.row_count == 1 {
+                VERTICAL_LINES_MAX
+            } else {
+                self.options.vertical_lines_max
+            };
             if self.columns.len() <= line_count_max
-                && let Some(turned) = self.turned()
+                && let Some(transposed) = self.transposed()
             {
-                return turned.write_lines(f, &turned.layout(), &self.footer_of_all());
+                return transposed.write_lines(
+                    f,
+                    &transposed.layout(),
+                    &self.footer_with_all_columns(),
+                );
             }
             if self.row_count * self.columns.len() <= line_count_max {
-                return self.write_upright(f);
+                return self.write_vertical(f);
             }
         }
         self.write_lines(f, &layout, &self.footer(&layout))
     }
 }
 
-/// Rows of a table without a limit after which its columns have their widths, and rows go out as they come.
+/// Without a row limit, column widths are fixed after this many rows, and later rows are streamed.
 const ROWS_MEASURED: usize = 10_000;
 
-/// Collects rows and writes the table at the end; one that shows all of many rows sooner.
+/// Collects rows and writes the table at the end, or streams it if it is large and has no row
+/// limit.
 pub(in crate::output) struct TableWriter<W> {
     out: W,
     table: Table,
-    /// The widths of columns, once rows go out as they come.
+    /// The column widths, once rows are streamed.
     widths: Option<Vec<usize>>,
 }
 
@@ -512,19 +537,19 @@ impl<W: Write> TableWriter<W> {
 }
 
 impl<W: Write> TableWriter<W> {
-    /// Writes rows under those that are out, in columns as wide as theirs.
-    fn write_on(&mut self, widths: &[usize]) -> io::Result<()> {
+    /// Writes the buffered rows with the column widths of the rows already written.
+    fn stream_rows(&mut self, widths: &[usize]) -> io::Result<()> {
         let null = self.table.options.null().to_string();
         let null = null.as_str();
         for row in self.table.head.drain(..) {
             let cells =
                 row.iter().zip(&self.table.columns).zip(widths).map(|((text, column), width)| {
                     let text = text.as_deref().unwrap_or(null);
-                    let blanks = " ".repeat(width.saturating_sub(text.width()));
-                    if column.right {
-                        format!(" {blanks}{text} ")
+                    let padding = " ".repeat(width.saturating_sub(text.width()));
+                    if column.is_right_aligned {
+                        format!(" {padding}{text} ")
                     } else {
-                        format!(" {text}{blanks} ")
+                        format!(" {text}{padding} ")
                     }
                 });
             let line = cells.collect::<Vec<_>>().join("│");
@@ -541,13 +566,13 @@ impl<W: Write + Send> RowWriter for TableWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
         self.table.add(batch)?;
         let options = &self.table.options;
-        let goes_on = options.rows_max == usize::MAX;
+        let has_no_row_limit = options.rows_max == usize::MAX;
         if let Some(widths) = self.widths.take() {
-            self.write_on(&widths)?;
+            self.stream_rows(&widths)?;
             self.widths = Some(widths);
-        } else if goes_on && self.table.head.len() > ROWS_MEASURED {
+        } else if has_no_row_limit && self.table.head.len() > ROWS_MEASURED {
             let text = self.table.to_string();
-            // Without the line that counts them, and the border below.
+            // Omit the row count and the bottom border.
             let closing_count = if options.style == TableStyle::Box { 2 } else { 1 };
             let end = text.rmatch_indices('\n').nth(closing_count).map_or(0, |(at, _)| at + 1);
             self.out.write_all(&text.as_bytes()[..end])?;
@@ -581,12 +606,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_tells_values_apart_is_shown() {
+    fn truncation_keeps_the_distinguishing_end_of_values() {
         let paths: ArrayRef =
             Arc::new(StringArray::from(vec!["data/sales/a.csv", "data/sales/b.csv"]));
         let batch = RecordBatch::try_from_iter([("path", paths)]).expect("a batch");
         let options = TableOptions { width: Some(14), ..TableOptions::default() };
-        let shown = Table::of(&batch.schema(), &[batch], &options).to_string();
+        let shown = Table::from_batches(&batch.schema(), &[batch], &options).to_string();
         assert!(shown.contains("…les/a.csv") && shown.contains("…les/b.csv"), "{shown}");
     }
 }
