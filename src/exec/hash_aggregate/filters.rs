@@ -74,7 +74,7 @@ impl Filters {
         Filters { filters: filters.collect(), keys }
     }
 
-    /// The rows of a batch that each aggregate takes; `None` stands for all.
+    /// The filter mask of each aggregate; `None` selects all rows.
     pub(super) fn evaluate(&self, batch: &RecordBatch) -> Result<Vec<Option<BooleanArray>>> {
         let masks = self.keys.iter().map(|key| key.masks(batch.column(key.column)));
         let masks = masks.collect::<Result<Vec<_>>>()?;
@@ -162,8 +162,8 @@ impl Key {
             }
         }
         let masks = (0..count).map(|constant| {
-            let own = Buffer::from_slice_ref(&bits[constant * words..][..words]);
-            let mask = BooleanBuffer::new(own, 0, column.len());
+            let buffer = Buffer::from_slice_ref(&bits[constant * words..][..words]);
+            let mask = BooleanBuffer::new(buffer, 0, column.len());
             match column.nulls() {
                 Some(nulls) => &mask & nulls.inner(),
                 None => mask,
@@ -174,7 +174,7 @@ impl Key {
 }
 
 /// The rows for which a filter is true.
-pub(super) fn passing(filter: &BooleanArray) -> BooleanBuffer {
+pub(super) fn true_rows(filter: &BooleanArray) -> BooleanBuffer {
     match filter.nulls() {
         Some(nulls) => filter.values() & nulls.inner(),
         None => filter.values().clone(),

@@ -34,7 +34,7 @@ impl GroupIds {
             keys.iter().map(|key| key.data_type(schema)).collect::<Result<_>>()?;
         let table = if types.is_empty() {
             Table::Single
-        } else if GroupKeys::can_hold(&types) {
+        } else if GroupKeys::can_pack(&types) {
             Table::Packed(Box::new(GroupKeys::new(&types)?))
         } else {
             let fields: Vec<Field> =
@@ -47,7 +47,7 @@ impl GroupIds {
     /// Returns the id of each row, and the number of groups so far.
     ///
     /// # Errors
-    /// Those of the key expressions.
+    /// If a key expression fails.
     pub(crate) fn assign(&mut self, batch: &RecordBatch) -> Result<(&[usize], usize)> {
         let keys: Vec<ArrayRef> = evaluate_expressions_to_arrays(&self.keys, batch)?;
         self.ids.clear();

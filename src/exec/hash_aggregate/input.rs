@@ -15,7 +15,8 @@ use datafusion::physical_plan::metrics::Time;
 use futures::stream::Fuse;
 use futures::{StreamExt, TryStreamExt};
 
-use super::table::{GroupingSpec, Rows};
+use super::rows::Rows;
+use super::spec::GroupingSpec;
 
 #[derive(Debug)]
 pub(super) struct GroupingSet {
@@ -25,11 +26,11 @@ pub(super) struct GroupingSet {
 }
 
 impl GroupingSet {
-    /// An ID has a bit for each key, and needs the others to number equal sets.
+    /// A grouping ID has a bit for each key, and uses the remaining bits to number duplicate sets.
     pub(super) const KEYS_MAX: usize = 32;
 
     /// Empty for a plain GROUP BY.
-    pub(super) fn list(group_by: &PhysicalGroupBy) -> Vec<GroupingSet> {
+    pub(super) fn from_group_by(group_by: &PhysicalGroupBy) -> Vec<GroupingSet> {
         if group_by.is_single() {
             return Vec::new();
         }
@@ -114,7 +115,8 @@ impl Input {
         let Some((index, set)) = sets.find(|(_, set)| self.has_rows || set.is_grand_total()) else {
             return Ok(None);
         };
-        let grouped = set.apply(&rows, self.spec.states().field(rows.keys().len()).data_type())?;
+        let grouped =
+            set.apply(&rows, self.spec.state_schema().field(rows.keys().len()).data_type())?;
         self.repeated = Some((rows, index + 1));
         Ok(Some(grouped))
     }

@@ -36,11 +36,11 @@ pub(super) async fn evaluate(
     context: &TaskContext,
     metrics: &SpillMetrics,
 ) -> Result<ScalarValue> {
-    let (mut pace, batch_rows) = (YieldTimer::new(), context.session_config().batch_size());
+    let (mut yield_timer, batch_rows) = (YieldTimer::new(), context.session_config().batch_size());
     if call.fun().name() == quantiles::NAME {
         let mut columns = Vec::new();
-        for own in quantiles::separate_calls(call, input)? {
-            let value = evaluate(&own, input, states.clone(), column, context, metrics);
+        for single in quantiles::separate_calls(call, input)? {
+            let value = evaluate(&single, input, states.clone(), column, context, metrics);
             columns.push(Box::pin(value).await?.to_array()?);
         }
         return Ok(ScalarValue::Struct(Arc::new(quantiles::combine(columns)?)));
@@ -52,7 +52,7 @@ pub(super) async fn evaluate(
         for batch in states.read() {
             for values in items(&batch?, column, batch_rows) {
                 accumulator.update_batch(&[values])?;
-                pace.rest().await;
+                yield_timer.rest().await;
             }
         }
         return accumulator.evaluate();
@@ -63,7 +63,7 @@ pub(super) async fn evaluate(
         for values in items(&batch?, column, PARTITIONED_ROWS) {
             let column = ("value", Arc::clone(&values), true);
             partitioner.push(RecordBatch::try_from_iter_with_nullable([column])?, &[values])?;
-            pace.rest().await;
+            yield_timer.rest().await;
         }
     }
     let mut count = ScalarValue::Int64(Some(0));
@@ -71,7 +71,7 @@ pub(super) async fn evaluate(
         let mut accumulator = call.create_accumulator()?;
         for batch in partition.read() {
             accumulator.update_batch(batch?.columns())?;
-            pace.rest().await;
+            yield_timer.rest().await;
         }
         count = count.add(accumulator.evaluate()?)?;
     }

@@ -7,143 +7,146 @@
 use crate::common::cpu::with_best_instructions;
 use crate::common::hash_index::STRIDE;
 
-/// With so many bits of a position its groups stay in the cache, and their numbers are as short.
-const BITS_NEAR: u32 = 16;
-/// At most so many bits, ...
+/// With positions of up to this many bits, the array stays in the CPU cache and has `u16` entries.
+const SMALL_BITS_MAX: u32 = 16;
+/// The most bits that a position may have.
 const BITS_MAX: u32 = 21;
-/// ... and so many positions for each group: with more, a hash table takes less memory.
+/// A large array may have this many positions per group. Beyond that, a hash table is smaller.
 const POSITIONS_PER_GROUP_MAX: usize = 4;
-/// A column at most: what has more values than that hardly shares positions.
+/// Keys with more columns rarely have few enough combinations of values.
 const COLUMNS_MAX: usize = 8;
-/// A key that has not been seen.
-const NONE: u32 = 0;
+/// The entry of a key that has not been seen.
+const EMPTY: u32 = 0;
 
-/// Where a column stands in the words of a key.
+/// The bits that a column occupies in a packed key.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Bits {
+pub(super) struct BitField {
     pub(super) word: usize,
     pub(super) shift: u32,
     pub(super) width: u32,
 }
 
-/// A column's part of a position.
+/// One column's part of a position: its value minus `min_value`, in `bits` bits at `offset`.
 #[derive(Debug, Clone, Copy)]
 struct Axis {
-    of: Bits,
-    least: u64,
+    field: BitField,
+    min_value: u64,
     bits: u32,
-    at: u32,
+    offset: u32,
 }
 
 /// Maps keys to groups by direct indexing.
 #[derive(Debug, Default)]
 pub(super) struct PerfectHash {
     axes: Vec<Axis>,
-    /// With one added; the last is the place of all keys outside, and always empty.
-    groups: Groups,
+    /// The group index plus one for each position. Keys that are out of range map to the last
+    /// entry, which is always empty.
+    groups: GroupArray,
 }
 
-/// The groups of positions: in short numbers as long as there are few positions.
 #[derive(Debug)]
-enum Groups {
-    Near(Vec<u16>),
-    Far(Vec<u32>),
+enum GroupArray {
+    Small(Vec<u16>),
+    Large(Vec<u32>),
 }
 
-impl Default for Groups {
+impl Default for GroupArray {
     fn default() -> Self {
-        Groups::Near(Vec::new())
+        GroupArray::Small(Vec::new())
     }
 }
 
-impl Groups {
+impl GroupArray {
     fn len(&self) -> usize {
         match self {
-            Groups::Near(groups) => groups.len(),
-            Groups::Far(groups) => groups.len(),
+            GroupArray::Small(groups) => groups.len(),
+            GroupArray::Large(groups) => groups.len(),
         }
     }
 }
 
-impl Bits {
+impl BitField {
     #[inline]
     fn mask(self) -> u64 {
         u64::MAX.wrapping_shr(u64::BITS.wrapping_sub(self.width))
     }
 
     #[inline]
-    fn of<const N: usize>(self, key: &[u64; N]) -> u64 {
+    fn extract<const N: usize>(self, key: &[u64; N]) -> u64 {
         key[self.word.min(N - 1)].wrapping_shr(self.shift) & self.mask()
     }
 
-    /// The value as one that is ordered as signed numbers are.
-    fn ordered<const N: usize>(self, key: &[u64; N]) -> i64 {
+    /// The sign-extended value, so that small negative and positive integers form one range.
+    fn extract_signed<const N: usize>(self, key: &[u64; N]) -> i64 {
         let spare = u64::BITS - self.width;
-        ((self.of(key) << spare) as i64) >> spare
+        ((self.extract(key) << spare) as i64) >> spare
     }
 }
 
 impl PerfectHash {
-    /// Positions for the keys of groups, if their columns have few values. Those that `is_plain` denies are
-    /// without one.
+    /// Builds the array for the keys of the existing groups, if their ranges are small enough.
+    /// Groups with a bit set in their NULL mask get no entry.
     pub(super) fn new<const N: usize>(
-        columns: &[Bits],
+        columns: &[BitField],
         keys: &[[u64; N]],
-        is_plain: impl Fn(usize) -> bool,
+        has_no_nulls: impl Fn(usize) -> bool,
     ) -> Option<Self> {
         if columns.len() > COLUMNS_MAX || keys.is_empty() {
             return None;
         }
         let mut axes = Vec::with_capacity(columns.len());
-        let mut at = 0;
-        for of in columns.iter().copied() {
-            let values = || keys.iter().map(|key| of.ordered(key));
-            let (least, most) = (values().min()?, values().max()?);
-            let span = most.abs_diff(least);
+        let mut offset = 0;
+        for field in columns.iter().copied() {
+            let values = || keys.iter().map(|key| field.extract_signed(key));
+            let (min_value, max_value) = (values().min()?, values().max()?);
+            let span = max_value.abs_diff(min_value);
             let bits = u64::BITS - span.leading_zeros();
-            axes.push(Axis { of, least: least as u64, bits, at });
-            at += bits;
-            if at > BITS_MAX {
+            axes.push(Axis { field, min_value: min_value as u64, bits, offset });
+            offset += bits;
+            if offset > BITS_MAX {
                 return None;
             }
         }
-        let position_count = 1 << at;
-        let groups = match at {
-            ..=BITS_NEAR => Groups::Near(vec![0; position_count + 1]),
+        let position_count = 1 << offset;
+        let groups = match offset {
+            ..=SMALL_BITS_MAX => GroupArray::Small(vec![0; position_count + 1]),
             _ if position_count <= keys.len() * POSITIONS_PER_GROUP_MAX => {
-                Groups::Far(vec![0; position_count + 1])
+                GroupArray::Large(vec![0; position_count + 1])
             }
             _ => return None,
         };
-        let mut direct = PerfectHash { axes, groups };
-        for (group, key) in keys.iter().enumerate().filter(|(group, _)| is_plain(*group)) {
-            direct.put(direct.position(key), group);
+        let mut table = PerfectHash { axes, groups };
+        for (group, key) in keys.iter().enumerate().filter(|(group, _)| has_no_nulls(*group)) {
+            table.insert(table.position(key), group);
         }
-        Some(direct)
+        Some(table)
     }
 
     pub(super) fn size(&self) -> usize {
         match &self.groups {
-            Groups::Near(groups) => groups.capacity() * size_of::<u16>(),
-            Groups::Far(groups) => groups.capacity() * size_of::<u32>(),
+            GroupArray::Small(groups) => groups.capacity() * size_of::<u16>(),
+            GroupArray::Large(groups) => groups.capacity() * size_of::<u32>(),
         }
     }
 
-    pub(super) fn is_on(&self) -> bool {
+    pub(super) fn is_enabled(&self) -> bool {
         self.groups.len() > 0
     }
 
-    fn outside(&self) -> u32 {
+    fn out_of_range(&self) -> u32 {
         self.groups.len() as u32 - 1
     }
 
-    /// The position of a key.
     #[inline]
     pub(super) fn position<const N: usize>(&self, key: &[u64; N]) -> u32 {
-        self.axes.iter().fold(0, |position, axis| position | axis.of(key)).min(self.outside())
+        self.axes
+            .iter()
+            .fold(0, |position, axis| position | axis.position_bits(key))
+            .min(self.out_of_range())
     }
 
-    /// The groups of at most [`STRIDE`] keys; false if some have none.
+    /// Looks up at most [`STRIDE`] keys. Returns false if any is missing; its group is
+    /// `usize::MAX`.
     #[inline]
     pub(super) fn look_up<const N: usize>(&self, keys: &[[u64; N]], groups: &mut [usize]) -> bool {
         let mut positions = [0; STRIDE];
@@ -152,7 +155,7 @@ impl PerfectHash {
             || {
                 for axis in self.axes.iter().copied() {
                     for (position, key) in positions.iter_mut().zip(keys) {
-                        *position |= axis.of(key);
+                        *position |= axis.position_bits(key);
                     }
                 }
             },
@@ -163,47 +166,52 @@ impl PerfectHash {
     #[inline]
     fn find(&self, positions: &[u32; STRIDE], groups: &mut [usize]) -> bool {
         match &self.groups {
-            Groups::Near(known) => find(known, positions, groups),
-            Groups::Far(known) => find(known, positions, groups),
+            GroupArray::Small(entries) => find(entries, positions, groups),
+            GroupArray::Large(entries) => find(entries, positions, groups),
         }
     }
 
-    pub(super) fn put(&mut self, position: u32, group: usize) {
-        if position >= self.outside() {
+    /// A group index that does not fit in an entry leaves it empty.
+    pub(super) fn insert(&mut self, position: u32, group: usize) {
+        if position >= self.out_of_range() {
             return;
         }
         match &mut self.groups {
-            Groups::Near(groups) => {
+            GroupArray::Small(groups) => {
                 groups[position as usize] = u16::try_from(group + 1).unwrap_or_default();
             }
-            Groups::Far(groups) => {
+            GroupArray::Large(groups) => {
                 groups[position as usize] = u32::try_from(group + 1).unwrap_or_default();
             }
         }
     }
 }
 
-/// Gives each position's group; false if some have none.
+/// Reads the group at each position. Returns false if any entry is empty.
 #[inline]
-fn find<T: Copy + Into<u32>>(known: &[T], positions: &[u32; STRIDE], groups: &mut [usize]) -> bool {
-    let outside = known.len() as u32 - 1;
+fn find<T: Copy + Into<u32>>(
+    entries: &[T],
+    positions: &[u32; STRIDE],
+    groups: &mut [usize],
+) -> bool {
+    let out_of_range = entries.len() as u32 - 1;
     let mut is_complete = true;
     for (group, position) in groups.iter_mut().zip(positions) {
-        let entry: u32 = known[(*position).min(outside) as usize].into();
-        is_complete &= entry != NONE;
-        // None becomes usize::MAX.
+        let entry: u32 = entries[(*position).min(out_of_range) as usize].into();
+        is_complete &= entry != EMPTY;
+        // An empty entry becomes `usize::MAX`.
         *group = (entry as usize).wrapping_sub(1);
     }
     is_complete
 }
 
 impl Axis {
-    /// Its part of a position; beyond all of them if the value lies outside.
+    /// This column's bits of the position, or `u32::MAX` if the value is out of range.
     #[inline]
-    fn of<const N: usize>(self, key: &[u64; N]) -> u32 {
-        let value = self.of.of(key).wrapping_sub(self.least) & self.of.mask();
+    fn position_bits<const N: usize>(self, key: &[u64; N]) -> u32 {
+        let value = self.field.extract(key).wrapping_sub(self.min_value) & self.field.mask();
         if value.wrapping_shr(self.bits) == 0 {
-            (value as u32).wrapping_shl(self.at)
+            (value as u32).wrapping_shl(self.offset)
         } else {
             u32::MAX
         }

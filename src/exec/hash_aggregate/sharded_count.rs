@@ -29,7 +29,7 @@ impl ShardedCount {
 }
 
 /// The values of each shard.
-fn divide(values: &ArrayRef, shard_count: usize) -> Result<Vec<ArrayRef>> {
+fn split_by_hash(values: &ArrayRef, shard_count: usize) -> Result<Vec<ArrayRef>> {
     // The seed differs from that of the sets, which would otherwise use few of their slots.
     let mut hashes = vec![0; values.len()];
     create_hashes([values], &RandomState::with_seed(0x5eed), &mut hashes)?;
@@ -45,7 +45,7 @@ fn as_state(item: &FieldRef, values: ArrayRef) -> Result<ListArray> {
     Ok(ListArray::try_new(Arc::clone(item), offsets, values, None)?)
 }
 
-fn item_of(lists: &ListArray) -> FieldRef {
+fn item_field(lists: &ListArray) -> FieldRef {
     lists.clone().into_parts().0
 }
 
@@ -56,12 +56,12 @@ impl Accumulator for ShardedCount {
 
     fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
         let (lists, shard_count) = (states[0].as_list::<i32>(), self.shards.len());
-        let item = item_of(lists);
+        let item = item_field(lists);
         for values in lists.iter().flatten() {
             let ranges = split_rows(values.len(), shard_count);
             let thread_count = ranges.len();
             let parts = map_in_parallel(ranges, thread_count, |rows| {
-                divide(&values.slice(rows.start, rows.len()), shard_count)
+                split_by_hash(&values.slice(rows.start, rows.len()), shard_count)
             });
             let parts = parts.into_iter().collect::<Result<Vec<_>>>()?;
             let shards = self.shards.iter_mut().enumerate().collect();
@@ -80,7 +80,7 @@ impl Accumulator for ShardedCount {
         let states = states.collect::<Result<Vec<_>>>()?;
         let values = Vec::from_iter(states.iter().map(|state| state.as_list::<i32>().value(0)));
         let values = concat(&Vec::from_iter(values.iter().map(AsRef::as_ref)))?;
-        let state = as_state(&item_of(states[0].as_list()), values)?;
+        let state = as_state(&item_field(states[0].as_list()), values)?;
         Ok(vec![ScalarValue::List(Arc::new(state))])
     }
 

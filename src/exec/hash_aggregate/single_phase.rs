@@ -1,5 +1,5 @@
-//! One phase of an aggregate whose partitions run independently. Order-sensitive functions get their
-//! rows and states in input order, also after spilling. States have DataFusion's schema.
+//! One phase of an aggregate whose partitions run independently. Order-sensitive functions get
+//! their rows and states in input order, also after spilling. States have DataFusion's schema.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,10 +18,11 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Pla
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 
 use super::driver::Aggregation;
-use super::partitioning::Exchange;
+use super::partial::execute_partial;
+use super::partitioning::KeyHasher;
+use super::spec::GroupingSpec;
 use super::spill::{self, SpillContext};
-use super::table::GroupingSpec;
-use super::{Plan, merges_states, over, partial_states_of, ungrouped};
+use super::{Plan, merges_states, planning, ungrouped, with_new_input};
 use crate::exec::phase;
 
 /// Runs one `AggregateExec` with our tables and spill files.
@@ -32,7 +33,7 @@ pub(crate) struct AggregatePhaseExec {
 }
 
 impl AggregatePhaseExec {
-    pub(super) fn plan(aggregate: AggregateExec) -> Plan {
+    pub(super) fn new_plan(aggregate: AggregateExec) -> Plan {
         Arc::new(Self { aggregate: Arc::new(aggregate), metrics: ExecutionPlanMetricsSet::new() })
     }
 
@@ -43,14 +44,14 @@ impl AggregatePhaseExec {
 
     fn spec(&self) -> Result<GroupingSpec> {
         let aggregate = self.aggregate();
-        let Some(by) = Exchange::new(None, aggregate.group_expr().num_group_exprs()) else {
+        let Some(hasher) = KeyHasher::new(None, aggregate.group_expr().num_group_exprs()) else {
             return internal_err!("cannot partition by the group keys");
         };
         if merges_states(aggregate) {
-            return GroupingSpec::for_merging(aggregate, by);
+            return GroupingSpec::for_merging(aggregate, hasher);
         }
         let partial = phase(aggregate, AggregateMode::Partial, Arc::clone(aggregate.input()))?;
-        Ok(GroupingSpec::new(&partial, by))
+        Ok(GroupingSpec::new(&partial, hasher))
     }
 }
 
@@ -85,32 +86,35 @@ impl ExecutionPlan for AggregatePhaseExec {
         let Some(input) = children.pop() else {
             return internal_err!("a hash aggregation requires one input");
         };
-        Ok(Self::plan(over(&self.aggregate, input)?))
+        Ok(Self::new_plan(with_new_input(&self.aggregate, input)?))
     }
 
     fn execute(
         &self,
         partition: usize,
-        task: Arc<TaskContext>,
+        task_context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let aggregate = Arc::clone(&self.aggregate);
         let has_keys = !aggregate.group_expr().expr().is_empty();
         let batches = if has_keys && *aggregate.mode() == AggregateMode::Partial {
             let plan: Plan = aggregate;
-            partial_states_of(&plan, partition, true, task)?.boxed()
+            execute_partial(&plan, partition, true, task_context)?.boxed()
         } else {
             let metrics = SpillMetrics::new(&self.metrics, partition);
-            let context = Arc::new(SpillContext::new(Arc::new(self.spec()?), &task, metrics));
-            let input = aggregate.input().execute(partition, task)?;
+            let context =
+                Arc::new(SpillContext::new(Arc::new(self.spec()?), &task_context, metrics));
+            let input = aggregate.input().execute(partition, task_context)?;
             match has_keys {
-                true if super::can_group(&aggregate) => {
+                true if planning::supports_shared_tables(&aggregate) => {
                     let metrics = BaselineMetrics::new(&self.metrics, partition).intermediate();
                     Arc::new(Aggregation::new(context, 1, None))
-                        .alone(input, metrics, self.schema())
+                        .run_single_partition(input, metrics, self.schema())
                         .try_flatten_stream()
                         .boxed()
                 }
-                true => spill::in_order(aggregate, input, context).try_flatten_stream().boxed(),
+                true => spill::aggregate_in_order(aggregate, input, context)
+                    .try_flatten_stream()
+                    .boxed(),
                 false => {
                     ungrouped::aggregate(aggregate, input, context).try_flatten_stream().boxed()
                 }

@@ -24,21 +24,23 @@ use futures::{StreamExt, TryStreamExt};
 use super::input::Input;
 use super::large_group;
 use super::partitioning::{HashPartitions, chunks};
-use super::table::{Finished, GroupingSpec, Rows, Table};
+use super::rows::Rows;
+use super::spec::GroupingSpec;
+use super::table::{FinishedGroups, Table};
 use super::table_keys::TableKeys;
 use crate::exec::YieldTimer;
 use crate::exec::spill::{LowMemoryMode, RowWriter, SpilledRows};
 use crate::functions::aggregate::grouped;
 
-/// At least so many parts are made of what does not fit.
-const PARTS_MIN: usize = 64;
-/// So often parts are cut into parts: more than any memory holds, unless a single group is too large.
+/// The minimum number of hash partitions that groups are spilled to.
+const PARTITIONS_MIN: usize = 64;
+/// The deepest level of repartitioning. Only a single group that is too large can exceed it.
 const LEVEL_MAX: u32 = 8;
 
-/// How groups are written and read again.
+/// What an aggregation needs in order to create tables, spill them and read them back.
 pub(super) struct SpillContext {
     pub(super) spec: Arc<GroupingSpec>,
-    pub(super) task: Arc<TaskContext>,
+    pub(super) task_context: Arc<TaskContext>,
     pub(super) metrics: SpillMetrics,
     pub(super) memory: Arc<MemoryReservation>,
     pub(super) batch_size: usize,
@@ -47,66 +49,76 @@ pub(super) struct SpillContext {
 impl SpillContext {
     pub(super) fn new(
         spec: Arc<GroupingSpec>,
-        task: &Arc<TaskContext>,
+        task_context: &Arc<TaskContext>,
         metrics: SpillMetrics,
     ) -> Self {
         let consumer = MemoryConsumer::new("HashAggregateExec").with_can_spill(true);
-        let memory = Arc::new(consumer.register(task.memory_pool()));
-        let batch_size = task.session_config().batch_size();
-        SpillContext { spec, task: Arc::clone(task), metrics, memory, batch_size }
+        let memory = Arc::new(consumer.register(task_context.memory_pool()));
+        let batch_size = task_context.session_config().batch_size();
+        SpillContext { spec, task_context: Arc::clone(task_context), metrics, memory, batch_size }
     }
 
     pub(super) fn writer(&self) -> RowWriter {
-        RowWriter::new(&self.task, self.metrics.clone())
+        RowWriter::new(&self.task_context, self.metrics.clone())
     }
 }
 
-/// Parts that are written.
+/// Writes partial states and rows to disk by hash partition.
 pub(super) struct SpillWriter {
-    parts: HashPartitions,
-    /// The groups of each partition, and its rows that were not aggregated.
+    partitions: HashPartitions,
+    /// The partial states of each hash partition, and its rows that were not aggregated.
     states: Vec<SpilledRows>,
     rows: Vec<SpilledRows>,
 }
 
-/// A part that is written to its end.
-pub(super) struct Part {
+/// A hash partition that is completely written.
+pub(super) struct SpilledPartition {
+    /// The level at which it is repartitioned if it does not fit in memory.
     level: u32,
     states: SpilledRows,
     rows: SpilledRows,
 }
 
 impl SpillWriter {
-    /// For parts of a whole, to be shared among so many tasks.
-    pub(super) fn new(task_count: usize) -> Self {
-        SpillWriter::of_level(0, task_count)
+    /// For all groups of an aggregation with this many output partitions.
+    pub(super) fn new(output_count: usize) -> Self {
+        SpillWriter::with_level(0, output_count)
     }
 
-    /// For parts of a part.
-    pub(super) fn within() -> Self {
-        SpillWriter::of_level(1, 1)
+    /// For groups of one output partition. They may already share a hash partition of level 0, so
+    /// this starts at level 1.
+    pub(super) fn for_one_output() -> Self {
+        SpillWriter::with_level(1, 1)
     }
 
-    fn of_level(level: u32, task_count: usize) -> Self {
-        let parts = HashPartitions { task_count, per_task: PARTS_MIN.div_ceil(task_count), level };
-        let empty = vec![SpilledRows::default(); parts.count()];
-        SpillWriter { parts, states: empty.clone(), rows: empty }
+    fn with_level(level: u32, output_count: usize) -> Self {
+        let partitions = HashPartitions {
+            output_count,
+            per_output: PARTITIONS_MIN.div_ceil(output_count),
+            level,
+        };
+        let empty = vec![SpilledRows::default(); partitions.count()];
+        SpillWriter { partitions, states: empty.clone(), rows: empty }
     }
 
-    /// Writes the groups of a table, which is empty then and has given its memory back.
-    pub(super) fn put(&mut self, table: &mut Table, context: &SpillContext) -> Result<()> {
-        let taken = std::mem::replace(table, Table::new(&context.spec, &context.memory)?);
-        self.write(&taken.into_states()?, context)
+    /// Spills the groups of a table, which leaves it empty and frees its memory.
+    pub(super) fn spill_table(&mut self, table: &mut Table, context: &SpillContext) -> Result<()> {
+        let full = std::mem::replace(table, Table::new(&context.spec, &context.memory)?);
+        self.write_states(&full.into_states()?, context)
     }
 
-    /// Writes groups.
-    pub(super) fn write(&mut self, groups: &Finished, context: &SpillContext) -> Result<()> {
-        let numbers = self.parts.deal(&groups.hashes(&context.spec)?);
+    pub(super) fn write_states(
+        &mut self,
+        groups: &FinishedGroups,
+        context: &SpillContext,
+    ) -> Result<()> {
+        let indices = self.partitions.split_indices(&groups.hashes(&context.spec)?);
         let mut writer = context.writer();
-        for (partition, numbers) in self.states.iter_mut().zip(numbers) {
-            for numbers in chunks(&numbers, context.batch_size) {
-                let schema = Arc::clone(context.spec.states());
-                writer.write(&RecordBatch::try_new(schema, groups.pick(&numbers)?)?, partition)?;
+        for (partition, indices) in self.states.iter_mut().zip(indices) {
+            for indices in chunks(&indices, context.batch_size) {
+                let schema = Arc::clone(context.spec.state_schema());
+                writer
+                    .write(&RecordBatch::try_new(schema, groups.gather(&indices)?)?, partition)?;
             }
         }
         Ok(())
@@ -115,11 +127,11 @@ impl SpillWriter {
     /// Writes rows as they are, where aggregating them first would hardly reduce them.
     pub(super) fn write_rows(&mut self, rows: &Rows, context: &SpillContext) -> Result<()> {
         let (batch, mut writer) = (rows.to_batch()?, context.writer());
-        for (partition, numbers) in
-            self.rows.iter_mut().zip(self.parts.deal(&context.spec.hashes(rows)?))
+        for (partition, indices) in
+            self.rows.iter_mut().zip(self.partitions.split_indices(&context.spec.hashes(rows)?))
         {
-            for numbers in chunks(&numbers, context.batch_size) {
-                writer.write(&take_record_batch(&batch, &numbers)?, partition)?;
+            for indices in chunks(&indices, context.batch_size) {
+                writer.write(&take_record_batch(&batch, &indices)?, partition)?;
             }
         }
         Ok(())
@@ -131,141 +143,154 @@ impl SpillWriter {
         self.rows.iter_mut().zip(other.rows).for_each(|(all, rows)| all.append(rows));
     }
 
-    /// The parts, of which some may be without a group.
-    pub(super) fn finish(self) -> Vec<Part> {
-        let level = self.parts.level + 1;
+    /// The hash partitions, some of which may be empty.
+    pub(super) fn finish(self) -> Vec<SpilledPartition> {
+        let level = self.partitions.level + 1;
         self.states
             .into_iter()
             .zip(self.rows)
-            .map(|(states, rows)| Part { level, states, rows })
+            .map(|(states, rows)| SpilledPartition { level, states, rows })
             .collect()
     }
 
-    /// The parts of each task.
-    pub(super) fn finish_tasks(self) -> Vec<Vec<Part>> {
-        let HashPartitions { task_count, per_task, .. } = self.parts;
-        let mut parts = self.finish().into_iter();
-        (0..task_count).map(|_| parts.by_ref().take(per_task).collect()).collect()
+    /// The hash partitions of each output partition.
+    pub(super) fn finish_by_output(self) -> Vec<Vec<SpilledPartition>> {
+        let HashPartitions { output_count, per_output, .. } = self.partitions;
+        let mut partitions = self.finish().into_iter();
+        (0..output_count).map(|_| partitions.by_ref().take(per_output).collect()).collect()
     }
 }
 
-/// The groups of parts with the values of their aggregates, one part after the other.
-pub(super) fn answers(
-    parts: Vec<Part>,
+/// Streams the final results of spilled partitions, merging one at a time.
+pub(super) fn read_results(
+    partitions: Vec<SpilledPartition>,
     context: Arc<SpillContext>,
     schema: SchemaRef,
 ) -> BoxStream<'static, Result<RecordBatch>> {
-    let next = async |(mut parts, context, schema): (Vec<Part>, Arc<SpillContext>, SchemaRef)| {
-        let Some(part) = parts.pop() else { return Ok(None) };
-        let batches = part.read(&context, &schema, &mut parts).await?;
-        Ok::<_, datafusion::error::DataFusionError>(Some((batches, (parts, context, schema))))
+    let next = async |(mut partitions, context, schema): (
+        Vec<SpilledPartition>,
+        Arc<SpillContext>,
+        SchemaRef,
+    )| {
+        let Some(partition) = partitions.pop() else { return Ok(None) };
+        let batches = partition.read(&context, &schema, &mut partitions).await?;
+        Ok::<_, datafusion::error::DataFusionError>(Some((batches, (partitions, context, schema))))
     };
-    let all = futures::stream::try_unfold((parts, context, schema), next);
+    let all = futures::stream::try_unfold((partitions, context, schema), next);
     all.try_flatten().boxed()
 }
 
 /// Aggregates one stream of rows or states. Each group receives them in input order.
-pub(super) async fn in_order(
+pub(super) async fn aggregate_in_order(
     phase: Arc<AggregateExec>,
     input: SendableRecordBatchStream,
     context: Arc<SpillContext>,
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-    let (mut table, mut pace) = (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
-    let mut disk = LowMemoryMode::is_on(&context.task).then(SpillWriter::within);
+    let (mut table, mut yield_timer) =
+        (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
+    let mut spilled = LowMemoryMode::is_on(&context.task_context).then(SpillWriter::for_one_output);
     let mut input = Input::new(&context.spec, input, Time::new());
     while let Some(rows) = input.next_rows().await? {
-        pace.rest().await;
+        yield_timer.rest().await;
         table.groups.update(&rows)?;
-        if !table.book() {
-            disk.get_or_insert_with(SpillWriter::within).put(&mut table, &context)?;
+        if !table.try_reserve() {
+            spilled
+                .get_or_insert_with(SpillWriter::for_one_output)
+                .spill_table(&mut table, &context)?;
         }
     }
-    let Some(mut disk) = disk else { return table.values(&phase.schema(), context.batch_size) };
-    disk.put(&mut table, &context)?;
-    Ok(answers(disk.finish(), context, phase.schema()))
+    let Some(mut spilled) = spilled else {
+        return table.into_results(&phase.schema(), context.batch_size);
+    };
+    spilled.spill_table(&mut table, &context)?;
+    Ok(read_results(spilled.finish(), context, phase.schema()))
 }
 
-impl Part {
+impl SpilledPartition {
     /// Merges the groups of a partition. If they do not fit, adds smaller partitions to `pending`.
     async fn read(
         self,
         context: &SpillContext,
         schema: &SchemaRef,
-        pending: &mut Vec<Part>,
+        pending: &mut Vec<SpilledPartition>,
     ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
         if self.states.is_empty() && self.rows.is_empty() {
             return Ok(futures::stream::empty().boxed());
         }
-        let (mut table, mut pace) =
+        let (mut table, mut yield_timer) =
             (Table::new(&context.spec, &context.memory)?, YieldTimer::new());
-        let mut disk: Option<SpillWriter> = None;
+        let mut spilled: Option<SpillWriter> = None;
         let states = self.states.clone().read().map(|batch| (batch, true));
         for (batch, has_states) in
             states.chain(self.rows.clone().read().map(|batch| (batch, false)))
         {
-            pace.rest().await;
+            yield_timer.rest().await;
             match has_states {
                 true => table.groups.merge(batch?.columns())?,
                 false => table.groups.update(&context.spec.rows_from_batch(&batch?))?,
             }
-            if table.book() {
+            if table.try_reserve() {
                 continue;
             }
-            if disk.is_none()
+            if spilled.is_none()
                 && self.rows.is_empty()
                 && table.groups.len() == 1
-                && let Some(key) = self.only_key(context).await?
+                && let Some(key) = self.find_only_key(context).await?
             {
                 drop(table);
-                let row = self.single_group(key, context, schema).await;
+                let row = self.finalize_single_group(key, context, schema).await;
                 return Ok(futures::stream::iter([row]).boxed());
             }
             if self.level > LEVEL_MAX {
                 return resources_err!("a single group of an aggregation exceeds the memory limit");
             }
-            disk.get_or_insert_with(|| SpillWriter::of_level(self.level, 1))
-                .put(&mut table, context)?;
+            spilled
+                .get_or_insert_with(|| SpillWriter::with_level(self.level, 1))
+                .spill_table(&mut table, context)?;
         }
-        let Some(mut disk) = disk else { return table.values(schema, context.batch_size) };
-        disk.put(&mut table, context)?;
-        pending.extend(disk.finish());
+        let Some(mut spilled) = spilled else {
+            return table.into_results(schema, context.batch_size);
+        };
+        spilled.spill_table(&mut table, context)?;
+        pending.extend(spilled.finish());
         Ok(futures::stream::empty().boxed())
     }
 
     /// The key of the partition's group, if it has exactly one.
-    async fn only_key(&self, context: &SpillContext) -> Result<Option<Vec<ArrayRef>>> {
+    async fn find_only_key(&self, context: &SpillContext) -> Result<Option<Vec<ArrayRef>>> {
         let types = context.spec.key_types();
-        let (mut keys, mut pace) = (TableKeys::new(&types)?, YieldTimer::new());
+        let (mut keys, mut yield_timer) = (TableKeys::new(&types)?, YieldTimer::new());
         for states in self.states.clone().read() {
-            pace.rest().await;
+            yield_timer.rest().await;
             keys.intern(&states?.columns()[..types.len()], &mut Vec::new())?;
             if keys.len() > 1 {
                 return Ok(None);
             }
         }
-        keys.finish()?.pick(&UInt32Array::from(vec![0_u32])).map(Some)
+        keys.finish()?.gather(&UInt32Array::from(vec![0_u32])).map(Some)
     }
 
     /// Appends the results of the only group to its key, one aggregate at a time.
-    async fn single_group(
+    async fn finalize_single_group(
         &self,
         mut columns: Vec<ArrayRef>,
         context: &SpillContext,
         schema: &SchemaRef,
     ) -> Result<RecordBatch> {
-        let SpillContext { spec, task, metrics, .. } = context;
-        let memory = MemoryConsumer::new("HashAggregateExec").register(task.memory_pool());
-        let (mut start, mut pace) = (columns.len(), YieldTimer::new());
+        let SpillContext { spec, task_context, metrics, .. } = context;
+        let memory = MemoryConsumer::new("HashAggregateExec").register(task_context.memory_pool());
+        let (mut start, mut yield_timer) = (columns.len(), YieldTimer::new());
         for call in &spec.aggregates {
             let (rows, end) = (self.states.clone(), start + call.state_fields()?.len());
             if large_group::supports(call, &spec.input) {
                 let value =
-                    large_group::evaluate(call, &spec.input, rows, start, task, metrics).await?;
+                    large_group::evaluate(call, &spec.input, rows, start, task_context, metrics)
+                        .await?;
                 columns.push(value.to_array()?);
             } else {
                 let mut accumulator = grouped::create_accumulator(call)?;
                 for states in rows.read() {
-                    pace.rest().await;
+                    yield_timer.rest().await;
                     let states = states?;
                     accumulator.merge_batch(
                         &states.columns()[start..end],

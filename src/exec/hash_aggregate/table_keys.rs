@@ -11,7 +11,7 @@ use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
 
 use super::group_keys::GroupKeys;
-use super::partitioning::Exchange;
+use super::partitioning::KeyHasher;
 
 pub(super) enum TableKeys {
     Packed(Box<GroupKeys>),
@@ -20,10 +20,11 @@ pub(super) enum TableKeys {
 
 impl TableKeys {
     pub(super) fn new(types: &[DataType]) -> Result<Self> {
-        if GroupKeys::can_hold(types) {
+        if GroupKeys::can_pack(types) {
             return Ok(Self::Packed(Box::new(GroupKeys::new(types)?)));
         }
-        let fields: Vec<_> = types.iter().map(|of| Field::new("key", of.clone(), true)).collect();
+        let fields: Vec<_> =
+            types.iter().map(|data_type| Field::new("key", data_type.clone(), true)).collect();
         let keys = new_group_values(Arc::new(Schema::new(fields)), &GroupOrdering::None)?;
         Ok(Self::General(keys, types.to_vec()))
     }
@@ -42,16 +43,16 @@ impl TableKeys {
         }
     }
 
-    pub(super) fn lens(&self) -> Vec<usize> {
+    pub(super) fn entry_counts(&self) -> Vec<usize> {
         match self {
-            Self::Packed(keys) => keys.lens(),
+            Self::Packed(keys) => keys.entry_counts(),
             Self::General(..) => Vec::new(),
         }
     }
 
-    pub(super) fn reserve(&mut self, lens: &[usize]) {
+    pub(super) fn preallocate(&mut self, entry_counts: &[usize]) {
         if let Self::Packed(keys) = self {
-            keys.reserve(lens);
+            keys.preallocate(entry_counts);
         }
     }
 
@@ -104,17 +105,17 @@ impl FinishedKeys {
         }
     }
 
-    pub(super) fn pick(&self, groups: &UInt32Array) -> Result<Vec<ArrayRef>> {
+    pub(super) fn gather(&self, groups: &UInt32Array) -> Result<Vec<ArrayRef>> {
         match self {
-            Self::Packed(keys) => keys.pick(groups),
+            Self::Packed(keys) => keys.gather(groups),
             Self::Columns(keys) => Ok(take_arrays(keys, groups, None)?),
         }
     }
 
-    pub(super) fn hashes(&self, exchange: &Exchange) -> Result<Vec<u64>> {
+    pub(super) fn hashes(&self, hasher: &KeyHasher) -> Result<Vec<u64>> {
         match self {
-            Self::Packed(keys) => keys.hashes(exchange),
-            Self::Columns(keys) => exchange.hash(keys),
+            Self::Packed(keys) => keys.hashes(hasher),
+            Self::Columns(keys) => hasher.hash(keys),
         }
     }
 }

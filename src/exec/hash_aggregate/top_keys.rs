@@ -1,9 +1,9 @@
 //! Aggregation below a top-N by group keys: rows whose key cannot be among the first N are dropped
 //! before they are grouped.
 //!
-//! Any N distinct keys of the input bound the result, so a sample of each batch is enough. The bound
-//! only gets tighter. Groups within the final bound therefore have all their rows; the others may
-//! not, and are removed from the output.
+//! Any N distinct keys of the input bound the result, so a sample of each batch is enough. The
+//! bound only gets tighter. Groups within the final bound therefore have all their rows; the others
+//! may not, and are removed from the output.
 
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -26,8 +26,8 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use parking_lot::Mutex;
 
-use super::filters::passing;
-use super::table::Rows;
+use super::filters::true_rows;
+use super::rows::Rows;
 use super::{HashAggregateExec, Plan};
 use crate::common::traverse::Traverse;
 use crate::exec::Expr;
@@ -46,10 +46,10 @@ pub(super) struct TopKeys {
     /// The leading sort keys that are group keys, by their index among those.
     order: Vec<(usize, SortOptions)>,
     /// The dynamic filter of the top-N and its first sort key, to pass the bound on to scans.
-    pushed: Option<(Arc<DynamicFilterPhysicalExpr>, Expr)>,
+    dynamic_filter: Option<(Arc<DynamicFilterPhysicalExpr>, Expr)>,
 }
 
-/// The same top-N over an aggregate that knows about it, if it sorts by group keys.
+/// Rebuilds a top-N so that the aggregate below it applies the bound, if it sorts by group keys.
 pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     let Some(count) = sort.fetch().filter(|count| (1..=COUNT_MAX).contains(count)) else {
         return Ok(None);
@@ -57,7 +57,7 @@ pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     let projection = sort.input().downcast_ref::<ProjectionExec>();
     let below = projection.map_or(sort.input(), ProjectionExec::input);
     let Some(aggregate) = below.downcast_ref::<HashAggregateExec>() else { return Ok(None) };
-    let (partial, schema) = (&aggregate.template.partial, aggregate.schema());
+    let (partial, schema) = (&aggregate.phases.partial, aggregate.schema());
     // A row beyond the bound still counts for the sets that omit the key.
     if partial.group_expr().has_grouping_set() {
         return Ok(None);
@@ -74,16 +74,16 @@ pub(super) fn push_down(plan: &Plan, sort: &SortExec) -> Result<Option<Plan>> {
     let order = sort.expr().iter().map_while(|key| Some((group_key(&key.expr)?, key.options)));
     let order: Vec<_> = order.collect();
     let Some((first, _)) = order.first() else { return Ok(None) };
-    // Tasks without an exchange each have a bound of their own, but share the filter.
+    // Without an exchange each partition has a separate bound, but all would share the filter.
     let has_one_bound =
         aggregate.exchange().is_some() || below.output_partitioning().partition_count() == 1;
     // DataFusion pushes dynamic filters below limits, which would then take other rows.
     let has_limit = below.exists(|node| Ok(node.fetch().is_some()))?;
-    let pushed = (sort.dynamic_expressions_produced().into_iter())
+    let dynamic_filter = (sort.dynamic_expressions_produced().into_iter())
         .find_map(|filter| (filter as Arc<dyn Any + Send + Sync>).downcast().ok())
         .filter(|_| has_one_bound && !has_limit && is_input_column(partial, *first))
         .map(|filter| (filter, Arc::clone(&sort.expr().first().expr)));
-    let mut input = aggregate.with_top_keys(TopKeys { count, order, pushed });
+    let mut input = aggregate.with_top_keys(TopKeys { count, order, dynamic_filter });
     if projection.is_some() {
         input = replace_children_if_necessary(Arc::clone(sort.input()), vec![input])?;
     }
@@ -97,11 +97,11 @@ fn is_input_column(partial: &AggregateExec, key: usize) -> bool {
     expr.downcast_ref::<Column>().is_some_and(|column| Some(column.index()) == named)
 }
 
-/// The bound of one execution, which all its tasks share.
+/// The bound of one execution, which all its partitions share.
 pub(super) struct KeyBound {
     top: Arc<TopKeys>,
     converter: RowConverter,
-    /// The first distinct keys that were seen, at most N.
+    /// The N distinct keys that sort first among those sampled so far.
     first_keys: Mutex<BTreeSet<OwnedRow>>,
     /// The first column of the Nth key.
     value: Mutex<Option<ScalarValue>>,
@@ -130,7 +130,7 @@ impl KeyBound {
         if let Some(within) = self.within(rows.keys())?
             && within.count_set_bits() * 2 <= within.len()
         {
-            rows = rows.pick(&UInt32Array::from_iter_values(within.set_indices_u32()))?;
+            rows = rows.gather(&UInt32Array::from_iter_values(within.set_indices_u32()))?;
         }
         self.tighten(&rows)?;
         Ok(rows)
@@ -150,7 +150,7 @@ impl KeyBound {
         let batch = RecordBatch::try_from_iter([("key", Arc::clone(&keys[self.top.order[0].0]))])?;
         let predicate = self.predicate(Arc::new(Column::new("key", 0)), value)?;
         let within = predicate.evaluate(&batch)?.into_array(batch.num_rows())?;
-        Ok(Some(passing(as_boolean_array(&within)?)))
+        Ok(Some(true_rows(as_boolean_array(&within)?)))
     }
 
     /// Whether `key` sorts at or before `value`.
@@ -186,7 +186,7 @@ impl KeyBound {
         };
         let value = ScalarValue::try_from_array(&self.converter.convert_rows([last.row()])?[0], 0)?;
         let previous = self.value.lock().replace(value.clone());
-        if let Some((filter, key)) = &self.top.pushed
+        if let Some((filter, key)) = &self.top.dynamic_filter
             && previous.as_ref() != Some(&value)
         {
             filter.update(self.predicate(Arc::clone(key), value)?)?;

@@ -23,51 +23,61 @@ use crate::functions::aggregate::grouped::{distinct_count_type, one_group};
 
 type Accumulators = Vec<Box<dyn Accumulator>>;
 
-/// The result row, or for a partial phase one row of states for each time that memory was full.
+/// Returns the result row. A partial phase returns a row of states for each spill, and a last one.
 pub(super) async fn aggregate(
     phase: Arc<AggregateExec>,
     mut input: SendableRecordBatchStream,
     context: Arc<SpillContext>,
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-    let memory = MemoryBudget::for_task("HashAggregateExec", &context.task);
+    let memory = MemoryBudget::for_task("HashAggregateExec", &context.task_context);
     let (mut writer, mut spilled) = (context.writer(), SpilledRows::default());
-    let thread_count = context.task.session_config().target_partitions();
+    let thread_count = context.task_context.session_config().target_partitions();
     let create = || create_accumulators(&phase, thread_count);
-    let (mut accumulators, mut pace) = (create()?, YieldTimer::new());
+    let (mut accumulators, mut yield_timer) = (create()?, YieldTimer::new());
     while let Some(batch) = input.try_next().await? {
-        pace.rest().await;
+        yield_timer.rest().await;
         if merges_states(&phase) && !spilled.is_empty() {
             writer.write(&batch, &mut spilled)?;
             continue;
         }
         update(&phase, &mut accumulators, &batch)?;
         let size: usize = accumulators.iter().map(|one| one.size()).sum();
-        if !memory.try_resize(2 * size) || spilled.is_empty() && LowMemoryMode::is_on(&context.task)
+        if !memory.try_resize(2 * size)
+            || spilled.is_empty() && LowMemoryMode::is_on(&context.task_context)
         {
             let full = std::mem::replace(&mut accumulators, create()?);
-            writer.write(&states(full, &context)?, &mut spilled)?;
+            writer.write(&into_states(full, &context)?, &mut spilled)?;
             memory.resize(0);
         }
     }
     if *phase.mode() == AggregateMode::Partial {
-        return Ok(stream::iter(spilled.read().chain([states(accumulators, &context)])).boxed());
+        return Ok(
+            stream::iter(spilled.read().chain([into_states(accumulators, &context)])).boxed()
+        );
     }
     if !spilled.is_empty() {
         let last = std::mem::replace(&mut accumulators, create()?);
-        writer.write(&states(last, &context)?, &mut spilled)?;
+        writer.write(&into_states(last, &context)?, &mut spilled)?;
         memory.resize(0);
     }
     let (schema, mut start, mut columns) = (phase.input_schema(), 0, Vec::new());
     for (call, mut accumulator) in phase.aggr_expr().iter().zip(accumulators) {
         let (rows, end) = (spilled.clone(), start + call.state_fields()?.len());
         let value = if !rows.is_empty() && large_group::supports(call, &schema) {
-            large_group::evaluate(call, &schema, rows, start, &context.task, &context.metrics)
-                .await?
+            large_group::evaluate(
+                call,
+                &schema,
+                rows,
+                start,
+                &context.task_context,
+                &context.metrics,
+            )
+            .await?
         } else {
             for batch in rows.read() {
                 accumulator.merge_batch(&batch?.columns()[start..end])?;
                 context.memory.try_resize(accumulator.size())?;
-                pace.rest().await;
+                yield_timer.rest().await;
             }
             accumulator.evaluate()?
         };
@@ -88,11 +98,12 @@ fn create_accumulators(phase: &AggregateExec, thread_count: usize) -> Result<Acc
 
 fn update(
     phase: &AggregateExec,
-    all: &mut [Box<dyn Accumulator>],
+    accumulators: &mut [Box<dyn Accumulator>],
     batch: &RecordBatch,
 ) -> Result<()> {
     let mut start = 0;
-    for ((call, filter), accumulator) in phase.aggr_expr().iter().zip(phase.filter_expr()).zip(all)
+    for ((call, filter), accumulator) in
+        phase.aggr_expr().iter().zip(phase.filter_expr()).zip(accumulators)
     {
         if merges_states(phase) {
             let end = start + call.state_fields()?.len();
@@ -112,12 +123,12 @@ fn update(
     Ok(())
 }
 
-fn states(accumulators: Accumulators, context: &SpillContext) -> Result<RecordBatch> {
+fn into_states(accumulators: Accumulators, context: &SpillContext) -> Result<RecordBatch> {
     let mut columns: Vec<ArrayRef> = Vec::new();
     for mut accumulator in accumulators {
         for state in accumulator.state()? {
             columns.push(state.to_array()?);
         }
     }
-    Ok(RecordBatch::try_new(Arc::clone(context.spec.states()), columns)?)
+    Ok(RecordBatch::try_new(Arc::clone(context.spec.state_schema()), columns)?)
 }

@@ -43,7 +43,7 @@ pub(super) fn encode(parts: &[&dyn Array]) -> Result<Option<ArrayRef>> {
 /// The strings of an array from [`encode`]; any other array as it is.
 pub(super) fn decode(column: ArrayRef) -> Result<ArrayRef> {
     match column.as_dictionary_opt::<UInt16Type>() {
-        Some(coded) => Ok(take(coded.values(), coded.keys(), None)?),
+        Some(encoded) => Ok(take(encoded.values(), encoded.keys(), None)?),
         None => Ok(column),
     }
 }
@@ -63,8 +63,8 @@ mod tests {
         };
         let (short, long) = (part("short"), part("longer than a view"));
         let parts = [short.as_ref(), short.as_ref(), long.as_ref()];
-        let coded = encode(&parts).expect("no error").expect("codes");
-        assert_eq!(&decode(coded).expect("strings"), &concat(&parts).expect("strings"));
+        let encoded = encode(&parts).expect("no error").expect("codes");
+        assert_eq!(&decode(encoded).expect("strings"), &concat(&parts).expect("strings"));
         assert!(encode(&[short.as_ref(), &long.slice(1, 100)]).expect("no error").is_none());
     }
 }

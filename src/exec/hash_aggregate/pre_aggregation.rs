@@ -1,0 +1,217 @@
+//! Adaptive pre-aggregation: what an input partition does with each batch of rows.
+//!
+//! 1. It aggregates into a local table, as long as that reduces the number of rows.
+//! 2. Then the table is frozen. It still absorbs the rows of its groups while most rows hit it,
+//!    because those are the frequent keys. All other rows are partitioned to the shared tables.
+//! 3. If the table reduced its rows but later rows hardly ever hit it, keys are clustered, as in a
+//!    sorted file. The input partition then fills and hands over one small table after another.
+//!
+//! If an aggregate has ORDER BY, the rows of each group must be merged in input order.
+
+use datafusion::common::Result;
+use datafusion::execution::SendableRecordBatchStream;
+use datafusion::physical_plan::metrics::BaselineMetrics;
+
+use super::driver::Aggregation;
+use super::input::Input;
+use super::rows::Rows;
+use super::table::Table;
+use crate::exec::YieldTimer;
+
+/// A local table is first checked at this many groups, where it exceeds the CPU cache and each
+/// lookup waits for memory.
+const FIRST_CHECK_GROUPS: usize = 15 << 13;
+/// A table of that size is worth growing only with this many rows for each new group.
+const ROWS_PER_GROUP_MIN: usize = 16;
+/// A frozen table is probed as long as this percentage of the rows find their group in it.
+const FREQUENT_HITS_MIN_PERCENT: usize = 75;
+/// The rows per group from which pre-aggregation pays off with clustered keys or while spilling.
+const REDUCTION_MIN: usize = 2;
+/// Keys are clustered if a table reached [`REDUCTION_MIN`], although at most this percentage of the
+/// later rows find their group in it.
+const CLUSTERED_HITS_MAX_PERCENT: usize = 5;
+/// With clustered keys, the local table is handed over when it has this many groups. It must not
+/// exceed [`FIRST_CHECK_GROUPS`], so that the frozen table is replaced before the next batch.
+const CLUSTERED_TABLE_GROUPS: usize = 100_000;
+/// Pending rows are partitioned when there are this many, which fit in the CPU cache. It is a
+/// little less than a power of two, for which the allocator would use a block a quarter larger.
+const PENDING_ROWS_MAX: usize = 15 << 13;
+/// They are also partitioned at this size, so that long strings are still in the cache.
+const PENDING_BYTES_MAX: usize = 10 << 20;
+/// Pending batches are concatenated when there are this many.
+const PENDING_BATCHES_MAX: usize = 256;
+
+/// How well the local table has reduced rows since the last check.
+struct ReductionStats {
+    /// The number of groups at which the next check is due.
+    next_check: usize,
+    rows: usize,
+    /// The number of groups at the last check.
+    groups: usize,
+}
+
+impl ReductionStats {
+    /// Whether the table gains groups too quickly. This is checked each time that it doubles.
+    fn should_freeze(&mut self, group_count: usize) -> bool {
+        if group_count < self.next_check {
+            return false;
+        }
+        let should_freeze = self.rows < ROWS_PER_GROUP_MIN * (group_count - self.groups);
+        *self = ReductionStats { next_check: 2 * group_count, rows: 0, groups: group_count };
+        should_freeze
+    }
+}
+
+/// The hit rate of a frozen local table, whose groups may be the most frequent keys.
+struct FrequentKeys {
+    is_probing: bool,
+    rows: usize,
+    hits: usize,
+    /// Whether probing stopped because hardly any row found its group.
+    are_absent: bool,
+}
+
+impl FrequentKeys {
+    fn new() -> Self {
+        FrequentKeys { is_probing: true, rows: 0, hits: 0, are_absent: false }
+    }
+
+    /// For a table that is not frozen, and so must not be probed.
+    fn disabled() -> Self {
+        FrequentKeys { is_probing: false, ..FrequentKeys::new() }
+    }
+
+    /// Aggregates the rows whose groups are in the table, while the hit rate is high enough.
+    /// Returns the other rows.
+    fn absorb_rows(&mut self, table: &mut Table, rows: Rows) -> Result<Rows> {
+        if !self.is_probing {
+            return Ok(rows);
+        }
+        let count = rows.len();
+        let misses = table.groups.update_existing(rows)?;
+        self.rows += count;
+        self.hits += count - misses.len();
+        if self.rows >= PENDING_ROWS_MAX {
+            self.is_probing = self.hits * 100 >= self.rows * FREQUENT_HITS_MIN_PERCENT;
+            self.are_absent = self.hits * 100 <= self.rows * CLUSTERED_HITS_MAX_PERCENT;
+            (self.rows, self.hits) = (0, 0);
+        }
+        Ok(misses)
+    }
+}
+
+impl Aggregation {
+    /// Pre-aggregates or partitions all rows of an input partition. Returns the last local table,
+    /// which the caller must hand over or emit.
+    pub(super) async fn aggregate_input(
+        &self,
+        input_partition: usize,
+        input: SendableRecordBatchStream,
+        metrics: &BaselineMetrics,
+    ) -> Result<Table> {
+        let mut table = Table::new(&self.context.spec, &self.context.memory)?;
+        let mut reduction = ReductionStats { next_check: FIRST_CHECK_GROUPS, rows: 0, groups: 0 };
+        let mut is_partitioning = false;
+        let keeps_row_order = self.context.spec.has_order_by();
+        let mut frequent = FrequentKeys::new();
+        // `table_rows` counts the rows that the table aggregated before it was frozen.
+        let (mut table_rows, mut is_clustered) = (0, false);
+        let (mut pending, mut pending_bytes) = (Vec::new(), 0);
+        let mut yield_timer = YieldTimer::new();
+        let mut input = Input::new(&self.context.spec, input, metrics.elapsed_compute().clone());
+        while let Some(mut rows) = input.next_rows().await? {
+            yield_timer.rest().await;
+            let _timer = metrics.elapsed_compute().timer();
+            if let Some(bound) = &self.bound {
+                rows = bound.filter_rows(rows, table.groups.len())?;
+                if rows.len() == 0 {
+                    continue;
+                }
+            }
+            let was_spilling = self.is_spilling();
+            // Under memory pressure, spill the table whenever it is full. If it hardly reduced the
+            // rows, spill further rows as they are, unless their order matters.
+            if was_spilling && (keeps_row_order || !is_partitioning) {
+                if std::mem::take(&mut is_partitioning) {
+                    metrics.record_output(self.spill(&mut table)?);
+                }
+                for rows in pending.drain(..).chain([rows]) {
+                    table.groups.update(&rows)?;
+                    table_rows += rows.len();
+                    if !table.try_reserve() {
+                        let count = self.spill(&mut table)?;
+                        metrics.record_output(count);
+                        is_partitioning = !keeps_row_order
+                            && std::mem::take(&mut table_rows) < REDUCTION_MIN * count;
+                        (is_clustered, frequent) = (false, FrequentKeys::disabled());
+                    }
+                }
+                continue;
+            }
+            if is_partitioning {
+                let rows = frequent.absorb_rows(&mut table, rows)?;
+                // The states of existing groups can still grow.
+                if frequent.is_probing && !table.try_reserve() {
+                    self.start_spilling_unless(false);
+                    metrics.record_output(self.spill(&mut table)?);
+                    frequent = FrequentKeys::disabled();
+                }
+                metrics.record_output(rows.len());
+                pending_bytes += rows.size().total();
+                pending.push(rows);
+                if pending_bytes >= PENDING_BYTES_MAX
+                    || pending.iter().map(Rows::len).sum::<usize>() >= PENDING_ROWS_MAX
+                {
+                    pending_bytes = 0;
+                    self.partition_rows(input_partition, &mut pending, &mut yield_timer).await?;
+                } else if pending.len() >= PENDING_BATCHES_MAX {
+                    // The batches are small, for example because the table absorbed most rows.
+                    pending = vec![Rows::concat(&pending)?];
+                }
+                if keeps_row_order {
+                    // Rows that bypass the table must not be merged before the earlier ones in it.
+                    if !frequent.is_probing && table.groups.len() > 0 {
+                        let empty = Table::new(&self.context.spec, &self.context.memory)?;
+                        metrics.record_output(
+                            self.merge_into_shared(std::mem::replace(&mut table, empty))?,
+                        );
+                    }
+                } else if !was_spilling
+                    && frequent.are_absent
+                    && table_rows >= REDUCTION_MIN * table.groups.len()
+                {
+                    (is_partitioning, is_clustered, frequent) = (false, true, FrequentKeys::new());
+                }
+            } else {
+                table.groups.update(&rows)?;
+                self.start_spilling_unless(table.try_reserve());
+                reduction.rows += rows.len();
+                table_rows += rows.len();
+                if !is_clustered && reduction.should_freeze(table.groups.len()) {
+                    table.groups.freeze();
+                    is_partitioning = true;
+                }
+            }
+            if is_clustered && table.groups.len() >= CLUSTERED_TABLE_GROUPS {
+                is_clustered =
+                    std::mem::take(&mut table_rows) >= REDUCTION_MIN * table.groups.len();
+                reduction = ReductionStats { next_check: FIRST_CHECK_GROUPS, rows: 0, groups: 0 };
+                let mut next = Table::new(&self.context.spec, &self.context.memory)?;
+                next.groups.preallocate(&table.groups.entry_counts());
+                // Many tables will follow, so create the larger number of hash partitions.
+                self.shared_tables(true)?;
+                metrics.record_output(self.hand_over(std::mem::replace(&mut table, next))?);
+            }
+            if self.is_spilling() && !was_spilling {
+                if !is_partitioning || keeps_row_order {
+                    metrics.record_output(self.spill(&mut table)?);
+                    table_rows = 0;
+                }
+                self.spill_shared()?;
+            }
+        }
+        let _timer = metrics.elapsed_compute().timer();
+        self.partition_rows(input_partition, &mut pending, &mut yield_timer).await?;
+        Ok(table)
+    }
+}
