@@ -116,7 +116,7 @@ fn batches(file: &Arc<SourceFile>, compression: Compression) -> Result<(SchemaRe
     let blocks = if compression == Compression::None && !file.is_stream() {
         Blocks::InFile(file.open()?, file.identity.len)
     } else {
-        // The footer stands at the end: the whole file is needed.
+        // The footer is at the end, so the whole file is needed.
         let mut all = Vec::new();
         bytes.read_to_end(&mut all).map_err(io)?;
         Blocks::InMemory(Buffer::from_vec(all))
@@ -124,32 +124,33 @@ fn batches(file: &Arc<SourceFile>, compression: Compression) -> Result<(SchemaRe
     catch_panic(|| blocks.batches()).map_err(fail)
 }
 
-/// The decoder panics over some lengths and types that cannot be.
+/// The decoder panics on some invalid lengths and types.
 fn catch_panic<T>(decode: impl FnOnce() -> Result<T, ArrowError>) -> Result<T, ArrowError> {
     catch_unwind(AssertUnwindSafe(decode))
         .unwrap_or_else(|_| Err(ArrowError::IpcError("malformed data".into())))
 }
 
-/// An error of the decoder as one of a file; ours stay as they are.
+/// Adds the file name to an error of the decoder. A swath error passes through unchanged.
 fn file_error(name: &str, before: &str, error: &ArrowError) -> Error {
-    let own = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Error>());
-    own.cloned().unwrap_or_else(|| {
+    let swath_error =
+        std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Error>());
+    swath_error.cloned().unwrap_or_else(|| {
         Error::data(format!("{before}{error}"))
             .with_code(ErrorCode::BadFileFormat)
             .at(Place::file(name))
     })
 }
 
-/// The file format, whose footer says where its messages lie. No room is made for more bytes than it has.
+/// The file format, whose footer locates its messages. No allocation exceeds the file length.
 enum Blocks {
-    /// With its length.
+    /// A seekable file and its length.
     InFile(OpenFile, u64),
     InMemory(Buffer),
 }
 
 impl Blocks {
     fn batches(self) -> Result<(SchemaRef, Batches), ArrowError> {
-        // The footer, its length, and the magic word.
+        // The footer, its length, and the magic bytes.
         let end = self.len() - 10;
         let tail = self.read(end, 10)?.as_slice().try_into().map_err(|_| out_of_bounds())?;
         let footer_len = read_footer_length(tail)? as i64;
@@ -191,7 +192,7 @@ impl Blocks {
                 read.map_err(|error| ArrowError::ExternalError(Box::new(error)))?;
                 Ok(bytes.into())
             }
-            // A slice would count as long as the whole file.
+            // A slice would be accounted with the size of the whole file.
             Blocks::InMemory(all) => Ok(Buffer::from(&all[start as usize..][..len as usize])),
         }
     }
@@ -202,7 +203,7 @@ impl Blocks {
             self.read(block.offset(), block.bodyLength().saturating_add(head_len.into()))?;
         let parts = usize::try_from(head_len).ok().and_then(|len| bytes.split_at_checked(len));
         let (head, body) = parts.ok_or_else(out_of_bounds)?;
-        // Behind its length, which newer files have a mark before.
+        // The message follows its length, which newer files prefix with a continuation marker.
         let skipped = if head.starts_with(&[0xff; 4]) { 8 } else { 4 };
         let message = ipc::root_as_message(head.get(skipped..).ok_or_else(out_of_bounds)?)
             .map_err(ipc_error)?;
@@ -211,8 +212,8 @@ impl Blocks {
     }
 }
 
-/// A stream, of which only whole messages are passed on: the reader asks for as much memory as the head of a message
-/// claims, and a program that gets none ends.
+/// A stream that passes on only complete messages. Arrow's reader allocates as much as a message
+/// header declares, and a failed allocation aborts the process.
 struct Messages<R> {
     bytes: R,
     message: Cursor<Vec<u8>>,
@@ -223,7 +224,7 @@ impl<R: Read> Messages<R> {
         Messages { bytes, message: Cursor::default() }
     }
 
-    /// Reads the next message; an empty one at the end.
+    /// Reads the next message, which is empty at the end of the stream.
     fn next_message(&mut self) -> Result<Vec<u8>, ArrowError> {
         let mut message = Vec::new();
         self.read_more(&mut message, 4)?;
@@ -248,7 +249,7 @@ impl<R: Read> Messages<R> {
         Ok(message)
     }
 
-    /// Reads so many bytes, or none at the end of the stream.
+    /// Reads exactly `len` bytes, or none at the end of the stream.
     fn read_more(&mut self, message: &mut Vec<u8>, len: i64) -> Result<(), ArrowError> {
         let len = u64::try_from(len).map_err(|_| out_of_bounds())?;
         let read = self.bytes.by_ref().take(len).read_to_end(message)?;
@@ -273,9 +274,9 @@ fn ipc_error(error: impl std::fmt::Display) -> ArrowError {
     ArrowError::IpcError(error.to_string())
 }
 
-/// Refuses a message whose packed columns claim to be longer than any packing makes them.
+/// Rejects a message that declares an impossible uncompressed length for its buffers.
 fn check_compression_ratio(message: &ipc::Message<'_>, body: &[u8]) -> Result<(), ArrowError> {
-    /// No packing is better than this.
+    /// No codec compresses better than this.
     const COMPRESSION_RATIO_MAX: i64 = 100_000;
     let dictionary = message.header_as_dictionary_batch().and_then(|batch| batch.data());
     let Some(batch) = message.header_as_record_batch().or(dictionary) else { return Ok(()) };
@@ -314,7 +315,7 @@ fn open(file: &Arc<SourceFile>, layout: &FileLayout, request: &Arc<ReadRequest>)
     })))
 }
 
-/// The wanted columns of a batch, cast to the wanted types.
+/// Selects the requested columns of a batch and casts them to the requested types.
 fn map_columns(
     batch: &RecordBatch,
     request: &ReadRequest,

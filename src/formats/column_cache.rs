@@ -40,45 +40,45 @@ use crate::values::dictionary_codes::Codes;
 
 /// Shorter files are read about as fast as they are looked up.
 const FILE_LEN_MIN_BYTES: u64 = 256 * 1024;
-/// What was used so shortly before is not given up for something new: a dataset that is too long for
-/// memory would push itself out again and again.
-const IN_USE: Duration = Duration::from_secs(30);
-/// How many times what they use may texts that are kept hold.
-const WASTE_MAX: f64 = 1.25;
-/// A batch of strings gets dictionary codes if it has at most this many values.
+/// A split that was used this recently is not evicted. Otherwise a dataset that is larger than the
+/// cache would keep evicting itself.
+const EVICTION_AGE_MIN: Duration = Duration::from_secs(30);
+/// Cached strings are compacted if their buffers exceed the bytes in use by this factor.
+const STRING_OVERHEAD_MAX: f64 = 1.25;
+/// A batch of strings is dictionary-encoded if it has at most this many distinct values.
 const DISTINCT_STRINGS_MAX: usize = 256;
-/// Files of which is known what was read of them, at most.
+/// The maximum number of files whose earlier reads are tracked.
 const SEEN_MAX: usize = 100_000;
 
-/// The columns that an engine keeps; cheap to clone.
+/// The column cache of an engine. It is cheap to clone.
 #[derive(Clone)]
 pub(crate) struct ColumnCache(Arc<Shared>);
 
 struct Shared {
     limit_bytes: usize,
-    /// Where what is kept counts.
+    /// The pool that accounts for the cached arrays.
     pool: Arc<dyn MemoryPool>,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    /// Columns of files that were decoded in all rows of a piece, and for which dataset first: its other pieces are
-    /// no second pass.
+    /// For each file, the columns that were decoded in all rows of a split, with the id of the
+    /// first dataset that did so. Other splits of that dataset do not count as a second scan.
     seen: HashMap<String, HashMap<String, u64>>,
-    /// What was read of Parquet files: where each stretch begins and ends.
+    /// The byte ranges that were read from each Parquet file, as a map from start to end.
     read: HashMap<String, BTreeMap<u64, u64>>,
-    pieces: HashMap<String, Piece>,
+    splits: HashMap<String, CachedSplit>,
     len_bytes: usize,
-    /// What passes that are under way hold.
-    passes: Vec<Weak<Pass>>,
+    /// The buffers of the scans that are in progress.
+    scans: Vec<Weak<SharedScanBuffer>>,
 }
 
-/// What a pass has decoded so far; None once the memory was needed.
-type Pass = Mutex<Option<Held>>;
+/// The columns that a scan has decoded so far, or `None` once their memory was reclaimed.
+type SharedScanBuffer = Mutex<Option<ScanBuffer>>;
 
-struct Piece {
-    /// The state of the file that it belongs to.
+struct CachedSplit {
+    /// The key of the file version that it belongs to.
     file: String,
     columns: HashMap<String, Column>,
     last_used: Instant,
@@ -97,74 +97,75 @@ impl std::fmt::Debug for ColumnCache {
 }
 
 impl ColumnCache {
-    /// A cache for so many bytes at most, which count in a pool.
+    /// Creates a cache of at most `limit_bytes`, which are reserved from `pool`.
     pub(crate) fn new(limit_bytes: usize, pool: Arc<dyn MemoryPool>) -> Self {
         ColumnCache(Arc::new(Shared { limit_bytes, pool, state: Mutex::default() }))
     }
 
-    /// Gives all memory back, also what passes hold that are under way; false if there was none.
-    pub(crate) fn give_back(&self) -> bool {
+    /// Releases all memory, including that of scans in progress. Returns false if there was none.
+    pub(crate) fn release_memory(&self) -> bool {
         let mut state = self.state();
         state.len_bytes = 0;
-        let pieces = std::mem::take(&mut state.pieces);
-        let passes = std::mem::take(&mut state.passes);
+        let splits = std::mem::take(&mut state.splits);
+        let scans = std::mem::take(&mut state.scans);
         drop(state);
-        let held: Vec<Held> =
-            passes.iter().filter_map(Weak::upgrade).filter_map(|pass| taken(&pass)).collect();
-        !pieces.is_empty() || !held.is_empty()
+        let buffers: Vec<ScanBuffer> =
+            scans.iter().filter_map(Weak::upgrade).filter_map(|scan| take_buffer(&scan)).collect();
+        !splits.is_empty() || !buffers.is_empty()
     }
 
-    /// A pass that begins to hold what it decodes.
-    fn begin(&self, column_count: usize) -> Arc<Pass> {
+    /// Registers a buffer for the columns that a scan decodes.
+    fn begin_scan(&self, column_count: usize) -> Arc<SharedScanBuffer> {
         let columns = vec![Vec::new(); column_count];
         let memory = MemoryConsumer::new("column cache").register(&self.0.pool);
-        let pass = Arc::new(Mutex::new(Some(Held { columns, memory })));
+        let scan = Arc::new(Mutex::new(Some(ScanBuffer { columns, memory })));
         let mut state = self.state();
-        state.passes.retain(|pass| pass.strong_count() > 0);
-        state.passes.push(Arc::downgrade(&pass));
-        pass
+        state.scans.retain(|scan| scan.strong_count() > 0);
+        state.scans.push(Arc::downgrade(&scan));
+        scan
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.state.lock()
     }
 
-    /// Whether there is room for so much; gives up what was not used for a while.
+    /// Whether `len_bytes` more bytes fit, after evicting splits that have not been used recently.
     pub(crate) fn has_room(&self, len_bytes: usize) -> bool {
-        let mut given_up = Vec::new();
+        let mut evicted = Vec::new();
         let mut state = self.state();
         while state.len_bytes + len_bytes > self.0.limit_bytes {
-            let unused =
-                state.pieces.iter().filter(|(_, piece)| piece.last_used.elapsed() > IN_USE);
-            let oldest =
-                unused.min_by_key(|(_, piece)| piece.last_used).map(|(key, _)| key.clone());
-            let Some(piece) = oldest.and_then(|key| state.pieces.remove(&key)) else {
+            let idle = state
+                .splits
+                .iter()
+                .filter(|(_, split)| split.last_used.elapsed() > EVICTION_AGE_MIN);
+            let oldest = idle.min_by_key(|(_, split)| split.last_used).map(|(key, _)| key.clone());
+            let Some(split) = oldest.and_then(|key| state.splits.remove(&key)) else {
                 return false;
             };
-            state.len_bytes -= piece.len_bytes();
-            given_up.push(piece);
+            state.len_bytes -= split.len_bytes();
+            evicted.push(split);
         }
         drop(state);
         true
     }
 
-    /// Takes note that a range of a Parquet file was read.
-    pub(super) fn saw_range(&self, file_key: &str, range: &Range<u64>) {
+    /// Records that a range of a Parquet file was read.
+    pub(super) fn record_range_read(&self, file_key: &str, range: &Range<u64>) {
         let mut state = self.state();
         if state.read.len() >= SEEN_MAX {
             state.read.clear();
         }
         match state.read.get_mut(file_key) {
-            Some(stretches) => join(stretches, range),
+            Some(ranges) => insert_range(ranges, range),
             None => {
-                let stretches = BTreeMap::from([(range.start, range.end)]);
-                state.read.insert(file_key.to_string(), stretches);
+                let ranges = BTreeMap::from([(range.start, range.end)]);
+                state.read.insert(file_key.to_string(), ranges);
             }
         }
     }
 
-    /// Whether nothing of any Parquet file was read yet.
-    pub(crate) fn is_new_to_parquet(&self) -> bool {
+    /// Whether no read of any Parquet file has been recorded.
+    pub(crate) fn has_no_parquet_reads(&self) -> bool {
         self.state().read.is_empty()
     }
 
@@ -172,11 +173,11 @@ impl ColumnCache {
     pub(crate) fn len_read(&self, file: &SourceFile, chunks: impl Iterator<Item = Chunk>) -> u64 {
         let Some(key) = file_key(file) else { return 0 };
         let state = self.state();
-        let Some(stretches) = state.read.get(&key) else { return 0 };
-        chunks.map(|chunk| len_within(stretches, chunk.start, chunk.end)).sum()
+        let Some(ranges) = state.read.get(&key) else { return 0 };
+        chunks.map(|chunk| covered_len(ranges, chunk.start, chunk.end)).sum()
     }
 
-    /// Whether there is room for so much of these files, with what is kept of them.
+    /// Whether `len_bytes` of these files fit, including what is already cached of them.
     pub(crate) fn has_room_for<'a>(
         &self,
         files: impl Iterator<Item = &'a SourceFile>,
@@ -184,22 +185,26 @@ impl ColumnCache {
     ) -> bool {
         let keys: HashSet<String> = files.filter_map(file_key).collect();
         let state = self.state();
-        let kept = state.pieces.values().filter(|piece| keys.contains(&piece.file));
-        let kept_len_bytes = kept.map(Piece::len_bytes).sum();
+        let cached = state.splits.values().filter(|split| keys.contains(&split.file));
+        let cached_len_bytes = cached.map(CachedSplit::len_bytes).sum();
         drop(state);
-        self.has_room(len_bytes.saturating_sub(kept_len_bytes))
+        self.has_room(len_bytes.saturating_sub(cached_len_bytes))
     }
 
-    /// What is asked of a piece, if its columns may be kept.
-    pub(super) fn ask(&self, plan: &FilePlan, request: &Arc<ReadRequest>) -> Option<CacheRequest> {
+    /// The cache request for a split, if its columns may be cached.
+    pub(super) fn cache_request(
+        &self,
+        plan: &FilePlan,
+        request: &Arc<ReadRequest>,
+    ) -> Option<CacheRequest> {
         let layout = &plan.layout;
-        // Whoever leaves rows out must say so each time.
-        let leaves_out = |csv: &super::csv::CsvLayout| {
+        // A scan that skips rows must report them every time.
+        let skips_rows = |csv: &super::csv::CsvLayout| {
             csv.on_error != OnError::Error || csv.ragged == Ragged::Reject
         };
         if request.columns.is_empty()
             || !request.checked.is_empty()
-            || layout.csv().is_some_and(leaves_out)
+            || layout.csv().is_some_and(skips_rows)
         {
             return None;
         }
@@ -207,19 +212,19 @@ impl ColumnCache {
         let reading = format!("{file}\n{:?}", (layout.format, layout.reading_key()));
         let columns = request.columns.iter().map(|wanted| match wanted {
             Wanted::Column(spec) => {
-                // However a statement spells its name.
+                // The key must not depend on the case in which a statement writes the name.
                 let nameless = ColumnSpec { name: String::new(), ..spec.clone() };
                 Some(format!("{:?} {nameless:?}", layout.source_of(wanted)))
             }
             Wanted::RowNumber => None,
         });
-        let cut = plan.piece.as_ref().map(|piece| piece.splits.bounds(piece.idx));
+        let bounds = plan.split.as_ref().map(|split| split.splits.bounds(split.idx));
         let group = plan.row_group.map(|group| group.idx);
         Some(CacheRequest {
             cache: self.clone(),
             columns: columns.collect::<Option<_>>()?,
-            piece: format!("{reading}\n{cut:?} {group:?} {}", request.batch_rows),
-            is_known: plan.row_group.is_some(),
+            split: format!("{reading}\n{bounds:?} {group:?} {}", request.batch_rows),
+            was_read_before: plan.row_group.is_some(),
             len_bytes: usize::try_from(plan.len_bytes()).ok()?,
             request: Arc::clone(request),
             file,
@@ -228,14 +233,14 @@ impl ColumnCache {
     }
 }
 
-/// Names the state of a file of which something may be kept.
+/// The cache key of a file version, or `None` if the file is not cached.
 pub(super) fn file_key(file: &SourceFile) -> Option<String> {
     (file.identity.len >= FILE_LEN_MIN_BYTES && file.is_settled()).then(|| file.state_key())?
 }
 
 impl Column {
-    /// Gives dictionary codes to strings with few values, if there is memory for them.
-    fn add_codes(&mut self) {
+    /// Dictionary-encodes strings that have few distinct values, if there is memory for the codes.
+    fn dictionary_encode(&mut self) {
         for array in &mut self.arrays {
             let Some(codes) = Codes::compute(array, DISTINCT_STRINGS_MAX) else { return };
             if self.memory.try_grow(codes.rows.inner().len()).is_ok() {
@@ -245,53 +250,53 @@ impl Column {
     }
 }
 
-impl Piece {
+impl CachedSplit {
     fn len_bytes(&self) -> usize {
         self.columns.values().map(|column| column.memory.size()).sum()
     }
 }
 
-/// Some columns of one piece.
+/// A request for some columns of one split.
 pub(super) struct CacheRequest {
     cache: ColumnCache,
     file: String,
-    /// The file, and how it is read.
+    /// The key of the file and its read options.
     reading: String,
-    /// The piece of it.
-    piece: String,
+    /// The key of the split.
+    split: String,
     columns: Vec<String>,
     /// Whether it is known that the columns were read before.
-    is_known: bool,
+    was_read_before: bool,
     len_bytes: usize,
     request: Arc<ReadRequest>,
 }
 
 impl CacheRequest {
-    /// The rows, if all columns are in memory.
-    pub(super) fn rows(&self) -> Option<KeptRows> {
+    /// Returns the rows, if all columns are cached.
+    pub(super) fn rows(&self) -> Option<CachedRows> {
         let mut state = self.cache.state();
-        let piece = state.pieces.get_mut(&self.piece)?;
-        piece.last_used = Instant::now();
+        let split = state.splits.get_mut(&self.split)?;
+        split.last_used = Instant::now();
         let columns: Vec<&[ArrayRef]> = self
             .columns
             .iter()
-            .map(|key| piece.columns.get(key).map(|column| &column.arrays[..]))
+            .map(|key| split.columns.get(key).map(|column| &column.arrays[..]))
             .collect::<Option<_>>()?;
-        // Columns that were read by different statements may have been cut into other batches.
+        // Columns that different statements have read may have different batch boundaries.
         let first = columns.first()?;
-        if !columns.iter().all(|column| lens(column).eq(lens(first))) {
+        if !columns.iter().all(|column| batch_lens(column).eq(batch_lens(first))) {
             return None;
         }
         let batch = |idx: usize| columns.iter().map(|column| Arc::clone(&column[idx])).collect();
         let batches: Vec<Vec<ArrayRef>> = (0..first.len()).map(batch).collect();
-        Some(KeptRows {
+        Some(CachedRows {
             schema: Arc::clone(&self.request.schema),
-            row_count: lens(first).sum(),
+            row_count: batch_lens(first).sum(),
             batches: batches.into_iter(),
         })
     }
 
-    /// Reads the rows with `open`, and learns from them.
+    /// Reads the rows with `open`. A first scan is only recorded, and a second one fills the cache.
     pub(super) fn read(self, open: impl FnOnce(&Arc<ReadRequest>) -> Result<Rows>) -> Result<Rows> {
         let has_seen = || {
             let state = self.cache.state();
@@ -301,25 +306,26 @@ impl CacheRequest {
                 .iter()
                 .all(|column| first(column).is_some_and(|id| *id != self.request.dataset))
         };
-        let keeps = (self.is_known || has_seen()) && self.cache.has_room(self.len_bytes);
-        let pass = keeps.then(|| self.cache.begin(self.columns.len()));
-        // What it has to say is looked at before it is passed on.
+        let should_cache =
+            (self.was_read_before || has_seen()) && self.cache.has_room(self.len_bytes);
+        let scan = should_cache.then(|| self.cache.begin_scan(self.columns.len()));
+        // The reader's notes are collected separately, to see whether there are any.
         let notes = Notes::default();
         let mut request = ReadRequest { notes: notes.clone(), ..self.request.as_ref().clone() };
-        if pass.is_some() {
+        if scan.is_some() {
             request.predicate = None;
         }
-        Ok(Box::new(Watched {
+        Ok(Box::new(CachingReader {
             rows: open(&Arc::new(request))?,
-            ask: self,
+            cache_request: self,
             notes,
             is_clean: true,
             counts: (0, 0),
-            pass,
+            scan,
         }))
     }
 
-    fn saw(&self) {
+    fn record_scan(&self) {
         let mut state = self.cache.state();
         if state.seen.len() >= SEEN_MAX {
             state.seen.clear();
@@ -330,52 +336,53 @@ impl CacheRequest {
         }
     }
 
-    /// Takes what a pass has held into the cache, but for columns that are there.
-    fn keep(&self, held: Held) {
-        let Held { columns, memory } = held;
+    /// Moves the columns that a scan has buffered into the cache, unless they are already cached.
+    fn insert_columns(&self, buffer: ScanBuffer) {
+        let ScanBuffer { columns, memory } = buffer;
         for (key, arrays) in self.columns.iter().zip(columns) {
             let mut column = Column { memory: memory.split(len_bytes(&arrays)), arrays };
-            let is_kept = |state: &State| {
-                let kept = state.pieces.get(&self.piece)?.columns.get(key)?;
-                Some(lens(&kept.arrays).eq(lens(&column.arrays)))
+            let is_cached = |state: &State| {
+                let cached = state.splits.get(&self.split)?.columns.get(key)?;
+                Some(batch_lens(&cached.arrays).eq(batch_lens(&column.arrays)))
             };
             let len = column.memory.size();
-            if is_kept(&self.cache.state()) == Some(true) || !self.cache.has_room(len) {
+            if is_cached(&self.cache.state()) == Some(true) || !self.cache.has_room(len) {
                 continue;
             }
-            column.add_codes();
+            column.dictionary_encode();
             let len = column.memory.size();
             let mut state = self.cache.state();
-            let unused = || Piece {
+            let empty = || CachedSplit {
                 file: self.file.clone(),
                 columns: HashMap::new(),
                 last_used: Instant::now(),
             };
-            let piece = state.pieces.entry(self.piece.clone()).or_insert_with(unused);
-            let before = piece.columns.insert(key.clone(), column);
+            let split = state.splits.entry(self.split.clone()).or_insert_with(empty);
+            let before = split.columns.insert(key.clone(), column);
             state.len_bytes += len;
             state.len_bytes -= before.as_ref().map_or(0, |column| column.memory.size());
         }
     }
 }
 
-/// Rows that are in memory.
-pub(super) struct KeptRows {
+/// The cached batches of a split.
+pub(super) struct CachedRows {
     schema: SchemaRef,
-    /// How many there are in all.
+    /// The total number of rows.
     pub row_count: usize,
     batches: std::vec::IntoIter<Vec<ArrayRef>>,
 }
 
-impl Iterator for KeptRows {
+impl Iterator for CachedRows {
     type Item = datafusion::error::Result<RecordBatch>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let columns = self.batches.next()?.into_iter().zip(self.schema.fields());
-        let columns = columns.map(|(kept, field)| match kept.data_type() == field.data_type() {
-            true => Ok(kept),
-            false => cast(&kept, field.data_type()),
-        });
+        let columns =
+            columns.map(|(cached, field)| match cached.data_type() == field.data_type() {
+                true => Ok(cached),
+                false => cast(&cached, field.data_type()),
+            });
         let columns: Result<Vec<ArrayRef>, ArrowError> = columns.collect();
         let batch =
             columns.and_then(|columns| RecordBatch::try_new(Arc::clone(&self.schema), columns));
@@ -383,8 +390,9 @@ impl Iterator for KeptRows {
     }
 }
 
-/// The type that a column is kept in: decimals of few digits take half of the memory, and less time to come from it.
-pub(super) fn kept_type(data_type: &DataType) -> DataType {
+/// The type in which a column is cached. Short decimals are narrowed, which halves their memory and
+/// the time to load them.
+pub(super) fn cached_type(data_type: &DataType) -> DataType {
     match data_type {
         DataType::Decimal128(precision @ ..=DECIMAL64_MAX_PRECISION, scale) => {
             DataType::Decimal64(*precision, *scale)
@@ -393,97 +401,99 @@ pub(super) fn kept_type(data_type: &DataType) -> DataType {
     }
 }
 
-fn as_kept(column: &ArrayRef) -> ArrayRef {
-    let kept_type = kept_type(column.data_type());
-    let narrow = (kept_type != *column.data_type()).then(|| cast(column, &kept_type).ok());
-    // Hostile files have values that are longer than their type: these would be NULL.
+fn to_cached_array(column: &ArrayRef) -> ArrayRef {
+    let cached_type = cached_type(column.data_type());
+    let narrow = (cached_type != *column.data_type()).then(|| cast(column, &cached_type).ok());
+    // A malformed file may have values that exceed their precision, and the cast makes them NULL.
     let narrow = narrow.flatten().filter(|narrow| narrow.null_count() == column.null_count());
-    narrow.unwrap_or_else(|| string_view::compact(column, WASTE_MAX))
+    narrow.unwrap_or_else(|| string_view::compact(column, STRING_OVERHEAD_MAX))
 }
 
-/// What a pass has decoded so far.
-struct Held {
+/// The columns that a scan has decoded so far.
+struct ScanBuffer {
     /// The arrays of each column.
     columns: Vec<Vec<ArrayRef>>,
     memory: MemoryReservation,
 }
 
-impl Held {
-    /// False if there is no memory for it.
-    fn take(&mut self, batch: &RecordBatch) -> bool {
+impl ScanBuffer {
+    /// Appends a batch. Returns false if there is no memory for it.
+    fn append(&mut self, batch: &RecordBatch) -> bool {
         let columns = batch.columns().iter();
-        let arrays: Vec<_> = columns.map(as_kept).collect();
+        let arrays: Vec<_> = columns.map(to_cached_array).collect();
         let has_room = self.memory.try_grow(len_bytes(&arrays)).is_ok();
         self.columns.iter_mut().zip(arrays).for_each(|(column, array)| column.push(array));
         has_room
     }
 }
 
-fn taken(pass: &Pass) -> Option<Held> {
-    pass.lock().take()
+fn take_buffer(scan: &SharedScanBuffer) -> Option<ScanBuffer> {
+    scan.lock().take()
 }
 
 fn len_bytes(arrays: &[ArrayRef]) -> usize {
     arrays.iter().map(|array| array.get_array_memory_size()).sum()
 }
 
-/// Adds a stretch to others, which never touch each other.
-fn join(stretches: &mut BTreeMap<u64, u64>, range: &Range<u64>) {
+/// Inserts a range into a set of disjoint ranges, merging those that it overlaps or touches.
+fn insert_range(ranges: &mut BTreeMap<u64, u64>, range: &Range<u64>) {
     let (mut start, mut end) = (range.start, range.end);
-    while let Some((&from, &to)) = stretches.range(..=end).next_back()
+    while let Some((&from, &to)) = ranges.range(..=end).next_back()
         && to >= start
     {
-        stretches.remove(&from);
+        ranges.remove(&from);
         (start, end) = (start.min(from), end.max(to));
     }
-    stretches.insert(start, end);
+    ranges.insert(start, end);
 }
 
-/// How much of `start..end` the stretches cover.
-fn len_within(stretches: &BTreeMap<u64, u64>, start: u64, end: u64) -> u64 {
-    let within = stretches.range(..end).rev().take_while(|(_, to)| **to > start);
+/// The number of bytes in `start..end` that the ranges cover.
+fn covered_len(ranges: &BTreeMap<u64, u64>, start: u64, end: u64) -> u64 {
+    let within = ranges.range(..end).rev().take_while(|(_, to)| **to > start);
     within.map(|(from, to)| (*to).min(end) - (*from).max(start)).sum()
 }
 
-fn lens(arrays: &[ArrayRef]) -> impl Iterator<Item = usize> {
+fn batch_lens(arrays: &[ArrayRef]) -> impl Iterator<Item = usize> {
     arrays.iter().map(|array| array.len())
 }
 
-/// Rows on their way from a file.
-struct Watched {
+/// Passes on the batches of a reader, and updates the cache when they end.
+struct CachingReader {
     rows: Rows,
-    ask: CacheRequest,
-    /// What is said about the batch that comes.
+    cache_request: CacheRequest,
+    /// The notes that the reader adds for the next batch.
     notes: Notes,
     is_clean: bool,
-    /// Rows that were read, and that came out.
+    /// The numbers of rows that were read and that were returned.
     counts: (u64, u64),
-    pass: Option<Arc<Pass>>,
+    scan: Option<Arc<SharedScanBuffer>>,
 }
 
-impl Iterator for Watched {
+impl Iterator for CachingReader {
     type Item = Result<RecordBatch>;
 
     fn next(&mut self) -> Option<Result<RecordBatch>> {
         let next = self.rows.next();
         self.is_clean &= self.notes.is_empty();
         self.counts.0 += self.notes.counts().rows_read.load(Ordering::Relaxed);
-        self.ask.request.notes.absorb(&self.notes);
+        self.cache_request.request.notes.absorb(&self.notes);
         match &next {
             Some(Ok(batch)) => {
                 self.counts.1 += batch.num_rows() as u64;
-                if let Some(pass) = &self.pass {
-                    let mut held = pass.lock();
-                    if held.as_mut().is_some_and(|held| !held.take(batch)) {
-                        *held = None;
+                if let Some(scan) = &self.scan {
+                    let mut buffer = scan.lock();
+                    if buffer.as_mut().is_some_and(|buffer| !buffer.append(batch)) {
+                        *buffer = None;
                     }
                 }
             }
             Some(Err(_)) => self.is_clean = false,
-            None if self.is_clean => match self.pass.take() {
-                Some(pass) => taken(&pass).into_iter().for_each(|held| self.ask.keep(held)),
-                // Where few rows are wanted, it is better to find them first and decode only these.
-                None if self.counts.1 >= self.counts.0 / 2 => self.ask.saw(),
+            None if self.is_clean => match self.scan.take() {
+                Some(scan) => take_buffer(&scan)
+                    .into_iter()
+                    .for_each(|buffer| self.cache_request.insert_columns(buffer)),
+                // With a selective filter, it is faster to decode only the matching rows.
+                None if self.counts.1 >= self.counts.0 / 2 => self.cache_request.record_scan(),
                 None => {}
             },
             None => {}
@@ -497,15 +507,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stretches_that_touch_become_one() {
-        let mut stretches = BTreeMap::new();
+    fn adjacent_ranges_are_merged() {
+        let mut ranges = BTreeMap::new();
         for range in [10..20, 40..50, 20..25, 60..70, 5..12, 45..61] {
-            join(&mut stretches, &range);
+            insert_range(&mut ranges, &range);
         }
-        assert_eq!(stretches, BTreeMap::from([(5, 25), (40, 70)]));
+        assert_eq!(ranges, BTreeMap::from([(5, 25), (40, 70)]));
         for (start, end, len) in [(0, 100, 50), (0, 5, 0), (20, 45, 10), (25, 40, 0), (50, 60, 10)]
         {
-            assert_eq!(len_within(&stretches, start, end), len, "{start}..{end}");
+            assert_eq!(covered_len(&ranges, start, end), len, "{start}..{end}");
         }
     }
 }

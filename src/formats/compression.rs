@@ -43,7 +43,7 @@ impl Compression {
     }
 
     /// The compression with which a text file is read, if this one was detected from its bytes.
-    pub(super) fn of_text(self, file: &SourceFile) -> Self {
+    pub(super) fn for_text_file(self, file: &SourceFile) -> Self {
         let is_large =
             file.archive_entry().is_some_and(|entry| entry.len > SEEKABLE_MEMBER_MAX_BYTES);
         if self == Compression::None && is_large { Compression::Zip } else { self }

@@ -67,7 +67,7 @@ pub(crate) fn inspect(
     }
     let format = options.format.unwrap_or(found);
     let is_binary = format.capabilities().is_binary;
-    let compression = if is_binary { compression } else { compression.of_text(file) };
+    let compression = if is_binary { compression } else { compression.for_text_file(file) };
     format.reader().inspect(file, compression, options, depth)
 }
 
@@ -119,8 +119,8 @@ pub(crate) fn database_error(head: &[u8], name: &str) -> Option<Error> {
     Some(error)
 }
 
-/// The error for the HTML or XML that many applications export under the name of a workbook.
-/// Under another name, only a whole document is refused, and not if the user chose a text format.
+/// The error for the HTML or XML that many applications export under the name of a workbook. Under
+/// another name, only a whole document is rejected, and not if the user chose a text format.
 fn markup_error(head: &[u8], name: &str, wanted: Option<InputFormat>) -> Option<Error> {
     let is_workbook = wanted == Some(InputFormat::Excel)
         || InputFormat::Excel

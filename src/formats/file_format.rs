@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::compression::Compression;
 use super::csv::zone_map::ZoneMapBuilder;
-use super::csv::{Depth, Piece};
+use super::csv::{Depth, Split};
 use super::source_file::SourceFile;
 use super::{FileLayout, FormatOptions, ReadRequest, Rows};
 use crate::common::error::Result;
@@ -132,9 +132,9 @@ pub(crate) enum Detection {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct FilePart<'a> {
     /// A byte range of a splittable file.
-    pub piece: Option<&'a Piece>,
+    pub split: Option<&'a Split>,
     /// The index of a row group.
     pub row_group: Option<usize>,
     /// Collects a zone map of the rows that are read.
-    pub learner: Option<&'a Arc<ZoneMapBuilder>>,
+    pub zone_map_builder: Option<&'a Arc<ZoneMapBuilder>>,
 }

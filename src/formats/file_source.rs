@@ -32,7 +32,7 @@ use object_store::ObjectStore;
 use parking_lot::Mutex;
 
 use super::column_cache::{CacheRequest, ColumnCache};
-use super::csv::Piece;
+use super::csv::Split;
 use super::csv::dialect::CsvOptions;
 use super::csv::filter_pushdown::Prefilter;
 use super::csv::reject::{OnError, Rejects};
@@ -45,34 +45,34 @@ use super::{FileLayout, FilePart, ReadRequest, Wanted};
 use crate::common::notes::{Counts, Notes};
 use crate::common::traverse::Traverse;
 
-/// What bytes read are counted as among the metrics of a scan; DataFusion calls them so, too.
+/// The name of the metric for bytes read, as in DataFusion.
 pub(crate) const READ_BYTES: &str = "bytes_scanned";
 /// The name that EXPLAIN shows for a scan over files of several formats.
 pub(crate) const MIXED_LABEL: &str = "rows";
 
-/// One file, or a piece of it, as a task gets it; rides on DataFusion's `PartitionedFile`.
+/// A file or split to scan. It is attached to DataFusion's `PartitionedFile` as an extension.
 #[derive(Debug, Clone)]
 pub(crate) struct FilePlan {
     /// The file.
     pub file: Arc<SourceFile>,
-    /// What is known of it.
+    /// The result of inspecting it.
     pub layout: Arc<FileLayout>,
-    /// Which part of it, if not all.
-    pub piece: Option<Piece>,
+    /// The split to read, or `None` for the whole file.
+    pub split: Option<Split>,
     /// The only row group that is read, of a Parquet file that is read as rows.
     pub row_group: Option<RowGroup>,
-    /// Where goes what is learned of it.
-    pub learner: Option<Arc<ZoneMapBuilder>>,
-    /// Ranges of the file that are not read, because of what was learned of them before.
+    /// Collects a zone map during the scan.
+    pub zone_map_builder: Option<Arc<ZoneMapBuilder>>,
+    /// The zones that were pruned by an existing zone map.
     pub skipped_ranges: SkippedRanges,
-    /// What is known of all of the file, over the columns of the table.
+    /// The statistics of the whole file, over the columns of the table.
     pub statistics: Option<Arc<Statistics>>,
-    /// How many files its dataset has that one scan reads, for EXPLAIN.
+    /// The number of files of its dataset that one scan reads, for EXPLAIN.
     pub dataset_file_count: usize,
 }
 
 impl FilePlan {
-    /// All of a file, of which nothing is known and nothing will be learned.
+    /// A plan that reads a whole file, without statistics and without collecting a zone map.
     pub(crate) fn whole(
         file: Arc<SourceFile>,
         layout: Arc<FileLayout>,
@@ -81,9 +81,9 @@ impl FilePlan {
         FilePlan {
             file,
             layout,
-            piece: None,
+            split: None,
             row_group: None,
-            learner: None,
+            zone_map_builder: None,
             skipped_ranges: SkippedRanges::default(),
             statistics: None,
             dataset_file_count,
@@ -98,22 +98,22 @@ impl FilePlan {
         file.with_extension(self)
     }
 
-    /// The length of what is read.
+    /// The number of bytes to read.
     pub(crate) fn len_bytes(&self) -> u64 {
-        match (&self.piece, self.row_group) {
-            (Some(piece), _) => piece.splits.piece_len_bytes(piece.idx),
+        match (&self.split, self.row_group) {
+            (Some(split), _) => split.splits.split_len_bytes(split.idx),
             (None, Some(group)) => group.len_bytes,
             (None, None) => self.file.identity.len,
         }
     }
 }
 
-/// How many ranges of a file are left out, of how many.
+/// How many zones of a file were pruned.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct SkippedRanges {
-    /// Left out.
+    /// The number of pruned zones.
     pub count: usize,
-    /// In the file.
+    /// The number of zones in the file.
     pub total: usize,
 }
 
@@ -131,14 +131,14 @@ pub(crate) struct RowSource {
     label: &'static str,
     on_error: OnError,
     rejects: Arc<Rejects>,
-    /// What rows must fulfil to be of use above; may be false of rows that come out all the same.
+    /// A filter that operators above the scan apply. The scan may still return rows that fail it.
     predicate: Option<Arc<dyn PhysicalExpr>>,
     columns: Option<ColumnCache>,
     extents: SharedExtents,
 }
 
 impl RowSource {
-    /// Makes a source; `wanted` has one entry for each column of the table's file schema.
+    /// Creates a source; `wanted` has one entry for each column of the table's file schema.
     pub(crate) fn new(
         dataset: u64,
         table_schema: TableSchema,
@@ -164,39 +164,39 @@ impl RowSource {
         }
     }
 
-    /// The same source that takes from memory what is there.
+    /// Sets the cache from which decoded columns are taken.
     #[must_use]
     pub(crate) fn with_column_cache(self, columns: Option<ColumnCache>) -> Self {
         RowSource { columns, ..self }
     }
 
-    /// The same source with its notes elsewhere.
+    /// Returns a copy that reports to other notes.
     #[must_use]
     pub(crate) fn with_notes(&self, notes: Notes) -> Self {
         RowSource { notes, ..self.clone() }
     }
 
-    /// The number of the dataset.
+    /// The id of the dataset.
     pub(crate) fn dataset(&self) -> u64 {
         self.dataset
     }
 
-    /// What is read of each file, by the columns of the file schema.
+    /// What is read for each column of the file schema.
     pub(crate) fn wanted(&self) -> &[Wanted] {
         &self.wanted
     }
 
-    /// What is done about rows that cannot be read.
+    /// How invalid rows are handled.
     pub(crate) fn on_error(&self) -> OnError {
         self.on_error
     }
 
-    /// How many rows may be left out, if there is a limit.
+    /// The maximum number of rejected rows, if there is one.
     pub(crate) fn max_rejects(&self) -> Option<u64> {
         self.rejects.row_count_max()
     }
 
-    /// The same source that may leave out rows for which this does not hold.
+    /// Returns a copy that may skip rows that fail this predicate.
     #[must_use]
     pub(crate) fn with_predicate(&self, predicate: Option<Arc<dyn PhysicalExpr>>) -> Self {
         RowSource { predicate, ..self.clone() }
@@ -226,7 +226,7 @@ impl RowSource {
     fn request(&self) -> Result<ReadRequest> {
         let indices = &self.projection.file_indices;
         let schema: Schema = self.table_schema.file_schema().project(indices)?;
-        // Whether a row is left out must not depend on the columns that a statement asks for.
+        // Whether a row is rejected must not depend on the projection.
         let others = (0..self.wanted.len()).filter(|idx| !indices.contains(idx));
         let checked = others
             .filter(|_| self.on_error == OnError::Reject)
@@ -255,9 +255,10 @@ impl FileSource for RowSource {
         base_config: &FileScanConfig,
         partition: usize,
     ) -> Result<Arc<dyn FileOpener>> {
-        let constants = self.table_schema.table_partition_cols().clone();
+        let partition_columns = self.table_schema.table_partition_cols().clone();
         let read = MetricBuilder::new(&self.metrics).counter(READ_BYTES, partition);
-        let opener = RowOpener::new(self.request()?, self.predicate.clone(), constants, read);
+        let opener =
+            RowOpener::new(self.request()?, self.predicate.clone(), partition_columns, read);
         let prefetcher = Prefetcher::new(&self.extents, base_config, partition);
         let prefetcher = prefetcher.map(|prefetcher| Arc::new(Mutex::new(prefetcher)));
         let opener = Arc::new(RowOpener { columns: self.columns.clone(), prefetcher, ..opener });
@@ -298,7 +299,7 @@ impl FileSource for RowSource {
         self.label
     }
 
-    /// The dataset has already cut its files where they may be cut.
+    /// The dataset has already split its files at valid boundaries.
     fn repartitioned(
         &self,
         _target_partitions: usize,
@@ -320,28 +321,28 @@ impl FileSource for RowSource {
         visit_exprs(self.predicate.as_ref(), &self.projection, visit)
     }
 
-    /// Filters are used to decode less; whoever asks for them still applies them.
+    /// Filters only reduce decoding. The operators above the scan still apply them.
     fn try_pushdown_filters(
         &self,
         filters: Vec<Arc<dyn PhysicalExpr>>,
         _config: &ConfigOptions,
     ) -> Result<FilterPushdownPropagation<Arc<dyn FileSource>>> {
-        let answer = vec![PushedDown::No; filters.len()];
-        let answer = FilterPushdownPropagation::with_parent_pushdown_result(answer);
-        // Whether a row is left out as unreadable must not depend on the statement.
+        let propagation = vec![PushedDown::No; filters.len()];
+        let propagation = FilterPushdownPropagation::with_parent_pushdown_result(propagation);
+        // Whether a row is rejected must not depend on the filters.
         let usable = filters
             .into_iter()
             .filter(|filter| self.on_error != OnError::Reject && !is_volatile(filter));
         let filters: Vec<_> = self.predicate.iter().cloned().chain(usable).collect();
         if filters.is_empty() {
-            return Ok(answer);
+            return Ok(propagation);
         }
         let predicate = Some(conjunction(filters));
-        Ok(answer.with_updated_node(Arc::new(RowSource { predicate, ..self.clone() })))
+        Ok(propagation.with_updated_node(Arc::new(RowSource { predicate, ..self.clone() })))
     }
 }
 
-/// What a scan gives of which something more is asked.
+/// Composes the projection of a scan with a further one.
 pub(crate) fn merge_projections(
     table_schema: &TableSchema,
     projection: &SplitProjection,
@@ -351,7 +352,7 @@ pub(crate) fn merge_projections(
     Ok(SplitProjection::new(table_schema.file_schema(), &merged))
 }
 
-/// Shows the expressions of a scan.
+/// Visits the predicate and the projection of a scan.
 pub(crate) fn visit_exprs(
     predicate: Option<&Arc<dyn PhysicalExpr>>,
     projection: &SplitProjection,
@@ -368,9 +369,9 @@ fn is_volatile(filter: &Arc<dyn PhysicalExpr>) -> bool {
 
 struct RowOpener {
     request: Arc<ReadRequest>,
-    /// Counts bytes of files.
+    /// The metric for bytes read.
     read: Count,
-    /// A predicate that differs from file to file, and the columns that are constant in each.
+    /// A predicate that refers to partition columns and so differs by file, and those columns.
     varying: Option<(Arc<dyn PhysicalExpr>, Fields)>,
     columns: Option<ColumnCache>,
     prefetcher: Option<Arc<Mutex<Prefetcher>>>,
@@ -380,15 +381,17 @@ impl RowOpener {
     fn new(
         mut request: ReadRequest,
         predicate: Option<Arc<dyn PhysicalExpr>>,
-        constants: Fields,
+        partition_columns: Fields,
         read: Count,
     ) -> Self {
         let is_varying = predicate.as_ref().is_some_and(|predicate| {
             let columns = collect_columns(predicate);
-            columns.iter().any(|column| constants.iter().any(|field| field.name() == column.name()))
+            columns
+                .iter()
+                .any(|column| partition_columns.iter().any(|field| field.name() == column.name()))
         });
         if is_varying {
-            let varying = predicate.map(|predicate| (predicate, constants));
+            let varying = predicate.map(|predicate| (predicate, partition_columns));
             return RowOpener {
                 request: Arc::new(request),
                 read,
@@ -397,7 +400,7 @@ impl RowOpener {
                 prefetcher: None,
             };
         }
-        // A predicate on what the plan does not read is of no use to the reader.
+        // The reader cannot use a predicate on columns that it does not decode.
         request.predicate =
             predicate.and_then(|predicate| reassign_expr_columns(predicate, &request.schema).ok());
         RowOpener {
@@ -410,10 +413,10 @@ impl RowOpener {
     }
 
     fn request_for(&self, file: &PartitionedFile) -> Result<Arc<ReadRequest>> {
-        let Some((predicate, constants)) = &self.varying else {
+        let Some((predicate, partition_columns)) = &self.varying else {
             return Ok(Arc::clone(&self.request));
         };
-        let values: HashMap<&str, &ScalarValue> = constants
+        let values: HashMap<&str, &ScalarValue> = partition_columns
             .iter()
             .map(|field| field.name().as_str())
             .zip(&file.partition_values)
@@ -432,21 +435,22 @@ impl FileOpener for RowOpener {
             .ok_or_else(|| DataFusionError::Internal("a scanned file has no `FilePlan`".into()))?;
         let request = self.request_for(&file)?;
         let (read, prefetcher) = (self.read.clone(), self.prefetcher.clone());
-        let ask = self.columns.as_ref().and_then(|columns| columns.ask(&plan, &request));
+        let cache_request =
+            self.columns.as_ref().and_then(|columns| columns.cache_request(&plan, &request));
         Ok(Box::pin(async move {
             let counts = request.notes.counts();
             let len = plan.len_bytes();
-            // A file in pieces is counted with its first one.
-            let is_first = plan.piece.as_ref().is_none_or(|piece| piece.idx == 0)
+            // A file with several splits is counted with its first one.
+            let is_first = plan.split.as_ref().is_none_or(|split| split.idx == 0)
                 && plan.row_group.is_none_or(|group| group.is_first);
             Counts::bump(&counts.files_read, u64::from(is_first));
-            if let Some(batches) = ask.as_ref().and_then(CacheRequest::rows) {
+            if let Some(batches) = cache_request.as_ref().and_then(CacheRequest::rows) {
                 Counts::bump(&counts.rows_read, batches.row_count as u64);
                 Counts::bump(&counts.bytes_in_memory, len);
                 Counts::bump(&counts.bytes_passed, len);
-                let mut filter = Prefilter::of_joins(&request);
+                let mut filter = Prefilter::from_dynamic_filters(&request);
                 let batches = batches.map(move |batch| match &mut filter {
-                    Some(filter) => Ok(filter.sift(batch?)),
+                    Some(filter) => Ok(filter.filter_batch(batch?)),
                     None => batch,
                 });
                 return Ok(futures::stream::iter(batches).boxed());
@@ -458,17 +462,17 @@ impl FileOpener for RowOpener {
             read.add(usize::try_from(len).unwrap_or(usize::MAX));
             let open = |request: &Arc<ReadRequest>| {
                 let part = FilePart {
-                    piece: plan.piece.as_ref(),
+                    split: plan.split.as_ref(),
                     row_group: plan.row_group.map(|group| group.idx),
-                    learner: plan.learner.as_ref(),
+                    zone_map_builder: plan.zone_map_builder.as_ref(),
                 };
                 plan.layout.format.reader().open(&plan.file, &plan.layout, part, request)
             };
-            let rows = match ask {
-                Some(ask) => ask.read(open)?,
+            let rows = match cache_request {
+                Some(cache_request) => cache_request.read(open)?,
                 None => open(&request)?,
             };
-            // CSV tells as it goes; of others it is known when they end.
+            // The CSV reader reports progress as it goes. Other formats report it at the end.
             let rest = if plan.layout.csv().is_some() { 0 } else { len };
             let notes = request.notes.clone();
             let end = std::iter::once_with(move || {

@@ -45,7 +45,7 @@ pub(crate) use detect::database_error;
 pub(crate) use detect::inspect;
 pub(crate) use file_format::{Capabilities, Detection, FileFormat, FilePart};
 
-/// How the bytes of a file are to be understood.
+/// The format in which a file is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum InputFormat {
     /// Delimited text.
@@ -107,27 +107,27 @@ impl fmt::Display for InputFormat {
     }
 }
 
-/// One column as one file has it.
+/// A column of one file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FileColumn {
     /// The name in the file.
     pub name: String,
-    /// What is known of its type.
+    /// Its declared or inferred type.
     pub found: Found,
 }
 
-/// What is known of a column's type.
+/// What is known about the type of a column.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Found {
-    /// The values say it.
+    /// The type is inferred from the values.
     Sniffed(Evidence),
-    /// The file says it; not kept between processes. (Last: formats that count variants count only
-    /// those that are kept.)
+    /// The file declares the type. This variant is never serialized, so it must come last: see
+    /// [`FormatDetails::Parquet`].
     #[serde(skip)]
     Typed(DataType),
 }
 
-/// What was found out about one file without reading all of it.
+/// The result of inspecting one file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FileLayout {
     /// The format.
@@ -136,9 +136,9 @@ pub struct FileLayout {
     pub compression: Compression,
     /// Its columns in file order.
     pub columns: Vec<FileColumn>,
-    /// What only its format needs to read it.
+    /// The format-specific details that are needed to read it.
     pub details: FormatDetails,
-    /// What was guessed.
+    /// Notes about what was inferred.
     pub notes: Vec<FileNote>,
 }
 
@@ -216,7 +216,7 @@ impl FileLayout {
         }
     }
 
-    /// The position in the file of a wanted column.
+    /// The position in the file of a requested column.
     fn source_of(&self, wanted: &Wanted) -> Option<usize> {
         let Wanted::Column(spec) = wanted else { return None };
         self.position_of_column(spec)
@@ -230,7 +230,8 @@ impl FileLayout {
         }
     }
 
-    /// The position of a name in the file. An exact match takes precedence over one that ignores case.
+    /// The position of a name in the file. An exact match takes precedence over one that ignores
+    /// case.
     pub fn position_of(&self, name: &str) -> Option<usize> {
         self.columns.iter().position(|column| column.name == name).or_else(|| {
             let lower = name.to_lowercase();
@@ -239,57 +240,59 @@ impl FileLayout {
     }
 }
 
-/// One column that a reader is to produce.
+/// A column that a reader must produce.
 #[derive(Debug, Clone)]
 #[expect(clippy::large_enum_variant, reason = "nearly all values are columns")]
 pub enum Wanted {
-    /// A column of the file; NULL where the file has none of that name.
+    /// A column of the file. It is NULL if the file has no column of that name.
     Column(ColumnSpec),
     /// The number of the row in its file, from 0 as in DuckDB.
     RowNumber,
 }
 
-/// What a reader is to produce.
+/// The columns and rows that a reader must produce.
 #[derive(Debug, Clone)]
 pub struct ReadRequest {
-    /// The dataset's number, for errors that ask for a wider type.
+    /// The id of the dataset, for errors that request a wider type.
     pub dataset: u64,
-    /// The schema of the batches: one field for each wanted column.
+    /// The schema of the batches: one field for each requested column.
     pub schema: SchemaRef,
     /// The columns.
     pub columns: Vec<Wanted>,
-    /// Rows of a batch at most.
+    /// The maximum number of rows in a batch.
     pub batch_rows: usize,
-    /// Rows for which this is not true need not be produced; over the columns of `schema`.
+    /// A predicate over `schema`. The reader may skip rows for which it is not true.
     pub predicate: Option<Arc<dyn PhysicalExpr>>,
-    /// Columns that are decoded only to find rows that must be left out.
+    /// Columns that are decoded only to find the rows that must be rejected.
     pub checked: Vec<ColumnSpec>,
-    /// Where rows that are left out go.
+    /// Collects the rejected rows.
     pub rejects: Arc<Rejects>,
-    /// Where counts and notes go.
+    /// Collects counters and notes.
     pub notes: Notes,
 }
 
 /// Batches of one file.
 pub(crate) type Rows = Box<dyn Iterator<Item = Result<RecordBatch>> + Send>;
 
-/// What a reader gives, up to its end or the first error.
-fn rows_of(mut next_batch: impl FnMut() -> Result<Option<RecordBatch>> + Send + 'static) -> Rows {
-    let mut is_over = false;
+/// Iterates over the batches of a reader, up to its end or its first error.
+fn iterate_batches(
+    mut next_batch: impl FnMut() -> Result<Option<RecordBatch>> + Send + 'static,
+) -> Rows {
+    let mut is_finished = false;
     Box::new(std::iter::from_fn(move || {
-        if is_over {
+        if is_finished {
             return None;
         }
         let batch = next_batch().transpose();
-        is_over = !matches!(batch, Some(Ok(_)));
+        is_finished = !matches!(batch, Some(Ok(_)));
         batch
     }))
 }
 
-/// What the user said about reading, whatever the format.
+/// The read options that the user specified, for all formats.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FormatOptions {
-    /// The format, from `read_csv` and the like; else the content decides.
+    /// The format that a function such as `read_csv` names. Otherwise it is detected.
     pub format: Option<InputFormat>,
     /// Options of CSV.
     pub csv: CsvOptions,

@@ -1,6 +1,6 @@
-//! Prefetching across the files and pieces of a text scan on an object store.
+//! Prefetching across the files and splits of a text scan on an object store.
 //!
-//! When a task opens a file or a piece, it leases the start of it and of those that follow. Tasks
+//! When a task opens a file or a split, it leases the start of it and of those that follow. Tasks
 //! need no coordination, because leases on the same bytes share one request. The window grows with
 //! the work that the task has done, so a scan that stops early has fetched little in vain.
 
@@ -14,8 +14,8 @@ use super::csv::zone_map::RANGE_LEN_BYTES;
 use super::file_source::FilePlan;
 use crate::storage::object_store::{Lease, Object};
 
-/// A piece up to this length is leased whole, because its quotes are scanned before it is parsed.
-const WHOLE_PIECE_LEN_MAX_BYTES: u64 = 3 * RANGE_LEN_BYTES;
+/// A split up to this length is leased whole, because its quotes are scanned before it is parsed.
+const WHOLE_SPLIT_LEN_MAX_BYTES: u64 = 3 * RANGE_LEN_BYTES;
 /// The leased part of anything else. Its reader fetches the rest.
 const START_LEN_BYTES: u64 = 4 << 20;
 const WINDOW_MAX_BYTES: u64 = 32 << 20;
@@ -23,7 +23,7 @@ const WINDOW_EXTENTS_MAX: usize = 32;
 /// The window grows by this multiple of what the task opens.
 const WINDOW_GROWTH: u64 = 4;
 
-/// The bytes of a file or a piece that are prefetched.
+/// The bytes of a file or a split that are prefetched.
 #[derive(Debug)]
 struct Extent {
     object: Arc<Object>,
@@ -43,8 +43,8 @@ impl Extent {
         if plan.layout.format.capabilities().is_binary || plan.file.in_memory(&whole).is_some() {
             return None;
         }
-        let mut range = plan.piece.as_ref().map_or(whole, |piece| piece.splits.extent(piece.idx));
-        if plan.piece.is_none() || plan.len_bytes() > WHOLE_PIECE_LEN_MAX_BYTES {
+        let mut range = plan.split.as_ref().map_or(whole, |split| split.splits.extent(split.idx));
+        if plan.split.is_none() || plan.len_bytes() > WHOLE_SPLIT_LEN_MAX_BYTES {
             range.end = range.end.min(range.start + START_LEN_BYTES);
         }
         Some(Extent { object, range })
@@ -104,7 +104,7 @@ impl Prefetcher {
         })
     }
 
-    /// Moves the window to the file or piece that the task is about to read.
+    /// Moves the window to the file or split that the task is about to read.
     pub(super) fn advance_to(&mut self, plan: &FilePlan) {
         let Some(opened) = Extent::from_plan(plan) else { return };
         let rest = &self.extents[self.next..];
@@ -114,7 +114,7 @@ impl Prefetcher {
         self.group = self
             .group
             .filter(|own| rest[at].0 == *own && rest[..at].iter().all(|(group, _)| group != own));
-        let is_read_whole = !self.has_limit || plan.piece.is_some();
+        let is_read_whole = !self.has_limit || plan.split.is_some();
         let window_len = self.window_len.max(u64::from(is_read_whole));
         let (mut window, mut len) = (Vec::new(), 0);
         for (group, extent) in rest[at..].iter().take(WINDOW_EXTENTS_MAX) {

@@ -77,9 +77,9 @@ impl Member {
         likely_end: u64,
     ) -> Result<Box<dyn Read + Send>> {
         let len = self.entry.len;
-        // Without a copy, every piece would decompress all bytes before it.
-        let is_piece = start > 0 && likely_end < len;
-        if is_piece || self.is_small() || self.copy.lock().file.strong_count() > 0 {
+        // Without a copy, every split would decompress all bytes before it.
+        let is_split = start > 0 && likely_end < len;
+        if is_split || self.is_small() || self.copy.lock().file.strong_count() > 0 {
             return self.decompressed(name)?.read_range(start.min(len), len);
         }
         let mut reader = self.reader(name, likely_end)?;
@@ -100,7 +100,7 @@ impl Member {
         }
         let likely_len = compressed_len.min(likely_len) + HEADER_GUESS_BYTES;
         let likely_end = archive_len.min(header_start + likely_len);
-        let input = self.archive.read_piece(header_start, likely_end, archive_len)?;
+        let input = self.archive.read_split(header_start, likely_end, archive_len)?;
         let mut input = BufReader::with_capacity(likely_len.min(BUFFER_LEN_BYTES) as usize, input);
         let mut header = [0; HEADER_LEN_BYTES];
         input.read_exact(&mut header).map_err(|error| damaged(name, error))?;

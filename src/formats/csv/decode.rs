@@ -18,7 +18,7 @@ use datafusion::arrow::error::ArrowError;
 use super::reject::OnError;
 use super::simd::fields::{ColumnFields, Lanes, STRIDE, Span};
 use super::simd::numbers;
-use super::simd::strings::TextBuilder;
+use super::simd::strings::ViewBuilder;
 use super::tokenizer::Field;
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::common::logical_type::LogicalType;
@@ -42,13 +42,14 @@ pub struct ColumnSpec {
     pub data_type: DataType,
     /// The order of dates, for dates and timestamps.
     pub order: DateOrder,
-    /// Whether the type was guessed: then `007` is no number.
+    /// Whether the type was inferred. If so, `007` is not a number.
     pub guessed: bool,
-    /// Texts that are NULL in every column; by default words such as `NA`, not in text columns.
+    /// Strings that are NULL in every column. The default is words such as `NA`, except in VARCHAR
+    /// columns.
     pub null_words: Option<Arc<[String]>>,
-    /// How numbers and dates are written; its formats come before `order`.
+    /// How numbers and dates are written. Its formats take precedence over `order`.
     pub notation: Notation,
-    /// How the values of this column are written, beyond what the user said.
+    /// How the values of this column are written, beyond what the user specified.
     pub conversion: Conversion,
     /// The type was inferred from a notation that SQL casts do not accept, such as `$1,200` or
     /// `15 Jan 2024`. A statement that uses the column as a string reads it as written instead.
@@ -67,7 +68,7 @@ pub struct ColumnSpec {
 }
 
 impl ColumnSpec {
-    /// A column of a type that the user or the file named, with all else at its default.
+    /// A column whose type the user or the file declared, with default options.
     pub fn new(name: impl Into<String>, data_type: DataType) -> Self {
         ColumnSpec {
             name: name.into(),
@@ -158,7 +159,7 @@ impl ColumnSpec {
     }
 
     /// The name under which zone maps store the column. Each way of reading it has its own.
-    pub fn learned_name(&self) -> String {
+    pub fn zone_map_key(&self) -> String {
         let mut name = self.name.to_lowercase();
         if let Some(source) = &self.source_name {
             name += &format!("\n={source}");
@@ -190,12 +191,12 @@ impl ColumnSpec {
 
 /// Why a reader must report a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Misread {
-    /// The text is no value of the column's type.
+pub(crate) enum ValueIssue {
+    /// The text is not a value of the column's type.
     NotOfType,
     /// The bytes are not UTF-8.
     NotUtf8,
-    /// The value was taken, but it is the first that its assignment rounds.
+    /// The value was accepted, but it is the first that its assignment rounds.
     Rounded,
 }
 
@@ -203,14 +204,14 @@ pub(crate) enum Misread {
 pub(crate) struct ColumnBuilder {
     spec: ColumnSpec,
     values: Values,
-    /// Words such as `NA` read as NULL since the last look: the count and the first word.
+    /// Words such as `NA` that were read as NULL since the last report: the count and the first.
     pub(crate) null_words_seen: Option<(u64, String)>,
-    /// DOUBLE and REAL values that lost digits since the last look.
+    /// DOUBLE and REAL values that lost digits since the last report.
     pub(crate) rounded_count: u64,
-    /// Values that their assignment rounds, since the last look.
+    /// Values that their assignment rounds, since the last report.
     pub(crate) assignment_rounded_count: u64,
     has_located_rounding: bool,
-    /// Quoted numbers that were spelled unlike the sample since the last look: the count and the
+    /// Quoted numbers that were spelled unlike the sample since the last report: the count and the
     /// first of them.
     pub(crate) respelled_seen: Option<(u64, String)>,
     /// Whether values need more than being read as their type.
@@ -229,16 +230,16 @@ enum Values {
     Timestamp(Int64Builder, TimeUnit),
     /// Nanoseconds of a time of day.
     Time(Int64Builder),
-    Text(TextBuilder),
+    Text(ViewBuilder),
     /// Any other type: text that Arrow's own cast accepts.
-    Cast(TextBuilder),
+    Cast(ViewBuilder),
 }
 
-/// The numbers of a stride, which are read before their turn.
-struct Ahead {
+/// The numbers of one stride, which are all parsed before the first is appended.
+struct ParsedStride {
     integers: [i64; STRIDE],
     doubles: [f64; STRIDE],
-    refused: Lanes,
+    rejected: Lanes,
 }
 
 impl Values {
@@ -262,9 +263,9 @@ impl ColumnBuilder {
             DataType::Timestamp(unit, _) => Values::Timestamp(Int64Builder::new(), *unit),
             DataType::Time64(TimeUnit::Nanosecond) => Values::Time(Int64Builder::new()),
             DataType::Utf8View | DataType::Utf8 | DataType::LargeUtf8 => {
-                Values::Text(TextBuilder::new())
+                Values::Text(ViewBuilder::new())
             }
-            _ => Values::Cast(TextBuilder::new()),
+            _ => Values::Cast(ViewBuilder::new()),
         };
         let is_narrow = matches!(
             spec.data_type,
@@ -332,47 +333,49 @@ impl ColumnBuilder {
         matches!(self.values, Values::Text(_))
     }
 
-    /// Takes in the fields of some records and returns those that do not fit, with their records: NULL
-    /// in their place, or nothing from there on if it `stops`.
+    /// Appends the fields of a run, and returns those to report with their records. An invalid
+    /// value becomes NULL, or ends the call if `stops_at_error` is set.
     pub(crate) fn push_fields(
         &mut self,
         fields: &ColumnFields<'_>,
-        stops: bool,
-    ) -> Vec<(Misread, Field, usize)> {
-        let (mut misreads, mut spans) = (Vec::new(), [Span::default(); STRIDE]);
-        let mut ahead = Ahead { integers: [0; STRIDE], doubles: [0.0; STRIDE], refused: 0 };
+        stops_at_error: bool,
+    ) -> Vec<(ValueIssue, Field, usize)> {
+        let (mut issues, mut spans) = (Vec::new(), [Span::default(); STRIDE]);
+        let mut parsed =
+            ParsedStride { integers: [0; STRIDE], doubles: [0.0; STRIDE], rejected: 0 };
         for row in (0..fields.len()).step_by(STRIDE) {
             let spans = &mut spans[..STRIDE.min(fields.len() - row)];
             fields.locate(row, spans);
             let mut lane = 0;
             while lane < spans.len() {
-                lane += self.push_plain(fields, spans, lane, &mut ahead);
+                lane += self.push_plain(fields, spans, lane, &mut parsed);
                 let Some(span) = spans.get(lane) else { break };
                 let field = span.field(fields.text, fields.tokenizer.quote());
                 let value = fields.tokenizer.value(fields.text, field);
-                if let Err(misread) = self.push(&value, field.quoted) {
-                    misreads.push((misread, field, fields.record(row + lane)));
-                    if stops {
-                        return misreads;
+                if let Err(issue) = self.push(&value, field.quoted) {
+                    issues.push((issue, field, fields.record(row + lane)));
+                    if stops_at_error {
+                        return issues;
                     }
                     self.push_null();
                 } else if self.take_first_rounding() {
-                    misreads.push((Misread::Rounded, field, fields.record(row + lane)));
+                    issues.push((ValueIssue::Rounded, field, fields.record(row + lane)));
                 }
                 lane += 1;
             }
         }
-        misreads
+        issues
     }
 
-    /// Takes in the fields of a stride from a lane on as long as they are written as nearly all are, and says how many.
+    /// Appends the fields of a stride from `lane` for as long as the fast path can parse them, and
+    /// returns their number.
     #[inline]
     fn push_plain(
         &mut self,
         fields: &ColumnFields<'_>,
         spans: &[Span],
         lane: usize,
-        ahead: &mut Ahead,
+        parsed: &mut ParsedStride,
     ) -> usize {
         if self.has_rules {
             return 0;
@@ -394,16 +397,17 @@ impl ColumnBuilder {
             }
             Values::Integer(builder) => {
                 if lane == 0 {
-                    ahead.refused = numbers::integers(bytes, spans, guessed, &mut ahead.integers);
+                    parsed.rejected =
+                        numbers::integers(bytes, spans, guessed, &mut parsed.integers);
                 }
-                append_up_to(builder, &ahead.integers[lane..spans.len()], ahead.refused >> lane)
+                append_up_to(builder, &parsed.integers[lane..spans.len()], parsed.rejected >> lane)
             }
             Values::Double(builder) => {
                 if lane == 0 {
-                    ahead.refused =
-                        numbers::doubles(bytes, spans, decimal, guessed, &mut ahead.doubles);
+                    parsed.rejected =
+                        numbers::doubles(bytes, spans, decimal, guessed, &mut parsed.doubles);
                 }
-                append_up_to(builder, &ahead.doubles[lane..spans.len()], ahead.refused >> lane)
+                append_up_to(builder, &parsed.doubles[lane..spans.len()], parsed.rejected >> lane)
             }
             Values::Decimal(builder, precision, scale) => {
                 let Some(limit) = 10_i128.checked_pow(u32::from(*precision)) else { return 0 };
@@ -445,9 +449,9 @@ impl ColumnBuilder {
         }
     }
 
-    /// Takes in one value. Nothing between two delimiters is NULL; `""` is NULL except in text.
+    /// Appends one value. An empty field is NULL, and so is `""` except in a VARCHAR column.
     #[inline]
-    pub(crate) fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), Misread> {
+    pub(crate) fn push(&mut self, text: &[u8], quoted: bool) -> Result<(), ValueIssue> {
         let is_text = matches!(self.values, Values::Text(_));
         if text.is_empty() && !(quoted && is_text) {
             self.push_null();
@@ -465,22 +469,22 @@ impl ColumnBuilder {
         }
         if quoted
             && let Some(rule) = self.spec.conversion.spelling
-            && !rule.allows(trim_blanks(text))
+            && !rule.allows(trim_spaces(text))
         {
             if rule.is_enforced {
-                return Err(Misread::NotOfType);
+                return Err(ValueIssue::NotOfType);
             }
             let first = || (0, String::from_utf8_lossy(text).into_owned());
             self.respelled_seen.get_or_insert_with(first).0 += 1;
         }
         if self.labels.as_ref().is_some_and(|labels| !labels.contains(text)) {
-            return Err(Misread::NotOfType);
+            return Err(ValueIssue::NotOfType);
         }
         let zeros = self.spec.conversion.leading_zeros;
         let loses_zeros =
-            zeros == LeadingZeros::Report && parse::has_leading_zero(trim_blanks(text));
+            zeros == LeadingZeros::Report && parse::has_leading_zero(trim_spaces(text));
         let is_pushed = match self.spec.assigned_type {
-            _ if zeros == LeadingZeros::Reject && is_code(trim_blanks(text)) => false,
+            _ if zeros == LeadingZeros::Reject && is_code(trim_spaces(text)) => false,
             Some(_) => self.push_assigned(text),
             None => self.push_value(text),
         };
@@ -489,14 +493,14 @@ impl ColumnBuilder {
             return Ok(());
         }
         let Some(text) = std::str::from_utf8(text).ok().filter(|_| !is_text) else {
-            return Err(Misread::NotUtf8);
+            return Err(ValueIssue::NotUtf8);
         };
         let is_rejected = self.rejects_period && text.trim_ascii() == ".";
         if self.spec.null_words.is_none() && parse::is_null_word(text) && !is_rejected {
             self.push_null_word(text);
             return Ok(());
         }
-        Err(Misread::NotOfType)
+        Err(ValueIssue::NotOfType)
     }
 
     fn push_null_word(&mut self, word: &str) {
@@ -513,10 +517,10 @@ impl ColumnBuilder {
         let (spec, notation) = (&self.spec, &self.spec.notation);
         let is_rounded = match spec.assigned_type.as_ref().filter(|_| !spec.rounds_values()) {
             Some(to) if to.is_numeric() => self.without_notation(text).is_some_and(|number| {
-                rounding::rounds_number(trim_blanks(&number), notation.decimal, to)
+                rounding::rounds_number(trim_spaces(&number), notation.decimal, to)
             }),
             Some(to) => notation
-                .moment(trim_blanks(text), spec.order)
+                .moment(trim_spaces(text), spec.order)
                 .is_some_and(|moment| rounding::rounds_moment(moment, to)),
             None => std::mem::replace(&mut self.rounded_count, count_before) > count_before,
         };
@@ -528,7 +532,7 @@ impl ColumnBuilder {
     fn push_rounded(&mut self, text: &[u8]) -> Option<()> {
         let (text, spec) = (self.without_notation(text)?, &self.spec);
         let (number, is_rounded) =
-            rounding::round_number(trim_blanks(&text), spec.notation.decimal, &spec.data_type)?;
+            rounding::round_number(trim_spaces(&text), spec.notation.decimal, &spec.data_type)?;
         match &mut self.values {
             Values::Integer(builder) => builder
                 .append_value(i64::try_from(number).ok().filter(|it| fits(*it, &spec.data_type))?),
@@ -549,7 +553,7 @@ impl ColumnBuilder {
         match format.and_then(|format| format.to_plain(text, notation)) {
             Some(plain) => Some(plain.into()),
             None if notation.adorns_numbers() && self.values.are_numbers() => {
-                notation.bare(trim_blanks(text))
+                notation.bare(trim_spaces(text))
             }
             None => Some(text.into()),
         }
@@ -564,7 +568,7 @@ impl ColumnBuilder {
         let Some(text) = bare.as_deref() else { return false };
         match &mut self.values {
             Values::Text(builder) => return builder.append(text),
-            Values::Integer(builder) => match parse::parse_integer(trim_blanks(text), guessed) {
+            Values::Integer(builder) => match parse::parse_integer(trim_spaces(text), guessed) {
                 Some(number) if fits(number, &self.spec.data_type) => {
                     builder.append_value(number);
                 }
@@ -572,7 +576,7 @@ impl ColumnBuilder {
             },
             Values::Double(builder) => {
                 let Some((number, rounded)) =
-                    parse::parse_double(trim_blanks(text), decimal, guessed)
+                    parse::parse_double(trim_spaces(text), decimal, guessed)
                 else {
                     return false;
                 };
@@ -582,20 +586,20 @@ impl ColumnBuilder {
                 {
                     return false;
                 }
-                let is_cut = self.spec.data_type == DataType::Float32
+                let loses_precision = self.spec.data_type == DataType::Float32
                     && rounding::is_rounded_as_real(number);
-                self.rounded_count += u64::from(rounded || is_cut);
+                self.rounded_count += u64::from(rounded || loses_precision);
                 builder.append_value(number);
             }
             Values::Decimal(builder, precision, scale) => {
-                let text = trim_blanks(text);
+                let text = trim_spaces(text);
                 match parse::parse_decimal(text, *precision, *scale, decimal, guessed) {
                     Some(number) => builder.append_value(number),
                     None => return false,
                 }
             }
             Values::Boolean(builder) => {
-                let text = trim_blanks(text);
+                let text = trim_spaces(text);
                 let letter =
                     parse::parse_boolean_letter(text).filter(|_| conversion.boolean_letters);
                 match letter.or_else(|| parse::parse_boolean(text, guessed)) {
@@ -604,7 +608,7 @@ impl ColumnBuilder {
                 }
             }
             Values::Date(builder) => {
-                let text = trim_blanks(text);
+                let text = trim_spaces(text);
                 let days = notation.date(text, self.spec.order);
                 match days {
                     Some(days) => builder.append_value(days),
@@ -612,12 +616,13 @@ impl ColumnBuilder {
                 }
             }
             Values::Timestamp(builder, unit) => {
-                let text = trim_blanks(text);
+                let text = trim_spaces(text);
                 let moment = notation.moment(text, self.spec.order);
                 let moment = moment
                     .map(|it| if conversion.truncates_nanos { it.truncate_to_micros() } else { it })
                     .filter(|moment| match (moment.zoned, has_zone(&self.spec.data_type)) {
-                        // A zone is never dropped, and only assumed if the user or a note says so.
+                        // A zone is never dropped, and only assumed if the user or a note specifies
+                        // it.
                         (true, false) => false,
                         (false, true) => !guessed || conversion.assumes_utc,
                         _ => true,
@@ -631,7 +636,7 @@ impl ColumnBuilder {
                     None => return false,
                 }
             }
-            Values::Time(builder) => match parse::parse_time(trim_blanks(text)) {
+            Values::Time(builder) => match parse::parse_time(trim_spaces(text)) {
                 Some(nanos) => builder.append_value(nanos),
                 None => return false,
             },
@@ -646,7 +651,7 @@ impl ColumnBuilder {
         true
     }
 
-    /// Forgets all values since the last call of `finish`.
+    /// Discards all values since the last call of `finish`.
     pub(crate) fn clear(&mut self) {
         let rejects_period = self.rejects_period;
         *self = ColumnBuilder { rejects_period, ..ColumnBuilder::new(self.spec.clone()) };
@@ -657,12 +662,12 @@ impl ColumnBuilder {
         let wanted = &self.spec.data_type;
         let array: ArrayRef = match &mut self.values {
             Values::Boolean(builder) => Arc::new(builder.finish()),
-            Values::Integer(builder) => Arc::new(renewed(builder).finish()),
-            Values::Double(builder) => Arc::new(renewed(builder).finish()),
+            Values::Integer(builder) => Arc::new(take_builder(builder).finish()),
+            Values::Double(builder) => Arc::new(take_builder(builder).finish()),
             Values::Decimal(builder, precision, scale) => {
                 Arc::new(builder.finish().with_precision_and_scale(*precision, *scale)?)
             }
-            Values::Date(builder) => Arc::new(renewed(builder).finish()),
+            Values::Date(builder) => Arc::new(take_builder(builder).finish()),
             Values::Timestamp(builder, _) | Values::Time(builder) => {
                 let ticks = builder.finish();
                 return Ok(datafusion::arrow::array::make_array(
@@ -685,33 +690,33 @@ fn convert(array: &dyn Array, spec: &ColumnSpec) -> Result<ArrayRef, ArrowError>
     Ok(super::nested::decode(strings.as_string_view().clone(), spec)?)
 }
 
-/// Appends the values before the first that is refused, and says how many.
+/// Appends the values before the first rejected lane, and returns their number.
 #[inline]
 fn append_up_to<T: ArrowPrimitiveType>(
     builder: &mut PrimitiveBuilder<T>,
     values: &[T::Native],
-    refused: Lanes,
+    rejected: Lanes,
 ) -> usize {
-    let count = values.len().min(refused.trailing_zeros() as usize);
+    let count = values.len().min(rejected.trailing_zeros() as usize);
     if count > 0 {
         builder.append_slice(&values[..count]);
     }
     count
 }
 
-/// Appends at most a stride of values, and says how many.
+/// Appends at most a stride of values, and returns their number.
 #[inline]
 fn append_all<T: ArrowPrimitiveType>(
     builder: &mut PrimitiveBuilder<T>,
     values: impl Iterator<Item = T::Native>,
 ) -> usize {
     let mut stride = [T::Native::default(); STRIDE];
-    let count = stride.iter_mut().zip(values).map(|(place, value)| *place = value).count();
+    let count = stride.iter_mut().zip(values).map(|(slot, value)| *slot = value).count();
     append_up_to(builder, &stride[..count], 0)
 }
 
-/// Takes a builder, and leaves one with room for as many values: growing would copy them.
-fn renewed<T: ArrowPrimitiveType>(builder: &mut PrimitiveBuilder<T>) -> PrimitiveBuilder<T> {
+/// Replaces a builder with one of the same size, because growing it again would copy the values.
+fn take_builder<T: ArrowPrimitiveType>(builder: &mut PrimitiveBuilder<T>) -> PrimitiveBuilder<T> {
     std::mem::replace(builder, PrimitiveBuilder::with_capacity(builder.values_slice().len()))
 }
 
@@ -745,7 +750,7 @@ fn fits(number: i64, data_type: &DataType) -> bool {
 }
 
 #[inline]
-fn trim_blanks(mut text: &[u8]) -> &[u8] {
+fn trim_spaces(mut text: &[u8]) -> &[u8] {
     while let [b' ', rest @ ..] | [rest @ .., b' '] = text {
         text = rest;
     }

@@ -12,7 +12,7 @@ use crate::values::parse::Notation;
 /// The value of `delim` for columns that are aligned with spaces, as in pandas.
 const SPACE_RUNS: &str = r"\s+";
 
-/// The writing of one CSV file, found by sniffing or given by the user.
+/// The syntax of one CSV file, as detected or as specified by the user.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Dialect {
     /// The first byte of the delimiter; `None` reads each line as one field.
@@ -35,7 +35,7 @@ pub struct Dialect {
     pub skip_lines: usize,
     /// Whether the first record names the columns.
     pub header: bool,
-    /// Whether quotes that do not pair are an error; text, if not.
+    /// Whether unpaired quotes are an error. Otherwise they are ordinary characters.
     pub strict: bool,
     /// Whether spaces alone are a value, and empty lines at the end are rows: `delim => ''`.
     pub keeps_blank_lines: bool,
@@ -80,8 +80,8 @@ impl Default for Dialect {
 impl Dialect {
     /// Whether tasks may start reading in the middle of a file.
     ///
-    /// A comment line may hold any quotes, other encodings have no fixed newline byte, and what a
-    /// stray quote means is known only by who has read all before it.
+    /// A comment line may contain any quotes, other encodings have no fixed newline byte, and a
+    /// stray quote can be interpreted only after reading everything before it.
     pub fn is_splittable(&self) -> bool {
         self.comment.is_none()
             && self.strict
@@ -134,7 +134,7 @@ impl Dialect {
     }
 }
 
-/// What the user said about a CSV file; what is `None` is sniffed.
+/// The CSV options that the user specified. Those that are `None` are detected.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct CsvOptions {
     /// The first byte of `delim`.
@@ -159,7 +159,7 @@ pub struct CsvOptions {
     pub skip_footer: Option<usize>,
     /// `encoding`.
     pub encoding: Option<&'static Encoding>,
-    /// `nullstr`: texts that are NULL in every column.
+    /// `nullstr`: strings that are NULL in every column.
     pub null_words: Option<Vec<String>>,
     /// `names`: the columns' names, in order.
     pub names: Option<Vec<String>>,
@@ -180,15 +180,15 @@ pub struct CsvOptions {
     pub notation: Notation,
     /// `ragged`: what to do with rows of the wrong length.
     pub ragged: Ragged,
-    /// `strict => false`: stray quotes are text, rows of another length are padded or cut.
+    /// `strict => false`: stray quotes are ordinary characters, and rows are padded or truncated.
     pub lenient: bool,
     /// `on_error`: what to do with values that do not fit their type.
     pub on_error: OnError,
-    /// `max_rejects`: how many rows may be left out.
+    /// `max_rejects`: the maximum number of rejected rows.
     pub max_rejects: Option<u64>,
     /// `max_line_size`: the longest record that is read.
     pub record_len_max_bytes: Option<usize>,
-    /// `sample_size`: rows that are looked at from the front; `usize::MAX` for all.
+    /// `sample_size`: the number of rows that are sampled from the start, or `usize::MAX` for all.
     pub sample_rows: Option<usize>,
 }
 
@@ -233,11 +233,12 @@ pub enum Ragged {
     /// Stop with an error that names the line.
     #[default]
     Error,
-    /// Fill short rows with NULL; long rows stay errors unless the rest is empty. Counted.
+    /// Pad short rows with NULL, and count them. Long rows are errors unless the extra fields are
+    /// empty.
     Pad,
-    /// Fill short rows with NULL, leave out what is too much. Counted.
+    /// Pad short rows with NULL and truncate long ones, and count both.
     Fit,
-    /// Leave them out, counted.
+    /// Skip such rows and count them.
     Reject,
 }
 

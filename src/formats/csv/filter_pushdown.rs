@@ -22,9 +22,10 @@ use datafusion::physical_expr_common::physical_expr::is_volatile;
 use crate::common::string_view;
 use crate::formats::{ReadRequest, Wanted};
 
-/// A run of which more than this share is kept was not worth the try.
+/// Filtering a run does not pay if more than this share of its rows passes.
 const KEPT_SHARE_MAX: f64 = 0.7;
-/// Runs that are taken whole after a vain try at first, and at most; each vain try doubles them.
+/// The initial and maximum number of runs that are not filtered after an unselective one. Each
+/// further unselective run doubles the pause.
 const PAUSE_RUNS: (u32, u32) = (4, 64);
 
 /// Finds the rows for which the other columns are worth decoding.
@@ -34,31 +35,31 @@ pub(crate) struct Prefilter {
     columns: Vec<usize>,
     schema: SchemaRef,
     pause_runs: u32,
-    /// Runs to take whole before the next try.
+    /// The number of runs to pass unfiltered before the next attempt.
     wait_runs: u32,
 }
 
 impl Prefilter {
-    /// The prefilter of a request; none where it could not spare a single value.
+    /// Returns the prefilter of a request, or `None` if it would not save decoding any column.
     pub(crate) fn new(request: &ReadRequest) -> Option<Self> {
-        let prefilter = Prefilter::over(&request.schema, request.predicate.as_ref()?)?;
+        let prefilter = Prefilter::from_predicate(&request.schema, request.predicate.as_ref()?)?;
         let is_decoded = |idx: &usize| matches!(request.columns[*idx], Wanted::Column(_));
         let decoded_count = (0..request.columns.len()).filter(is_decoded).count();
         let columns = &prefilter.columns;
         (columns.iter().all(is_decoded) && columns.len() != decoded_count).then_some(prefilter)
     }
 
-    /// What joins and the like have come to ask for while the statement runs, for rows that are decoded
-    /// already: all else is asked again above.
-    pub(crate) fn of_joins(request: &ReadRequest) -> Option<Self> {
+    /// A prefilter with only the dynamic filters of a request, such as those of joins, for rows
+    /// that are already decoded. Operators above the scan apply the other filters anyway.
+    pub(crate) fn from_dynamic_filters(request: &ReadRequest) -> Option<Self> {
         let parts = split_conjunction(request.predicate.as_ref()?);
-        let changing = parts
+        let dynamic = parts
             .into_iter()
             .filter(|part| DynamicFilterTracking::classify(part).contains_dynamic_filter());
-        Prefilter::over(&request.schema, &conjunction(changing.map(Arc::clone)))
+        Prefilter::from_predicate(&request.schema, &conjunction(dynamic.map(Arc::clone)))
     }
 
-    fn over(schema: &SchemaRef, predicate: &Arc<dyn PhysicalExpr>) -> Option<Self> {
+    fn from_predicate(schema: &SchemaRef, predicate: &Arc<dyn PhysicalExpr>) -> Option<Self> {
         let columns: BTreeSet<usize> =
             collect_columns(predicate).iter().map(|column| column.index()).collect();
         let columns: Vec<usize> = columns.into_iter().collect();
@@ -70,15 +71,15 @@ impl Prefilter {
         Some(Prefilter { predicate, columns, schema, pause_runs: PAUSE_RUNS.0, wait_runs: 0 })
     }
 
-    /// The rows of a batch that may pass.
-    pub(crate) fn sift(&mut self, batch: RecordBatch) -> RecordBatch {
-        if !self.is_due() {
+    /// Returns the rows of a batch that may pass.
+    pub(crate) fn filter_batch(&mut self, batch: RecordBatch) -> RecordBatch {
+        if !self.should_filter() {
             return batch;
         }
         let arrays = self.columns.iter().map(|&idx| Arc::clone(batch.column(idx))).collect();
         let passing = self.passing(arrays, batch.num_rows());
-        let sifted = passing.map(|passing| filter_record_batch(&batch, &passing));
-        sifted.and_then(Result::ok).unwrap_or(batch)
+        let filtered = passing.map(|passing| filter_record_batch(&batch, &passing));
+        filtered.and_then(Result::ok).unwrap_or(batch)
     }
 
     /// The columns to decode first.
@@ -86,14 +87,14 @@ impl Prefilter {
         &self.columns
     }
 
-    /// Whether the next run is to be tried.
-    pub(crate) fn is_due(&mut self) -> bool {
-        let is_due = self.wait_runs == 0;
+    /// Whether the next run should be filtered. Each call counts down the pause.
+    pub(crate) fn should_filter(&mut self) -> bool {
+        let should_filter = self.wait_runs == 0;
         self.wait_runs = self.wait_runs.saturating_sub(1);
-        is_due
+        should_filter
     }
 
-    /// Which of `row_count` rows may pass, given the arrays of [`Self::columns`]; None for all.
+    /// Which of `row_count` rows may pass, given the arrays of [`Self::columns`]. `None` keeps all.
     pub(crate) fn passing(
         &mut self,
         arrays: Vec<ArrayRef>,
@@ -102,13 +103,13 @@ impl Prefilter {
         let options = RecordBatchOptions::new().with_row_count(Some(row_count));
         let batch =
             RecordBatch::try_new_with_options(Arc::clone(&self.schema), arrays, &options).ok()?;
-        // What fails here fails again above, where short cuts may still avoid it.
-        let holds = self.predicate.evaluate(&batch).and_then(|value| value.into_array(row_count));
-        let holds = holds.ok()?;
-        let holds = holds.as_boolean_opt()?;
-        let passing = match holds.nulls() {
-            Some(_) => prep_null_mask_filter(holds),
-            None => holds.clone(),
+        // Errors are left to the filter above, where short-circuit evaluation may avoid them.
+        let mask = self.predicate.evaluate(&batch).and_then(|value| value.into_array(row_count));
+        let mask = mask.ok()?;
+        let mask = mask.as_boolean_opt()?;
+        let passing = match mask.nulls() {
+            Some(_) => prep_null_mask_filter(mask),
+            None => mask.clone(),
         };
         if passing.true_count() as f64 > KEPT_SHARE_MAX * row_count as f64 {
             self.wait_runs = self.pause_runs;
@@ -120,7 +121,10 @@ impl Prefilter {
     }
 }
 
-/// The rows of an array that pass; no text of the others stays in memory.
-pub(crate) fn keep(array: &dyn Array, passing: &BooleanArray) -> Result<ArrayRef, ArrowError> {
+/// Filters an array and compacts its strings, so that the dropped rows use no memory.
+pub(crate) fn filter_and_compact(
+    array: &dyn Array,
+    passing: &BooleanArray,
+) -> Result<ArrayRef, ArrowError> {
     Ok(string_view::compact(&filter(array, passing)?, 1.0))
 }

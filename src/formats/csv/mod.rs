@@ -40,21 +40,22 @@ use super::text::encoding::Utf8Reader;
 use super::text::type_inference::Evidence;
 use super::{
     Capabilities, Detection, FileColumn, FileFormat, FileLayout, FilePart, FormatDetails,
-    FormatOptions, Found, InputFormat, ReadRequest, Rows, rows_of,
+    FormatOptions, Found, InputFormat, ReadRequest, Rows, iterate_batches,
 };
 use crate::common::error::{Error, Place, Result};
 use zone_map::{RANGE_LEN_BYTES, ZoneMapBuilder};
 
 /// Bytes of one sample.
 pub(crate) const SAMPLE_LEN_BYTES: usize = 64 * 1024;
-/// A sample has so many records, with the header, ...
+/// A sample is extended until it has this many records, including the header.
 const RECORDS_MIN: usize = 8;
-/// ... unless it is as long as this, and has one behind the header: a stray quote may make one of all that follows.
+/// A sample of this length needs only one record after the header, because a stray quote can turn
+/// the rest of the file into one record.
 const FEW_RECORDS_LEN_BYTES: usize = 64 * SAMPLE_LEN_BYTES;
-/// Bytes that are looked at in one go where all of a file is.
-const LOOK_LEN_BYTES: u64 = 1024 * 1024;
+/// The chunk size for inspecting a whole file.
+const FULL_SCAN_CHUNK_LEN_BYTES: u64 = 1024 * 1024;
 
-/// The CSV format, which stands for all delimited text.
+/// The CSV format, which covers all delimited text.
 pub(super) struct CsvFormat;
 
 impl FileFormat for CsvFormat {
@@ -104,7 +105,7 @@ impl FileFormat for CsvFormat {
         request: &Arc<ReadRequest>,
     ) -> Result<Rows> {
         let csv = layout.csv().ok_or_else(|| Error::internal("a CSV file has no dialect"))?;
-        open(file, layout, csv, part.piece, part.learner, request)
+        open(file, layout, csv, part.split, part.zone_map_builder, request)
     }
 
     fn is_splittable(&self, layout: &FileLayout) -> bool {
@@ -115,25 +116,25 @@ impl FileFormat for CsvFormat {
 /// How one CSV file is laid out.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CsvLayout {
-    /// How it is written.
+    /// The delimiter, quoting and encoding.
     pub dialect: Dialect,
     /// Offset of the first record in the decoded file.
     pub data_start: u64,
-    /// The lines from there on that are not rows.
+    /// The lines after `data_start` that are not rows.
     pub(crate) shape: Shape,
     /// Whether the names come from a `#Fields:` line or from two header rows.
     pub has_derived_names: bool,
-    /// What the user said about ragged rows.
+    /// How to handle rows with the wrong number of fields.
     pub ragged: dialect::Ragged,
-    /// What the user said about values that do not fit.
+    /// How to handle invalid values.
     pub on_error: reject::OnError,
-    /// The longest record that is read.
+    /// The maximum record length.
     pub record_len_max_bytes: usize,
-    /// Whether every record was looked at, not a sample.
+    /// Whether every record was inspected, not only a sample.
     pub all_seen: bool,
 }
 
-/// How thoroughly a file is looked at.
+/// How much of a file is sampled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Depth {
     /// The head: dialect, header, and the types of the first rows.
@@ -142,7 +143,7 @@ pub enum Depth {
     Deep,
 }
 
-/// Looks at a CSV file: dialect, names, and what its sampled values allow.
+/// Inspects a CSV file: detects its dialect and column names, and samples its values for types.
 ///
 /// # Errors
 /// When the file cannot be read, or contradicts the options.
@@ -153,39 +154,40 @@ pub fn inspect(
     depth: Depth,
 ) -> Result<FileLayout> {
     let mut len = SAMPLE_LEN_BYTES;
-    let (mut sniffed, is_utf8, cut) = loop {
-        let (raw, cut) = head(file, compression, options, len)?;
+    let (mut sniffed, is_utf8, truncated) = loop {
+        let (raw, truncated) = read_head(file, compression, options, len)?;
         len = raw.len();
-        let encoding = sniff::encoding_of(&raw, cut, options);
+        let encoding = sniff::detect_encoding(&raw, truncated, options);
         let is_utf8 = encoding.encoding == encoding_rs::UTF_8;
-        let text = if is_utf8 { raw } else { transcode(&raw, encoding.encoding, cut) };
-        let sniffed = sniff::sniff(&file.name, &text, cut, encoding, options)?;
-        // Few long records say little of their types.
+        let text = if is_utf8 { raw } else { transcode(&raw, encoding.encoding, truncated) };
+        let sniffed = sniff::sniff(&file.name, &text, truncated, encoding, options)?;
+        // A few long records are too little evidence for the types.
         let len_max = match sniffed.record_count {
             0 | 1 => reader::RECORD_LEN_MAX_BYTES,
             2..RECORDS_MIN => FEW_RECORDS_LEN_BYTES,
             _ => 0,
         };
-        if cut && len < len_max {
+        if truncated && len < len_max {
             len = (8 * len).min(len_max);
             continue;
         }
         if !sniffed.needs_totals {
-            break (sniffed, is_utf8, cut);
+            break (sniffed, is_utf8, truncated);
         }
         file.make_repeatable()?;
         let data = Replay::new(file, compression, sniffed.data_start);
         let totals = data.check_totals(&sniffed.dialect, &sniffed.shape)?.unwrap_or_default();
-        let sniffed = sniff::sniff_with(&file.name, &text, cut, encoding, options, Some(&totals))?;
-        break (sniffed, is_utf8, cut);
+        let sniffed =
+            sniff::sniff_with(&file.name, &text, truncated, encoding, options, Some(&totals))?;
+        break (sniffed, is_utf8, truncated);
     };
     let is_plain = is_utf8 && compression == Compression::None && !file.is_stream();
-    let mut all_seen = !cut;
+    let mut all_seen = !truncated;
     let reads_all = options.sample_rows == Some(usize::MAX);
-    // The end of an object costs a request, so the reader finds the footer of a small one. It cannot
-    // do so for a file that is split between tasks.
+    // The end of an object costs a request, so the reader finds the footer of a small one. It
+    // cannot do so for a file that is split between tasks.
     let is_small_object = file.as_object().is_some() && file.identity.len <= RANGE_LEN_BYTES;
-    let is_deep = is_plain && cut && !reads_all && depth == Depth::Deep;
+    let is_deep = is_plain && truncated && !reads_all && depth == Depth::Deep;
     // The samples of an object are requested together; the last one includes the footer.
     let _leases: Vec<_> = sample_starts(file.identity.len)
         .filter(|_| is_deep)
@@ -195,11 +197,11 @@ pub fn inspect(
     if is_plain && (!is_small_object || reads_all || depth == Depth::Deep) {
         whole_file::resolve_footer(file, &mut sniffed)?;
     }
-    if is_plain && cut && reads_all {
-        look_through(file, &mut sniffed, options)?;
+    if is_plain && truncated && reads_all {
+        sample_all_records(file, &mut sniffed, options)?;
         all_seen = true;
     } else if is_deep {
-        deepen(file, &mut sniffed, options)?;
+        sample_middle_and_end(file, &mut sniffed, options)?;
     }
     Evidence::finish_file(&mut sniffed.evidence, !all_seen);
     let columns = sniffed
@@ -231,9 +233,9 @@ pub fn inspect(
     })
 }
 
-/// The first decompressed bytes, `len` of them or more, with the lines of a sample if they are not too long, and whether more
-/// follow.
-fn head(
+/// Returns at least `len` decompressed bytes from the start, and whether more follow. It reads on
+/// until it has the lines of a sample, unless they are too long.
+fn read_head(
     file: &Arc<SourceFile>,
     compression: Compression,
     options: &CsvOptions,
@@ -246,14 +248,14 @@ fn head(
             file.head(len + 1)?
         } else {
             let raw = file.head(4 * len + 4096)?;
-            unpack(file, compression, raw, len + 1)?
+            decompress_head(file, compression, raw, len + 1)?
         };
-        let cut = text.len() > len;
-        if !cut {
+        let truncated = text.len() > len;
+        if !truncated {
             return Ok((text, false));
         }
         text.truncate(len);
-        // A sample without a whole line says nothing: take more, up to the longest record.
+        // A sample needs a complete line, so read more, up to the maximum record length.
         let found = memchr::memchr2_iter(b'\n', b'\r', &text).take(line_count).count();
         if found == line_count || found > 0 && len >= reader::RECORD_LEN_MAX_BYTES {
             return Ok((text, true));
@@ -266,56 +268,56 @@ fn head(
     }
 }
 
-fn unpack(
+fn decompress_head(
     file: &Arc<SourceFile>,
     compression: Compression,
     raw: Vec<u8>,
     len_max: usize,
 ) -> Result<Vec<u8>> {
-    let cut = raw.len() as u64 != file.identity.len;
+    let truncated = raw.len() as u64 != file.identity.len;
     let fail = |error: std::io::Error| Error::io("decompress", &file.name, &error);
     let mut reader = compression.decode(Box::new(std::io::Cursor::new(raw))).map_err(fail)?;
     let mut text = Vec::new();
     match reader.by_ref().take(len_max as u64).read_to_end(&mut text) {
-        Err(error) if !cut || text.is_empty() => Err(fail(error)),
+        Err(error) if !truncated || text.is_empty() => Err(fail(error)),
         _ => Ok(text),
     }
 }
 
-fn transcode(raw: &[u8], encoding: &'static encoding_rs::Encoding, cut: bool) -> Vec<u8> {
+fn transcode(raw: &[u8], encoding: &'static encoding_rs::Encoding, truncated: bool) -> Vec<u8> {
     let mut decoder = encoding.new_decoder_with_bom_removal();
     let mut text = String::with_capacity(decoder.max_utf8_buffer_length(raw.len()).unwrap_or(0));
-    // Replacement is fine in a sample: the reader refuses what is malformed.
-    let _ = decoder.decode_to_string(raw, &mut text, !cut);
+    // Replacement characters are harmless in a sample: the reader rejects malformed input.
+    let _ = decoder.decode_to_string(raw, &mut text, !truncated);
     text.into_bytes()
 }
 
-/// Takes all records of a file as evidence.
-fn look_through(
+/// Collects type evidence from all records of a file.
+fn sample_all_records(
     file: &Arc<SourceFile>,
     sniffed: &mut sniff::Sniffed,
     options: &CsvOptions,
 ) -> Result<()> {
     let open = file.open()?;
-    let (mut start, mut len) = (sniffed.data_start, LOOK_LEN_BYTES);
+    let (mut start, mut len) = (sniffed.data_start, FULL_SCAN_CHUNK_LEN_BYTES);
     let data_end = sniffed.shape.footer.offset().unwrap_or(file.identity.len);
     while start < data_end {
         let end = (start + len).min(data_end);
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];
         open.read_exact_at(&mut text, start)?;
-        let cut = end < data_end;
-        let (width, filter) = (sniffed.names.len(), &sniffed.shape.filter.for_piece(start, end));
-        let (piece, used) =
-            sniff::sniff_records(&sniffed.dialect, &text, cut, width, filter, options);
-        for (column, more) in sniffed.evidence.iter_mut().zip(&piece) {
+        let truncated = end < data_end;
+        let (width, filter) = (sniffed.names.len(), &sniffed.shape.filter.for_range(start, end));
+        let (sampled, used) =
+            sniff::sniff_records(&sniffed.dialect, &text, truncated, width, filter, options);
+        for (column, more) in sniffed.evidence.iter_mut().zip(&sampled) {
             column.merge(more);
         }
         if used == 0 && len > reader::RECORD_LEN_MAX_BYTES as u64 {
-            // The reader will say what is wrong here.
+            // The reader will report this record.
             return Ok(());
         }
         start += used as u64;
-        len = if used == 0 { 8 * len } else { LOOK_LEN_BYTES };
+        len = if used == 0 { 8 * len } else { FULL_SCAN_CHUNK_LEN_BYTES };
     }
     Ok(())
 }
@@ -328,7 +330,7 @@ fn sample_starts(len: u64) -> impl Iterator<Item = u64> {
 }
 
 /// Adds evidence from the middle and the end of a large file.
-fn deepen(
+fn sample_middle_and_end(
     file: &Arc<SourceFile>,
     sniffed: &mut sniff::Sniffed,
     options: &CsvOptions,
@@ -339,29 +341,30 @@ fn deepen(
     let width = sniffed.names.len();
     let splits = Splits::new(Arc::clone(file), sniffed.dialect.clone(), sniffed.data_start, 1, 1);
     for start in sample_starts(len) {
-        let start = splits.record_behind(&open, start)?.min(len);
+        let start = splits.find_record_start(&open, start)?.min(len);
         let end = (start + sample).min(len);
         let mut text = vec![0; usize::try_from(end - start).unwrap_or(SAMPLE_LEN_BYTES)];
         open.read_exact_at(&mut text, start)?;
-        let filter = &sniffed.shape.filter.for_piece(start, end);
-        let piece = sniff::sniff_piece(&sniffed.dialect, &text, end < len, width, filter, options);
-        for (column, more) in sniffed.evidence.iter_mut().zip(&piece) {
+        let filter = &sniffed.shape.filter.for_range(start, end);
+        let sampled =
+            sniff::sniff_inner_sample(&sniffed.dialect, &text, end < len, width, filter, options);
+        for (column, more) in sniffed.evidence.iter_mut().zip(&sampled) {
             column.merge(more);
         }
     }
     Ok(())
 }
 
-/// A piece of a file that a task reads.
+/// A split: the byte range of a file that one task reads.
 #[derive(Debug, Clone)]
-pub struct Piece {
-    /// The pieces of the file.
+pub struct Split {
+    /// All splits of the file.
     pub splits: Arc<Splits>,
-    /// Which one.
+    /// The index of this split.
     pub idx: usize,
 }
 
-/// Opens a CSV file, or a piece of it, for reading.
+/// Opens a CSV file, or a split of it, for reading.
 ///
 /// # Errors
 /// When the file cannot be opened or changed since it was listed.
@@ -369,8 +372,8 @@ pub fn open(
     file: &Arc<SourceFile>,
     layout: &FileLayout,
     csv: &CsvLayout,
-    piece: Option<&Piece>,
-    learner: Option<&Arc<ZoneMapBuilder>>,
+    split: Option<&Split>,
+    zone_map_builder: Option<&Arc<ZoneMapBuilder>>,
     request: &Arc<ReadRequest>,
 ) -> Result<Rows> {
     let mut sources: Vec<_> =
@@ -378,25 +381,25 @@ pub fn open(
     sources.extend(request.checked.iter().map(|spec| layout.position_of_column(spec)));
     let plain =
         layout.compression == Compression::None && csv.dialect.encoding == encoding_rs::UTF_8;
-    let (start, end) = match piece {
-        Some(piece) => piece.splits.record_range(piece.idx)?,
+    let (start, end) = match split {
+        Some(split) => split.splits.record_range(split.idx)?,
         None => (csv.data_start, u64::MAX),
     };
     let newline = csv.dialect.newline;
     let (mut bytes, skipped_lines) = if plain && !file.is_stream() {
-        (file.read_piece(start, end, file.identity.len)?, None)
+        (file.read_split(start, end, file.identity.len)?, None)
     } else {
         let (bytes, lines) = open_decoded(file, layout.compression, &csv.dialect, start)?;
         (bytes, Some(lines))
     };
-    let mut pending = None;
+    let mut pending_footer = None;
     if let Footer::Pending { line_count } = csv.shape.footer {
         let mut data = Replay::new(file, layout.compression, csv.data_start);
         if file.is_stream() && line_count.is_none() && !csv.shape.has_checked_totals {
             bytes = data.record(bytes, skipped_lines.unwrap_or(0));
         }
         let names = layout.columns.iter().map(|column| column.name.clone()).collect();
-        pending = Some(reader::PendingFooter { names, data });
+        pending_footer = Some(reader::PendingFooter { names, data });
     }
     let bytes: Box<dyn Read + Send> = match csv.shape.footer.offset() {
         Some(data_end) => Box::new(bytes.take(data_end.saturating_sub(start))),
@@ -415,16 +418,16 @@ pub fn open(
         dialect: csv.dialect.clone(),
         width: layout.columns.len(),
         shape: csv.shape.clone(),
-        pending,
+        pending_footer,
         ragged: csv.ragged,
         on_error: csv.on_error,
         record_len_max_bytes: csv.record_len_max_bytes,
         name: file.name.clone(),
         lines_before: reader::LinesBefore::new(lines_before),
-        learner: learner.cloned(),
+        zone_map_builder: zone_map_builder.cloned(),
     };
     let mut reader = reader::CsvReader::new(input, Arc::clone(request), &sources);
-    Ok(rows_of(move || reader.next_batch()))
+    Ok(iterate_batches(move || reader.next_batch()))
 }
 
 /// Decompresses and transcodes a file, and returns it from `start` on, with the lines before that.

@@ -8,42 +8,42 @@ use serde::{Deserialize, Serialize};
 
 use crate::common::error::{Error, ErrorKind, Place, Result};
 
-/// What to do with a value that does not fit its type, and with a row of the wrong length.
+/// How to handle a value that does not fit its type, and a row with the wrong number of fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum OnError {
-    /// Stop with an error that names the place.
+    /// Stop with an error that gives the position.
     #[default]
     Error,
     /// Read the value as NULL and count it; rows of the wrong length stay errors.
     Null,
-    /// Leave the whole row out and count it.
+    /// Skip the whole row and count it.
     Reject,
 }
 
-/// One thing that could not be read.
+/// A value or row that could not be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reject {
-    /// The file as the user knows it.
+    /// The file name as it is shown to the user.
     pub file: String,
-    /// Line in the file, from 1.
+    /// The 1-based line number.
     pub line: Option<u64>,
-    /// Where the row begins in the decoded file: bytes before it.
+    /// The byte offset of the row in the decoded file.
     pub byte: Option<u64>,
-    /// Byte in that line, from 1.
+    /// The 1-based byte position in that line.
     pub position: Option<u64>,
-    /// Name of the column, where one value is to blame.
+    /// The name of the column, if a single value is invalid.
     pub column: Option<String>,
     /// The type that was expected.
     pub expected: Option<String>,
-    /// The text that was found: of the value, or the beginning of the row.
+    /// The text of the value, or the start of the row.
     pub text: Option<String>,
-    /// What is wrong, as the error would have said.
+    /// The message that the error would have had.
     pub reason: String,
 }
 
 impl Reject {
-    /// What an error says about a file.
-    pub fn of(file: &str, error: &Error) -> Self {
+    /// Takes the position and the reason from an error in a file.
+    pub fn from_error(file: &str, error: &Error) -> Self {
         let (line, position) = match error.place() {
             Some(Place::File { line, column, .. }) => (*line, *column),
             _ => (None, None),
@@ -56,14 +56,14 @@ impl Reject {
 /// Collects the rejects of one scan; shared between its tasks.
 #[derive(Debug, Default)]
 pub struct Rejects {
-    /// The list, where somebody wants to see it.
+    /// The rejects, if they are to be listed.
     list: Option<Mutex<Vec<Reject>>>,
     row_count: AtomicU64,
     row_count_max: Option<u64>,
 }
 
 impl Rejects {
-    /// Counts rows only, and stops behind `row_count_max` of them.
+    /// Only counts rows, and fails after `row_count_max` of them.
     pub fn counted(row_count_max: Option<u64>) -> Self {
         Rejects { row_count_max, ..Rejects::default() }
     }
@@ -73,19 +73,19 @@ impl Rejects {
         Rejects { list: Some(Mutex::default()), ..Rejects::default() }
     }
 
-    /// How many rows may be left out.
+    /// The maximum number of rejected rows.
     pub fn row_count_max(&self) -> Option<u64> {
         self.row_count_max
     }
 
-    /// Takes in one reject.
+    /// Adds a reject to the list, if there is one.
     pub fn push(&self, reject: Reject) {
         if let Some(list) = &self.list {
             list.lock().push(reject);
         }
     }
 
-    /// Counts rows that were left out.
+    /// Counts rejected rows.
     ///
     /// # Errors
     /// When there are more than the user allows.
@@ -101,7 +101,7 @@ impl Rejects {
         }
     }
 
-    /// Like [`Rejects::sorted`], but forgets them.
+    /// Like [`Rejects::sorted`], but also clears the list.
     pub(crate) fn take_sorted(&self) -> Vec<Reject> {
         let sorted = self.sorted();
         self.list.iter().for_each(|list| list.lock().clear());

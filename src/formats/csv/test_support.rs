@@ -16,32 +16,32 @@ use super::reject::{OnError, Rejects};
 use super::shape::Shape;
 use super::split::Splits;
 use crate::formats::source_file::SourceFile;
-use crate::formats::{ReadRequest, Rows, Wanted, rows_of};
+use crate::formats::{ReadRequest, Rows, Wanted, iterate_batches};
 
-/// Hands out a few bytes at a time, so that buffers end anywhere.
-struct Trickle(std::io::Cursor<Vec<u8>>, usize);
+/// Returns a few bytes at a time, so that buffers end at every position.
+struct ShortReads(std::io::Cursor<Vec<u8>>, usize);
 
-impl Read for Trickle {
+impl Read for ShortReads {
     fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
         let len = buffer.len().min(self.1);
         self.0.read(&mut buffer[..len])
     }
 }
 
-/// The ways to read a text.
+/// The options and code paths with which an input is read.
 #[derive(Debug, Clone, Copy)]
-pub struct How {
-    /// What rows of another length are.
+pub struct ReadMode {
+    /// How to handle rows with the wrong number of fields.
     pub ragged: Ragged,
-    /// What values are that do not fit.
+    /// How to handle invalid values.
     pub on_error: OnError,
-    /// Whether the scanner may vouch for records.
+    /// Whether the SIMD scanner is used.
     pub with_scanner: bool,
-    /// Tries `a >= 5` first.
+    /// Whether the prefilter `a >= 5` is used.
     pub with_prefilter: bool,
 }
 
-fn request(how: How, batch_rows: usize) -> ReadRequest {
+fn request(mode: ReadMode, batch_rows: usize) -> ReadRequest {
     let names = ["a", "b", "c"];
     let types = [DataType::Int64, DataType::Utf8View, DataType::Float64];
     let fields: Vec<_> = names
@@ -57,7 +57,7 @@ fn request(how: How, batch_rows: usize) -> ReadRequest {
         .chain([Wanted::RowNumber])
         .collect();
     let schema = Arc::new(Schema::new(fields));
-    let predicate = how.with_prefilter.then(|| {
+    let predicate = mode.with_prefilter.then(|| {
         let column = datafusion::physical_expr::expressions::col("a", &schema).expect("there");
         let five = datafusion::physical_expr::expressions::lit(5_i64);
         binary(column, Operator::GtEq, five, &schema).expect("of one type")
@@ -75,37 +75,42 @@ fn request(how: How, batch_rows: usize) -> ReadRequest {
 }
 
 /// Reads columns `a` (BIGINT), `b` (VARCHAR) and `c` (DOUBLE), `step` bytes at a time.
-fn batches(text: &[u8], step: usize, end: u64, how: How) -> (Rows, Arc<Rejects>) {
-    // Both many arrays and whole strides.
-    let request = request(how, [3, 100][text.len() % 2]);
+fn batches(text: &[u8], step: usize, end: u64, mode: ReadMode) -> (Rows, Arc<Rejects>) {
+    // Covers both many small batches and full strides.
+    let request = request(mode, [3, 100][text.len() % 2]);
     let input = Input {
-        bytes: Box::new(Trickle(std::io::Cursor::new(text.to_vec()), step)),
+        bytes: Box::new(ShortReads(std::io::Cursor::new(text.to_vec()), step)),
         start: 0,
         end,
         len_max: Some(text.len() as u64),
-        dialect: Dialect { strict: how.ragged != Ragged::Fit, ..Dialect::default() },
+        dialect: Dialect { strict: mode.ragged != Ragged::Fit, ..Dialect::default() },
         width: 3,
         shape: Shape::default(),
-        pending: None,
-        ragged: how.ragged,
-        on_error: how.on_error,
+        pending_footer: None,
+        ragged: mode.ragged,
+        on_error: mode.on_error,
         record_len_max_bytes: RECORD_LEN_MAX_BYTES,
         name: "f.csv".into(),
-        learner: None,
+        zone_map_builder: None,
         lines_before: LinesBefore::new(Box::new(|| 0)),
     };
     let sources = [Some(0), Some(1), Some(2), None];
     let rejects = Arc::clone(&request.rejects);
     let mut reader = CsvReader::new(input, Arc::new(request), &sources);
-    if !how.with_scanner {
-        reader.forget_scanner();
+    if !mode.with_scanner {
+        reader.disable_scanner();
     }
-    (rows_of(move || reader.next_batch()), rejects)
+    (iterate_batches(move || reader.next_batch()), rejects)
 }
 
-/// All rows of [`batches`] as `a` and the rest, or the error with its place; then what was left out.
-pub fn read(text: &[u8], step: usize, end: u64, how: How) -> (Vec<(Option<i64>, String)>, String) {
-    let (batches, rejects) = batches(text, step, end, how);
+/// Returns all rows of [`batches`] as `a` and the other columns, then any error and the rejects.
+pub fn read(
+    text: &[u8],
+    step: usize,
+    end: u64,
+    mode: ReadMode,
+) -> (Vec<(Option<i64>, String)>, String) {
+    let (batches, rejects) = batches(text, step, end, mode);
     let (mut rows, mut failed) = (Vec::new(), String::new());
     for batch in batches {
         match batch {
@@ -128,10 +133,10 @@ pub fn read(text: &[u8], step: usize, end: u64, how: How) -> (Vec<(Option<i64>, 
     (rows, format!("{failed}{:?}", rejects.sorted()))
 }
 
-/// Makes a file with newlines, quotes and seeming rows in its texts, and reads it in 25 ways.
+/// Generates a file whose strings contain newlines, quotes and fake rows, and reads it in 25 ways.
 ///
 /// # Panics
-/// Unless each gives the rows that were written.
+/// If any of them returns other rows than were written.
 pub fn check_cuts(seed: &[u8]) {
     const PARTS: [&str; 9] =
         ["a", "ä€", ",", "\"", "\n", "\r\n", "\n7,fake row,1.5\n", "\",1\n8,\"", "of some length"];
@@ -152,41 +157,41 @@ pub fn check_cuts(seed: &[u8]) {
         expected.push((row, value));
     }
     text.truncate(text.len() - random(2) * newline.len());
-    let (_dir, file) = written(text.as_bytes());
-    for piece_count in [1, 2, 3, 7, 16] {
+    let (_dir, file) = write_temp_file(text.as_bytes());
+    for split_count in [1, 2, 3, 7, 16] {
         for len in [3, 17, 64, 100, 4096] {
             let mut found = Vec::new();
-            for batch in rows_in_pieces(&file, text.as_bytes(), piece_count, len) {
+            for batch in read_in_splits(&file, text.as_bytes(), split_count, len) {
                 let rows = batch.column(0).as_primitive::<Int64Type>().iter().flatten();
                 found.extend(
                     rows.zip(batch.column(1).as_string_view().iter().flatten().map(str::to_string)),
                 );
             }
-            assert_eq!(found, expected, "{text:?} in {piece_count} pieces by {len}");
+            assert_eq!(found, expected, "{text:?} in {split_count} splits by {len}");
         }
     }
 }
 
-/// The rows of a file that is read in pieces, each of which looks back so far and is buffered in such steps.
-fn rows_in_pieces(
+/// Reads a file in splits, with `len` as both the look-back length and the read size.
+fn read_in_splits(
     file: &Arc<SourceFile>,
     text: &[u8],
-    piece_count: usize,
+    split_count: usize,
     len: usize,
 ) -> Vec<RecordBatch> {
-    let mut splits = Splits::new(Arc::clone(file), Dialect::default(), 0, piece_count, 1);
+    let mut splits = Splits::new(Arc::clone(file), Dialect::default(), 0, split_count, 1);
     splits.look_back_len_bytes = len as u64;
     let (ragged, on_error) = (Ragged::Error, OnError::Error);
-    let how = How { ragged, on_error, with_scanner: true, with_prefilter: false };
-    let read = |piece| {
-        let (start, end) = splits.record_range(piece).expect("range");
-        batches(&text[start as usize..], len, end.saturating_sub(start), how).0
+    let mode = ReadMode { ragged, on_error, with_scanner: true, with_prefilter: false };
+    let read = |split| {
+        let (start, end) = splits.record_range(split).expect("range");
+        batches(&text[start as usize..], len, end.saturating_sub(start), mode).0
     };
-    (0..splits.piece_count()).flat_map(read).map(|batch| batch.expect("well-formed")).collect()
+    (0..splits.split_count()).flat_map(read).map(|batch| batch.expect("well-formed")).collect()
 }
 
-/// A file that holds a text, as long as its folder is there.
-pub(crate) fn written(text: &[u8]) -> (tempfile::TempDir, Arc<SourceFile>) {
+/// Writes a temporary file, which exists as long as the returned directory.
+pub(crate) fn write_temp_file(text: &[u8]) -> (tempfile::TempDir, Arc<SourceFile>) {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("f.csv");
     std::fs::write(&path, text).expect("write");

@@ -15,36 +15,37 @@ pub(crate) struct Field {
     pub(crate) start: usize,
     pub(crate) end: usize,
     pub(crate) quoted: bool,
-    /// Holds doubled quotes or escapes that must be undone.
+    /// Whether it contains doubled quotes or other escapes.
     pub(crate) escaped: bool,
 }
 
-/// What keeps bytes from being a record.
+/// Why bytes are not a valid record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Malformed {
     /// A quote was opened here and never closed.
     UnclosedQuote(usize),
-    /// Text stands here, between a closing quote and the next delimiter.
+    /// There is text at this offset, between a closing quote and the next delimiter.
     TextAfterQuote(usize),
     /// It has more than [`FIELDS_MAX`] fields.
     TooWide,
 }
 
-/// A field takes 24 times the memory of its delimiter, and no statement over so many columns could be planned.
+/// The maximum number of fields. A field takes 24 times the memory of its delimiter, and no
+/// statement over this many columns could be planned.
 pub(crate) const FIELDS_MAX: usize = 250_000;
 
-/// What a quote means that does not pair.
+/// How an unpaired quote is interpreted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stray {
     /// The record is malformed.
-    Refused,
-    /// The quote that opened the field is text, as if the field had none.
+    Error,
+    /// The opening quote is an ordinary character, so the field is unquoted.
     Opening,
-    /// Each quote before the one that a delimiter follows is text.
+    /// Every quote inside the field is an ordinary character, up to one that a delimiter follows.
     Inner,
 }
 
-/// How far a record is followed whose quotes do not pair.
+/// The lookahead limit for a record with unpaired quotes.
 const STRAY_LEN_MAX_BYTES: usize = 64 << 10;
 
 /// Finds the fields of one record at a time.
@@ -58,7 +59,7 @@ pub(crate) struct Tokenizer {
     strict: bool,
     padding: Padding,
     column_starts: Vec<usize>,
-    /// How many fields a record should have, to tell what a stray quote means.
+    /// The expected number of fields, which decides how a stray quote is interpreted.
     width: usize,
 }
 
@@ -77,15 +78,15 @@ impl Tokenizer {
         }
     }
 
-    /// The same, for records that should have `width` fields.
+    /// A tokenizer for records that should have `width` fields.
     pub(crate) fn for_width(dialect: &Dialect, width: usize) -> Self {
         Tokenizer { width, ..Tokenizer::new(dialect) }
     }
 
     /// Reads the record at the front of `bytes` into `fields`.
     ///
-    /// Returns how many bytes it takes with its newline, or `None` when it does not end within
-    /// `bytes` and more may follow (`at_end` is false).
+    /// Returns its length including the newline, or `None` if it does not end within `bytes` and
+    /// more may follow (`at_end` is false).
     #[inline]
     pub(crate) fn record(
         &self,
@@ -93,52 +94,51 @@ impl Tokenizer {
         at_end: bool,
         fields: &mut Vec<Field>,
     ) -> Result<Option<usize>, Malformed> {
-        match self.cut(bytes, at_end, Stray::Refused, fields) {
+        match self.tokenize(bytes, at_end, Stray::Error, fields) {
             Err(_) if !self.strict => self.record_with_strays(bytes, at_end, fields),
             result => result,
         }
     }
 
-    /// Reads a record whose quotes do not pair, as whatever gives it the right number of fields; how
-    /// much of it is here does not decide.
+    /// Reads a record with unpaired quotes in the way that gives it the expected number of fields.
+    /// The result does not depend on how much of the input is buffered.
     fn record_with_strays(
         &self,
         bytes: &[u8],
         at_end: bool,
         fields: &mut Vec<Field>,
     ) -> Result<Option<usize>, Malformed> {
-        let mut cut = |bytes: &[u8], at_end, stray| {
-            let used = self.cut(bytes, at_end, stray, fields).unwrap_or_default();
+        let mut tokenize = |bytes: &[u8], at_end, stray| {
+            let used = self.tokenize(bytes, at_end, stray, fields).unwrap_or_default();
             (used, fields.len())
         };
         let is_all = at_end && bytes.len() <= STRAY_LEN_MAX_BYTES;
         let near = &bytes[..bytes.len().min(STRAY_LEN_MAX_BYTES)];
-        let (opening, width) = cut(near, is_all, Stray::Opening);
+        let (opening, width) = tokenize(near, is_all, Stray::Opening);
         if opening.is_some() && width == self.width {
             return Ok(opening);
         }
-        let (inner, width) = cut(near, is_all, Stray::Inner);
+        let (inner, width) = tokenize(near, is_all, Stray::Inner);
         match inner {
             Some(_) if width == self.width => return Ok(inner),
             None if !at_end && near.len() < STRAY_LEN_MAX_BYTES => return Ok(None),
             _ => {}
         }
-        self.cut(bytes, at_end, Stray::Opening, fields)
+        self.tokenize(bytes, at_end, Stray::Opening, fields)
     }
 
-    /// Whether a record read by [`Tokenizer::record`] has quotes that do not pair, or stand where
-    /// none is expected.
+    /// Whether a record read by [`Tokenizer::record`] has unpaired or misplaced quotes.
     pub(crate) fn has_strays(&self, record: &[u8], fields: &[Field]) -> bool {
         let quote = self.quote.unwrap_or(b'"');
         let is_stray = |field: &Field| {
             !field.quoted && memchr::memchr(quote, &record[field.start..field.end]).is_some()
         };
         fields.iter().any(is_stray)
-            || self.cut(record, true, Stray::Refused, &mut Vec::new()).is_err()
+            || self.tokenize(record, true, Stray::Error, &mut Vec::new()).is_err()
     }
 
     #[inline]
-    fn cut(
+    fn tokenize(
         &self,
         bytes: &[u8],
         at_end: bool,
@@ -223,7 +223,7 @@ impl Tokenizer {
         fields.clear();
         // A delimiter that cannot occur on its own makes the loop below free of a branch.
         let delimiter = self.delimiter.unwrap_or(self.newline);
-        // Where `\r` ends records, `\n` behind it belongs to none.
+        // If `\r` ends records, a `\n` after it belongs to no record.
         let is_feed = |byte: &&u8| self.newline == b'\r' && **byte == b'\n';
         let mut position = bytes.iter().take_while(is_feed).count();
         loop {
@@ -245,7 +245,7 @@ impl Tokenizer {
                         }
                         continue;
                     }
-                    Err(malformed) if stray == Stray::Refused => return Err(malformed),
+                    Err(malformed) if stray == Stray::Error => return Err(malformed),
                     // The quote is text.
                     Err(_) => {}
                 }
@@ -271,8 +271,8 @@ impl Tokenizer {
         }
     }
 
-    /// Reads a quoted field whose opening quote stands at `open`; returns it with the position of
-    /// the delimiter or newline behind it.
+    /// Reads the quoted field that starts at `open`. Returns it with the position of the delimiter
+    /// or newline after it.
     fn quoted(
         &self,
         bytes: &[u8],
@@ -292,7 +292,7 @@ impl Tokenizer {
                 return if at_end { Err(Malformed::UnclosedQuote(open)) } else { Ok(None) };
             };
             if bytes[at] != quote {
-                // An escape: the byte behind it is text, whatever it is.
+                // The byte after an escape is literal.
                 escaped = true;
                 position = at + 2;
                 if position > bytes.len() {
@@ -308,7 +308,7 @@ impl Tokenizer {
                 }
                 _ => {
                     let field = Field { start: open + 1, end: at, quoted: true, escaped };
-                    match self.behind_quote(bytes, at + 1, at_end) {
+                    match self.find_end_after_quote(bytes, at + 1, at_end) {
                         Ok(after) => return Ok(after.map(|after| (field, after))),
                         Err(_) if stray == Stray::Inner => position = at + 1,
                         Err(malformed) => return Err(malformed),
@@ -318,8 +318,8 @@ impl Tokenizer {
         }
     }
 
-    /// Where the delimiter or newline stands that follows a closing quote.
-    fn behind_quote(
+    /// The position of the delimiter or newline that follows a closing quote.
+    fn find_end_after_quote(
         &self,
         bytes: &[u8],
         start: usize,
@@ -348,7 +348,7 @@ impl Tokenizer {
         }
     }
 
-    /// The bytes of a field with its escapes undone.
+    /// The unescaped bytes of a field.
     #[inline]
     pub(crate) fn value<'a>(&self, bytes: &'a [u8], field: Field) -> Cow<'a, [u8]> {
         let raw = &bytes[field.start..field.end];
@@ -362,20 +362,20 @@ impl Tokenizer {
             if byte != escape {
                 value.push(byte);
             } else if self.escape.is_some() {
-                // Before anything else it is text, as in `C:\new`.
-                let is_undone = |next: &&u8| {
+                // Before any other byte the escape is literal, as in `C:\new`.
+                let is_escapable = |next: &&u8| {
                     let next = Some(**next);
                     next == self.quote
                         || next == self.escape
                         || next == self.delimiter
                         || matches!(next, Some(b'\n' | b'\r'))
                 };
-                match rest.next_if(is_undone) {
+                match rest.next_if(is_escapable) {
                     Some(next) => value.push(*next),
                     None => value.push(byte),
                 }
             } else {
-                // A quote that is not doubled is text, where strays are allowed.
+                // A quote that is not doubled is literal. Only lenient parsing allows one.
                 value.push(byte);
                 rest.next_if(|next| **next == escape);
             }
@@ -417,10 +417,10 @@ fn find_either(bytes: &[u8], start: usize, a: u8, b: u8) -> Option<usize> {
     bytes[position..].iter().position(|&byte| byte == a || byte == b).map(|found| position + found)
 }
 
-/// Where the text ends when the other end of line stands before one: `\r` before `\n`, or `\n` behind the last
-/// line of a file whose lines end with `\r`.
+/// The end of a field without the other line ending character: `\r` before `\n`, or `\n` after the
+/// last line of a file whose lines end with `\r`.
 ///
-/// More than one return before a newline comes from programs that translate line ends twice.
+/// Programs that translate line endings twice write several `\r` before a newline.
 #[inline]
 fn trim_return(bytes: &[u8], start: usize, mut end: usize, newline: u8) -> usize {
     let other = if newline == b'\n' { b'\r' } else { b'\n' };
@@ -461,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn blanks_after_delimiters() {
+    fn spaces_after_delimiters() {
         let dialect = Dialect { padding: Padding::After, ..Dialect::default() };
         check("a, \"b, c\",  d\n 1,2 , \n", &dialect, &[&["a", "b, c", "d"], &["1", "2 ", ""]]);
     }
@@ -484,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_says_where() {
+    fn malformed_records_report_their_offset() {
         let tokenizer = Tokenizer::new(&Dialect::default());
         let mut fields = Vec::new();
         let mut record = |text: &str| tokenizer.record(text.as_bytes(), true, &mut fields);
@@ -493,16 +493,16 @@ mod tests {
     }
 
     #[test]
-    fn stray_quotes_are_what_gives_a_record_its_width() {
+    fn stray_quotes_are_resolved_by_the_expected_width() {
         let dialect = Dialect { strict: false, ..Dialect::default() };
         let read = |text: &str| {
             let tokenizer = Tokenizer::for_width(&dialect, 3);
             let (mut fields, mut whole) = (Vec::new(), Vec::new());
             let used = tokenizer.record(text.as_bytes(), true, &mut whole).expect("lenient");
-            for cut in 0..text.len() {
-                let bytes = &text.as_bytes()[..cut];
+            for prefix_len in 0..text.len() {
+                let bytes = &text.as_bytes()[..prefix_len];
                 if let Some(early) = tokenizer.record(bytes, false, &mut fields).expect("lenient") {
-                    assert_eq!((Some(early), &fields), (used, &whole), "{text:?} at {cut}");
+                    assert_eq!((Some(early), &fields), (used, &whole), "{text:?} at {prefix_len}");
                 }
             }
             let values = whole.iter().map(|&field| tokenizer.value(text.as_bytes(), field));
@@ -528,8 +528,12 @@ mod tests {
         let tokenizer = Tokenizer::new(&Dialect::default());
         let text = b"a,\"b\"\"c\",dddddddddddd\n";
         let mut fields = Vec::new();
-        for cut in 0..text.len() {
-            assert_eq!(tokenizer.record(&text[..cut], false, &mut fields), Ok(None), "{cut}");
+        for prefix_len in 0..text.len() {
+            assert_eq!(
+                tokenizer.record(&text[..prefix_len], false, &mut fields),
+                Ok(None),
+                "{prefix_len}"
+            );
         }
         assert_eq!(tokenizer.record(text, false, &mut fields), Ok(Some(text.len())));
     }

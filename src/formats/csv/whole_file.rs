@@ -73,7 +73,8 @@ impl Replay {
         Box::new(Recorder { data, recording })
     }
 
-    /// Compares every row with the sums of its neighbors. Returns `None` if a stream was too long to keep.
+    /// Compares every row with the sums of its neighbors. Returns `None` if a stream was too long
+    /// to keep.
     ///
     /// # Errors
     /// When the file cannot be read.
@@ -91,14 +92,14 @@ impl Replay {
         loop {
             let wanted = CHUNK_LEN_BYTES.max(text.len());
             let read = data.by_ref().take(wanted as u64).read_to_end(&mut text);
-            let cut = read.map_err(|error| Error::io("read", file_name, &error))? == wanted;
-            let records = read_records(dialect, &text, cut, usize::MAX);
+            let truncated = read.map_err(|error| Error::io("read", file_name, &error))? == wanted;
+            let records = read_records(dialect, &text, truncated, usize::MAX);
             let first_line = Some(line_count + 1);
             let excerpt = Excerpt { file_name, text: &text, newline, offset, first_line };
             scan.add_rows(&shape.filter.select(&records, &text), &excerpt);
             let used = records.last().map_or(0, |record| record.end);
             // The reader reports a record that is malformed or too long.
-            if !cut || text.len() - used > RECORD_LEN_MAX_BYTES {
+            if !truncated || text.len() - used > RECORD_LEN_MAX_BYTES {
                 return Ok(Some(scan.finish()));
             }
             drop(records);

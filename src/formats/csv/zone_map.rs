@@ -28,69 +28,69 @@ use crate::formats::Wanted;
 
 /// The length of a range.
 pub const RANGE_LEN_BYTES: u64 = 4 * 1024 * 1024;
-/// Longer texts are not kept as bounds.
+/// Longer strings are not stored as a minimum or maximum.
 const BOUND_LEN_MAX_BYTES: usize = 64;
 
-/// What is known of a file that has been read to its end.
+/// The statistics of a file that has been read to its end.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ZoneMap {
-    /// One for each [`RANGE_LEN_BYTES`] of the file; just one where reading cannot start midway.
+    /// One zone for each [`RANGE_LEN_BYTES`] of the file, or a single one if it is not splittable.
     pub ranges: Vec<Zone>,
 }
 
-/// What is known of one range.
+/// The statistics of one range.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Zone {
-    /// Offset of its first record, or of the next one behind it.
+    /// The offset of its first record or, if it has none, of the next record.
     pub start: u64,
     /// How many rows begin in it.
     pub row_count: u64,
-    /// Columns that have been decoded in all its rows, by [`ColumnSpec::learned_name`].
+    /// The columns that were decoded in all its rows, by [`ColumnSpec::zone_map_key`].
     pub columns: BTreeMap<String, ColumnBounds>,
 }
 
-/// The smallest and the largest value of a column.
+/// The min/max statistics of a column.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ColumnBounds {
-    /// The type as which it was read; of no use for another one.
+    /// The type as which it was read. The statistics do not apply to another type.
     pub data_type: String,
-    /// Rows without a value.
+    /// The number of NULLs.
     pub null_count: u64,
-    /// Between what its values lie.
+    /// The minimum and maximum.
     pub extent: Extent,
 }
 
-/// Between what the values of a column lie.
+/// The minimum and maximum of a column.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Extent {
-    /// There is no value.
+    /// All values are NULL.
     Empty,
     /// The smallest and the largest value.
     Between(Bound, Bound),
-    /// Bounds cannot be kept: long texts, NaN, types without an order of their own.
+    /// They cannot be stored: the column has long strings, NaN, or an unsupported type.
     Unknown,
 }
 
-/// A value that JSON keeps exactly.
+/// A value that JSON represents exactly.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Bound {
-    /// A whole number, a date or a timestamp in its unit.
+    /// An integer, a date or a timestamp in its unit.
     Integer(i64),
     /// The bits of a DOUBLE.
     Double(u64),
     /// The unscaled number of a DECIMAL.
     Decimal(String),
-    /// A text.
+    /// A string.
     Text(String),
 }
 
 impl ZoneMap {
-    /// The rows of the whole file.
+    /// The number of rows in the whole file.
     pub fn row_count(&self) -> u64 {
         self.ranges.iter().map(|range| range.row_count).sum()
     }
 
-    /// What is known of some of the ranges.
+    /// Selects the zones for which `ranges` is true.
     #[must_use]
     pub fn only(&self, ranges: &[bool]) -> Self {
         let kept = self.ranges.iter().zip(ranges).filter(|(_, keep)| **keep);
@@ -98,29 +98,29 @@ impl ZoneMap {
     }
 }
 
-/// How many ranges a file has in which reading can start midway.
+/// The number of zones in a splittable file.
 pub fn range_count(file_len_bytes: u64) -> usize {
     usize::try_from(file_len_bytes.div_ceil(RANGE_LEN_BYTES)).unwrap_or(usize::MAX)
 }
 
 impl ColumnBounds {
-    fn of(array: &ArrayRef) -> Self {
+    fn from_array(array: &ArrayRef) -> Self {
         let extent = if array.null_count() == array.len() {
             Extent::Empty
         } else {
-            bounds_of(array).map_or(Extent::Unknown, |(low, high)| Extent::Between(low, high))
+            min_max(array).map_or(Extent::Unknown, |(low, high)| Extent::Between(low, high))
         };
         let null_count = array.null_count() as u64;
         ColumnBounds { data_type: array.data_type().to_string(), null_count, extent }
     }
 
-    /// Joins what is known of two stretches of one column.
+    /// Combines the statistics of two parts of one column.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
         let extent = match (self.extent, other.extent) {
             (Extent::Empty, extent) | (extent, Extent::Empty) => extent,
             (Extent::Between(low, high), Extent::Between(other_low, other_high)) => {
-                joined((low, high), (other_low, other_high)).unwrap_or(Extent::Unknown)
+                union_bounds((low, high), (other_low, other_high)).unwrap_or(Extent::Unknown)
             }
             _ => Extent::Unknown,
         };
@@ -128,7 +128,7 @@ impl ColumnBounds {
         ColumnBounds { data_type: self.data_type, null_count, extent }
     }
 
-    /// The bounds as values of this type, if they are of it; NULLs where there is no value.
+    /// The minimum and maximum as scalars, if they have this type. They are NULL if all values are.
     pub fn scalars(&self, data_type: &DataType) -> Option<(ScalarValue, ScalarValue)> {
         if self.data_type != data_type.to_string() {
             return None;
@@ -144,19 +144,21 @@ impl ColumnBounds {
     }
 }
 
-/// The smallest and the largest value of an array that has some; None where they cannot be kept.
-fn bounds_of(array: &ArrayRef) -> Option<(Bound, Bound)> {
+/// The minimum and maximum of an array that has a value, or `None` if they cannot be stored.
+fn min_max(array: &ArrayRef) -> Option<(Bound, Bound)> {
     match array.data_type() {
-        DataType::Int64 => integers::<Int64Type>(array),
-        DataType::Date32 => integers::<Date32Type>(array),
+        DataType::Int64 => integer_min_max::<Int64Type>(array),
+        DataType::Date32 => integer_min_max::<Date32Type>(array),
         DataType::Timestamp(TimeUnit::Microsecond, _) => {
-            integers::<TimestampMicrosecondType>(array)
+            integer_min_max::<TimestampMicrosecondType>(array)
         }
-        DataType::Timestamp(TimeUnit::Nanosecond, _) => integers::<TimestampNanosecondType>(array),
+        DataType::Timestamp(TimeUnit::Nanosecond, _) => {
+            integer_min_max::<TimestampNanosecondType>(array)
+        }
         DataType::Float64 => {
             let doubles = array.as_primitive::<Float64Type>();
             let (low, high) = (min(doubles)?, max(doubles)?);
-            // NaN has no place among bounds.
+            // NaN cannot be a bound.
             (!low.is_nan() && !high.is_nan())
                 .then(|| (Bound::Double(low.to_bits()), Bound::Double(high.to_bits())))
         }
@@ -166,7 +168,7 @@ fn bounds_of(array: &ArrayRef) -> Option<(Bound, Bound)> {
             Some((bound(min(decimals)?), bound(max(decimals)?)))
         }
         DataType::Utf8View => {
-            let (low, high) = text_bounds(array.as_string_view())?;
+            let (low, high) = string_min_max(array.as_string_view())?;
             (low.len().max(high.len()) <= BOUND_LEN_MAX_BYTES)
                 .then(|| (Bound::Text(low.into()), Bound::Text(high.into())))
         }
@@ -174,15 +176,15 @@ fn bounds_of(array: &ArrayRef) -> Option<(Bound, Bound)> {
     }
 }
 
-/// The bounds of two pairs; None if they are of different kinds.
-fn joined(one: (Bound, Bound), other: (Bound, Bound)) -> Option<Extent> {
+/// The union of two intervals, or `None` if their types differ.
+fn union_bounds(one: (Bound, Bound), other: (Bound, Bound)) -> Option<Extent> {
     Some(Extent::Between(
         if other.0.is_below(&one.0)? { other.0 } else { one.0 },
         if one.1.is_below(&other.1)? { other.1 } else { one.1 },
     ))
 }
 
-fn integers<T>(array: &ArrayRef) -> Option<(Bound, Bound)>
+fn integer_min_max<T>(array: &ArrayRef) -> Option<(Bound, Bound)>
 where
     T: ArrowPrimitiveType<Native: Into<i64> + datafusion::arrow::array::ArrowNativeTypeOp>,
 {
@@ -190,15 +192,15 @@ where
     Some((Bound::Integer(min(numbers)?.into()), Bound::Integer(max(numbers)?.into())))
 }
 
-/// The smallest and the largest text, in one pass; as good as free where all are short.
-fn text_bounds(strings: &StringViewArray) -> Option<(&str, &str)> {
+/// The minimum and maximum string, in one pass. It is very cheap if all strings are inline.
+fn string_min_max(strings: &StringViewArray) -> Option<(&str, &str)> {
     let views = strings.views();
-    let is_short = |view: &u128| *view as u32 <= MAX_INLINE_VIEW_LEN;
+    let is_inline = |view: &u128| *view as u32 <= MAX_INLINE_VIEW_LEN;
     let mut rows = (0..strings.len()).filter(|row| strings.is_valid(*row));
     let first = rows.next()?;
     let (mut low, mut high) = (first, first);
-    if views.iter().all(is_short) {
-        // Texts of this length are whole in their views: as numbers they have the order of texts.
+    if views.iter().all(is_inline) {
+        // These strings are inline, so their views can be compared as integer keys.
         let key = |row: usize| StringViewArray::inline_key_fast(views[row]);
         let (mut low_key, mut high_key) = (key(first), key(first));
         let mut take = |row: usize| {
@@ -215,11 +217,11 @@ fn text_bounds(strings: &StringViewArray) -> Option<(&str, &str)> {
             rows.for_each(take);
         }
     } else {
-        // Texts that come again have the same view, and lie more than eight bytes apart.
+        // Repeated strings share a view, and the offsets of long strings are over 8 bytes apart.
         let mut seen = vec![u128::MAX; 1024];
         for row in rows {
-            let place = (views[row] >> 99) as usize % 1024;
-            if std::mem::replace(&mut seen[place], views[row]) == views[row] {
+            let slot = (views[row] >> 99) as usize % 1024;
+            if std::mem::replace(&mut seen[slot], views[row]) == views[row] {
                 continue;
             }
             let text = strings.value(row);
@@ -272,20 +274,20 @@ impl Bound {
     }
 }
 
-/// Takes in what the tasks of one statement learn of one file.
+/// Merges the statistics that the tasks of one statement collect for one file.
 pub struct ZoneMapBuilder {
-    /// What an earlier pass learned.
+    /// The zone map of an earlier scan.
     known: Option<Arc<ZoneMap>>,
     range_len_bytes: u64,
     file_len_bytes: u64,
-    pass: Mutex<Pass>,
-    /// Called once, when all ranges of the pass are done and something is new.
-    keep: Box<dyn Fn(&ZoneMap) + Send + Sync>,
+    progress: Mutex<ScanProgress>,
+    /// Called once all zones of the scan are complete, if they add any statistics.
+    on_complete: Box<dyn Fn(&ZoneMap) + Send + Sync>,
 }
 
-struct Pass {
+struct ScanProgress {
     ranges: BTreeMap<u64, Zone>,
-    /// Ranges that are still to be read; none will be learned if one was read with a note.
+    /// The number of zones still to be read. It never reaches 0 if one was read with a note.
     missing_count: usize,
 }
 
@@ -296,26 +298,26 @@ impl std::fmt::Debug for ZoneMapBuilder {
 }
 
 impl ZoneMapBuilder {
-    /// Waits for `range_count` ranges of a file whose length is given if reading can start midway.
+    /// Expects `range_count` zones. `file_len_bytes` is given only if the file is splittable.
     pub fn new(
         known: Option<Arc<ZoneMap>>,
         file_len_bytes: Option<u64>,
         range_count: usize,
-        keep: Box<dyn Fn(&ZoneMap) + Send + Sync>,
+        on_complete: Box<dyn Fn(&ZoneMap) + Send + Sync>,
     ) -> Self {
-        let pass = Pass { ranges: BTreeMap::new(), missing_count: range_count };
+        let progress = ScanProgress { ranges: BTreeMap::new(), missing_count: range_count };
         ZoneMapBuilder {
             known,
             range_len_bytes: if file_len_bytes.is_some() { RANGE_LEN_BYTES } else { u64::MAX },
             file_len_bytes: file_len_bytes.unwrap_or(u64::MAX),
-            pass: Mutex::new(pass),
-            keep,
+            progress: Mutex::new(progress),
+            on_complete,
         }
     }
 
-    /// Whether something is to be learned of a column.
+    /// Whether the existing zone map lacks statistics for a column.
     pub fn wants(&self, column: &ColumnSpec) -> bool {
-        let (name, data_type) = (column.learned_name(), column.data_type.to_string());
+        let (name, data_type) = (column.zone_map_key(), column.data_type.to_string());
         self.known.as_ref().is_none_or(|known| {
             known.ranges.iter().filter(|range| range.row_count > 0).any(|range| {
                 range.columns.get(&name).is_none_or(|bounds| bounds.data_type != data_type)
@@ -323,23 +325,23 @@ impl ZoneMapBuilder {
         })
     }
 
-    /// Takes in a range that has been read; `None` if it gave a note.
-    fn take(&self, range_idx: u64, range: Option<Zone>) {
-        let mut pass = self.pass.lock();
+    /// Adds a zone that has been read, which is `None` if it produced a note.
+    fn add_zone(&self, range_idx: u64, range: Option<Zone>) {
+        let mut progress = self.progress.lock();
         let Some(range) = range else { return };
-        pass.ranges.insert(range_idx, range);
-        pass.missing_count = pass.missing_count.saturating_sub(1);
-        if pass.missing_count > 0 {
+        progress.ranges.insert(range_idx, range);
+        progress.missing_count = progress.missing_count.saturating_sub(1);
+        if progress.missing_count > 0 {
             return;
         }
-        let ranges = std::mem::take(&mut pass.ranges);
-        drop(pass);
-        if let Some(learned) = self.merged(ranges) {
-            (self.keep)(&learned);
+        let ranges = std::mem::take(&mut progress.ranges);
+        drop(progress);
+        if let Some(zone_map) = self.merged(ranges) {
+            (self.on_complete)(&zone_map);
         }
     }
 
-    /// All that is known now; None if nothing is new or the file is not known as a whole.
+    /// The updated zone map, or `None` if nothing is new or it would not cover the whole file.
     fn merged(&self, ranges: BTreeMap<u64, Zone>) -> Option<ZoneMap> {
         let Some(known) = &self.known else {
             let is_whole = ranges.keys().copied().eq(0..ranges.len() as u64);
@@ -354,32 +356,37 @@ impl ZoneMapBuilder {
     }
 }
 
-/// One task's way through the ranges of its piece.
-pub(crate) struct RangeWalk {
-    learner: Arc<ZoneMapBuilder>,
+/// Collects the statistics of the zones in one split.
+pub(crate) struct ZoneCollector {
+    zone_map_builder: Arc<ZoneMapBuilder>,
     range_idx: u64,
     start: u64,
     /// `row_number` of the reader when the range began.
     first_row: i64,
-    /// For each column of the reader: its bounds so far, unless nothing is learned of it.
+    /// The statistics so far for each column of the reader. The outer `None` means that they are
+    /// not collected.
     columns: Vec<Option<Option<ColumnBounds>>>,
     names: Vec<Option<String>>,
     is_clean: bool,
 }
 
-impl RangeWalk {
-    /// Begins at the record at `start`, which is the first one of its range.
-    pub(crate) fn new(learner: Arc<ZoneMapBuilder>, start: u64, columns: &[Wanted]) -> Self {
+impl ZoneCollector {
+    /// Starts with the record at `start`, which must be the first of its zone.
+    pub(crate) fn new(
+        zone_map_builder: Arc<ZoneMapBuilder>,
+        start: u64,
+        columns: &[Wanted],
+    ) -> Self {
         let names: Vec<_> = columns
             .iter()
             .map(|wanted| match wanted {
-                Wanted::Column(spec) if learner.wants(spec) => Some(spec.learned_name()),
+                Wanted::Column(spec) if zone_map_builder.wants(spec) => Some(spec.zone_map_key()),
                 _ => None,
             })
             .collect();
-        RangeWalk {
-            range_idx: start / learner.range_len_bytes,
-            learner,
+        ZoneCollector {
+            range_idx: start / zone_map_builder.range_len_bytes,
+            zone_map_builder,
             start,
             first_row: 0,
             columns: names.iter().map(|name| name.as_ref().map(|_| None)).collect(),
@@ -388,25 +395,25 @@ impl RangeWalk {
         }
     }
 
-    /// Records that begin at or behind this offset belong to a later range.
+    /// Records that start at or after this offset belong to a later zone.
     pub(crate) fn end(&self) -> u64 {
-        (self.range_idx + 1).saturating_mul(self.learner.range_len_bytes)
+        (self.range_idx + 1).saturating_mul(self.zone_map_builder.range_len_bytes)
     }
 
-    /// The range gave a note: nothing is learned of it.
-    pub(crate) fn spoil(&mut self) {
+    /// Discards the current zone, because it produced a note.
+    pub(crate) fn discard_zone(&mut self) {
         self.is_clean = false;
     }
 
-    /// Nothing is learned of a column in this range: some of its values were not decoded as usual.
-    pub(crate) fn forget(&mut self, column_idx: usize) {
+    /// Discards a column's statistics in this zone, because not all values were decoded as usual.
+    pub(crate) fn discard_column(&mut self, column_idx: usize) {
         self.columns[column_idx] = None;
     }
 
-    /// Takes in values of a column.
+    /// Adds values of a column to its statistics.
     pub(crate) fn observe(&mut self, column_idx: usize, array: &ArrayRef) {
         let Some(bounds) = &mut self.columns[column_idx] else { return };
-        let found = ColumnBounds::of(array);
+        let found = ColumnBounds::from_array(array);
         *bounds = Some(match bounds.take() {
             None => found,
             Some(before) => before.merge(found),
@@ -424,18 +431,20 @@ impl RangeWalk {
         }
     }
 
-    /// Ends the last range of a piece that ends at `offset`: of the file, or where a range begins.
+    /// Ends the last zone of a split. `offset` is the end of the file or the start of a zone.
     pub(crate) fn finish(mut self, offset: u64, is_end_of_file: bool, row_number: i64) {
         self.advance(offset, row_number);
-        let first_byte = self.range_idx.saturating_mul(self.learner.range_len_bytes);
-        if is_end_of_file && (first_byte < self.learner.file_len_bytes || self.range_idx == 0) {
+        let first_byte = self.range_idx.saturating_mul(self.zone_map_builder.range_len_bytes);
+        if is_end_of_file
+            && (first_byte < self.zone_map_builder.file_len_bytes || self.range_idx == 0)
+        {
             self.end_range(row_number);
         }
     }
 
     /// Whether the offset is the end of the file.
     pub(crate) fn ends_at(&self, offset: u64) -> bool {
-        offset >= self.learner.file_len_bytes
+        offset >= self.zone_map_builder.file_len_bytes
     }
 
     fn end_range(&mut self, row_number: i64) {
@@ -447,7 +456,7 @@ impl RangeWalk {
             .collect();
         let row_count = (row_number - self.first_row) as u64;
         let range = Zone { start: self.start, row_count, columns };
-        self.learner.take(self.range_idx, self.is_clean.then_some(range));
+        self.zone_map_builder.add_zone(self.range_idx, self.is_clean.then_some(range));
         for (name, bounds) in self.names.iter().zip(&mut self.columns) {
             *bounds = name.as_ref().map(|_| None);
         }
@@ -459,7 +468,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strings_have_the_bounds_that_sorting_gives() {
+    fn string_min_max_agrees_with_sorting() {
         let sets: [&[Option<&str>]; 6] = [
             &[Some("b"), None, Some("a\0"), Some("a"), Some("ä"), Some("")],
             &[Some("shop10"), Some("shop9"), Some("shop"), Some("shop\u{ff}")],
@@ -473,7 +482,7 @@ mod tests {
             sorted.sort_unstable();
             let expected = sorted.first().copied().zip(sorted.last().copied());
             let array: StringViewArray = set.iter().copied().collect();
-            assert_eq!(text_bounds(&array), expected, "{set:?}");
+            assert_eq!(string_min_max(&array), expected, "{set:?}");
         }
     }
 }

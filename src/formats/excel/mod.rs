@@ -182,7 +182,7 @@ impl FileFormat for ExcelFormat {
     }
 }
 
-/// Without the feature, workbooks are recognized and then refused.
+/// Without the feature, workbooks are recognized and then rejected.
 #[cfg(not(feature = "excel"))]
 mod disabled {
     use super::{Compression, FileLayout, FormatOptions, ReadRequest, Result, Rows, SourceFile};

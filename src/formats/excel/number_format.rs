@@ -1,6 +1,7 @@
 //! Number formats: what the display format of a numeric cell says about its meaning.
 
-/// The number formats that affect how a cell is read. calamine already tells dates from numbers.
+/// The number formats that affect how a cell is read. calamine already distinguishes dates from
+/// numbers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum NumberFormat {
     #[default]

@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sparse_sheet_is_refused_before_it_is_padded() {
+    fn a_sparse_sheet_is_rejected_before_it_is_padded() {
         let positions = (0..70_000).map(|row| (row, 0)).chain([(70_000, 16_383)]);
         assert_eq!(render_cells(positions.map(|position| (position, DataRef::Int(1)))), None);
     }

@@ -27,7 +27,7 @@ use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::csv::reader::shorten;
 use crate::formats::csv::reject::{OnError, Reject};
 use crate::formats::source_file::SourceFile;
-use crate::formats::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, rows_of};
+use crate::formats::{FileLayout, FormatDetails, ReadRequest, Rows, Wanted, iterate_batches};
 use crate::values::parse::LeadingZeros;
 use crate::values::parse::{Conversion, DateOrder, format_options};
 
@@ -72,7 +72,7 @@ pub(super) fn open(
     let own_positions: Vec<Option<usize>> = (0..details.columns.len()).map(Some).collect();
     let (mut reader, mut rows) = open_sheet(details, &own_positions, 0)?;
     let mut more = details.more.clone().into_iter();
-    Ok(rows_of(move || {
+    Ok(iterate_batches(move || {
         loop {
             let batch: Vec<u32> = rows.by_ref().take(batch_rows).collect();
             if !batch.is_empty() {
@@ -106,7 +106,7 @@ struct SheetReader {
     sheet: Sheet,
     request: Arc<ReadRequest>,
     on_error: OnError,
-    /// One for each wanted column, then for each checked one; `None` unless it is in the sheet.
+    /// One for each requested column, then for each checked one; `None` unless it is in the sheet.
     decoders: Vec<Option<Decoder>>,
     /// The rows in earlier batches, including rejected ones.
     row_count: i64,
@@ -325,7 +325,7 @@ impl InvalidCell<'_> {
                     column: Some(name.clone()),
                     expected: Some(expected),
                     text: Some(self.sheet.strings.text(&self.cell).to_string()),
-                    ..Reject::of(file, &self.to_error(request.dataset))
+                    ..Reject::from_error(file, &self.to_error(request.dataset))
                 };
                 let subject = format!("{file}: skipped invalid rows");
                 request.notes.tally(NoteKind::Rejected, &subject, 1, || reject.reason.clone());

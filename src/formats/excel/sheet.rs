@@ -131,7 +131,7 @@ impl Sheet {
     /// What a cell would be as a CSV field: NULL, a string, or a value of another type.
     pub(super) fn value_kind(&self, cell: &Cell) -> ValueKind {
         match cell.kind {
-            Kind::Text => ValueKind::of(self.strings.text(cell).trim()),
+            Kind::Text => ValueKind::classify(self.strings.text(cell).trim()),
             _ => ValueKind::Typed,
         }
     }

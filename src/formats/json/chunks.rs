@@ -69,7 +69,7 @@ pub(super) fn inspect(
 
 fn open(file: &Arc<SourceFile>, options: &CsvOptions, from: Position, end: u64) -> Result<Records> {
     let len = file.identity.len;
-    let input = file.read_piece(from.offset, end.clamp(from.offset, len), len)?;
+    let input = file.read_split(from.offset, end.clamp(from.offset, len), len)?;
     Ok(Records::new(input, &file.name, record_options(options), from, end))
 }
 

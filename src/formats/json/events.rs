@@ -12,7 +12,7 @@ use crate::formats::csv::decode::ColumnSpec;
 
 const SAMPLE_HINT: &str = "sample_size => -1 inspects all objects";
 
-/// Something that happened to a value and that the user must be told.
+/// Something that happened to a value and must be reported to the user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Event {
     DuplicateKey,
@@ -30,7 +30,8 @@ pub(super) struct Events {
     /// The count and the first line of each event at each path.
     counts: BTreeMap<(Event, Arc<str>), (u64, u64)>,
     rounded: Vec<(Arc<str>, u64)>,
-    /// For each path whose values an assignment rounds: the count, the subject and the first place.
+    /// For each path whose values an assignment rounds: the count, the subject and the first
+    /// position.
     assignments: BTreeMap<Arc<str>, (u64, String, Place)>,
 }
 
@@ -61,8 +62,8 @@ impl Events {
         self.counts.keys().any(|(event, _)| *event == Event::DuplicateKey)
     }
 
-    /// Moves the events to the notes of the statement. One note serves all files.
-    /// `uncounted_lines` gives the number of lines before the one that the reader took for the first.
+    /// Moves the events to the notes of the statement. One note serves all files. `uncounted_lines`
+    /// gives the number of lines before the one that the reader took for the first.
     pub(super) fn report(
         &mut self,
         file: &str,

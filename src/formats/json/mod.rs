@@ -128,7 +128,7 @@ impl FileFormat for JsonFormat {
     ) -> Result<Rows> {
         let json =
             layout.json().ok_or_else(|| Error::internal("a JSON file has no JSON layout"))?;
-        reader::open(file, layout.compression, json, part.piece, request)
+        reader::open(file, layout.compression, json, part.split, request)
     }
 
     fn is_splittable(&self, layout: &FileLayout) -> bool {
@@ -180,22 +180,23 @@ impl JsonLayout {
         }
     }
 
-    /// Splits the file at checkpoints into pieces of about this length, if there are several.
-    pub(crate) fn splits(&self, file: &Arc<SourceFile>, piece_len: u64) -> Option<Splits> {
-        let (mut pieces, mut start) = (Vec::new(), 0);
+    /// Splits the file at checkpoints into ranges of about this length, if there are several.
+    pub(crate) fn splits(&self, file: &Arc<SourceFile>, split_len: u64) -> Option<Splits> {
+        let (mut ranges, mut start) = (Vec::new(), 0);
         for checkpoint in &self.checkpoints {
-            // Rounding to the nearest checkpoint keeps the number of pieces close to the plan.
-            let target = piece_len.saturating_mul(pieces.len() as u64 + 1);
+            // Rounding to the nearest checkpoint keeps the number of splits close to the plan.
+            let target = split_len.saturating_mul(ranges.len() as u64 + 1);
             if checkpoint.offset + chunks::CHUNK_LEN_BYTES / 2 >= target {
-                pieces.push((start, checkpoint.offset));
+                ranges.push((start, checkpoint.offset));
                 start = checkpoint.offset;
             }
         }
-        pieces.push((start, file.identity.len));
-        (pieces.len() > 1).then(|| Splits::known(Arc::clone(file), Dialect::default(), pieces))
+        ranges.push((start, file.identity.len));
+        (ranges.len() > 1)
+            .then(|| Splits::from_record_ranges(Arc::clone(file), Dialect::default(), ranges))
     }
 
-    /// The position at which a piece of [`JsonLayout::splits`] starts.
+    /// The position at which a split of [`JsonLayout::splits`] starts.
     fn position_at(&self, offset: u64) -> Result<Position> {
         match self.checkpoints.binary_search_by_key(&offset, |checkpoint| checkpoint.offset) {
             Ok(idx) => Ok(self.checkpoints[idx]),
@@ -261,7 +262,8 @@ fn is_null_word(null_words: &[String], text: &[u8]) -> bool {
     null_words.iter().any(|word| word.as_bytes() == text)
 }
 
-/// JSON starts with an ASCII character, so two bytes identify UTF-16 even without a byte order mark.
+/// JSON starts with an ASCII character, so two bytes identify UTF-16 even without a byte order
+/// mark.
 fn detect_encoding(head: &[u8]) -> &'static Encoding {
     match head {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => UTF_16LE,

@@ -18,7 +18,7 @@ use crate::values::parse::{DateOrder, Notation, parse_double};
 
 /// Deeper values are read as JSON strings.
 const NESTING_MAX: usize = 64;
-/// A file with more distinct top-level keys is refused, because each key is a column.
+/// A file with more distinct top-level keys is rejected, because each key is a column.
 pub(super) const COLUMNS_MAX: usize = 20_000;
 /// The only column of a file whose records are not objects, named as in DuckDB.
 const VALUE_COLUMN: &[u8] = b"json";

@@ -1,8 +1,9 @@
-//! Provisional layouts: the layout of the start of a local file, confirmed by the scans that use it.
+//! Provisional layouts: the layout of the start of a local file, confirmed by the scans that use
+//! it.
 //!
 //! A statement that reads a whole file sees everything that inspection would have seen, so the file
 //! need not be parsed twice. Each scan infers the types of the columns that it decodes, and fails
-//! if they, the top-level keys or the guessed ends of its pieces differ from the layout.
+//! if they, the top-level keys or the guessed ends of its splits differ from the layout.
 //!
 //! Invariant: once [`Confirmation::is_complete`] holds, a complete inspection would have given the
 //! statement the same columns, and the same types for those that it uses.
@@ -35,7 +36,7 @@ struct State {
     /// The columns that the statement uses.
     required: HashSet<String>,
     /// The columns that were confirmed in each byte range, whose keys are confirmed as well.
-    pieces: BTreeMap<(u64, u64), HashSet<String>>,
+    splits: BTreeMap<(u64, u64), HashSet<String>>,
 }
 
 impl Confirmation {
@@ -51,7 +52,7 @@ impl Confirmation {
     /// Whether all required columns were confirmed from the start of the file to its end.
     pub(crate) fn is_complete(&self) -> bool {
         let (state, mut covered) = (self.state.lock(), 0);
-        for (&(start, end), columns) in &state.pieces {
+        for (&(start, end), columns) in &state.splits {
             if start <= covered && state.required.is_subset(columns) {
                 covered = covered.max(end);
             }
@@ -65,13 +66,13 @@ pub(crate) fn unconfirmed() -> Error {
     Error::internal("the layout of a JSON file was not confirmed by its scan")
 }
 
-/// Compares the records of one piece of a file with its provisional layout.
+/// Compares the records of one split of a file with its provisional layout.
 pub(super) struct Verifier {
     confirmation: Arc<Confirmation>,
     start: u64,
-    /// Where the next piece is assumed to begin, if there is one.
+    /// Where the next split is assumed to begin, if there is one.
     next: Option<Position>,
-    /// For each decoded column: its name, its shape in the layout and its values in this piece.
+    /// For each decoded column: its name, its shape in the layout and its values in this split.
     columns: Vec<(String, Shape, ColumnObserver)>,
 }
 
@@ -119,14 +120,14 @@ impl Verifier {
         if holds { Ok(()) } else { Err(unconfirmed()) }
     }
 
-    /// Records the piece as confirmed, if it ends where the next one was assumed to begin.
+    /// Records the split as confirmed, if it ends where the next one was assumed to begin.
     pub(super) fn finish(self, end: Position) -> Result<()> {
         if self.next.is_some_and(|next| (next.offset, next.state) != (end.offset, end.state)) {
             return Err(unconfirmed());
         }
         let range = (self.start, self.next.map_or(self.confirmation.file_len, |next| next.offset));
         let names = self.columns.into_iter().map(|(name, ..)| name);
-        self.confirmation.state.lock().pieces.entry(range).or_default().extend(names);
+        self.confirmation.state.lock().splits.entry(range).or_default().extend(names);
         Ok(())
     }
 }

@@ -24,16 +24,16 @@ use crate::common::notes::{Counts, NoteKind};
 use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
-use crate::formats::csv::Piece;
+use crate::formats::csv::Split;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::reject::{OnError, Reject};
 use crate::formats::source_file::SourceFile;
-use crate::formats::{ReadRequest, Rows, Wanted, rows_of};
+use crate::formats::{ReadRequest, Rows, Wanted, iterate_batches};
 
 /// A batch ends after this many bytes of input.
 const BATCH_LEN_MAX_BYTES: u64 = 16 << 20;
 
-/// Opens a JSON file, or a piece of it, for reading.
+/// Opens a JSON file, or a split of it, for reading.
 ///
 /// # Errors
 /// When the file cannot be opened, or changed since it was listed.
@@ -41,12 +41,12 @@ pub(super) fn open(
     file: &Arc<SourceFile>,
     compression: Compression,
     layout: &JsonLayout,
-    piece: Option<&Piece>,
+    split: Option<&Split>,
     request: &Arc<ReadRequest>,
 ) -> Result<Rows> {
-    let (input, from, end) = match piece.map(|piece| piece.splits.bounds(piece.idx)) {
+    let (input, from, end) = match split.map(|split| split.splits.bounds(split.idx)) {
         Some((start, end)) => {
-            (file.read_piece(start, end, file.identity.len)?, layout.position_at(start)?, end)
+            (file.read_split(start, end, file.identity.len)?, layout.position_at(start)?, end)
         }
         None => {
             let (input, _) = open_text(file.read_all()?, &file.name, compression, layout.encoding)?;
@@ -63,7 +63,7 @@ pub(super) fn open(
     if reader.verifier.is_some() && from.offset > 0 {
         reader.uncounted = Some((Arc::clone(file), from.offset));
     }
-    Ok(rows_of(move || reader.next_batch()))
+    Ok(iterate_batches(move || reader.next_batch()))
 }
 
 /// The number of newlines before an offset of a file, unless it cannot be read.
@@ -147,7 +147,7 @@ impl JsonReader {
             match self.records.advance()? {
                 Next::Record => kept.push(self.decode_record()?),
                 Next::Invalid { error, offset, text } => {
-                    let reject = Reject::of(self.records.file_name(), &error);
+                    let reject = Reject::from_error(self.records.file_name(), &error);
                     self.policy.reject(Reject { byte: Some(offset), text: Some(text), ..reject });
                     self.policy.request.rejects.count_rows(1)?;
                 }
@@ -267,7 +267,7 @@ impl ErrorPolicy {
                 column: Some(spec.name.clone()),
                 expected: Some(expected),
                 text: Some(text),
-                ..Reject::of(records.file_name(), &error)
+                ..Reject::from_error(records.file_name(), &error)
             });
         }
         Ok(self.on_error == OnError::Null)

@@ -101,7 +101,8 @@ pub(super) struct Records {
 }
 
 impl Records {
-    /// Reads the records that begin between `from` and `end`; `input` is UTF-8 and starts at `from`.
+    /// Reads the records that begin between `from` and `end`; `input` is UTF-8 and starts at
+    /// `from`.
     pub(super) fn new(
         input: Box<dyn Read + Send>,
         name: &str,
@@ -175,7 +176,7 @@ impl Records {
         self.line(self.record_start + offset)
     }
 
-    /// The place of an offset in the current record.
+    /// The line and column of an offset in the current record.
     pub(super) fn place_in_record(&self, offset: usize) -> Place {
         let at = self.record_start + offset;
         let column = self.line_offset(at).map(|line| self.buffer_offset + at as u64 - line + 1);

@@ -10,7 +10,7 @@ use super::tokenizer::Tape;
 use super::*;
 use crate::common::notes::Notes;
 use crate::formats::Wanted;
-use crate::formats::csv::Piece;
+use crate::formats::csv::Split;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::reject::Rejects;
 
@@ -99,7 +99,7 @@ fn to_json(array: &dyn Array, row: usize) -> Value {
     }
 }
 
-/// Inspects the text in chunks and reads each chunk as a piece; returns the rows and the pieces.
+/// Inspects the text in chunks and reads each chunk as a split; returns the rows and the splits.
 fn read(text: &str, chunk_len: u64, on_error: OnError) -> Result<(Vec<Value>, usize)> {
     let file = SourceFile::from_bytes("t.json".into(), text.as_bytes().to_vec().into());
     let options = CsvOptions { on_error, ..CsvOptions::default() };
@@ -117,20 +117,20 @@ fn read(text: &str, chunk_len: u64, on_error: OnError) -> Result<(Vec<Value>, us
         rejects: Arc::new(Rejects::default()),
         notes: Notes::default(),
     });
-    let pieces: Vec<Option<Piece>> = match layout.splits(&file, 1).map(Arc::new) {
-        Some(splits) => (0..splits.piece_count())
-            .map(|idx| Some(Piece { splits: Arc::clone(&splits), idx }))
+    let parts: Vec<Option<Split>> = match layout.splits(&file, 1).map(Arc::new) {
+        Some(splits) => (0..splits.split_count())
+            .map(|idx| Some(Split { splits: Arc::clone(&splits), idx }))
             .collect(),
         None => vec![None],
     };
     let mut rows = Vec::new();
-    for piece in &pieces {
-        for batch in reader::open(&file, Compression::None, &layout, piece.as_ref(), &request)? {
+    for split in &parts {
+        for batch in reader::open(&file, Compression::None, &layout, split.as_ref(), &request)? {
             let batch = datafusion::arrow::array::StructArray::from(batch?);
             rows.extend((0..batch.len()).map(|row| without_nulls(&to_json(&batch, row))));
         }
     }
-    Ok((rows, pieces.len()))
+    Ok((rows, parts.len()))
 }
 
 #[test]
@@ -141,9 +141,9 @@ fn rows_equal_those_of_serde_json_however_the_file_is_written_and_split() {
         let text = write(&rows, seed, seed % 8 < 4);
         let expected: Vec<Value> = rows.iter().map(without_nulls).collect();
         for chunk_len in [chunks::CHUNK_LEN_BYTES, text.len() as u64 / 7, 150] {
-            let (found, piece_count) = read(&text, chunk_len, OnError::Error).expect("valid JSON");
+            let (found, split_count) = read(&text, chunk_len, OnError::Error).expect("valid JSON");
             assert_eq!(found, expected, "seed {seed}, chunks of {chunk_len}");
-            assert_eq!(piece_count > 1, chunk_len < text.len() as u64, "seed {seed}");
+            assert_eq!(split_count > 1, chunk_len < text.len() as u64, "seed {seed}");
         }
     }
 }

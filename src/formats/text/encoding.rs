@@ -11,43 +11,43 @@ use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use crate::common::error::{Error, ErrorCode, Place};
 
 const BLOCK_LEN_BYTES: usize = 64 * 1024;
-/// Latin scripts are mostly ASCII: with fewer other bytes than one in so many, the guess is theirs.
+/// Latin scripts are mostly ASCII, so one is assumed if fewer than one in this many bytes is not.
 const ASCII_SHARE: usize = 100;
-/// No letters there, but in files of old Macs: `Å`, `ç`, `è`, `ê` and `ù`.
+/// Undefined in Windows-1252, but letters in Mac Roman: `Å`, `ç`, `è`, `ê` and `ù`.
 const NOT_IN_WINDOWS_1252: [u8; 5] = [0x81, 0x8d, 0x8f, 0x90, 0x9d];
 
-/// What the first bytes of a file say about its encoding.
+/// The encoding that was detected from the first bytes of a file.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Detected {
     /// The encoding.
     pub encoding: &'static Encoding,
-    /// Bytes of the byte order mark.
+    /// The length of the byte order mark.
     pub mark_len_bytes: usize,
     /// Whether it is only a guess.
     pub guessed: bool,
 }
 
-/// Finds the encoding of a file that starts with `head`; `cut` if more follows.
-pub(crate) fn detect(head: &[u8], cut: bool) -> Detected {
+/// Detects the encoding of a file that starts with `head`. `truncated` is true if more follows.
+pub(crate) fn detect(head: &[u8], truncated: bool) -> Detected {
     if let Some((encoding, mark_len_bytes)) = Encoding::for_bom(head) {
         return Detected { encoding, mark_len_bytes, guessed: false };
     }
-    let sure = |encoding| Detected { encoding, mark_len_bytes: 0, guessed: false };
-    if let Some(encoding) = wide_without_mark(head) {
+    let certain = |encoding| Detected { encoding, mark_len_bytes: 0, guessed: false };
+    if let Some(encoding) = detect_utf16_without_bom(head) {
         return Detected { encoding, mark_len_bytes: 0, guessed: true };
     }
     match std::str::from_utf8(head) {
-        Ok(_) => sure(UTF_8),
-        Err(error) if cut && error.error_len().is_none() => sure(UTF_8),
-        Err(_) if is_nearly_utf_8(head) => sure(UTF_8),
+        Ok(_) => certain(UTF_8),
+        Err(error) if truncated && error.error_len().is_none() => certain(UTF_8),
+        Err(_) if is_nearly_utf_8(head) => certain(UTF_8),
         Err(_) => {
-            let foreign = head.iter().filter(|byte| !byte.is_ascii()).count();
-            let encoding = if foreign * ASCII_SHARE < head.len() || has_symbols_only(head) {
+            let non_ascii_count = head.iter().filter(|byte| !byte.is_ascii()).count();
+            let encoding = if non_ascii_count * ASCII_SHARE < head.len() || has_symbols_only(head) {
                 encoding_rs::WINDOWS_1252
             } else {
                 let deny = chardetng::Iso2022JpDetection::Deny;
                 let mut detector = chardetng::EncodingDetector::new(deny);
-                detector.feed(head, !cut);
+                detector.feed(head, !truncated);
                 detector.guess(None, chardetng::Utf8Detection::Deny)
             };
             let is_mac = encoding == encoding_rs::WINDOWS_1252
@@ -58,31 +58,31 @@ pub(crate) fn detect(head: &[u8], cut: bool) -> Detected {
     }
 }
 
-/// Whether all other bytes are symbols of Latin texts, such as those of `5 µm`, `20°` and `10£`, which a guess by letters
-/// takes for half of something else.
+/// Whether all non-ASCII bytes are common Latin symbols, as in `5 µm`, `20°` and `10£`. The
+/// statistical detector would take them for half of a multi-byte character.
 fn has_symbols_only(head: &[u8]) -> bool {
     let is_symbol = |(at, byte): (usize, &u8)| match byte {
         0x80 | 0xa7 | 0xb0 | 0xb5 => true,
-        // Elsewhere a letter.
+        // In other encodings this byte is a letter.
         0xa3 => at.checked_sub(1).is_some_and(|before| head[before].is_ascii_digit()),
         byte => byte.is_ascii(),
     };
     head.iter().enumerate().all(is_symbol)
 }
 
-/// Whether most characters beyond ASCII are UTF-8, which no text in another encoding is by chance: what is
-/// wrong is an error then, and not a reason to read all the others wrongly.
+/// Whether most non-ASCII characters are valid UTF-8, which does not happen by chance. The invalid
+/// ones are then errors, and not a reason to misread all the others.
 fn is_nearly_utf_8(head: &[u8]) -> bool {
-    let (mut right, mut wrong) = (0, 0);
+    let (mut valid_count, mut invalid_count) = (0, 0);
     for chunk in head.utf8_chunks() {
-        right += chunk.valid().chars().filter(|char| !char.is_ascii()).count();
-        wrong += usize::from(!chunk.invalid().is_empty());
+        valid_count += chunk.valid().chars().filter(|char| !char.is_ascii()).count();
+        invalid_count += usize::from(!chunk.invalid().is_empty());
     }
-    right > 2 * wrong
+    valid_count > 2 * invalid_count
 }
 
-/// UTF-16 of mostly Latin text: every other byte is zero, and hardly any of the others.
-fn wide_without_mark(head: &[u8]) -> Option<&'static Encoding> {
+/// Detects UTF-16 of mostly Latin text: every other byte is zero, and hardly any of the rest.
+fn detect_utf16_without_bom(head: &[u8]) -> Option<&'static Encoding> {
     memchr::memchr(0, head)?;
     let (pairs, _) = head.as_chunks::<2>();
     let zeros = |at: usize| pairs.iter().filter(|pair| pair[at] == 0).count();
@@ -97,14 +97,14 @@ fn wide_without_mark(head: &[u8]) -> Option<&'static Encoding> {
     }
 }
 
-/// Turns bytes of any encoding into UTF-8.
+/// Transcodes bytes of any encoding to UTF-8.
 pub(crate) struct Utf8Reader<R> {
     inner: R,
     decoder: Decoder,
     raw: Vec<u8>,
     raw_start: usize,
     raw_end: usize,
-    /// Decoded text that is not handed out yet: `text[text_start..]`.
+    /// The decoded text that has not been returned yet is `text[text_start..]`.
     text: String,
     text_start: usize,
     at_end: bool,

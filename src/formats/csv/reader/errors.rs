@@ -4,40 +4,40 @@
 //! only when an error or a note needs it.
 
 use super::CsvReader;
-use super::table_end::Rest;
+use super::table_end::TrailingLines;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, TypeMismatch};
 use crate::common::units::{format_bytes, format_counted, quote_literal, show_count};
-use crate::formats::csv::decode::{ColumnSpec, Misread};
+use crate::formats::csv::decode::{ColumnSpec, ValueIssue};
 use crate::formats::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
 
 impl CsvReader {
-    /// The line, counted from 1, of a position in the buffer.
-    pub(super) fn line_of(&self, position: usize) -> u64 {
-        *self.input.lines_before + self.lines_dropped + self.newlines_before(position) + 1
+    /// The 1-based line number of a position in the buffer.
+    pub(super) fn line_number(&self, position: usize) -> u64 {
+        *self.input.lines_before + self.lines_before_buffer + self.newlines_before(position) + 1
     }
 
-    /// The place of the byte `at` of the record that starts at `record` in the buffer.
-    pub(super) fn place(&self, record: usize, at: usize) -> Place {
+    /// The line and column of byte `at` of the record that starts at `record` in the buffer.
+    pub(super) fn locate(&self, record: usize, at: usize) -> Place {
         let text = &self.buffer[record..(record + at).min(self.filled)];
         let line_start =
             memchr::memrchr(self.input.dialect.newline, text).map_or(0, |found| found + 1);
         Place::File {
             path: self.input.name.clone(),
-            line: Some(self.line_of(record + at)),
+            line: Some(self.line_number(record + at)),
             column: Some((at - line_start) as u64 + 1),
         }
     }
 
     pub(super) fn value_error(
         &self,
-        misread: Misread,
+        issue: ValueIssue,
         spec: &ColumnSpec,
         field: Field,
         text: &str,
     ) -> Error {
-        let place = self.place(self.position, field.start);
+        let place = self.locate(self.position, field.start);
         let (name, file) = (&spec.name, &self.input.name);
-        if misread == Misread::NotUtf8 {
+        if issue == ValueIssue::NotUtf8 {
             return Error::data(format!("column `{name}` contains invalid UTF-8: {text:?}"))
                 .with_code(ErrorCode::BadFileFormat)
                 .at(place)
@@ -72,10 +72,10 @@ impl CsvReader {
             format_counted(found as u64, "field")
         ))
         .with_code(ErrorCode::BadFileFormat)
-        .at(self.place(self.position, at));
+        .at(self.locate(self.position, at));
         let call =
             |option: &str| format!("read_csv({}, {option})", quote_literal(&self.input.name));
-        let line = self.line_of(self.position);
+        let line = self.line_number(self.position);
         let is_comment = self.buffer[self.position..self.filled].starts_with(b"#");
         let delimiter = self.input.dialect.delimiter_text().unwrap_or_default();
         let quoting = format!("values that contain '{delimiter}' must be quoted");
@@ -90,7 +90,7 @@ impl CsvReader {
         }
         let rest = self.find_table_end();
         let skip_rest = |count: usize| call(&format!("skip_footer => {count}"));
-        if let Some(Rest { line_count, header_line: Some(header) }) = rest {
+        if let Some(TrailingLines { line_count, header_line: Some(header) }) = rest {
             // Padding its rows would mix the two tables.
             let first = skip_rest(line_count);
             return error
@@ -106,12 +106,12 @@ impl CsvReader {
         } else {
             format!("{quoting}; to skip such rows: {}", call("ragged => 'reject'"))
         };
-        let outside = if line == 1 || line == 2 && (found > width || found == 1) {
+        let skip_hint = if line == 1 || line == 2 && (found > width || found == 1) {
             Some(format!("if line 1 is a title: {}", call("skip => 1")))
         } else {
             rest.map(|rest| format!("if this is a footer: {}", skip_rest(rest.line_count)))
         };
-        outside.into_iter().chain([hint]).fold(error, Error::hint)
+        skip_hint.into_iter().chain([hint]).fold(error, Error::hint)
     }
 
     pub(super) fn malformed_error(&self, malformed: Malformed) -> Error {
@@ -121,13 +121,13 @@ impl CsvReader {
             quote_literal(file)
         );
         match malformed {
-            Malformed::TooWide => return too_wide(file).at(self.place(self.position, 0)),
+            Malformed::TooWide => return too_wide(file).at(self.locate(self.position, 0)),
             Malformed::UnclosedQuote(at) => {
-                Error::data("unterminated quoted field").at(self.place(self.position, at))
+                Error::data("unterminated quoted field").at(self.locate(self.position, at))
             }
             Malformed::TextAfterQuote(at) => {
                 let error = Error::data("unexpected character after a closing quote")
-                    .at(self.place(self.position, at));
+                    .at(self.locate(self.position, at));
                 match self.buffer[self.position + at..self.filled] {
                     [delimiter @ (b',' | b';' | b'|'), b'"', ..] => error.hint(format!(
                         "if this is the delimiter: read_csv({}, delim => '{}')",
@@ -143,11 +143,12 @@ impl CsvReader {
     }
 
     pub(super) fn too_long_error(&self) -> Error {
-        too_long(&self.input.name, self.input.record_len_max_bytes).at(self.place(self.position, 0))
+        too_long(&self.input.name, self.input.record_len_max_bytes)
+            .at(self.locate(self.position, 0))
     }
 }
 
-/// The error of a record that does not end, without its place.
+/// The error for a record that exceeds the maximum length, without a position.
 pub(crate) fn too_long(name: &str, len_max_bytes: usize) -> Error {
     let len_max = format_bytes(len_max_bytes as u64);
     Error::new(ErrorKind::Limit, format!("record exceeds the maximum size of {len_max}")).hint(
@@ -159,7 +160,7 @@ pub(crate) fn too_long(name: &str, len_max_bytes: usize) -> Error {
     )
 }
 
-/// The error of [`Malformed::TooWide`], without its place.
+/// The error for [`Malformed::TooWide`], without a position.
 pub(crate) fn too_wide(file_name: &str) -> Error {
     Error::data(format!("record has more than {} fields", show_count(FIELDS_MAX as u64)))
         .with_code(ErrorCode::BadFileFormat)

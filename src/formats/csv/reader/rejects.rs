@@ -9,26 +9,27 @@ use super::{Column, CsvReader};
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
 use crate::common::units::quote_literal;
-use crate::formats::csv::decode::Misread;
+use crate::formats::csv::decode::ValueIssue;
 use crate::formats::csv::dialect::Ragged;
 use crate::formats::csv::reject::{OnError, Reject};
 use crate::formats::csv::tokenizer::Field;
 
 impl CsvReader {
-    /// Deals with a value that does not fit its column, in the record at `position`.
+    /// Applies `on_error` to an invalid value in the record at `position`, or reports a rounded
+    /// one.
     pub(super) fn handle_invalid_value(
         &mut self,
-        misread: Misread,
+        issue: ValueIssue,
         column_idx: usize,
         field: Field,
         row: usize,
     ) -> Result<()> {
         let Column::Field { builder, .. } = &self.columns[column_idx] else { return Ok(()) };
         let spec = builder.spec();
-        if misread == Misread::Rounded {
+        if issue == ValueIssue::Rounded {
             // The values are counted at the end of the batch.
             let order = Some((self.input.name.clone(), self.offset(), 0));
-            let place = || self.place(self.position, field.start).to_string();
+            let place = || self.locate(self.position, field.start).to_string();
             let subject = spec.describe_rounding();
             self.request.notes.tally_in_order(NoteKind::Rounded, &subject, 0, order, place);
             return Ok(());
@@ -37,13 +38,13 @@ impl CsvReader {
         if self.input.on_error == OnError::Null {
             let subject = format!("treated invalid {expected} values in `{}` as NULL", spec.name);
             self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
-                self.place(self.position, field.start).to_string()
+                self.locate(self.position, field.start).to_string()
             });
             return Ok(());
         }
         let record = &self.buffer[self.position..self.filled];
         let text = String::from_utf8_lossy(&self.tokenizer.value(record, field)).into_owned();
-        let error = self.value_error(misread, spec, field, &text);
+        let error = self.value_error(issue, spec, field, &text);
         if self.input.on_error == OnError::Error {
             return Err(error);
         }
@@ -51,13 +52,13 @@ impl CsvReader {
             column: Some(spec.name.clone()),
             expected: Some(expected),
             text: Some(text),
-            ..Reject::of(&self.input.name, &error)
+            ..Reject::from_error(&self.input.name, &error)
         });
-        self.bad_rows.push(row);
+        self.rejected_rows.push(row);
         Ok(())
     }
 
-    /// Counts and keeps what could not be read.
+    /// Counts a rejected row in a note and passes it to the collector.
     fn reject(&self, reject: Reject) {
         let subject = format!("{}: skipped invalid rows", self.input.name);
         self.request.notes.tally(NoteKind::Rejected, &subject, 1, || {
@@ -66,7 +67,7 @@ impl CsvReader {
         self.request.rejects.push(Reject { byte: Some(self.offset()), ..reject });
     }
 
-    /// Leaves out a whole record, where the user asked for it.
+    /// Skips the current record if `on_error` allows it, and otherwise returns the error.
     pub(super) fn reject_record(&self, error: Error) -> Result<()> {
         if self.input.on_error != OnError::Reject {
             return Err(error);
@@ -81,12 +82,13 @@ impl CsvReader {
         let text = &record[..rest.map_or(record.len(), |len| known_len + len)];
         self.reject(Reject {
             text: Some(shorten(String::from_utf8_lossy(text).trim_end_matches('\r'))),
-            ..Reject::of(&self.input.name, error)
+            ..Reject::from_error(&self.input.name, error)
         });
         self.request.rejects.count_rows(1)
     }
 
-    /// Deals with a record of the wrong width; returns false if it is no row at all.
+    /// Applies `ragged` to a record with the wrong number of fields. Returns false if it is
+    /// skipped.
     pub(super) fn handle_ragged_row(&mut self) -> Result<bool> {
         if self.is_blank() {
             return Ok(false);
@@ -99,19 +101,19 @@ impl CsvReader {
         if found > width && extra_is_empty {
             let subject =
                 format!("{}: ignored empty fields after the last column", self.input.name);
-            self.tally_padded(&subject);
+            self.count_repaired_row(&subject);
             self.fields.truncate(width);
             return Ok(true);
         }
         if found < width && matches!(self.input.ragged, Ragged::Pad | Ragged::Fit) {
             let subject = format!("{}: padded short rows with NULL", self.input.name);
-            self.tally_padded(&subject);
+            self.count_repaired_row(&subject);
             return Ok(true);
         }
         if found > width && self.input.ragged == Ragged::Fit {
             let subject =
                 format!("{}: ignored extra fields after the last column", self.input.name);
-            self.tally_padded(&subject);
+            self.count_repaired_row(&subject);
             self.fields.truncate(width);
             return Ok(true);
         }
@@ -124,30 +126,30 @@ impl CsvReader {
         Ok(false)
     }
 
-    /// Counts a record that was padded or cut; only the first one's line is looked for.
-    fn tally_padded(&mut self, subject: &str) {
-        if let Some(ranges) = &mut self.ranges {
-            ranges.spoil();
+    /// Counts a repaired record in a note. The line number is computed only for the first one.
+    fn count_repaired_row(&mut self, subject: &str) {
+        if let Some(zones) = &mut self.zones {
+            zones.discard_zone();
         }
-        let line = || format!("line {}", self.line_of(self.position));
+        let line = || format!("line {}", self.line_number(self.position));
         self.request.notes.tally(NoteKind::Padded, subject, 1, line);
     }
 
-    /// Counts a record whose quotes do not pair, where that is no error.
-    pub(super) fn tally_stray_quotes(&mut self, record_len: usize) {
+    /// Counts a record with unpaired quotes, if the dialect tolerates them.
+    pub(super) fn count_stray_quotes(&mut self, record_len: usize) {
         if self.input.dialect.strict {
             return;
         }
         let record = &self.buffer[self.position..self.position + record_len];
         if self.tokenizer.has_strays(record, &self.fields) {
-            self.tally_padded(&format!(
+            self.count_repaired_row(&format!(
                 "{}: treated stray quotes as ordinary characters",
                 self.input.name
             ));
         }
     }
 
-    pub(super) fn report_tallies(&mut self) {
+    pub(super) fn report_column_notes(&mut self) {
         for (column_idx, column) in self.columns.iter_mut().enumerate() {
             let Column::Field { builder, .. } = column else { continue };
             let name = builder.spec().name.clone();
@@ -156,8 +158,8 @@ impl CsvReader {
                 || builder.rounded_count > 0
                 || builder.assignment_rounded_count > 0
                 || builder.respelled_seen.is_some();
-            if let (true, Some(ranges)) = (has_note, &mut self.ranges) {
-                ranges.forget(column_idx);
+            if let (true, Some(zones)) = (has_note, &mut self.zones) {
+                zones.discard_column(column_idx);
             }
             if let Some((count, word)) = builder.null_words_seen.take() {
                 let subject = format!("treated '{word}' and similar values as NULL");

@@ -1,6 +1,6 @@
 //! Lines that are not rows: applies the shape of a file while it is read.
 //!
-//! Invariant: a range in which the reader skips a line is not recorded in the zone map, so a later
+//! Invariant: a zone in which the reader skips a line is not recorded in the zone map, so a later
 //! `count(*)` reads it again and repeats the note.
 
 use super::CsvReader;
@@ -24,55 +24,57 @@ impl CsvReader {
         let record = &self.buffer[self.position..self.position + record_len];
         let skipped = self.input.shape.filter.classify(record, self.offset(), self.fields.len());
         let Some(skipped) = skipped else { return false };
-        if let Some(ranges) = &mut self.ranges {
-            ranges.spoil();
+        if let Some(zones) = &mut self.zones {
+            zones.discard_zone();
         }
         let (name, subject) = (&self.input.name, skipped.subject());
         let order = Some((name.clone(), self.offset(), 0));
         self.request.notes.tally_in_order(NoteKind::Dialect, subject, 1, order, || {
-            skipped.describe_first(name, self.line_of(self.position), record)
+            skipped.describe_first(name, self.line_number(self.position), record)
         });
         true
     }
 
     /// At the end of the input, makes the bytes that were held back readable, up to the footer.
     pub(super) fn release_tail(&mut self) -> Result<()> {
-        let Some(PendingFooter { names, data }) = self.input.pending.take() else {
+        let Some(PendingFooter { names, data }) = self.input.pending_footer.take() else {
             return Err(Error::internal("the end of a CSV file was held back without a footer"));
         };
         let mut shape = std::mem::take(&mut self.input.shape);
         let (dialect, offset) = (&self.input.dialect, self.buffer_start + self.filled as u64);
         let excerpt = Excerpt {
             file_name: &self.input.name,
-            text: &self.buffer[self.filled..self.filled + self.held_len],
+            text: &self.buffer[self.filled..self.filled + self.withheld_len],
             newline: dialect.newline,
             offset,
             first_line: None,
         };
         let tail =
             Tail { excerpt, is_complete: offset == self.input.start, dialect, names: &names };
-        let first_line = || Some(self.line_of(self.filled));
+        let first_line = || Some(self.line_number(self.filled));
         let notes =
             tail.resolve(&mut shape, |shape| data.check_totals(dialect, shape), first_line)?;
         notes.iter().for_each(|note| self.request.notes.add_file_note(note));
-        if let Some(ranges) = self.ranges.as_mut().filter(|_| !notes.is_empty()) {
-            ranges.spoil();
+        if let Some(zones) = self.zones.as_mut().filter(|_| !notes.is_empty()) {
+            zones.discard_zone();
         }
-        self.filled += shape.footer.offset().map_or(self.held_len, |end| (end - offset) as usize);
-        self.held_len = 0;
+        self.filled +=
+            shape.footer.offset().map_or(self.withheld_len, |end| (end - offset) as usize);
+        self.withheld_len = 0;
         self.input.shape = shape;
         Ok(())
     }
 
-    /// Whether a text that starts with a detected comment character starts with a row instead.
+    /// Whether a line that starts with a detected comment character is a row and not a comment.
     pub(super) fn is_row(&self, text: &[u8]) -> bool {
         let end = memchr::memchr(self.input.dialect.newline, text);
         let end = end.or(self.at_end.then_some(text.len()));
-        self.input.shape.filter.checks_comments() && end.is_some_and(|end| self.fits(&text[..end]))
+        self.input.shape.filter.checks_comments()
+            && end.is_some_and(|end| self.has_row_fields(&text[..end]))
     }
 
     /// Whether a line that starts with `#` has the fields of a row.
-    fn fits(&self, line: &[u8]) -> bool {
+    fn has_row_fields(&self, line: &[u8]) -> bool {
         let width = self.input.width;
         match self.input.dialect.delimiter {
             Some(delimiter) if delimiter != b' ' && width > 1 => {
@@ -90,17 +92,17 @@ impl CsvReader {
     pub(super) fn has_hash_rows(&self) -> bool {
         let mut lines =
             self.buffer[..self.filled].split(|byte| *byte == self.input.dialect.newline);
-        lines.any(|line| line.starts_with(b"#") && self.fits(line))
+        lines.any(|line| line.starts_with(b"#") && self.has_row_fields(line))
     }
 
-    /// Refuses a `#Fields:` comment that changes the columns in the middle of a log.
+    /// Rejects a `#Fields:` comment that changes the columns in the middle of a log.
     pub(super) fn check_field_list(&self, comment: &[u8]) -> Result<()> {
         match (&self.input.shape.field_list, field_list(comment)) {
             (Some(first), Some(list)) if first != list => Err(Error::data(
                 "the log changes its columns: this #Fields line differs from the first",
             )
             .with_code(ErrorCode::BadFileFormat)
-            .at(self.place(self.position, 0))
+            .at(self.locate(self.position, 0))
             .hint("split the file before this line, and read the parts together")),
             _ => Ok(()),
         }

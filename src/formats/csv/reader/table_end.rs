@@ -1,26 +1,28 @@
-//! Whether a row of another width is where the table ends, for the hints of its error.
+//! Detects whether a row with the wrong number of fields marks the end of the table, so that its
+//! error can suggest `skip_footer` or `skip`.
 //!
-//! Invariant: no hint skips a later row of the table without saying that it is in another one.
+//! Invariant: a hint never skips later rows without saying that they belong to another table.
 
 use super::CsvReader;
 use crate::formats::csv::shape::trim_line_ending;
 use crate::formats::csv::sniff::sample::{Record, read_records};
 use crate::formats::csv::sniff::votes::has_typed_value;
 
-/// The header of another table is among so many records.
+/// The number of records that are searched for the header of another table.
 const TITLE_RECORDS_MAX: usize = 5;
 
 /// The lines from the current record to the end of the file.
-pub(super) struct Rest {
+pub(super) struct TrailingLines {
     /// The value of `skip_footer` that skips them.
     pub(super) line_count: usize,
-    /// The line of the header, if they have another table. Otherwise they are a footer.
+    /// The line of the header, if the lines contain another table. Otherwise they are a footer.
     pub(super) header_line: Option<u64>,
 }
 
 impl CsvReader {
-    /// `None` if the table may go on or has no rows yet, or the end of the file is not in the buffer.
-    pub(super) fn find_table_end(&self) -> Option<Rest> {
+    /// Returns `None` if the table may continue or has no rows yet, or if the end of the file is
+    /// not in the buffer.
+    pub(super) fn find_table_end(&self) -> Option<TrailingLines> {
         let (dialect, text) = (&self.input.dialect, &self.buffer[self.position..self.filled]);
         let count_newlines = |text: &[u8]| memchr::memchr_iter(dialect.newline, text).count();
         let line_count = match self.input.shape.footer.line_count()? {
@@ -31,19 +33,19 @@ impl CsvReader {
         };
         let records = read_records(dialect, text, false, usize::MAX);
         let first = records.first()?;
-        let is_apart =
+        let is_separated =
             first.cell(0).trim().is_empty() && first.values.len() == 1 || self.follows_empty_line();
-        if let Some(header) = find_header(&records).filter(|_| is_apart) {
-            let header_line = Some(self.line_of(self.position + header.start));
-            return Some(Rest { line_count, header_line });
+        if let Some(header) = find_header(&records).filter(|_| is_separated) {
+            let header_line = Some(self.line_number(self.position + header.start));
+            return Some(TrailingLines { line_count, header_line });
         }
         let has_words = first.cell(0).contains(char::is_alphabetic)
             && (first.values.len() == 1 || first.cell(0).contains(' '));
         let malformed = &text[records.last()?.end..];
         let has_later_row = records[1..].iter().any(|row| row.values.len() >= self.input.width)
             || malformed.split(|byte| *byte == dialect.newline).any(|line| self.may_be_row(line));
-        let is_footer = has_words || is_apart && first.values.len() < self.input.width;
-        (is_footer && !has_later_row).then_some(Rest { line_count, header_line: None })
+        let is_footer = has_words || is_separated && first.values.len() < self.input.width;
+        (is_footer && !has_later_row).then_some(TrailingLines { line_count, header_line: None })
     }
 
     /// Whether an empty line comes before the current record, apart from comments.

@@ -26,7 +26,7 @@ const SEARCHED_ROWS_MIN: usize = 30;
 pub(in crate::formats::csv) struct Sample<'a> {
     pub(in crate::formats::csv) excerpt: &'a Excerpt<'a>,
     /// Whether the file continues after the excerpt.
-    pub(in crate::formats::csv) cut: bool,
+    pub(in crate::formats::csv) truncated: bool,
     pub(in crate::formats::csv) dialect: &'a Dialect,
     /// The records that name the columns.
     pub(in crate::formats::csv) header: &'a [Record<'a>],
@@ -62,7 +62,7 @@ impl Sample<'_> {
         if options.skip_footer == Some(0) {
             return Body { rows: records, start, shape: Shape::default(), needs_totals: false };
         }
-        let specified = options.skip_footer.filter(|_| !self.cut).map(|count| {
+        let specified = options.skip_footer.filter(|_| !self.truncated).map(|count| {
             Ending::find_last_lines(text, self.dialect.newline, count).unwrap_or(0).max(start)
         });
         records.retain(|record| specified.is_none_or(|end| record.start < end));
@@ -81,7 +81,7 @@ impl Sample<'_> {
         let has_totals =
             || sampled.has_matches || starts_with_total(&rows) && !quoting.is_marked(rows[0], text);
         let has_sums = || sampled.has_sums || !formula_totals.is_empty() || starts_with_sum(&rows);
-        let needs_totals = self.cut && self.totals.is_none() && (has_totals() || has_sums());
+        let needs_totals = self.truncated && self.totals.is_none() && (has_totals() || has_sums());
         let totals = match self.totals.cloned() {
             Some(all) if has_totals() => all,
             Some(all) => all.keep_subtotals(),
@@ -102,11 +102,11 @@ impl Sample<'_> {
         let mut shape =
             Shape { filter, quoting, has_checked_totals, formula_totals, ..Shape::default() };
         let kept: Vec<u64> = totals.doubtful.iter().map(|total| total.offset).collect();
-        // A cut sample can end inside the footer, which must not affect the types either.
+        // A truncated sample can end inside the footer, which must not affect the types either.
         let mut ending = match specified {
             Some(end) => Ending::specified(end, &rows, excerpt, &shape.filter),
             // The lines after a malformed record are unknown.
-            None if !self.cut
+            None if !self.truncated
                 && !table.is_end(&text[records.last().map_or(start, |row| row.end)..]) =>
             {
                 Ending::default()
@@ -115,7 +115,7 @@ impl Sample<'_> {
         };
         let (skipped, names) = (&shape.filter.subtotals, self.names);
         let report = Kept { totals: &totals.doubtful, skipped, rows: &rows, excerpt, names };
-        if self.cut {
+        if self.truncated {
             notes.extend(report.report(&mut Ending::default()));
             shape.last_kept_total = kept.last().copied();
             shape.footer = Footer::Pending { line_count: options.skip_footer };
@@ -136,7 +136,8 @@ impl Sample<'_> {
 
     fn report_later_header(&self, rows: &[Record<'_>]) -> Option<FileNote> {
         let idx = rows.iter().position(|row| Some(row.start) == self.later_header)?;
-        // If only labels lie between the first header and the data, its names may be the better ones.
+        // If only labels lie between the first header and the data, its names may be the better
+        // ones.
         let labels = &rows[..rows.iter().position(has_typed_value).unwrap_or(0)];
         let as_labels =
             match labels.last().filter(|_| labels.len() > idx && !self.header.is_empty()) {
@@ -194,7 +195,9 @@ impl Sample<'_> {
             || !formulas.is_empty()
             || unsearched.copied().any(|row| find_label(row).is_some())
             || !search.finish().is_empty()
-            || rows.len() > count && !self.cut && (starts_with_sum(rows) || ends_with_total());
+            || rows.len() > count
+                && !self.truncated
+                && (starts_with_sum(rows) || ends_with_total());
         if !may_have_totals {
             return Totals::default();
         }
@@ -219,7 +222,7 @@ impl Sample<'_> {
         let Some(first) = self.header.last().or(records.first()).filter(|_| width > 1) else {
             return filter;
         };
-        if !self.cut && !records.iter().any(Record::is_empty) {
+        if !self.truncated && !records.iter().any(Record::is_empty) {
             return filter;
         }
         let rows = filter.select(records, text);
@@ -295,7 +298,8 @@ impl Sample<'_> {
         candidates
     }
 
-    /// Returns whether the first of `rows` is a subheader, and adds a note unless it is clearly data.
+    /// Returns whether the first of `rows` is a subheader, and adds a note unless it is clearly
+    /// data.
     fn report_subheader(
         &self,
         rows: &[&Record<'_>],

@@ -12,14 +12,14 @@ pub(in crate::formats::csv) fn is_typed_value(cell: &str) -> bool {
     match cell.as_bytes() {
         [b'0'..=b'9', rest @ ..] if rest.iter().all(u8::is_ascii_digit) => true,
         _ if parse::starts_with_plain_word(cell) => false,
-        _ => ValueKind::of(cell) == ValueKind::Typed || super::sums::is_amount(cell),
+        _ => ValueKind::classify(cell) == ValueKind::Typed || super::sums::is_amount(cell),
     }
 }
 
 /// How many of the first values of a column are typed, and how many are strings.
 fn count_kinds<'a>(rows: impl Iterator<Item = &'a Record<'a>>, idx: usize) -> (usize, usize) {
     let values =
-        rows.map(|row| row.cell(idx)).filter(|cell| ValueKind::of(cell) != ValueKind::Null);
+        rows.map(|row| row.cell(idx)).filter(|cell| ValueKind::classify(cell) != ValueKind::Null);
     values.take(VALUES_MAX).fold((0, 0), |(typed, strings), cell| match is_typed_value(cell) {
         true => (typed + 1, strings),
         false => (typed, strings + 1),
@@ -29,7 +29,7 @@ fn count_kinds<'a>(rows: impl Iterator<Item = &'a Record<'a>>, idx: usize) -> (u
 /// Whether a column has values, and none of them is a string.
 pub(super) fn is_typed(rows: &[&Record<'_>], idx: usize) -> bool {
     let cells = rows.iter().map(|row| row.cell(idx));
-    let mut values = cells.filter(|cell| ValueKind::of(cell) != ValueKind::Null).peekable();
+    let mut values = cells.filter(|cell| ValueKind::classify(cell) != ValueKind::Null).peekable();
     values.peek().is_some() && values.all(is_typed_value)
 }
 

@@ -148,7 +148,8 @@ impl Kept<'_> {
     fn filter_by_column(&self, idx: usize, data: &[&Record<'_>]) -> Option<String> {
         let values: BTreeSet<&str> = self.totals.iter().map(|it| it.value(idx)).collect();
         let mut others = data.iter().map(|row| row.values.get(idx).map_or("", |it| &**it));
-        let is_string = |it: &str| ValueKind::of(it) == ValueKind::Text && !is_typed_value(it);
+        let is_string =
+            |it: &str| ValueKind::classify(it) == ValueKind::Text && !is_typed_value(it);
         if !values.iter().all(|it| it.is_empty() || is_string(it))
             || others.clone().any(|it| values.contains(it))
         {

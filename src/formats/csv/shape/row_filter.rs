@@ -134,8 +134,8 @@ impl RowFilter {
         self.subtotals.get(self.subtotals.partition_point(|other| *other < offset)).copied()
     }
 
-    /// The same rules for a piece of the file, with offsets that refer to the piece.
-    pub(crate) fn for_piece(&self, start: u64, end: u64) -> RowFilter {
+    /// The same rules for a byte range of the file, with offsets relative to its start.
+    pub(crate) fn for_range(&self, start: u64, end: u64) -> RowFilter {
         let inside = self.subtotals.iter().filter(|offset| (start..end).contains(*offset));
         RowFilter {
             header_lines: self.header_lines.clone(),
@@ -157,8 +157,8 @@ impl RowFilter {
     }
 }
 
-/// The rules for headers and empty rows, prepared for the reader's loop over scanned records. One table
-/// lookup clears nearly every data row, by its first byte and its length.
+/// The rules for headers and empty rows, prepared for the reader's loop over scanned records. One
+/// table lookup clears nearly every data row, by its first byte and its length.
 pub(crate) struct QuickFilter {
     filter: RowFilter,
     /// For each first byte, the shortest record that may be skipped and how many lengths may be.
@@ -186,7 +186,7 @@ impl QuickFilter {
         if let Some(rule) = &filter.empty_rows {
             rule.bytes.iter().chain(&rule.quote).for_each(|first| allow(*first, 0, rule.len_max));
         }
-        QuickFilter { filter: filter.for_piece(0, 0), lengths }
+        QuickFilter { filter: filter.for_range(0, 0), lengths }
     }
 
     /// Whether the record in `text[start..end]` is skipped.

@@ -17,9 +17,9 @@ use super::totals::{DISTINCTIVE_DIGITS_MIN, add_up};
 use crate::common::table_words::{Label, is_missing, total_label};
 use crate::formats::csv::sniff::sample::Record;
 
-/// So many digits match so rarely that an empty line after the row is evidence enough.
+/// This many digits match so rarely that an empty line after the row is evidence enough.
 const SET_APART_DIGITS_MIN: usize = 4;
-/// So many digits in several columns are evidence alone.
+/// This many digits in several columns are evidence alone.
 const CONVINCING_DIGITS_MIN: usize = 5;
 const HEADINGS_MAX: usize = 4;
 const OUTLIERS_MAX: usize = 64;
@@ -129,7 +129,7 @@ pub(super) struct SumSearch {
     outliers: Vec<Candidate>,
     last: Option<Candidate>,
     matches: Vec<Match>,
-    /// What [`hierarchy`] has found in each piece of the file.
+    /// What [`hierarchy`] has found in each chunk of the file.
     nested: Vec<Total>,
     record_count: usize,
     /// Whether a row with numbers has a label of any kind.

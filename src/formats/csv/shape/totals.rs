@@ -1,7 +1,7 @@
 //! Total rows: a row is a total if it has a label and its numbers are the sums of a group of rows.
 //!
 //! The rows are seen once, in order, so the result is the same for a sample and for a file that is
-//! read in pieces. Small sums also match by chance, and count only in a table whose other labeled
+//! read in chunks. Small sums also match by chance, and count only in a table whose other labeled
 //! rows are totals too.
 
 use super::Excerpt;
@@ -272,7 +272,7 @@ impl TotalScan {
         }
     }
 
-    /// Takes note of a labeled row that is not the sum of any group.
+    /// Records a labeled row that is not the sum of any group.
     fn add_data(&mut self, row: Labeled) {
         let is_bare = row.values().all(|(idx, cell)| idx > row.column && is_amount(cell));
         self.has_affixed_data |= is_bare && row.label == Label::Affixed;

@@ -6,13 +6,13 @@ use std::ops::Range;
 use super::Structure;
 use crate::formats::csv::tokenizer::{Field, Tokenizer};
 
-/// So many fields are decoded at once: one for each bit of a [`Lanes`].
+/// The number of fields that are decoded at once: one for each bit of a [`Lanes`].
 pub(crate) const STRIDE: usize = Lanes::BITS as usize;
 
-/// Some fields of a stride, a bit for each, the first lowest.
+/// A set of the fields in a stride, with the first field in the lowest bit.
 pub(crate) type Lanes = u64;
 
-/// The places of the bits that are set, in order.
+/// The indices of the set bits, in ascending order.
 #[inline]
 pub(crate) fn each_lane(mut lanes: Lanes) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
@@ -22,17 +22,17 @@ pub(crate) fn each_lane(mut lanes: Lanes) -> impl Iterator<Item = usize> {
     })
 }
 
-/// Where a field stands in the text, with its quotes.
+/// The position of a field in the text, including its quotes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Span {
-    /// Offset of the byte before it, which wraps around at the front of the text.
+    /// The offset of the byte before it, which wraps around at the start of the text.
     pub(super) before: u32,
-    /// Offset of the byte behind it.
+    /// The offset of the byte after it.
     pub(super) end: u32,
 }
 
 impl Span {
-    /// Fields with a comma behind each, and where they stand.
+    /// Joins fields with a comma after each, and returns the text and their spans.
     #[cfg(test)]
     pub(super) fn joined(fields: &[impl AsRef<[u8]>]) -> (Vec<u8>, Vec<Span>) {
         let (mut text, mut spans) = (Vec::new(), Vec::new());
@@ -55,7 +55,7 @@ impl Span {
         self.end.wrapping_sub(self.before).wrapping_sub(1)
     }
 
-    /// So many bytes from its start on, whether they are its own or not; None where the text ends sooner.
+    /// `N` bytes from its start, which may extend past its end. `None` if the text ends sooner.
     #[inline(always)]
     pub(super) fn front<const N: usize>(self, text: &[u8]) -> Option<&[u8; N]> {
         let start = self.range().start;
@@ -80,38 +80,38 @@ impl Span {
 
 /// The fields of one column in a run of records, each of the right width.
 pub(crate) struct ColumnFields<'a> {
-    /// Where they stand.
+    /// The scanned text.
     pub(crate) text: &'a [u8],
-    /// Where all fields end.
+    /// The end offsets of all fields.
     pub(crate) structure: &'a Structure,
-    /// Which field of the text is that of the column in the first record of the run.
+    /// The index of this column's field in the first record of the run.
     pub(crate) first: usize,
     /// The records of the run.
     pub(crate) records: Range<usize>,
-    /// Those of them that are asked for, if not all.
+    /// The selected records, if not all are selected.
     pub(crate) kept: Option<&'a [usize]>,
     /// How many fields a record has.
     pub(crate) width: usize,
-    /// Knows what quotes mean.
+    /// Unescapes quoted fields.
     pub(crate) tokenizer: &'a Tokenizer,
-    /// Whether the column is the last one, behind which a return may stand.
+    /// Whether this is the last column, which a carriage return may follow.
     pub(crate) is_last: bool,
 }
 
 impl ColumnFields<'_> {
-    /// How many are asked for.
+    /// The number of selected records.
     pub(crate) fn len(&self) -> usize {
         self.kept.map_or(self.records.len(), <[_]>::len)
     }
 
-    /// The record of one of them.
+    /// The record of a selected row.
     pub(crate) fn record(&self, row: usize) -> usize {
         self.kept.map_or(self.records.start + row, |kept| kept[row])
     }
 
-    /// Where those stand that begin with a row, as many as there is room for.
+    /// Fills `spans` with the fields from `row` onward.
     pub(crate) fn locate(&self, row: usize, spans: &mut [Span]) {
-        // All are counts of what is in memory: no sum of them wraps.
+        // These are counts of items in memory, so the arithmetic cannot overflow.
         let at = |record: usize| {
             self.structure.span(self.first.wrapping_add(record.wrapping_mul(self.width)))
         };

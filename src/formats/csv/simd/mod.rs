@@ -21,10 +21,10 @@ use super::dialect::Dialect;
 use crate::common::cpu::{BLOCK_LEN, equal_bytes, prefix_xor_by_steps};
 use fields::Span;
 
-/// Blocks that are classified before their bits are used: few enough for the first-level cache.
+/// The number of blocks that are classified at once. Their masks fit in the L1 cache.
 const BLOCKS_MAX: usize = 32;
 
-/// Which bytes of 64 are what, one bit each, the first byte lowest.
+/// The classes of 64 bytes, with one bit for each byte and the first byte in the lowest bit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Masks {
     delimiter: u64,
@@ -43,20 +43,20 @@ pub(crate) struct Scanner {
     scan: Scan,
 }
 
-/// Where fields and records end in a piece of text that begins with a record.
+/// The ends of the fields and records in a text that starts with a record.
 #[derive(Debug, Default)]
 pub(crate) struct Structure {
-    /// Offsets of the bytes behind fields, in order, each of which is the one before the next field; so
-    /// the first entry is the one before the text. Longer than it need be: see `field_count`.
+    /// The offset of the byte after each field, which is also the byte before the next field. The
+    /// first entry is the offset before the text. Only `field_count` further entries are valid.
     ends: Vec<u32>,
     field_count: usize,
-    /// For each complete record: how many fields end up to its end, and the offset behind it.
+    /// For each complete record: the number of fields up to its end, and the offset after it.
     pub(crate) records: Vec<(u32, u32)>,
-    /// Whether the record behind the last complete one must be read with all care.
-    pub(crate) odd: bool,
-    /// False if no return stands in the records, ...
+    /// Whether the scan stopped at a misplaced quote, so the next record needs the tokenizer.
+    pub(crate) is_irregular: bool,
+    /// False only if the records contain no carriage return.
     has_returns: bool,
-    /// ... and if each of them is one line.
+    /// False only if every record is a single line.
     pub(crate) has_quoted_newlines: bool,
 }
 
@@ -76,10 +76,11 @@ impl Structure {
         self.ends[0] = BEFORE_TEXT;
         self.field_count = 0;
         self.records.clear();
-        (self.odd, self.has_returns, self.has_quoted_newlines) = (false, false, false);
+        (self.is_irregular, self.has_returns, self.has_quoted_newlines) = (false, false, false);
     }
 
-    /// Adds the records that end in blocks from `offset` on, before which so many fields end; returns how many then do.
+    /// Adds the records that end in the blocks at `offset`. Takes the number of fields before these
+    /// blocks, and returns the number up to their end.
     #[inline(always)]
     fn push_records(
         &mut self,
@@ -106,12 +107,17 @@ impl Structure {
         field_count
     }
 
-    /// Adds the ends of fields in blocks from `offset` on, given as bits.
+    /// Adds the field ends in the blocks at `offset`, which are given as bitmasks.
     ///
-    /// Eight are written for each eight bytes, whether there are as many or not: the number of fields in a block
-    /// is nothing that a processor can foresee.
+    /// It always writes eight offsets for every eight bytes, because a branch on the number of
+    /// fields would be unpredictable.
     #[inline(always)]
-    fn push_ends(&mut self, blocks: &[u64], offset: u32, add: &impl Fn(Eight, Eight) -> Eight) {
+    fn push_ends(
+        &mut self,
+        blocks: &[u64],
+        offset: u32,
+        add: &impl Fn(Offsets, Offsets) -> Offsets,
+    ) {
         let mut offsets = [offset; 8];
         let mut next = self.field_count + 1;
         let room = next + blocks.len() * BLOCK_LEN;
@@ -125,8 +131,8 @@ impl Structure {
             for byte in 0..8 {
                 let bits = (block >> (8 * byte)) as u8;
                 let eight = add(SET_BITS[usize::from(bits)], offsets);
-                if let Some(place) = room[count..].first_chunk_mut() {
-                    *place = eight;
+                if let Some(slots) = room[count..].first_chunk_mut() {
+                    *slots = eight;
                 }
                 count += bits.count_ones() as usize;
                 offsets = add(offsets, [8; 8]);
@@ -137,11 +143,11 @@ impl Structure {
     }
 }
 
-/// Offsets that are added to at once.
-type Eight = [u32; 8];
+/// A vector of offsets.
+type Offsets = [u32; 8];
 
-/// For each byte the places of its bits that are set.
-static SET_BITS: [Eight; 256] = {
+/// For each byte value, the indices of its set bits.
+static SET_BITS: [Offsets; 256] = {
     let (mut table, mut at) = ([[0; 8]; 256], 0_usize);
     while at < 256 * 8 {
         let (byte, bit) = (at / 8, at % 8);
@@ -154,7 +160,7 @@ static SET_BITS: [Eight; 256] = {
 };
 
 impl Scanner {
-    /// A scanner for this dialect, if it is one in which quotes can be paired.
+    /// Returns a scanner, or `None` if the dialect cannot be parsed by pairing quotes.
     pub(crate) fn new(dialect: &Dialect) -> Option<Self> {
         let delimiter = dialect.delimiter?;
         let is_plain =
@@ -165,12 +171,12 @@ impl Scanner {
         is_plain.then(|| Scanner { delimiter, quote: dialect.quote, scan: best_scan() })
     }
 
-    /// Scans `text`, which begins with a record; with `positions` off, fields are only counted.
+    /// Scans `text`, which starts with a record. Without `positions`, fields are only counted.
     pub(crate) fn scan(&self, text: &[u8], positions: bool, found: &mut Structure) {
         (self.scan)(self, text, positions, found);
     }
 
-    /// The scan, to be compiled for the instructions of whoever calls it.
+    /// The body of the scan. It is inlined so that it uses the target features of its caller.
     #[inline(always)]
     fn scan_with(
         &self,
@@ -179,20 +185,20 @@ impl Scanner {
         found: &mut Structure,
         classify: impl Fn(&[[u8; BLOCK_LEN]], &mut [Masks; BLOCKS_MAX]),
         prefix_xor: impl Fn(u64) -> u64,
-        add: impl Fn(Eight, Eight) -> Eight,
+        add: impl Fn(Offsets, Offsets) -> Offsets,
     ) {
         found.clear();
-        let mut walk = Walk { may_open: 1, ..Walk::default() };
+        let mut carry = Carry { may_open: 1, ..Carry::default() };
         let mut masks = [Masks::default(); BLOCKS_MAX];
         let (blocks, tail) = text.as_chunks::<BLOCK_LEN>();
         let (mut offset, mut last) = (0, [[0; BLOCK_LEN]]);
         last[0][..tail.len()].copy_from_slice(tail);
-        let whole = blocks.chunks(BLOCKS_MAX).map(|some| (some, u64::MAX));
-        for (some, valid) in whole.chain([(&last[..], (1 << tail.len()) - 1)]) {
-            classify(some, &mut masks);
-            let (masks, mut ends) = (&masks[..some.len()], [0; BLOCKS_MAX]);
-            let ends = &mut ends[..some.len()];
-            let (mut quotes, mut returns) = (walk.inside | walk.closed | walk.closed_return, 0);
+        let whole = blocks.chunks(BLOCKS_MAX).map(|chunk| (chunk, u64::MAX));
+        for (chunk, valid) in whole.chain([(&last[..], (1 << tail.len()) - 1)]) {
+            classify(chunk, &mut masks);
+            let (masks, mut ends) = (&masks[..chunk.len()], [0; BLOCKS_MAX]);
+            let ends = &mut ends[..chunk.len()];
+            let (mut quotes, mut returns) = (carry.inside | carry.closed | carry.closed_return, 0);
             for block in 0..masks.len() {
                 quotes |= masks[block].quote;
                 returns |= masks[block].carriage_return;
@@ -200,32 +206,32 @@ impl Scanner {
             }
             found.has_returns |= returns != 0;
             if quotes == 0 {
-                walk.may_open = ends[ends.len() - 1] >> 63;
+                carry.may_open = ends[ends.len() - 1] >> 63;
             } else {
                 for block in 0..masks.len() {
-                    if !walk.step(&masks[block], valid, &mut ends[block], &prefix_xor) {
+                    if !carry.step(&masks[block], valid, &mut ends[block], &prefix_xor) {
                         ends[block + 1..].fill(0);
-                        found.odd = true;
+                        found.is_irregular = true;
                         break;
                     }
                 }
-                found.has_quoted_newlines = walk.quoted_newlines != 0;
+                found.has_quoted_newlines = carry.quoted_newlines != 0;
             }
-            walk.field_count = found.push_records(ends, masks, walk.field_count, offset);
+            carry.field_count = found.push_records(ends, masks, carry.field_count, offset);
             if positions {
                 found.push_ends(ends, offset, &add);
             }
-            if found.odd {
+            if found.is_irregular {
                 return;
             }
-            offset += (some.len() * BLOCK_LEN) as u32;
+            offset += (chunk.len() * BLOCK_LEN) as u32;
         }
     }
 }
 
-/// What one block hands to the next.
+/// The state that is carried from one block to the next.
 #[derive(Debug, Default)]
-struct Walk {
+struct Carry {
     /// All ones inside quotes, else 0.
     inside: u64,
     /// 1 if a quote may open in the first byte.
@@ -238,8 +244,9 @@ struct Walk {
     field_count: u32,
 }
 
-impl Walk {
-    /// Takes those that stand within quotes from the ends of one block; returns false where the scanner must stop.
+impl Carry {
+    /// Removes the positions inside quotes from the `ends` of one block. Returns false if the
+    /// scanner must stop.
     #[inline(always)]
     fn step(
         &mut self,
@@ -258,11 +265,11 @@ impl Walk {
         let return_after_close = after_close & masks.carriage_return;
         let after_return = (return_after_close << 1) | self.closed_return;
         let allowed = masks.delimiter | masks.newline | masks.quote | masks.carriage_return;
-        let odd =
+        let misplaced =
             ((opens & !may_open) | (after_close & !allowed) | (after_return & !masks.newline))
                 & valid;
-        if odd != 0 {
-            let before = (1 << odd.trailing_zeros()) - 1;
+        if misplaced != 0 {
+            let before = (1 << misplaced.trailing_zeros()) - 1;
             *ends = ends_outside & before;
             return false;
         }
@@ -287,7 +294,7 @@ fn best_scan() -> Scan {
     scan_narrow
 }
 
-/// By sixteen bytes, which SSE2 and NEON have wherever there are 64 bits.
+/// Scans with 128-bit vectors, which all 64-bit targets have as SSE2 or NEON.
 fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Structure) {
     let [delimiter, newline, carriage_return] = [scanner.delimiter, b'\n', b'\r'].map(u8x16::splat);
     let quote = scanner.quote.map(u8x16::splat);
@@ -306,7 +313,7 @@ fn scan_narrow(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
     scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
 }
 
-/// The twin without vector instructions: the oracle of the others.
+/// The scalar implementation, which is the test oracle of the others.
 #[cfg(test)]
 fn scan_scalar(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Structure) {
     let classify = |blocks: &[[u8; BLOCK_LEN]], masks: &mut [Masks; BLOCKS_MAX]| {
@@ -321,7 +328,7 @@ fn scan_scalar(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Stru
             *masks = found;
         }
     };
-    let add = |one: Eight, other: Eight| std::array::from_fn(|idx| one[idx] + other[idx]);
+    let add = |one: Offsets, other: Offsets| std::array::from_fn(|idx| one[idx] + other[idx]);
     scanner.scan_with(text, positions, found, classify, prefix_xor_by_steps, add);
 }
 
@@ -338,7 +345,7 @@ mod avx2 {
 
     pub(crate) fn scan(scanner: &Scanner, text: &[u8], positions: bool, found: &mut Structure) {
         #[expect(unsafe_code, reason = "the compiler does not know the processor")]
-        // SAFETY: `best_scan` hands this function out only where the processor has all of it.
+        // SAFETY: `best_scan` returns this function only if the CPU has all of these features.
         unsafe {
             scan_blocks(scanner, text, positions, found);
         }
@@ -349,7 +356,7 @@ mod avx2 {
         let classify = |blocks: &[[u8; BLOCK_LEN]], masks: &mut [Masks; BLOCKS_MAX]| {
             classify(scanner, blocks, masks);
         };
-        // Multiplied by all ones without carrying, each bit reaches all above it.
+        // Carry-less multiplication by all ones computes the prefix XOR.
         let prefix_xor = |bits: u64| {
             let bits = _mm_set_epi64x(0, bits.cast_signed());
             let product = _mm_clmulepi64_si128::<0>(bits, _mm_set1_epi8(-1));
@@ -409,20 +416,20 @@ mod tests {
             .collect()
     }
 
-    /// Every record that the scanner vouches for is just what the tokenizer makes of it.
+    /// Every record that the scanner accepts is split exactly as the tokenizer splits it.
     fn check(text: &[u8], scanner: &Scanner) {
         let tokenizer = Tokenizer::new(&Dialect::default());
         let (mut found, mut counted) = (Structure::default(), Structure::default());
         scanner.scan(text, true, &mut found);
         scanner.scan(text, false, &mut counted);
-        assert_eq!((&found.records, found.odd), (&counted.records, counted.odd));
+        assert_eq!((&found.records, found.is_irregular), (&counted.records, counted.is_irregular));
         let (mut start, mut fields_before, mut fields) = (0, 0, Vec::new());
         for &(field_count, end) in &found.records {
             let used = tokenizer.record(&text[start..], true, &mut fields);
             assert_eq!(used, Ok(Some(end as usize - start)), "{:?}", String::from_utf8_lossy(text));
-            let own = fields_before..field_count as usize;
-            assert_eq!(own.len(), fields.len());
-            for (field, idx) in fields.iter().zip(own) {
+            let indices = fields_before..field_count as usize;
+            assert_eq!(indices.len(), fields.len());
+            for (field, idx) in fields.iter().zip(indices) {
                 let std::ops::Range { start: first, end: stop } = found.span(idx).range();
                 assert!(first - start <= field.start && field.start <= first - start + 1);
                 let between = &text[start + field.end..stop];
@@ -431,15 +438,15 @@ mod tests {
             }
             (start, fields_before) = (end as usize, field_count as usize);
         }
-        // What is left out is odd, or does not end in this text.
-        if !found.odd && start < text.len() {
+        // The remaining text has a misplaced quote or is an incomplete record.
+        if !found.is_irregular && start < text.len() {
             let rest = tokenizer.record(&text[start..], false, &mut fields);
             assert_eq!(rest, Ok(None), "{:?}", String::from_utf8_lossy(&text[start..]));
         }
     }
 
     #[test]
-    fn what_the_scanner_finds_is_what_the_tokenizer_finds() {
+    fn scanner_agrees_with_tokenizer() {
         let best = Scanner::new(&Dialect::default()).expect("plain");
         let narrow = Scanner { scan: scan_narrow, ..best.clone() };
         let mut state = 1;
@@ -449,7 +456,7 @@ mod tests {
             check(&text, &best);
             check(&text, &narrow);
         }
-        for (text, odd) in [
+        for (text, is_irregular) in [
             ("a,\"b\"\"c\"\r\n\"\",\"\n\"\n", false),
             ("5\" pipe,x\n", true),
             ("\"a\" ,b\n", true),
@@ -457,13 +464,13 @@ mod tests {
         ] {
             let mut found = Structure::default();
             best.scan(text.as_bytes(), true, &mut found);
-            assert_eq!(found.odd, odd, "{text:?}");
+            assert_eq!(found.is_irregular, is_irregular, "{text:?}");
             check(text.as_bytes(), &best);
         }
     }
 
     #[test]
-    fn with_and_without_vectors_the_structure_is_the_same() {
+    fn simd_agrees_with_scalar() {
         let best = Scanner::new(&Dialect::default()).expect("plain");
         let narrow = Scanner { scan: scan_narrow, ..best.clone() };
         let scalar = Scanner { scan: scan_scalar, ..best.clone() };
@@ -476,7 +483,7 @@ mod tests {
                 scanner.scan(&text[offset..], true, &mut found);
                 let fields: Vec<_> =
                     (0..found.field_count).map(|idx| found.span(idx).range()).collect();
-                (fields, found.records, found.odd)
+                (fields, found.records, found.is_irregular)
             };
             let expected = structure(&scalar);
             assert_eq!(structure(&best), expected);

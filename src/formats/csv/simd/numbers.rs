@@ -15,18 +15,19 @@ use crate::values::parse::EXACT_MAX;
 use crate::values::parse::digits::{ABOVE_NINE, HIGHEST_BITS, LEN_MAX, ZEROS};
 
 const WORD_LEN: u64 = size_of::<u64>() as u64;
-/// A number as it was written, if `flaws` is 0.
+/// A parsed number, which is valid if `invalid` is 0.
 #[derive(Clone, Copy)]
 struct Number {
     digits: u64,
-    /// What the digits are to be divided by; 0 without a decimal mark.
+    /// The power of ten that divides the digits, or 0 without a decimal mark.
     divisor: u64,
     /// All ones if it is negative, else 0.
     sign: u64,
-    flaws: u64,
+    invalid: u64,
 }
 
-/// Reads whole numbers, and returns those that it did not. Of `guessed` ones none has a zero before another digit.
+/// Parses integers, and returns the lanes that it could not parse. With `guessed`, these include
+/// numbers with leading zeros.
 pub(crate) fn integers(
     text: &[u8],
     spans: &[Span],
@@ -40,8 +41,8 @@ pub(crate) fn integers(
     )
 }
 
-/// The same for DOUBLE. Digits and divisor are exact in one, so that a division rounds correctly (Clinger,
-/// "How to Read Floating Point Numbers Accurately", PLDI 1990).
+/// The same for DOUBLE. The digits and the divisor are both exact as doubles, so their quotient is
+/// correctly rounded (Clinger, "How to Read Floating Point Numbers Accurately", PLDI 1990).
 pub(crate) fn doubles(
     text: &[u8],
     spans: &[Span],
@@ -59,7 +60,7 @@ pub(crate) fn doubles(
     )
 }
 
-/// A number below 2^52, put into the mantissa of that power: AVX2 has no conversion.
+/// Converts a number below 2^52 through the mantissa of 2^52, because AVX2 has no such conversion.
 #[inline(always)]
 fn as_double(number: u64) -> f64 {
     const POWER: f64 = (1_u64 << 52) as f64;
@@ -76,7 +77,7 @@ fn read<T>(
     value: impl Fn(Number) -> T,
 ) -> Lanes {
     let count = spans.len().min(STRIDE);
-    // Zero bytes are no digits: what lies too near an end of the text is refused.
+    // Zero bytes are not digits, so a field too close to either end of the text is rejected.
     let word = |bytes: Option<&[u8; 8]>| bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes));
     let mut fronts = [0; STRIDE];
     for lane in 0..count {
@@ -87,14 +88,14 @@ fn read<T>(
         lens[lane] = spans[lane].len();
         longest = longest.max(lens[lane]);
     }
-    let mut refused = 0;
+    let mut rejected = 0;
     if u64::from(longest) <= WORD_LEN {
         for lane in 0..count {
             let number = number(fronts[lane], None, lens[lane].into(), mark, guessed);
             values[lane] = value(number);
-            refused |= Lanes::from(number.flaws != 0) << lane;
+            rejected |= Lanes::from(number.invalid != 0) << lane;
         }
-        return refused;
+        return rejected;
     }
     let mut backs = [0; STRIDE];
     for lane in 0..count {
@@ -103,25 +104,25 @@ fn read<T>(
     for lane in 0..count {
         let number = number(fronts[lane], Some(backs[lane]), lens[lane].into(), mark, guessed);
         values[lane] = value(number);
-        refused |= Lanes::from(number.flaws != 0) << lane;
+        rejected |= Lanes::from(number.invalid != 0) << lane;
     }
-    refused
+    rejected
 }
 
-/// All ones if it holds, else 0.
+/// All ones if the condition holds, and otherwise 0.
 #[inline(always)]
-fn all_if(holds: bool) -> u64 {
+fn mask_if(holds: bool) -> u64 {
     u64::from(holds).wrapping_neg()
 }
 
-/// The first `len` bytes of a word moved to its end; none if that is more than it has.
+/// Shifts the first `len` bytes of a word to its end. Returns 0 if `len` exceeds the word.
 #[inline(always)]
-fn to_end(word: u64, len: u64) -> u64 {
+fn shift_to_end(word: u64, len: u64) -> u64 {
     let bits = WORD_LEN.wrapping_sub(len) << 3;
     if bits < 64 { word << bits } else { 0 }
 }
 
-/// One number, by the bytes that it begins with and, unless it fits into those, ends with.
+/// Parses one number from its first eight bytes and, if it may be longer, its last eight.
 #[inline(always)]
 fn number(
     front: u64,
@@ -130,72 +131,72 @@ fn number(
     mark: Option<u8>,
     guessed: bool,
 ) -> Number {
-    let sign = all_if(front & 0xff == u64::from(b'-'));
+    let sign = mask_if(front & 0xff == u64::from(b'-'));
     let (front, len) = ((front ^ ZEROS) >> (sign & 8), signed_len.wrapping_add(sign));
     let mut number = match back {
-        None => part(to_end(front, len), mark),
+        None => parse_word(shift_to_end(front, len), mark),
         Some(back) => {
-            let high = part(to_end(front, len.wrapping_sub(WORD_LEN)), mark);
-            let own = to_end(u64::MAX, len) | all_if(len.cast_signed() > 8);
-            let mut both = joined(high, part((back ^ ZEROS) & own, mark));
-            both.flaws |= all_if(signed_len > LEN_MAX as u64) | all_if(front == ZEROS);
-            both.flaws |= all_if(mark.is_some() & (both.digits > EXACT_MAX));
+            let high = parse_word(shift_to_end(front, len.wrapping_sub(WORD_LEN)), mark);
+            let field_mask = shift_to_end(u64::MAX, len) | mask_if(len.cast_signed() > 8);
+            let mut both = join_words(high, parse_word((back ^ ZEROS) & field_mask, mark));
+            both.invalid |= mask_if(signed_len > LEN_MAX as u64) | mask_if(front == ZEROS);
+            both.invalid |= mask_if(mark.is_some() & (both.digits > EXACT_MAX));
             both
         }
     };
     let has_no_digit = len.cast_signed() <= i64::from(number.divisor != 0);
-    // A zero, and a digit behind it.
+    // A leading zero that is followed by a digit.
     let is_padded = (front & 0xf0ff == 0) & (len != 1);
-    number.flaws |= all_if(has_no_digit) | (all_if(is_padded) & all_if(guessed));
+    number.invalid |= mask_if(has_no_digit) | (mask_if(is_padded) & mask_if(guessed));
     Number { sign, ..number }
 }
 
-/// Eight characters, less `0` each, the first in the lowest byte.
+/// Parses eight characters from which `0` was subtracted, with the first in the lowest byte.
 #[inline(always)]
-fn part(word: u64, mark: Option<u8>) -> Number {
-    // A byte that is no digit may carry into the next: then that one is a flaw as well.
+fn parse_word(word: u64, mark: Option<u8>) -> Number {
+    // A non-digit may carry into the next byte, which is then marked as invalid too.
     let others = (word.wrapping_add(ABOVE_NINE) | word) & HIGHEST_BITS;
     let Some(mark) = mark else {
-        return Number { digits: eight(word), divisor: 0, sign: 0, flaws: others };
+        return Number { digits: eight_digits(word), divisor: 0, sign: 0, invalid: others };
     };
-    // In the place of the mark, the digit 1 is worth just what the number has to be divided by.
+    // The digit 1 at the position of the mark has exactly the value of the divisor.
     let one = others >> 7;
-    let place = (one << 8).wrapping_sub(one);
-    let ahead = one.wrapping_sub(1) & all_if(one != 0);
-    let flaws = (one & ahead) | ((word ^ u64::from_ne_bytes([mark ^ b'0'; 8])) & place);
-    let digits = (word & !(ahead | place)) | ((word & ahead) << 8);
-    Number { digits: eight(digits), divisor: eight(one), sign: 0, flaws }
+    let mark_mask = (one << 8).wrapping_sub(one);
+    let ahead = one.wrapping_sub(1) & mask_if(one != 0);
+    let invalid = (one & ahead) | ((word ^ u64::from_ne_bytes([mark ^ b'0'; 8])) & mark_mask);
+    let digits = (word & !(ahead | mark_mask)) | ((word & ahead) << 8);
+    Number { digits: eight_digits(digits), divisor: eight_digits(one), sign: 0, invalid }
 }
 
-/// The characters before the last eight, and those.
+/// Combines the last eight characters with those before them.
 #[inline(always)]
-fn joined(high: Number, low: Number) -> Number {
+fn join_words(high: Number, low: Number) -> Number {
     const EIGHT_DIGITS: u64 = 100_000_000;
-    let worth = if low.divisor == 0 { EIGHT_DIGITS } else { EIGHT_DIGITS / 10 };
-    let digits = times(high.digits, worth).wrapping_add(low.digits);
-    let second_mark = high.divisor & all_if(low.divisor != 0);
+    let scale = if low.divisor == 0 { EIGHT_DIGITS } else { EIGHT_DIGITS / 10 };
+    let digits = multiply_low(high.digits, scale).wrapping_add(low.digits);
+    let second_mark = high.divisor & mask_if(low.divisor != 0);
     Number {
         digits,
-        divisor: times(high.divisor, EIGHT_DIGITS) | low.divisor,
+        divisor: multiply_low(high.divisor, EIGHT_DIGITS) | low.divisor,
         sign: 0,
-        flaws: high.flaws | low.flaws | second_mark,
+        invalid: high.invalid | low.invalid | second_mark,
     }
 }
 
-/// The product of the lower halves: vectors multiply no more.
+/// Multiplies the low 32 bits, which is the widest multiplication that the vectors have.
 #[inline(always)]
-fn times(one: u64, other: u64) -> u64 {
+fn multiply_low(one: u64, other: u64) -> u64 {
     u64::from(one as u32).wrapping_mul(u64::from(other as u32))
 }
 
-/// Eight digits as a number: pairs, fours, all.
+/// Converts eight digits to a number by combining pairs, then groups of four, then both halves.
 #[inline(always)]
-fn eight(digits: u64) -> u64 {
+fn eight_digits(digits: u64) -> u64 {
     let four = |digits: u64| {
-        let pairs = (times(digits, 1 + (10 << 8)) >> 8) & 0x00ff_00ff;
-        (times(pairs, 1 + (100 << 16)) >> 16) & 0xffff
+        let pairs = (multiply_low(digits, 1 + (10 << 8)) >> 8) & 0x00ff_00ff;
+        (multiply_low(pairs, 1 + (100 << 16)) >> 16) & 0xffff
     };
-    times(four(digits), 10_000).wrapping_add(four(digits >> 32))
+    multiply_low(four(digits), 10_000).wrapping_add(four(digits >> 32))
 }
 
 #[cfg(test)]
@@ -204,7 +205,7 @@ mod tests {
     use crate::values::parse::digits::Digits;
 
     #[test]
-    fn in_vectors_or_alone_a_number_is_the_same() {
+    fn simd_parsing_agrees_with_scalar() {
         let mut state = 5_u64;
         let mut random = |below: usize| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -226,22 +227,24 @@ mod tests {
             };
             let (text, spans) =
                 Span::joined(&(0..=round * 9 % STRIDE).map(field).collect::<Vec<_>>());
-            let (mut wholes, mut fractions) = ([0; STRIDE], [0.0; STRIDE]);
-            let no_wholes = integers(&text, &spans, guessed, &mut wholes);
-            let no_fractions = doubles(&text, &spans, mark, guessed, &mut fractions);
+            let (mut int_values, mut double_values) = ([0; STRIDE], [0.0; STRIDE]);
+            let int_rejected = integers(&text, &spans, guessed, &mut int_values);
+            let double_rejected = doubles(&text, &spans, mark, guessed, &mut double_values);
             for (lane, at) in spans.iter().map(|span| span.range()).enumerate() {
                 let shown = String::from_utf8_lossy(&text[at.clone()]).replace(',', ".");
                 let digits = Digits::read(&text, at.start, at.end, mark)
                     .filter(|digits| !(guessed && digits.zero_first));
-                let whole = digits.filter(|digits| !digits.has_mark).and(shown.parse::<i64>().ok());
+                let integer =
+                    digits.filter(|digits| !digits.has_mark).and(shown.parse::<i64>().ok());
                 let fraction = digits
                     .filter(|digits| digits.number <= EXACT_MAX)
                     .and(shown.parse().ok().map(f64::to_bits));
-                let may_refuse = at.end < 8 || at.start + 8 > text.len() || at.len() > LEN_MAX;
-                let found = (no_wholes >> lane & 1 == 0).then_some(wholes[lane]);
-                assert!(found == whole || may_refuse && found.is_none(), "{shown}: {found:?}");
-                let found = (no_fractions >> lane & 1 == 0).then_some(fractions[lane].to_bits());
-                assert!(found == fraction || may_refuse && found.is_none(), "{shown}: {found:?}");
+                let may_reject = at.end < 8 || at.start + 8 > text.len() || at.len() > LEN_MAX;
+                let found = (int_rejected >> lane & 1 == 0).then_some(int_values[lane]);
+                assert!(found == integer || may_reject && found.is_none(), "{shown}: {found:?}");
+                let found =
+                    (double_rejected >> lane & 1 == 0).then_some(double_values[lane].to_bits());
+                assert!(found == fraction || may_reject && found.is_none(), "{shown}: {found:?}");
             }
         }
     }

@@ -18,46 +18,46 @@ use crate::values::parse::digits::HIGHEST_BITS;
 
 const VIEW_LEN: usize = size_of::<u128>();
 const INLINE_LEN_MAX: usize = MAX_INLINE_VIEW_LEN as usize;
-/// Where a view says at which offset its text lies.
+/// The position of the buffer offset in a view.
 const OFFSET_SHIFT: u32 = u64::BITS + u32::BITS;
-/// Texts up to this length are copied as if they had it.
+/// Strings up to this length are copied with one copy of exactly this length.
 const COPY_LEN: usize = 4 * VIEW_LEN;
 const BLOCK_LEN_MIN: usize = 8 * 1024;
 const BLOCK_LEN_MAX: usize = 2 * 1024 * 1024;
 
-/// A dictionary has so many slots, most of them empty, ...
+/// The number of slots in a dictionary, most of which stay empty.
 const SLOT_COUNT: usize = 1 << 14;
-/// ... of which so many are tried for a text.
+/// The number of slots that are probed for a string.
 const PROBES_MAX: usize = 8;
-/// Its texts together are no longer: each array holds on to all of them.
+/// The limit on the total length of a dictionary's strings, because each array retains them all.
 const DICTIONARY_LEN_MAX: usize = 48 * 1024;
-/// For so many arrays there is no dictionary after one has overflowed.
+/// After a dictionary overflows, this many arrays are built without one.
 const DICTIONARY_PAUSE: usize = 64;
 
-/// Collects the texts of one column.
+/// Collects the strings of one column.
 #[derive(Debug)]
-pub(crate) struct TextBuilder {
+pub(crate) struct ViewBuilder {
     views: Vec<u128>,
     nulls: NullBufferBuilder,
-    /// Where long texts go; full ones are in `blocks`.
+    /// The current buffer for long strings. Full buffers are in `blocks`.
     block: Vec<u8>,
     blocks: Vec<Buffer>,
-    /// What the long texts of the last array took: the next one will need about as much.
+    /// The total length of the long strings in the last array, as an estimate for the next.
     last_len: usize,
-    /// Its texts are the first block of the array.
+    /// Its strings are the first buffer of the array.
     dictionary: Option<Dictionary>,
-    /// Arrays until a dictionary is tried again.
+    /// The number of arrays until a dictionary is tried again.
     pause: usize,
 }
 
-/// Long texts, each once.
+/// A set of distinct long strings.
 #[derive(Debug)]
 struct Dictionary {
-    /// Places in `entries`, the first of which is no text.
+    /// Indices into `entries`, whose first entry marks an empty slot.
     slots: Box<[u16; SLOT_COUNT]>,
     entries: Vec<Entry>,
     strings: Vec<u8>,
-    /// The texts as the last array has them.
+    /// The copy of the strings that the last array refers to.
     shared: Buffer,
     has_overflowed: bool,
 }
@@ -80,18 +80,18 @@ impl Dictionary {
         }
     }
 
-    /// Gives the views of those fields that are here just as they stand, and returns the others.
+    /// Sets the views of the unquoted fields that are in the dictionary, and returns the others.
     #[inline(never)]
     fn known_views(
         &self,
         text: &[u8],
         spans: &[Span],
         quote: Option<u8>,
-        asked: Lanes,
+        lanes: Lanes,
         views: &mut [u128; STRIDE],
     ) -> Lanes {
         let mut others = 0;
-        for lane in each_lane(asked) {
+        for lane in each_lane(lanes) {
             let field = &text[spans[lane].range()];
             if field.len() > INLINE_LEN_MAX
                 && Some(field[0]) != quote
@@ -105,7 +105,7 @@ impl Dictionary {
         others
     }
 
-    /// The view of a long text, if it is here, or is UTF-8 and finds room.
+    /// The view of a long string, which is added if it is new, is valid UTF-8 and fits.
     #[inline(always)]
     fn view(&mut self, text: &[u8]) -> Option<u128> {
         match self.find(text) {
@@ -114,13 +114,13 @@ impl Dictionary {
         }
     }
 
-    /// The view of a long text, or else a slot that is free for it.
+    /// The view of a long string, or else a free slot for it.
     #[inline(always)]
     fn find(&self, text: &[u8]) -> Result<u128, Option<usize>> {
         let [first, last] = ends_of(text).ok_or(None)?;
-        let are_all = text.len() <= VIEW_LEN;
+        let ends_cover_all = text.len() <= VIEW_LEN;
         let mut mixed = first;
-        if !are_all {
+        if !ends_cover_all {
             for word in &text.as_chunks().0[1..] {
                 mixed = mixed.wrapping_mul(HASH_FACTOR).rotate_left(32) ^ u64::from_le_bytes(*word);
             }
@@ -133,7 +133,8 @@ impl Dictionary {
             if ends[0] == first
                 && ends[1] == last
                 && *view as u32 as usize == text.len()
-                && (are_all || self.strings[(view >> OFFSET_SHIFT) as usize..].starts_with(text))
+                && (ends_cover_all
+                    || self.strings[(view >> OFFSET_SHIFT) as usize..].starts_with(text))
             {
                 return Ok(*view);
             }
@@ -157,7 +158,7 @@ impl Dictionary {
         Some(view)
     }
 
-    /// The block of its texts: the same one until there are more.
+    /// The buffer of its strings, which is shared until more are added.
     fn block(&mut self) -> Buffer {
         if self.shared.len() != self.strings.len() {
             self.shared = Buffer::from_slice_ref(&self.strings);
@@ -166,9 +167,9 @@ impl Dictionary {
     }
 }
 
-impl TextBuilder {
+impl ViewBuilder {
     pub(crate) fn new() -> Self {
-        TextBuilder {
+        ViewBuilder {
             views: Vec::new(),
             nulls: NullBufferBuilder::new(0),
             block: Vec::new(),
@@ -184,7 +185,7 @@ impl TextBuilder {
         self.nulls.append_null();
     }
 
-    /// Appends a text; returns false, and leaves all as it was, if it is no UTF-8.
+    /// Appends a string. Returns false and changes nothing if it is not valid UTF-8.
     pub(crate) fn append(&mut self, text: &[u8]) -> bool {
         self.append_prefix(text, text.len())
     }
@@ -262,11 +263,12 @@ impl TextBuilder {
         let text = &bytes[..len];
         let is_utf8 = || std::str::from_utf8(text).is_ok();
         if len <= INLINE_LEN_MAX {
-            let head =
-                bytes.first_chunk().map_or_else(|| at_end(text), |head| u128::from_le_bytes(*head));
-            let own = head & !(u128::MAX << (len * 8));
-            let is_ascii = (own | own >> 64) as u64 & HIGHEST_BITS == 0;
-            return (is_ascii || is_utf8()).then_some((own << u32::BITS) | len as u128);
+            let head = bytes
+                .first_chunk()
+                .map_or_else(|| load_padded(text), |head| u128::from_le_bytes(*head));
+            let masked = head & !(u128::MAX << (len * 8));
+            let is_ascii = (masked | masked >> 64) as u64 & HIGHEST_BITS == 0;
+            return (is_ascii || is_utf8()).then_some((masked << u32::BITS) | len as u128);
         }
         if let Some(dictionary) = &mut self.dictionary
             && !dictionary.has_overflowed
@@ -283,14 +285,14 @@ impl TextBuilder {
         long_view(text, self.blocks.len() + usize::from(self.dictionary.is_some()), offset)
     }
 
-    /// Copies a long text into the block, and returns where it lies there.
+    /// Copies a long string into the current buffer, and returns its offset there.
     #[inline(always)]
-    fn copy(&mut self, part: &[u8], behind: &[u8]) -> usize {
+    fn copy(&mut self, part: &[u8], rest: &[u8]) -> usize {
         if self.block.capacity() - self.block.len() < part.len().max(COPY_LEN) {
             self.next_block(part.len());
         }
         let offset = self.block.len();
-        match behind.first_chunk::<COPY_LEN>() {
+        match rest.first_chunk::<COPY_LEN>() {
             Some(copied) if part.len() <= COPY_LEN => {
                 self.block.extend_from_slice(copied);
                 self.block.truncate(offset + part.len());
@@ -308,7 +310,7 @@ impl TextBuilder {
         self.block.reserve_exact(block_len.max(len) + COPY_LEN);
     }
 
-    /// Puts the block to those that are full, and returns how much it holds.
+    /// Moves the current buffer to the full ones, and returns its length.
     fn flush(&mut self) -> usize {
         let block = std::mem::take(&mut self.block);
         let len = block.len();
@@ -318,7 +320,7 @@ impl TextBuilder {
         len
     }
 
-    /// The array of all texts since the last call.
+    /// The array of all strings since the last call.
     pub(crate) fn finish(&mut self) -> StringViewArray {
         self.flush();
         let (views, nulls) = (std::mem::take(&mut self.views), self.nulls.finish());
@@ -327,7 +329,7 @@ impl TextBuilder {
         self.views.reserve(views.len());
         self.pause = self.pause.saturating_sub(1);
         if let Some(dictionary) = &mut self.dictionary {
-            // Arrays of few rows shall not have a long copy each.
+            // A short array should not get its own copy of a large dictionary.
             let len = dictionary.strings.len();
             let is_wasteful = len != dictionary.shared.len() && len > (views.len() + 16) * COPY_LEN;
             blocks.insert(0, dictionary.block());
@@ -341,10 +343,11 @@ impl TextBuilder {
             return StringViewArray::new(views.into(), blocks, nulls);
         }
         #[expect(unsafe_code, reason = "validation would scan each string a second time")]
-        // SAFETY: each view was made of bytes that were seen to be ASCII (`plain_views`) or UTF-8 (`view`): of
-        // their length, and either of all of them and zeros or of the first four and the place of a copy. Nothing is
-        // changed behind a copy, and a dictionary comes and goes between arrays only. Tests and fuzzing, by the
-        // way above, have Arrow look at every view.
+        // SAFETY: every view was built from bytes that were checked to be ASCII (`plain_views`) or
+        // UTF-8 (`view`). It has their length, and either all the bytes padded with zeros, or the
+        // first four and the location of a copy. Copied bytes are never modified, and a dictionary
+        // is added or removed only between arrays. Tests and fuzzing take the branch above, in
+        // which Arrow validates every view.
         unsafe {
             StringViewArray::new_unchecked(views.into(), blocks, nulls)
         }
@@ -363,7 +366,7 @@ fn plain_views(
     let count = spans.len().min(STRIDE);
     let halves: &mut [[u64; 2]] = wide::bytemuck::cast_slice_mut(views);
     for lane in 0..count {
-        // No ASCII: what lies too near the end of the text is left to others.
+        // A field too close to the end of the text looks like non-ASCII, and takes the slow path.
         halves[lane] = wide::bytemuck::cast(*spans[lane].front(text).unwrap_or(&[0xff; VIEW_LEN]));
     }
     let (quote, mut others) = (quote.map_or(u64::MAX, u64::from), 0);
@@ -389,17 +392,17 @@ fn ends_of(text: &[u8]) -> Option<[u64; 2]> {
     Some([u64::from_le_bytes(*text.first_chunk()?), u64::from_le_bytes(*text.last_chunk()?)])
 }
 
-/// The view of a long text that lies in a block.
+/// The view of a long string that is stored in a buffer.
 #[inline(always)]
 fn long_view(text: &[u8], block: usize, offset: usize) -> Option<u128> {
     let (len, head) = (u32::try_from(text.len()).ok()?, u32::from_le_bytes(*text.first_chunk()?));
-    let place = ((block as u128) << u64::BITS) | ((offset as u128) << OFFSET_SHIFT);
-    Some(u128::from(len) | (u128::from(head) << u32::BITS) | place)
+    let location = ((block as u128) << u64::BITS) | ((offset as u128) << OFFSET_SHIFT);
+    Some(u128::from(len) | (u128::from(head) << u32::BITS) | location)
 }
 
-/// The first bytes of a text behind which fewer than sixteen bytes follow.
+/// Loads a string that starts fewer than sixteen bytes before the end of the input.
 #[cold]
-fn at_end(part: &[u8]) -> u128 {
+fn load_padded(part: &[u8]) -> u128 {
     let mut head = [0; VIEW_LEN];
     let len = part.len().min(VIEW_LEN);
     head[..len].copy_from_slice(&part[..len]);
@@ -412,12 +415,12 @@ mod tests {
 
     use super::*;
 
-    /// Fields as they are written, and what they say.
+    /// Fields as they are written, with their values.
     fn fields(round: usize) -> Vec<(String, Option<String>)> {
         let field = |row: usize| {
             let letters = [['a', 'b', ' '], ['ä', '€', '7'], ['"', 'x', '\0']][row % 7 % 3];
             let text = match row % 5 {
-                // Alike at both ends; in one round more than a dictionary holds.
+                // Equal at both ends. In one round, there are more than a dictionary holds.
                 0 => format!("the same {:0200} same end", if round == 3 { row } else { row % 3 }),
                 _ => (0..row % 71).map(|at| letters[(at + round / 2) % 3]).collect(),
             };
@@ -430,8 +433,8 @@ mod tests {
     }
 
     #[test]
-    fn fields_are_what_they_were() {
-        let (mut builder, tokenizer) = (TextBuilder::new(), Tokenizer::new(&Default::default()));
+    fn fields_round_trip() {
+        let (mut builder, tokenizer) = (ViewBuilder::new(), Tokenizer::new(&Default::default()));
         let mut arrays = Vec::new();
         for round in 0..6 {
             let (written, expected): (Vec<_>, Vec<_>) = fields(round).into_iter().unzip();
@@ -445,8 +448,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_utf8_gets_no_view() {
-        let (mut builder, tokenizer) = (TextBuilder::new(), Tokenizer::new(&Default::default()));
+    fn invalid_utf8_is_rejected() {
+        let (mut builder, tokenizer) = (ViewBuilder::new(), Tokenizer::new(&Default::default()));
         for (len, at) in (1..80).flat_map(|len| [(len, 0), (len, len / 2), (len, len - 1)]) {
             let mut fields = [vec![b'a'; len], vec![b'a'; len], vec![b'a'; 80]];
             fields[1][at] = 0xc3;

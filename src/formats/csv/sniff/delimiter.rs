@@ -4,7 +4,7 @@
 //! score. One is chosen only if it splits the sample into something that is clearly a table.
 
 use super::dialect::{DELIMITERS, Score, score};
-use super::header::{begins_with_names, is_no_name};
+use super::header::{begins_with_names, is_never_a_name};
 use super::sample::{Record, is_text_value, read_records, walk_records};
 use crate::common::notes::{FileNote, NoteKind};
 use crate::common::units::quote_literal;
@@ -27,7 +27,7 @@ pub(super) struct Usual<'a> {
     pub(super) score: Option<Score>,
     /// The sample, from the first record on.
     pub(super) body: &'a [u8],
-    pub(super) cut: bool,
+    pub(super) truncated: bool,
 }
 
 impl Usual<'_> {
@@ -36,7 +36,7 @@ impl Usual<'_> {
     }
 
     fn records(&self, dialect: &Dialect) -> Vec<Record<'_>> {
-        read_records(dialect, self.body, self.cut, RECORDS_MAX)
+        read_records(dialect, self.body, self.truncated, RECORDS_MAX)
     }
 
     /// Columns of a fixed width, which a row of dashes below the header marks, as sqlcmd and
@@ -71,7 +71,7 @@ impl Usual<'_> {
             }
             memchr::memmem::find(start, bytes)?;
             let dialect = self.dialect.with_delimiter(bytes, Padding::None);
-            let found = score(&dialect, self.body, self.cut, false)?;
+            let found = score(&dialect, self.body, self.truncated, false)?;
             let records = self.records(&dialect);
             let table = records.get(found.preamble..).filter(|table| table.len() > 1)?;
             // In `a||c|d`, the bars enclose an empty field.
@@ -91,7 +91,7 @@ impl Usual<'_> {
         candidates.into_iter().find_map(|(bytes, padding)| {
             let dialect = self.dialect.with_delimiter(bytes, padding);
             let mut is_possible = false;
-            walk_records(&dialect, self.body, self.cut, 1, |fields, _, bytes| {
+            walk_records(&dialect, self.body, self.truncated, 1, |fields, _, bytes| {
                 let is_split = |field: &Field| {
                     let text = &bytes[field.start..field.end];
                     !field.quoted && text.iter().any(|byte| DELIMITERS.contains(byte))
@@ -122,7 +122,8 @@ impl Usual<'_> {
                     && header.filled().all(|(_, name)| is_text_value(name))
             })
         };
-        let is_even = score(&runs, self.body, self.cut, false).is_some_and(|it| it.even > 0.99);
+        let is_even =
+            score(&runs, self.body, self.truncated, false).is_some_and(|it| it.even > 0.99);
         (is_even && (!self.fits_well() || has_unnamed())).then_some(runs)
     }
 
@@ -151,7 +152,7 @@ impl Usual<'_> {
                     || self.score.is_none()
                     || !file.to_lowercase().contains(".csv")
             }
-            false if is_no_name(&line(first)) && !has_runs => {
+            false if is_never_a_name(&line(first)) && !has_runs => {
                 let is_split = self.score.is_none_or(|it| it.width > 1);
                 return is_split.then_some(Dialect { delimiter: None, ..self.dialect.clone() });
             }
@@ -172,12 +173,12 @@ impl Usual<'_> {
 pub(super) fn report_aligned_rows(
     dialect: &Dialect,
     body: &[u8],
-    cut: bool,
+    truncated: bool,
     file_name: &str,
 ) -> Option<FileNote> {
     memchr::memmem::find(body, b"  ")?;
     let runs = Dialect { quote: None, ..dialect.with_delimiter(b" ", Padding::Around) };
-    let records = read_records(&runs, body, cut, usize::MAX);
+    let records = read_records(&runs, body, truncated, usize::MAX);
     let is_row = |row: &Record<'_>| {
         let typed_count = row.filled().filter(|(_, cell)| is_typed_value(cell)).count();
         typed_count > 1 && typed_count * 2 > row.values.len()
@@ -207,14 +208,14 @@ pub(super) fn report_aligned_rows(
 ///
 /// Numbers and dates are parsed with spaces around them anyway, so a file in which only these are
 /// padded is left to the SIMD scanner.
-pub(super) fn detect_padding(dialect: &Dialect, body: &[u8], cut: bool) -> Padding {
+pub(super) fn detect_padding(dialect: &Dialect, body: &[u8], truncated: bool) -> Padding {
     if !may_have_padding(dialect, body) {
         return Padding::None;
     }
     let (mut leading, mut trailing) = (Share::default(), Share::default());
     let (mut pads_strings, mut is_aligned, mut has_borders) = (false, true, true);
     let mut header: Option<Vec<usize>> = None;
-    walk_records(dialect, body, cut, RECORDS_MAX, |fields, _, bytes| {
+    walk_records(dialect, body, truncated, RECORDS_MAX, |fields, _, bytes| {
         let text = |field: &Field| &bytes[field.start..field.end];
         let is_rule = |field: &Field| text(field).iter().all(|byte| b"-=+:".contains(byte));
         let [first, .., last] = fields else { return };

@@ -22,10 +22,10 @@ pub(super) const DELIMITERS: [u8; 6] = [b',', b'\t', b';', b'|', b'^', 1];
 /// How many records a dialect is scored on.
 const SCORED_RECORDS_MAX: usize = 1000;
 
-/// How well a dialect cuts the sample.
+/// How well a dialect splits the sample.
 #[derive(Debug, Clone, Copy, PartialEq, PartialOrd)]
 pub(super) struct Score {
-    /// Share of the records behind the preamble that have the usual width.
+    /// The share of the records after the preamble that have the usual width.
     pub(super) even: f64,
     pub(super) width: usize,
     pub(super) preamble: usize,
@@ -37,14 +37,15 @@ pub(super) struct Score {
 /// kind that has no titles.
 pub(super) fn sniff_dialect(
     body: &[u8],
-    cut: bool,
+    truncated: bool,
     directives: &Directives,
     notes: &mut Vec<FileNote>,
     file_name: &str,
 ) -> (Dialect, Option<usize>) {
     let options = &directives.options;
     let newline = sniff_newline(body);
-    let body = if cut { body } else { strip_likely_footer(body, newline, options.skip_footer) };
+    let body =
+        if truncated { body } else { strip_likely_footer(body, newline, options.skip_footer) };
     let (comment, comment_lines) = match options.comment {
         Some(comment) => (comment, 0),
         None => sniff_comment(&body[skip_lines(body, directives.line_count, newline)..], newline),
@@ -63,7 +64,7 @@ pub(super) fn sniff_dialect(
         ..usual
     };
     if options.reads_lines {
-        let dialect = lines::find_dialect(base, body, cut, options);
+        let dialect = lines::find_dialect(base, body, truncated, options);
         report_dialect(&dialect, None, directives, notes, file_name);
         return (dialect, None);
     }
@@ -75,15 +76,15 @@ pub(super) fn sniff_dialect(
         ));
         return (Dialect { delimiter: None, quote: options.quote.flatten(), ..base }, None);
     }
-    if let Some(dialect) = row_names::find_dialect(&base, &body[start..], cut, options) {
+    if let Some(dialect) = row_names::find_dialect(&base, &body[start..], truncated, options) {
         return (dialect, None);
     }
-    let choice = choose_dialect(body, start, cut, &base, options);
+    let choice = choose_dialect(body, start, truncated, &base, options);
     let usual = Usual {
         dialect: choice.as_ref().map_or(&base, |choice| &choice.dialect),
         score: choice.as_ref().map(|choice| choice.score),
         body: &body[start..],
-        cut,
+        truncated,
     };
     let unusual = match options.delimiter {
         None => usual
@@ -94,7 +95,11 @@ pub(super) fn sniff_dialect(
     };
     let is_unusual = unusual.is_some();
     let unusual = unusual.and_then(|dialect| {
-        Some(Choice { score: score(&dialect, &body[start..], cut, false)?, dialect, rival: None })
+        Some(Choice {
+            score: score(&dialect, &body[start..], truncated, false)?,
+            dialect,
+            rival: None,
+        })
     });
     let Some(Choice { mut dialect, mut score, rival }) = unusual.or(choice) else {
         return (base, None);
@@ -103,23 +108,28 @@ pub(super) fn sniff_dialect(
         score = Score { width: 1, preamble: 0, ..score };
     }
     if score.width > 1 && score.even > 0.6 && dialect.delimiter.is_some() {
-        dialect.padding = choose_padding(&dialect, &body[start..], cut, directives);
+        dialect.padding = choose_padding(&dialect, &body[start..], truncated, directives);
     }
     if is_unusual && options.delimiter.is_none() {
         notes.push(report_unusual_delimiter(&dialect, file_name));
     }
     report_dialect(&dialect, rival.as_ref(), directives, notes, file_name);
     if score.width == 1 && options.delimiter.is_none() && !is_unusual {
-        single_column(&mut dialect, &body[start..], cut, notes, file_name);
-        notes.extend(report_aligned_rows(&dialect, &body[start..], cut, file_name));
+        single_column(&mut dialect, &body[start..], truncated, notes, file_name);
+        notes.extend(report_aligned_rows(&dialect, &body[start..], truncated, file_name));
     }
     (dialect, Some(score.preamble))
 }
 
 /// Spaces next to a delimiter that the user specified are data, unless the option includes them.
-fn choose_padding(dialect: &Dialect, body: &[u8], cut: bool, directives: &Directives) -> Padding {
+fn choose_padding(
+    dialect: &Dialect,
+    body: &[u8],
+    truncated: bool,
+    directives: &Directives,
+) -> Padding {
     let detect =
-        || detect_padding(&Dialect { padding: Padding::None, ..dialect.clone() }, body, cut);
+        || detect_padding(&Dialect { padding: Padding::None, ..dialect.clone() }, body, truncated);
     match dialect.padding {
         _ if dialect.delimiter == Some(b' ') => dialect.padding,
         Padding::None if !directives.is_delimiter_specified => detect(),
@@ -155,7 +165,7 @@ struct Choice {
 fn choose_dialect(
     body: &[u8],
     start: usize,
-    cut: bool,
+    truncated: bool,
     base: &Dialect,
     options: &CsvOptions,
 ) -> Option<Choice> {
@@ -163,7 +173,7 @@ fn choose_dialect(
     let mut rival: Option<(f64, Dialect)> = None;
     for (handicap, dialect) in candidates(body, base, options) {
         let is_guess = options.quote.is_none();
-        let Some(score) = score(&dialect, &body[start..], cut, is_guess) else { continue };
+        let Some(score) = score(&dialect, &body[start..], truncated, is_guess) else { continue };
         if dialect.quote != Some(b'"') && options.quote.is_none() && !score.quoted {
             continue;
         }
@@ -194,9 +204,9 @@ fn choose_dialect(
     if let (Some((_, _, dialect)), Some((_, other))) = (&best, &rival)
         && dialect.delimiter == Some(b',')
         && has_decimal_commas_only(&body[start..])
-        && let Some(other_score) = score(other, &body[start..], cut, options.quote.is_none())
+        && let Some(other_score) = score(other, &body[start..], truncated, options.quote.is_none())
     {
-        // `Ulm;12,50` in each line: a comma that always stands between digits parts no fields.
+        // With `Ulm;12,50` in each line, a comma that is always between digits is no delimiter.
         let comma = dialect.clone();
         best = Some((0.0, other_score, other.clone()));
         rival = Some((0.0, comma));
@@ -273,7 +283,8 @@ fn has_decimal_commas_only(body: &[u8]) -> bool {
     memchr::memchr_iter(b',', body).all(|at| is_digit(at.checked_sub(1)) && is_digit(Some(at + 1)))
 }
 
-/// Whether lines begin with `2024-01-01 10:00:00,123 `, as Python's logging has them: the comma parts no fields.
+/// Whether lines start with `2024-01-01 10:00:00,123 `, as in Python's logging. That comma is not a
+/// delimiter.
 fn is_log(body: &[u8]) -> bool {
     const LINES_MAX: usize = 100;
     const START: &[u8] = b"0000-00-00 00:00:00,000 ";
@@ -289,7 +300,7 @@ fn is_log(body: &[u8]) -> bool {
     }
     let lines: Vec<&[u8]> = lines.take(LINES_MAX).collect();
     let cuts = |line: &[u8], delimiter: u8| memchr::memchr_iter(delimiter, line).count();
-    // Another delimiter may part the fields of each line.
+    // Another delimiter may still separate the fields of each line.
     let is_cut = |delimiter: &u8| {
         let first = lines.first().map_or(0, |line| cuts(line, *delimiter));
         first > 0 && lines.iter().all(|line| cuts(line, *delimiter) == first)
@@ -297,16 +308,16 @@ fn is_log(body: &[u8]) -> bool {
     if DELIMITERS.iter().any(|delimiter| *delimiter != b',' && is_cut(delimiter)) {
         return false;
     }
-    // Messages may go on behind their first line.
+    // Messages may continue after their first line.
     lines.iter().filter(|line| begins(line)).count() * 2 > lines.len()
 }
 
-/// The dialects to try, each with its handicap: all but the most usual must earn their place.
+/// The candidate dialects, each with a score penalty that favors the most common one.
 fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Dialect)> {
     let delimiters: Vec<u8> = match options.delimiter {
         Some(delimiter) => vec![delimiter],
         None => {
-            // What does not occur cuts nothing: a file mostly holds one or two of them.
+            // Only delimiters that occur are tried, and most files contain one or two.
             let mut found = DELIMITERS.to_vec();
             found.retain(|delimiter| memchr::memchr(*delimiter, body).is_some());
             if found.is_empty() { vec![b','] } else { found }
@@ -314,7 +325,7 @@ fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Di
     };
     let quotes: Vec<Option<u8>> = match options.quote {
         Some(quote) => vec![quote],
-        // Never no quote at all: then a quote that is not closed would pass as text.
+        // Quoting is never turned off, because an unclosed quote would then pass as text.
         None if memchr::memchr(b'\'', body).is_none() => vec![Some(b'"')],
         None => vec![Some(b'"'), Some(b'\'')],
     };
@@ -329,14 +340,14 @@ fn candidates(body: &[u8], base: &Dialect, options: &CsvOptions) -> Vec<(f64, Di
             for &delimiter in &delimiters {
                 let rank = DELIMITERS.iter().position(|known| *known == delimiter).unwrap_or(0);
                 let paddings: &[Padding] = match options.delimiter {
-                    // Only where it decides what a quote means.
+                    // Padding is tried only if it changes the meaning of a quote.
                     None if has_space_before_quote(body, delimiter, quote) => {
                         &[Padding::None, Padding::After]
                     }
                     _ => std::slice::from_ref(&options.padding),
                 };
                 let handicap = 0.001 * rank as f64
-                    // A quote that opens fields and pairs everywhere is no accident.
+                    // A quote that opens fields and is always paired is not a coincidence.
                     + if quote == Some(b'"') { 0.0 } else { -0.02 }
                     + if escape.is_none() { 0.0 } else { 0.001 };
                 for &padding in paddings {
@@ -368,15 +379,15 @@ fn contains_bytes(body: &[u8], bytes: &[u8]) -> bool {
         && memchr::memmem::find(body, bytes).is_some()
 }
 
-/// `\r` alone ends records where it is much more frequent than `\n` (old Macintosh files): outside
-/// quotes, and not counting how the last line ends.
+/// Detects the line ending. It is `\r` alone (old Macintosh files) if that is much more frequent
+/// than `\n` outside quotes, not counting the end of the last line.
 fn sniff_newline(body: &[u8]) -> u8 {
     if memchr::memchr(b'\r', body).is_none() {
         return b'\n';
     }
     let body = body.trim_ascii_end();
     let (mut line_feeds, mut returns, mut is_quoted, mut closed_at) = (0, 0, false, None);
-    // Within a field a quote is text: `size 5"`. A doubled one goes on.
+    // Inside a field a quote is literal, as in `size 5"`. A doubled quote continues the field.
     let is_first = |at: usize| match at.checked_sub(1).map(|before| body[before]) {
         None | Some(b'\n' | b'\r' | b' ') => true,
         Some(before) => DELIMITERS.contains(&before),
@@ -397,13 +408,13 @@ fn sniff_newline(body: &[u8]) -> u8 {
 fn single_column(
     dialect: &mut Dialect,
     body: &[u8],
-    cut: bool,
+    truncated: bool,
     notes: &mut Vec<FileNote>,
     file_name: &str,
 ) {
     *dialect =
         Dialect { delimiter: Some(b','), quote: Some(b'"'), escape: None, ..dialect.clone() };
-    let records = read_records(dialect, body, cut, SCORED_RECORDS_MAX);
+    let records = read_records(dialect, body, truncated, SCORED_RECORDS_MAX);
     let splits = records.iter().filter(|record| record.values.len() > 1).count();
     if splits > 0 {
         dialect.delimiter = None;
@@ -418,47 +429,50 @@ fn single_column(
     }
 }
 
-/// How well a dialect cuts a sample; `None` if its quote is a guess that cannot be.
+/// Scores how well a dialect splits a sample. Returns `None` if its guessed quote is implausible.
 pub(super) fn score(
     dialect: &Dialect,
     body: &[u8],
-    cut: bool,
+    truncated: bool,
     guesses_quote: bool,
 ) -> Option<Score> {
     let (mut widths, mut empties, mut quoted) =
         (Vec::<usize>::with_capacity(32), Vec::with_capacity(32), false);
-    // For each column: texts with quotes, and without.
+    // For each column, the numbers of quoted and unquoted strings.
     let mut strings: Vec<(usize, usize)> = Vec::new();
     let is_apostrophe = guesses_quote && dialect.quote == Some(b'\'');
     let mut is_over_lines = false;
-    let malformed = walk_records(dialect, body, cut, SCORED_RECORDS_MAX, |fields, _, bytes| {
-        if is_apostrophe && !widths.is_empty() {
-            strings.resize(strings.len().max(fields.len()), (0, 0));
-            for (field, counts) in fields.iter().zip(&mut strings) {
-                // Two marks of feet, and no text between them.
-                let text = &bytes[field.start..field.end];
-                is_over_lines |= field.quoted && memchr::memchr(dialect.newline, text).is_some();
-                let is_word = bytes.get(field.start).is_some_and(|byte| !matches!(byte, 0..=b'@'));
-                counts.0 += usize::from(field.quoted);
-                counts.1 += usize::from(!field.quoted && field.end > field.start && is_word);
+    let malformed =
+        walk_records(dialect, body, truncated, SCORED_RECORDS_MAX, |fields, _, bytes| {
+            if is_apostrophe && !widths.is_empty() {
+                strings.resize(strings.len().max(fields.len()), (0, 0));
+                for (field, counts) in fields.iter().zip(&mut strings) {
+                    // Two foot marks with no text between them.
+                    let text = &bytes[field.start..field.end];
+                    is_over_lines |=
+                        field.quoted && memchr::memchr(dialect.newline, text).is_some();
+                    let is_word =
+                        bytes.get(field.start).is_some_and(|byte| !matches!(byte, 0..=b'@'));
+                    counts.0 += usize::from(field.quoted);
+                    counts.1 += usize::from(!field.quoted && field.end > field.start && is_word);
+                }
             }
-        }
-        // The rule that psql draws below the header does not contain the delimiter.
-        let is_rule = |field: &Field| {
-            let text = &bytes[field.start..field.end];
-            text.len() > 2 && text.iter().all(|byte| matches!(byte, b'-' | b'+' | b'='))
-        };
-        let rule_width =
-            widths.last().copied().filter(|_| fields.len() == 1 && is_rule(&fields[0]));
-        widths.push(rule_width.unwrap_or(fields.len()));
-        empties.push(fields.iter().all(|field| field.start == field.end));
-        quoted |= fields.iter().any(|field| field.quoted);
-    });
+            // The rule that psql draws below the header does not contain the delimiter.
+            let is_rule = |field: &Field| {
+                let text = &bytes[field.start..field.end];
+                text.len() > 2 && text.iter().all(|byte| matches!(byte, b'-' | b'+' | b'='))
+            };
+            let rule_width =
+                widths.last().copied().filter(|_| fields.len() == 1 && is_rule(&fields[0]));
+            widths.push(rule_width.unwrap_or(fields.len()));
+            empties.push(fields.iter().all(|field| field.start == field.end));
+            quoted |= fields.iter().any(|field| field.quoted);
+        });
     let first_width = *widths.first()?;
     if let Some(preamble) = find_separated_preamble(dialect, body, &widths, &empties) {
         return Some(Score { even: 1.0, width: widths[preamble], preamble, quoted });
     }
-    // Who quotes with apostrophes quotes all texts of a column; else they are apostrophes: 'cause.
+    // A writer that quotes with `'` quotes all strings of a column. Otherwise it is an apostrophe.
     if is_over_lines || strings.iter().any(|(quoted, bare)| *quoted > 0 && *bare > 0) {
         return None;
     }
@@ -494,14 +508,14 @@ pub(super) fn score(
     let body = &widths[preamble..];
     let mut even = body.iter().filter(|&&found| found == width).count() as f64 / body.len() as f64;
     if malformed.is_some() {
-        // Quotes that do not pair are a sign against the dialect, not proof.
+        // Unpaired quotes count against the dialect, but do not rule it out.
         even *= 0.5;
     }
     Some(Score { even, width, preamble, quoted })
 }
 
-/// How many records stand before a table of names over wider records, parted from it by a line without values: bank
-/// statements begin like that.
+/// The number of records before a table with a header and wider records, if a line without values
+/// separates them. Bank statements start like that.
 fn find_separated_preamble(
     dialect: &Dialect,
     body: &[u8],
@@ -517,7 +531,7 @@ fn find_separated_preamble(
     if !is_table || !(empties[start - 1] || is_followed_by_blank_line(dialect, body, start)) {
         return None;
     }
-    // Not a few lines about the table, but another one, with more rows.
+    // These lines are not a preamble but another table, with more rows.
     let before = read_records(dialect, body, true, start);
     let is_other =
         widths[0] > 1 && widths[..start].iter().all(|found| *found == widths[0] || *found == 1);

@@ -21,7 +21,7 @@ pub(super) struct Directives {
     pub(super) fields_line: Option<(usize, Vec<u8>)>,
 }
 
-pub(super) fn read_directives(body: &[u8], cut: bool, options: &CsvOptions) -> Directives {
+pub(super) fn read_directives(body: &[u8], truncated: bool, options: &CsvOptions) -> Directives {
     let mut directives = Directives {
         options: options.clone(),
         is_delimiter_specified: options.delimiter.is_some(),
@@ -40,7 +40,7 @@ pub(super) fn read_directives(body: &[u8], cut: bool, options: &CsvOptions) -> D
         // The top border of a table that the mysql client printed.
         directives.line_count = 1;
     } else if options.header.is_none() && options.names_without_header.is_none() {
-        apply_fields(body, cut, &mut directives);
+        apply_fields(body, truncated, &mut directives);
     }
     directives
 }
@@ -66,7 +66,7 @@ pub(in crate::formats::csv) fn field_list(line: &[u8]) -> Option<&[u8]> {
 }
 
 /// Takes the names from a `#Fields:` line, if some delimiter gives the first record as many fields.
-fn apply_fields(body: &[u8], cut: bool, directives: &mut Directives) {
+fn apply_fields(body: &[u8], truncated: bool, directives: &mut Directives) {
     let comments: Vec<&[u8]> = lines(body).take_while(|line| line.starts_with(b"#")).collect();
     let mut lists = comments.iter().enumerate().rev();
     let Some((idx, list)) = lists.find_map(|(idx, line)| Some((idx, field_list(line)?))) else {
@@ -81,7 +81,7 @@ fn apply_fields(body: &[u8], cut: bool, directives: &mut Directives) {
     let quote = options.quote.unwrap_or(Some(b'"'));
     let fits = |delimiter: &u8| {
         let dialect = Dialect { delimiter: Some(*delimiter), quote, ..Dialect::default() };
-        read_records(&dialect, data, cut, 1).iter().all(|row| row.values.len() == names.len())
+        read_records(&dialect, data, truncated, 1).iter().all(|row| row.values.len() == names.len())
     };
     let candidates = options.delimiter.map_or(b"\t ,;|".to_vec(), |delimiter| vec![delimiter]);
     let Some(delimiter) = candidates.into_iter().find(fits) else { return };

@@ -22,12 +22,12 @@ const NAME_LEN_MAX_BYTES: usize = 1000;
 /// A single number counts as a year only in this range.
 const RECENT_YEARS: std::ops::RangeInclusive<u32> = 1900..=2100;
 
-/// Whether a text stands over a column of something else.
+/// Whether a string is above a column of another type.
 fn is_over_values((name, column): (&Evidence, &Evidence)) -> bool {
     is_text(name) && !name.is_empty() && !column.is_empty() && !is_text(column)
 }
 
-/// Whether records begin with names, over at least one column that holds no texts.
+/// Whether the records start with names, at least one of which is above a typed column.
 pub(super) fn begins_with_names(records: &[Record<'_>]) -> bool {
     let Some((first, below)) = records.split_first() else { return false };
     let kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
@@ -40,8 +40,9 @@ pub(super) fn begins_with_names(records: &[Record<'_>]) -> bool {
 fn are_distinct_names(first: &Record<'_>, records: &[Record<'_>]) -> bool {
     let are_different = first.values.windows(2).any(|pair| pair[0] != pair[1]);
     let short = first.values.iter().all(|value| value.len() <= NAME_LEN_MAX_BYTES);
-    // Names that come again as values in their own columns are none; one of many may be (`from,to`
-    // over `Rome,to`), and a whole header that comes again (files put together) is still one.
+    // Values that recur in their own columns are not names, although one of many may recur
+    // (`from,to` above `Rome,to`). A whole header that is repeated, as in concatenated files, is
+    // still a header.
     let width = first.values.len();
     let has_name =
         |row: &Record<'_>| first.values.iter().zip(&row.values).any(|(name, it)| name == it);
@@ -106,7 +107,7 @@ pub(super) fn report_mixed_votes(
 
 /// Whether a name would make its line look like a row.
 pub(crate) fn may_be_value(name: &str) -> bool {
-    is_typed_value(name) || is_no_name(name)
+    is_typed_value(name) || is_never_a_name(name)
 }
 
 /// Whether all cells of the first record are names: strings above a typed column, distinct strings
@@ -125,7 +126,7 @@ fn has_only_names(records: &[Record<'_>]) -> bool {
     if is_line_of_data(records) {
         return false;
     }
-    if !has_names || first.values.iter().any(|value| is_no_name(value)) {
+    if !has_names || first.values.iter().any(|value| is_never_a_name(value)) {
         return false;
     }
     if is_alike(records) {
@@ -148,7 +149,7 @@ fn has_only_names(records: &[Record<'_>]) -> bool {
     let first_kinds: Vec<Evidence> = first.values.iter().map(|value| evidence_for(value)).collect();
     let below = gather_evidence(&records[1..], first.values.len(), &CsvOptions::default());
     let contrast = first_kinds.iter().zip(&below).any(is_over_values);
-    // `state,2018` over `Alabama,R+27`: a number over a column that holds none.
+    // `state,2018` above `Alabama,R+27`: a number above a column that has no numbers.
     let holds_others =
         |idx: usize| values_of(&records[1..], idx).any(|value| !is_text_value(value));
     let number_over_text =
@@ -321,7 +322,8 @@ pub(super) fn report_unconfirmed_header(
     Some(FileNote::tagged(NoteKind::Dialect, NoteTag::Routine, message))
 }
 
-/// Whether all records are written alike, digits among their letters: `line 1` over `line 2` is no name.
+/// Whether all records have the same pattern of letters and digits. `line 1` above `line 2` is not
+/// a name.
 fn is_alike(records: &[Record<'_>]) -> bool {
     const RECORDS_MIN: usize = 4;
     let shape = |record: &Record<'_>| -> Vec<String> {
@@ -349,8 +351,9 @@ fn is_alike(records: &[Record<'_>]) -> bool {
     records[1..].iter().all(|record| shape(record) == first)
 }
 
-/// Whether a text is a value wherever it stands: an address, or a line that begins with a time.
-pub(super) fn is_no_name(text: &str) -> bool {
+/// Whether a string is a value even in the first row: an address, or a line that starts with a
+/// timestamp.
+pub(super) fn is_never_a_name(text: &str) -> bool {
     if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b' ' | b'_'))
         && !text.starts_with(|c: char| c == ' ' || c.is_ascii_digit())
     {

@@ -17,7 +17,7 @@ use crate::formats::csv::shape::{is_mostly_typed, is_typed_value, is_units_row};
 /// Longer preambles are not looked for.
 pub(super) const PREAMBLE_RECORDS_MAX: usize = 50;
 const RECORDS_MAX: usize = 3 * PREAMBLE_RECORDS_MAX;
-/// So many typed rows are a table, unless they are pairs of a key and a value.
+/// This many typed rows are a table, unless they are pairs of a key and a value.
 const LONG_RUN_LEN: usize = 10;
 /// More typed rows below names are a table of their own, if the table after them is shorter.
 const DETAILS_RUN_LEN_MAX: usize = 3;

@@ -8,7 +8,12 @@ use super::sample::{skip_lines, walk_records};
 use crate::formats::csv::dialect::{CsvOptions, Dialect};
 
 /// Completes `base` with the first line and the quote character.
-pub(super) fn find_dialect(base: Dialect, body: &[u8], cut: bool, options: &CsvOptions) -> Dialect {
+pub(super) fn find_dialect(
+    base: Dialect,
+    body: &[u8],
+    truncated: bool,
+    options: &CsvOptions,
+) -> Dialect {
     let mut dialect = Dialect { delimiter: None, keeps_blank_lines: true, ..base };
     if options.skip_lines.is_none() {
         let endings = body.iter().take_while(|byte| matches!(byte, b'\n' | b'\r'));
@@ -16,16 +21,17 @@ pub(super) fn find_dialect(base: Dialect, body: &[u8], cut: bool, options: &CsvO
     }
     if options.quote.is_none() {
         let start = skip_lines(body, dialect.skip_lines, dialect.newline);
-        dialect.quote = detect_quote(&dialect, &body[start..], cut);
+        dialect.quote = detect_quote(&dialect, &body[start..], truncated);
     }
     dialect
 }
 
-fn detect_quote(dialect: &Dialect, body: &[u8], cut: bool) -> Option<u8> {
+fn detect_quote(dialect: &Dialect, body: &[u8], truncated: bool) -> Option<u8> {
     b"'\"".iter().copied().find(|&quote| {
         let candidate = Dialect { quote: Some(quote), strict: true, ..dialect.clone() };
-        (quote == b'"' || score(&candidate, body, cut, true).is_some_and(|found| found.quoted))
-            && walk_records(&candidate, body, cut, usize::MAX, |_, _, _| {}).is_none()
+        (quote == b'"'
+            || score(&candidate, body, truncated, true).is_some_and(|found| found.quoted))
+            && walk_records(&candidate, body, truncated, usize::MAX, |_, _, _| {}).is_none()
     })
 }
 

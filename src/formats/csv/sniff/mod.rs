@@ -41,7 +41,7 @@ use self::notes::{
     report_offsets, report_prose, report_repeated_header, report_short_years, share_number_hints,
 };
 use self::sample::{Record, gather_evidence, read_records, skip_lines, walk_records};
-pub(crate) use self::sample::{sniff_piece, sniff_records};
+pub(crate) use self::sample::{sniff_inner_sample, sniff_records};
 use super::dialect::{CsvOptions, Dialect, Padding, Ragged};
 use super::reader::too_wide;
 use super::shape::body::{Body, Sample};
@@ -54,18 +54,18 @@ use crate::common::units::{format_counted, quote_literal};
 use crate::formats::text::encoding::{self, Detected};
 use crate::formats::text::type_inference::Evidence;
 
-/// What a sample of one file says.
+/// What was detected from the sample of one file.
 #[derive(Debug, Clone)]
 pub struct Sniffed {
-    /// How the file is written.
+    /// The delimiter, quoting and encoding.
     pub dialect: Dialect,
     /// The columns' names in file order.
     pub names: Vec<String>,
-    /// What the sampled values allow, one for each column.
+    /// The type evidence of each column.
     pub evidence: Vec<Evidence>,
-    /// Records of the sample, with the header.
+    /// The number of records in the sample, including the header.
     pub record_count: usize,
-    /// Those of them that are data.
+    /// The number of data rows among them.
     pub(crate) row_count: usize,
     /// Where the first data record begins, in decoded bytes (a byte order mark counts).
     pub data_start: u64,
@@ -75,38 +75,38 @@ pub struct Sniffed {
     pub(crate) shape: Shape,
     /// Whether the sample has totals, so that all rows must be compared with them.
     pub(crate) needs_totals: bool,
-    /// What was guessed.
+    /// Notes about what was inferred.
     pub notes: Vec<FileNote>,
 }
 
 /// Finds the encoding of the head of a file.
-pub fn encoding_of(head: &[u8], cut: bool, options: &CsvOptions) -> Detected {
-    let detected = encoding::detect(head, cut);
+pub fn detect_encoding(head: &[u8], truncated: bool, options: &CsvOptions) -> Detected {
+    let detected = encoding::detect(head, truncated);
     match options.encoding {
         Some(encoding) => Detected { encoding, guessed: false, ..detected },
         None => detected,
     }
 }
 
-/// Sniffs decoded text; `cut` if the file goes on behind it.
+/// Sniffs decoded text. `truncated` is true if the file continues after it.
 ///
 /// # Errors
-/// When the options contradict the file: `names` of another count than its columns, for one.
+/// When the options contradict the file, for example if `names` has too many entries.
 pub fn sniff(
     file_name: &str,
     text: &[u8],
-    cut: bool,
+    truncated: bool,
     encoding: Detected,
     options: &CsvOptions,
 ) -> Result<Sniffed> {
-    sniff_with(file_name, text, cut, encoding, options, None)
+    sniff_with(file_name, text, truncated, encoding, options, None)
 }
 
 /// Like [`sniff`], with the totals of the whole file if they are known.
 pub(super) fn sniff_with(
     file_name: &str,
     text: &[u8],
-    cut: bool,
+    truncated: bool,
     encoding: Detected,
     options: &CsvOptions,
     totals: Option<&Totals>,
@@ -122,13 +122,14 @@ pub(super) fn sniff_with(
     let body =
         &text[if encoding.encoding == encoding_rs::UTF_8 { encoding.mark_len_bytes } else { 0 }..];
     let mark_len_bytes = text.len() - body.len();
-    let directives = read_directives(body, cut, options);
+    let directives = read_directives(body, truncated, options);
     let has_specified_names = options.names.is_some();
     let options = &directives.options;
-    let (mut dialect, short_count) = sniff_dialect(body, cut, &directives, &mut notes, file_name);
+    let (mut dialect, short_count) =
+        sniff_dialect(body, truncated, &directives, &mut notes, file_name);
     dialect.encoding = encoding.encoding;
     let short_count = short_count.filter(|_| options.skip_lines.is_none());
-    let (mut header, start) = read_table(&mut dialect, body, cut, short_count, options);
+    let (mut header, start) = read_table(&mut dialect, body, truncated, short_count, options);
     let skipped = skip_lines(body, dialect.skip_lines, dialect.newline);
     let excerpt = Excerpt {
         file_name,
@@ -144,7 +145,7 @@ pub(super) fn sniff_with(
     }
     let record_count = header.len();
     if header.is_empty() {
-        check_first_record(file_name, &dialect, body, skipped, cut)?;
+        check_first_record(file_name, &dialect, body, skipped, truncated)?;
     }
     if options.header != Some(false) && row_names::has_row_names(&dialect, &header, excerpt.text) {
         header[0].values.insert(0, "".into());
@@ -161,26 +162,26 @@ pub(super) fn sniff_with(
     // With a header, `columns` may give the type of a partition key or of another file's column.
     if width > 1 && !dialect.header && lines::expects_one_column(options) {
         let options = CsvOptions { reads_lines: true, header: Some(false), ..options.clone() };
-        return sniff_with(file_name, text, cut, encoding, &options, totals);
+        return sniff_with(file_name, text, truncated, encoding, &options, totals);
     }
     let header_len = usize::from(dialect.header) + usize::from(merged_names.is_some());
     let records = header.split_off(header_len.min(record_count));
     let first = header.last();
     let has_derived_names = directives.fields_line.is_some()
         || merged_names.as_ref().zip(first).is_some_and(|(names, row)| *names != row.values);
-    let mut own_names = merged_names.or_else(|| {
+    let mut header_names = merged_names.or_else(|| {
         first.map(|record| record.values.iter().map(|value| value.trim().to_string()).collect())
     });
-    for name in own_names.iter_mut().flatten().filter(|_| options.normalizes_names) {
+    for name in header_names.iter_mut().flatten().filter(|_| options.normalizes_names) {
         *name = normalize::normalize_name(name);
     }
-    let raw_names = choose_names(own_names, width, options, file_name)?;
+    let raw_names = choose_names(header_names, width, options, file_name)?;
     let names = unique_names(raw_names, dialect.header, file_name, &mut notes);
     let has_comments = options.comment.is_none()
         && (dialect.comment.is_some() || dialect.skip_lines > 0 && body.starts_with(b"#"));
     let sample = Sample {
         excerpt: &excerpt,
-        cut,
+        truncated,
         dialect: &dialect,
         header: &header,
         names: &names,
@@ -206,7 +207,7 @@ pub(super) fn sniff_with(
         }
     }
     if let (None, None, Some(first)) = (options.header, &options.names, first)
-        && (!cut || !data.is_empty())
+        && (!truncated || !data.is_empty())
     {
         let line_number = excerpt.line_number(first.start).unwrap_or(1);
         notes.extend(report_unconfirmed_header(first, data, &evidence, line_number, file_name));
@@ -231,7 +232,7 @@ pub(super) fn sniff_with(
     if options.delimiter.is_none() && dialect.delimiter == Some(b',') && width == 2 {
         const LINES_MAX: usize = 100;
         let as_written = Dialect { padding: Padding::None, ..dialect.clone() };
-        let records = read_records(&as_written, excerpt.text, cut, LINES_MAX);
+        let records = read_records(&as_written, excerpt.text, truncated, LINES_MAX);
         report_prose(&records, &evidence, file_name, &mut notes);
     }
     report_offsets(data, &names, &evidence, file_name, &mut notes);
@@ -241,7 +242,7 @@ pub(super) fn sniff_with(
     if dialect.header
         && let Some(header) = first
         && header.values.len() > 1
-        // Over numbers it is a word that is named anyway.
+        // Above numbers, another note already reports the repeated name.
         && evidence.iter().all(|column| column.words_among_others().is_empty())
     {
         report_repeated_header(header, data, &names, file_name, &mut notes);
@@ -274,12 +275,12 @@ struct Preamble {
 fn read_table<'a>(
     dialect: &mut Dialect,
     body: &'a [u8],
-    cut: bool,
+    truncated: bool,
     short_count: Option<usize>,
     options: &CsvOptions,
 ) -> (Vec<Record<'a>>, Preamble) {
     let text = &body[skip_lines(body, dialect.skip_lines, dialect.newline)..];
-    let records = read_records(dialect, text, cut, usize::MAX);
+    let records = read_records(dialect, text, truncated, usize::MAX);
     let Some(short_count) = short_count else { return (records, Preamble::default()) };
     let TableStart { preamble_len, later_header } =
         find_table_start(&records, short_count, options);
@@ -289,7 +290,7 @@ fn read_table<'a>(
         Preamble { title_lines, later_header: later_header.map(|it| records[it].start - end) };
     dialect.skip_lines += title_lines;
     let records =
-        if end == 0 { records } else { read_records(dialect, &text[end..], cut, usize::MAX) };
+        if end == 0 { records } else { read_records(dialect, &text[end..], truncated, usize::MAX) };
     (records, preamble)
 }
 
@@ -359,27 +360,31 @@ fn read_header(
     None
 }
 
-fn shares_no_name(own: &[impl Borrow<str>], names: &[String]) -> bool {
-    !own.iter().any(|own| names.iter().any(|name| own.borrow().trim().eq_ignore_ascii_case(name)))
+fn shares_no_name(header_names: &[impl Borrow<str>], names: &[String]) -> bool {
+    !header_names
+        .iter()
+        .any(|found| names.iter().any(|name| found.borrow().trim().eq_ignore_ascii_case(name)))
 }
 
 /// Chooses between the names in the header, if there is one, and those that the user specified.
 fn choose_names(
-    own: Option<Vec<String>>,
+    header_names: Option<Vec<String>>,
     width: usize,
     options: &CsvOptions,
     file_name: &str,
 ) -> Result<Vec<String>> {
     // The names of `columns` replace a header only if they are as many and all different from it.
     let replaces_header = |names: &&Vec<String>| {
-        own.as_ref().is_none_or(|own| names.len() == width && shares_no_name(own, names))
+        header_names
+            .as_ref()
+            .is_none_or(|header_names| names.len() == width && shares_no_name(header_names, names))
     };
     match options.names.as_ref().or(options.names_without_header.as_ref().filter(replaces_header)) {
         Some(names) if width == 0 || names.len() == width || options.takes_any_width() => {
             Ok(names.clone())
         }
         Some(names) if options.names.is_some() && names.len() < width => {
-            let others = own.unwrap_or_else(|| vec![String::new(); width]).into_iter();
+            let others = header_names.unwrap_or_else(|| vec![String::new(); width]).into_iter();
             Ok(names.iter().cloned().chain(others.skip(names.len())).collect())
         }
         Some(names) => Err(Error::sql(format!(
@@ -390,19 +395,19 @@ fn choose_names(
         .with_code(ErrorCode::InvalidParameterValue)
         .at(Place::file(file_name))
         .hint("to rename only some columns, use AS or SELECT * RENAME (a AS b)")),
-        None => Ok(own.unwrap_or_else(|| vec![String::new(); width])),
+        None => Ok(header_names.unwrap_or_else(|| vec![String::new(); width])),
     }
 }
 
-/// Nothing can be known of a file whose first record cannot be read.
+/// Fails if the first record is malformed, because then nothing can be inferred.
 fn check_first_record(
     file_name: &str,
     dialect: &Dialect,
     body: &[u8],
     start: usize,
-    cut: bool,
+    truncated: bool,
 ) -> Result<()> {
-    let Some(malformed) = walk_records(dialect, &body[start..], cut, 1, |_, _, _| {}) else {
+    let Some(malformed) = walk_records(dialect, &body[start..], truncated, 1, |_, _, _| {}) else {
         return Ok(());
     };
     let line = memchr::memchr_iter(dialect.newline, &body[..start]).count() as u64 + 1;
@@ -425,7 +430,7 @@ mod tests {
 
     fn check(text: &str, expected: &str) {
         let options = CsvOptions::default();
-        let encoding = encoding_of(text.as_bytes(), false, &options);
+        let encoding = detect_encoding(text.as_bytes(), false, &options);
         let sniffed = sniff("f", text.as_bytes(), false, encoding, &options).expect("sniffs");
         let types: Vec<_> = sniffed
             .names
@@ -467,11 +472,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_given_is_never_second_guessed() {
+    fn specified_options_are_never_overridden() {
         let text = "id;name\n1;'a;b'\n2;X\n";
         let options =
             CsvOptions { delimiter: Some(b';'), quote: Some(Some(b'\'')), ..CsvOptions::default() };
-        let encoding = encoding_of(text.as_bytes(), false, &options);
+        let encoding = detect_encoding(text.as_bytes(), false, &options);
         let sniffed = sniff("f", text.as_bytes(), false, encoding, &options).expect("sniffs");
         let dialect = (sniffed.dialect.delimiter, sniffed.dialect.quote);
         assert_eq!(dialect, (Some(b';'), Some(b'\'')));
@@ -537,7 +542,7 @@ mod tests {
     }
 
     #[test]
-    fn blanks_behind_delimiters_and_title_rows() {
+    fn spaces_after_delimiters_and_title_rows() {
         check("a, b\n1, \"x, y\"\n2, \"z\"\n", "`,` header=true skip=0: a Int64, b Utf8View");
         check("Sales,,\n,,\na,b,c\n1,2,3\n", "`,` header=true skip=2: a Int64, b Int64, c Int64");
         check("a,,\n1,2,\n", "`,` header=true skip=0: a Int64, column2 Int64, column3 Utf8View");

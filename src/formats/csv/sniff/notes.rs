@@ -1,5 +1,5 @@
-//! Notes about suspicious CSV values: two-digit years, UTC offsets, repeated headers, and prose that
-//! was split at a comma.
+//! Notes about suspicious CSV values: two-digit years, UTC offsets, repeated headers, and prose
+//! that was split at a comma.
 //!
 //! These cases are ambiguous, so a note says how the values were read and, where there is one,
 //! which option changes that. Only [`share_number_hints`] affects the inferred types.
@@ -12,8 +12,8 @@ use crate::common::units;
 use crate::formats::text::type_inference::{Evidence, NumberHints};
 use crate::values::parse::{parts_by, starts_with_plain_word};
 
-/// Tells each column how the others write their numbers, so that `1.000` beside a column with `2,50`
-/// is a thousand.
+/// Shares the number notation between columns, so that `1.000` beside a column with `2,50` is a
+/// thousand.
 pub(super) fn share_number_hints(
     evidence: &mut [Evidence],
     delimiter: Option<u8>,
@@ -36,7 +36,7 @@ pub(super) fn share_number_hints(
     }
 }
 
-/// Says of lines such as `Smith, John` that they may be one column.
+/// Reports that lines such as `Smith, John` may be one column.
 pub(super) fn report_prose(
     records: &[Record<'_>],
     evidence: &[Evidence],
@@ -83,7 +83,7 @@ pub(super) fn report_offsets(
     }
 }
 
-/// Says of a header that comes again, as where files were put together, that it is a row there.
+/// Reports that a repeated header, as in concatenated files, is read as a row.
 pub(super) fn report_repeated_header(
     header: &Record<'_>,
     data: &[Record<'_>],
@@ -93,7 +93,7 @@ pub(super) fn report_repeated_header(
 ) {
     let is_again = |record: &&Record<'_>| {
         let pairs = record.values.iter().zip(&header.values);
-        // Files with a byte order mark keep it where they are put together.
+        // Concatenated files keep their byte order marks.
         record.values.len() == header.values.len()
             && pairs
                 .into_iter()

@@ -11,7 +11,7 @@ const RECORDS_MAX: usize = 200;
 pub(super) fn find_dialect(
     base: &Dialect,
     body: &[u8],
-    cut: bool,
+    truncated: bool,
     options: &CsvOptions,
 ) -> Option<Dialect> {
     let detected: &[u8] = if body.starts_with(b"\"") { b" \t,;" } else { b"\t" };
@@ -19,7 +19,7 @@ pub(super) fn find_dialect(
     let mut dialects = delimiters.iter().map(|it| Dialect { delimiter: Some(*it), ..base.clone() });
     dialects.find(|dialect| {
         let has_them =
-            |count| has_row_names(dialect, &read_records(dialect, body, cut, count), body);
+            |count| has_row_names(dialect, &read_records(dialect, body, truncated, count), body);
         options.header != Some(false) && has_them(2) && has_them(RECORDS_MAX)
     })
 }

@@ -1,8 +1,8 @@
 //! CSV sampling: splits a sample into records and collects type inference evidence from them.
 //!
-//! A sample can end inside a record (`cut`); only complete records are used. A sample from the
-//! middle of a file can start inside a quoted field, so it counts only if most of its records have
-//! the expected number of fields.
+//! A sample can end inside a record (`truncated`); only complete records are used. A sample from
+//! the middle of a file can start inside a quoted field, so it counts only if most of its records
+//! have the expected number of fields.
 
 use std::borrow::Cow;
 
@@ -12,76 +12,80 @@ use crate::formats::csv::tokenizer::{Field, Malformed, Tokenizer, is_blank_line}
 use crate::formats::text::type_inference::{Evidence, Quoting, ValueKind};
 use crate::values::parse::Notation;
 
-/// Evidence from a piece in the middle or at the end of a file.
+/// Collects evidence from a sample in the middle or at the end of a file.
 ///
-/// `text` begins with a record, as far as can be told. Records of another width than `width` say nothing.
-pub(crate) fn sniff_piece(
+/// `text` is assumed to start with a record. Records that do not have `width` fields are ignored.
+pub(crate) fn sniff_inner_sample(
     dialect: &Dialect,
     text: &[u8],
-    cut: bool,
+    truncated: bool,
     width: usize,
     filter: &RowFilter,
     options: &CsvOptions,
 ) -> Vec<Evidence> {
-    let piece = sample_piece(dialect, text, cut, width, filter, options);
-    // Inside quotes the fields are nonsense: take the piece only if it looks like the file.
-    if piece.fitting_count * 10 < piece.record_count * 9 {
+    let sampled = collect_evidence(dialect, text, truncated, width, filter, options);
+    // A sample that starts inside quotes is garbage, so it must resemble the rest of the file.
+    if sampled.fitting_count * 10 < sampled.record_count * 9 {
         return vec![Evidence::default(); width];
     }
-    piece.evidence
+    sampled.evidence
 }
 
-/// Evidence from text that begins with a record, and how much of it whole records make up.
+/// Collects evidence from text that starts with a record. Also returns the length of its complete
+/// records.
 pub(crate) fn sniff_records(
     dialect: &Dialect,
     text: &[u8],
-    cut: bool,
+    truncated: bool,
     width: usize,
     filter: &RowFilter,
     options: &CsvOptions,
 ) -> (Vec<Evidence>, usize) {
-    let piece = sample_piece(dialect, text, cut, width, filter, options);
-    (piece.evidence, if cut { piece.end } else { text.len() })
+    let sampled = collect_evidence(dialect, text, truncated, width, filter, options);
+    (sampled.evidence, if truncated { sampled.end } else { text.len() })
 }
 
-/// What a piece of a file shows.
+/// The evidence from one sample.
 #[derive(Default)]
-struct Piece {
-    /// Of the records that have the file's width.
+struct SampleEvidence {
+    /// From the records that have the expected number of fields.
     evidence: Vec<Evidence>,
     fitting_count: usize,
     record_count: usize,
-    /// Offset behind the last record.
+    /// The offset after the last record.
     end: usize,
 }
 
-fn sample_piece(
+fn collect_evidence(
     dialect: &Dialect,
     text: &[u8],
-    cut: bool,
+    truncated: bool,
     width: usize,
     filter: &RowFilter,
     options: &CsvOptions,
-) -> Piece {
+) -> SampleEvidence {
     let tokenizer = Tokenizer::new(dialect);
-    let mut piece = Piece { evidence: gather_evidence(&[], width, options), ..Piece::default() };
-    walk_records(dialect, text, cut, usize::MAX, |fields, end, bytes| {
-        (piece.record_count, piece.end) = (piece.record_count + 1, end);
+    let mut sampled = SampleEvidence {
+        evidence: gather_evidence(&[], width, options),
+        ..SampleEvidence::default()
+    };
+    walk_records(dialect, text, truncated, usize::MAX, |fields, end, bytes| {
+        (sampled.record_count, sampled.end) = (sampled.record_count + 1, end);
         if fields.len() != width {
             return;
         }
-        piece.fitting_count += 1;
+        sampled.fitting_count += 1;
         let record = &bytes[..end - (text.len() - bytes.len())];
         if filter.classify(record, (text.len() - bytes.len()) as u64, width).is_some() {
             return;
         }
-        for (column, field) in piece.evidence.iter_mut().zip(fields) {
+        for (column, field) in sampled.evidence.iter_mut().zip(fields) {
             let value = tokenizer.value(bytes, *field);
             let quoting = if field.quoted { Quoting::Quoted } else { Quoting::Unquoted };
             observe(column, &String::from_utf8_lossy(&value), quoting, options);
         }
     });
-    piece
+    sampled
 }
 
 pub(crate) struct Record<'a> {
@@ -116,12 +120,12 @@ impl Record<'_> {
 pub(crate) fn read_records<'a>(
     dialect: &Dialect,
     text: &'a [u8],
-    cut: bool,
+    truncated: bool,
     count_max: usize,
 ) -> Vec<Record<'a>> {
     let tokenizer = Tokenizer::new(dialect);
     let mut records = Vec::with_capacity(count_max.min(32));
-    walk_records(dialect, text, cut, count_max, |fields, end, bytes| {
+    walk_records(dialect, text, truncated, count_max, |fields, end, bytes| {
         let start = text.len() - bytes.len();
         let line = std::str::from_utf8(&text[start..end]).ok();
         let value = |&field: &Field| match line.and_then(|line| line.get(field.start..field.end)) {
@@ -140,13 +144,13 @@ pub(crate) fn read_records<'a>(
     records
 }
 
-/// Shows the complete records of a sample one by one, without blank and comment lines: the fields,
-/// where the record ends in the sample, and the bytes in which the fields stand. Returns what keeps
-/// the rest of the sample from being cut into records, if anything does.
+/// Visits the complete records of a sample, without blank and comment lines. `visit` gets the
+/// fields, the end of the record in the sample, and the bytes that the fields refer to. Returns the
+/// error that stopped tokenizing, if any.
 pub(super) fn walk_records(
     dialect: &Dialect,
     text: &[u8],
-    cut: bool,
+    truncated: bool,
     count_max: usize,
     mut visit: impl FnMut(&[Field], usize, &[u8]),
 ) -> Option<Malformed> {
@@ -159,7 +163,7 @@ pub(super) fn walk_records(
             position += memchr::memchr(dialect.newline, rest).map_or(rest.len(), |at| at + 1);
             continue;
         }
-        let used = match tokenizer.record(rest, !cut, &mut fields) {
+        let used = match tokenizer.record(rest, !truncated, &mut fields) {
             Ok(Some(used)) => used,
             // The sample ends inside a record.
             Ok(None) => break,
@@ -204,7 +208,7 @@ pub(super) fn gather_evidence(
     evidence
 }
 
-/// The values of a column that are not blank, without blanks around them.
+/// The trimmed values of a column that are not blank.
 pub(super) fn values_of<'a>(
     records: &'a [Record<'a>],
     idx: usize,
@@ -220,7 +224,7 @@ pub(super) fn skip_lines(body: &[u8], count: usize, newline: u8) -> usize {
     memchr::memchr_iter(newline, body).nth(count - 1).map_or(body.len(), |at| at + 1)
 }
 
-/// What one value alone allows.
+/// The type evidence of a single value.
 pub(crate) fn evidence_for(value: &str) -> Evidence {
     let mut evidence = Evidence::default();
     evidence.observe(value, &Notation::default());
@@ -229,7 +233,7 @@ pub(crate) fn evidence_for(value: &str) -> Evidence {
 
 /// Whether one value alone is not a number, a date, a time or a boolean.
 pub(crate) fn is_text_value(value: &str) -> bool {
-    ValueKind::of(value) != ValueKind::Typed
+    ValueKind::classify(value) != ValueKind::Typed
 }
 
 pub(crate) fn is_text(evidence: &Evidence) -> bool {

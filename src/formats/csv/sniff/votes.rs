@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::header::is_no_name;
+use super::header::is_never_a_name;
 use super::sample::Record;
 use crate::common::table_words::is_missing;
 use crate::formats::csv::shape::{is_amount, is_typed_value};
@@ -68,7 +68,7 @@ impl Votes {
             column.clear();
             column.extend(values);
             if !is_typed {
-                if column.contains(&cell) || is_no_name(cell) {
+                if column.contains(&cell) || is_never_a_name(cell) {
                     votes.values += 1;
                 } else if is_typed_column(&column) && words.insert(cell) {
                     votes.names += 1;

@@ -14,7 +14,7 @@ const SLOT_COUNT: usize = 512;
 /// The longest text that is predicted, with the whitespace before the key and the colon after it.
 const TEXT_LEN_MAX: usize = 32;
 
-/// Stands for the place of a key: the key before it, and the keys of the objects around it.
+/// Identifies the context of a key: the key before it, and the keys of the enclosing objects.
 pub(super) type Slot = u16;
 
 #[derive(Debug, Clone, Copy)]

@@ -140,8 +140,8 @@ pub(crate) enum ValueKind {
 
 impl ValueKind {
     /// Agrees with the [`Evidence`] of this value alone, but builds none for the usual values.
-    pub(crate) fn of(text: &str) -> Self {
-        if Tally::of_short(text.as_bytes(), b'.').is_some() {
+    pub(crate) fn classify(text: &str) -> Self {
+        if Tally::from_short(text.as_bytes(), b'.').is_some() {
             return ValueKind::Typed;
         }
         if parse::is_null_word(text) {
@@ -453,8 +453,8 @@ impl Evidence {
         self.value_count - exception_count
     }
 
-    /// How the values are written if the user says that they have this type. The user's word
-    /// settles whether they are numbers, but not which of two readings they have.
+    /// How the values are written if the user declares this type. The declaration settles whether
+    /// they are numbers, but not which of two readings they have.
     pub(crate) fn decide_for_type(&self, data_type: &DataType) -> Decision {
         let found = if data_type.is_numeric() {
             self.numbers.reading().map(number_decision)

@@ -78,7 +78,7 @@ pub(super) struct Tally {
 
 impl Tally {
     /// The tally of one plain number.
-    fn of(text: &[u8], decimal: u8) -> Option<Tally> {
+    fn from_plain(text: &[u8], decimal: u8) -> Option<Tally> {
         let shape = parse::number_shape(text, decimal)?;
         let integer = parse::parse_integer(text, true);
         let is_inexact = match integer {
@@ -96,9 +96,9 @@ impl Tally {
         })
     }
 
-    /// A faster [`Tally::of`] for numbers that a DOUBLE holds whatever their digits are.
+    /// A faster [`Tally::from_plain`] for numbers that a DOUBLE holds whatever their digits are.
     #[inline]
-    pub(super) fn of_short(text: &[u8], decimal: u8) -> Option<Tally> {
+    pub(super) fn from_short(text: &[u8], decimal: u8) -> Option<Tally> {
         if text.first()?.is_ascii_alphabetic() {
             return None;
         }
@@ -204,14 +204,15 @@ impl NumberEvidence {
     /// Observes a short number in the user's notation, as nearly all are; false for other values.
     #[inline]
     pub(super) fn observe_short(&mut self, text: &[u8], notation: &Notation) -> bool {
-        let tally = Tally::of_short(text, notation.decimal).filter(|_| !notation.adorns_numbers());
+        let tally =
+            Tally::from_short(text, notation.decimal).filter(|_| !notation.adorns_numbers());
         tally.map(|tally| self.add_plain(text, tally, notation)).is_some()
     }
 
     /// Observes a value and returns whether it is a number in some reading.
     pub(super) fn observe(&mut self, text: &str, notation: &Notation) -> bool {
         if let Some(bare) = notation.bare(text.as_bytes())
-            && let Some(tally) = Tally::of(&bare, notation.decimal)
+            && let Some(tally) = Tally::from_plain(&bare, notation.decimal)
         {
             self.add_plain(&bare, tally, notation);
             return true;
@@ -222,7 +223,7 @@ impl NumberEvidence {
         for (decimal, total) in [(b'.', &mut self.with_point), (b',', &mut self.with_comma)] {
             if given.is_none_or(|given| given == decimal)
                 && let Some((plain, features)) = number.read(decimal, notation)
-                && let Some(tally) = Tally::of(&plain, decimal)
+                && let Some(tally) = Tally::from_plain(&plain, decimal)
             {
                 total.merge(&Tally { features, ..tally });
                 self.magnitudes |= tally.magnitude();
@@ -242,7 +243,9 @@ impl NumberEvidence {
 
     /// Observes a number whose period is known to be a decimal point; false if it is not a number.
     pub(super) fn observe_literal(&mut self, text: &[u8]) -> bool {
-        let Some(mut tally) = Tally::of_short(text, b'.').or_else(|| Tally::of(text, b'.')) else {
+        let Some(mut tally) =
+            Tally::from_short(text, b'.').or_else(|| Tally::from_plain(text, b'.'))
+        else {
             return false;
         };
         tally.features = Features::QUANTITY | Features::UNSIGNED;
@@ -254,7 +257,9 @@ impl NumberEvidence {
     /// Observes a number that was not stored as text, and so fits either decimal separator.
     #[cfg(feature = "excel")]
     pub(super) fn observe_typed(&mut self, text: &[u8]) -> bool {
-        let Some(mut tally) = Tally::of_short(text, b'.').or_else(|| Tally::of(text, b'.')) else {
+        let Some(mut tally) =
+            Tally::from_short(text, b'.').or_else(|| Tally::from_plain(text, b'.'))
+        else {
             return false;
         };
         let sign =

@@ -163,7 +163,7 @@ fn value_kind_agrees_with_evidence() {
     for value in values.split('|') {
         let mut evidence = Evidence::default();
         evidence.observe(value, &Notation::default());
-        let kind = super::ValueKind::of(value);
+        let kind = super::ValueKind::classify(value);
         assert_eq!(kind == super::ValueKind::Null, evidence.is_empty(), "{value}");
         assert_eq!(kind != super::ValueKind::Typed, evidence.is_text(), "{value}");
     }

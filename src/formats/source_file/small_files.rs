@@ -1,0 +1,84 @@
+//! Small files are read whole and cached, so that detection, inspection and the scan share one
+//! read.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::{Backing, SourceFile};
+use crate::common::error::Result;
+use crate::storage::object_store::Charge;
+
+/// Files up to this length are read once and cached until their statement ends.
+const SMALL_LEN_MAX_BYTES: u64 = 16 * 1024;
+/// The same limit for objects. It is higher because a second request costs more than a second read.
+const SMALL_OBJECT_LEN_MAX_BYTES: u64 = 256 * 1024;
+/// The limit on the total size of cached small files.
+const CACHED_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The total size of the small files that are cached now.
+static CACHED_BYTES: AtomicUsize = AtomicUsize::new(0);
+
+impl SourceFile {
+    /// Returns the contents of a small file, which is opened once however often it is read. Returns
+    /// `None` if the file is not small or the cache is full.
+    pub(super) fn load_if_small(self: &Arc<Self>) -> Result<Option<&[u8]>> {
+        if let Some(small) = self.small.get() {
+            return Ok(Some(&small.bytes));
+        }
+        if !self.is_small() {
+            return Ok(None);
+        }
+        let len = self.identity.len as usize;
+        let charge = self.as_object().map(|object| object.try_charge_copy());
+        if matches!(charge, Some(None)) || !CachedContents::try_reserve(len) {
+            return Ok(None);
+        }
+        let mut small = CachedContents { bytes: vec![0; len], _charge: charge.flatten() };
+        let open = self.open_unchecked()?;
+        let read = open.read_exact_at(&mut small.bytes, 0);
+        // Verifying after the read detects any write that preceded it.
+        open.verify().and(read)?;
+        Ok(Some(&self.small.get_or_init(|| small).bytes))
+    }
+
+    /// The bytes of a range, if an earlier read has left them in memory.
+    pub(crate) fn in_memory(&self, range: &Range<u64>) -> Option<&[u8]> {
+        let (start, end) = (usize::try_from(range.start).ok()?, usize::try_from(range.end).ok()?);
+        self.small.get()?.bytes.get(start..end)
+    }
+
+    /// Whether the file is read as a whole, and only once.
+    pub(crate) fn is_small(&self) -> bool {
+        match &self.bytes {
+            Backing::Local(..) => self.identity.len <= SMALL_LEN_MAX_BYTES,
+            Backing::Object(_) => self.identity.len <= SMALL_OBJECT_LEN_MAX_BYTES,
+            Backing::Stream(_) | Backing::PrivateCopy(_) | Backing::Member(_) => false,
+        }
+    }
+}
+
+/// The contents of a small file, which count against the limit until they are dropped.
+#[derive(Debug)]
+pub(super) struct CachedContents {
+    bytes: Vec<u8>,
+    _charge: Option<Charge>,
+}
+
+impl CachedContents {
+    /// Reserves `len` bytes. Returns false if that would exceed the limit.
+    fn try_reserve(len: usize) -> bool {
+        let before = CACHED_BYTES.fetch_add(len, Ordering::Relaxed);
+        if before + len > CACHED_BYTES_MAX {
+            CACHED_BYTES.fetch_sub(len, Ordering::Relaxed);
+            return false;
+        }
+        true
+    }
+}
+
+impl Drop for CachedContents {
+    fn drop(&mut self) {
+        CACHED_BYTES.fetch_sub(self.bytes.len(), Ordering::Relaxed);
+    }
+}
