@@ -219,8 +219,8 @@ fn isolate_offset(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan
     Some(Arc::new(SortPreservingMergeExec::new(order, Arc::clone(node))))
 }
 
-/// Drops the unused column of a series in a projection. datafusion-proto rebuilds the generator with
-/// the schema of its operator, which must therefore have that column.
+/// Drops the unused column of a series in a projection. datafusion-proto rebuilds the generator
+/// with the schema of its operator, which must therefore have that column.
 fn keep_series_column(node: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let series = node.downcast_ref::<LazyMemoryExec>().filter(|it| it.schema().fields().is_empty());
     let Some([generator]) = series.map(|it| it.generators().as_slice()) else { return Ok(None) };
@@ -232,8 +232,8 @@ fn keep_series_column(node: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn Ex
 }
 
 /// Gives the inputs without a table in a branch of a union their own stage. In the tasks of other
-/// branches Ballista replaces them with empty scans, which have metrics. It then discards the status
-/// of a task that reports a different number of metrics than the first, and the job stalls.
+/// branches Ballista replaces them with empty scans, which have metrics. It then discards the
+/// status of a task that reports a different number of metrics than the first, and the job stalls.
 fn isolate_constant_inputs(
     branch: Arc<dyn ExecutionPlan>,
 ) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
@@ -273,8 +273,8 @@ fn sort_by_all_partition_keys(
 }
 
 /// Adds the operators that give a broadcast join the partitioning and the order that it declares.
-/// Ballista may partition such a join by its keys instead, and leaves the operators above it as they
-/// are: an aggregate that was planned for one partition would return a row for each.
+/// Ballista may partition such a join by its keys instead, and leaves the operators above it as
+/// they are: an aggregate that was planned for one partition would return a row for each.
 fn restore_properties(join: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let (partitioning, order) =
         (join.output_partitioning().clone(), join.output_ordering().cloned());

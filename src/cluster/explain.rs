@@ -12,7 +12,7 @@ use super::distribute::{self, Placement};
 use super::stage_plan::{Stages, plan_jobs};
 use crate::common::error::Result;
 use crate::exec::stage_graph::{Exchange, StageGraph};
-use crate::explain::stages::{keys_of, order_of, stage_of};
+use crate::explain::stages::{describe_planned_stage, format_keys, format_merge_order};
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -42,7 +42,7 @@ fn add_job_stages(stages: &Stages, graph: &mut StageGraph) {
         let Some(top) = writer.children().first().map(|top| Arc::clone(top)) else { continue };
         let exchange = match writer.shuffle_output_partitioning() {
             Some(Partitioning::Hash(keys, into)) => {
-                Exchange::Hash { keys: keys_of(keys), into: *into }
+                Exchange::Hash { keys: format_keys(keys), into: *into }
             }
             Some(other) => Exchange::Deal { into: other.partition_count() },
             None => stages
@@ -51,7 +51,12 @@ fn add_job_stages(stages: &Stages, graph: &mut StageGraph) {
                 .find_map(|reader| find_exchange(reader, writer.stage_id()))
                 .unwrap_or(Exchange::Answer),
         };
-        graph.stages.push(stage_of(&top, id_offset + writer.stage_id(), exchange, &input));
+        graph.stages.push(describe_planned_stage(
+            &top,
+            id_offset + writer.stage_id(),
+            exchange,
+            &input,
+        ));
     }
 }
 
@@ -62,7 +67,7 @@ fn find_exchange(plan: &Plan, stage_id: usize) -> Option<Exchange> {
         if let Some(input) = input.filter(|input| input.stage_id == stage_id) {
             return Some(match plan.downcast_ref::<SortPreservingMergeExec>() {
                 _ if input.broadcast => Exchange::Broadcast,
-                Some(merge) => Exchange::Merge { order: order_of(merge) },
+                Some(merge) => Exchange::Merge { order: format_merge_order(merge) },
                 None if plan.is::<CoalescePartitionsExec>() => Exchange::Gather,
                 None => Exchange::Deal { into: child.output_partitioning().partition_count() },
             });

@@ -23,7 +23,7 @@ pre { background: #fff; border: 1px solid #d8dde6; padding: .8rem; overflow: aut
   body { background: #14171c; color: #e4e8ef; } pre, .stage { background: #1d2229; border-color: #39424f; }
 }";
 
-/// The page: the statement, then the stages, those that are read above those that read them.
+/// Renders the statement and then its stages, each above the stages that read it.
 pub(super) fn render_stage_page(sql: &str, graph: &StageGraph) -> String {
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>swath: query stages</title>\n\
@@ -63,15 +63,15 @@ pub(super) fn render_stage_page(sql: &str, graph: &StageGraph) -> String {
     page
 }
 
-/// How many exchanges lie between a stage and the answer, at most.
+/// The length of the longest path of exchanges from each stage to the result.
 fn depths(graph: &StageGraph) -> HashMap<usize, usize> {
     let mut depths: HashMap<usize, usize> = HashMap::new();
-    // Readers come behind what they read.
+    // A stage is listed after its inputs, so the reverse order visits readers first.
     for stage in graph.stages.iter().rev() {
-        let own = *depths.entry(stage.id).or_default();
+        let stage_depth = *depths.entry(stage.id).or_default();
         for input in &stage.inputs {
             let depth = depths.entry(*input).or_default();
-            *depth = (*depth).max(own + 1);
+            *depth = (*depth).max(stage_depth + 1);
         }
     }
     depths
@@ -111,7 +111,7 @@ mod tests {
     use crate::exec::stage_graph::Exchange;
 
     #[test]
-    fn what_is_read_stands_above_and_nothing_is_markup() {
+    fn inputs_come_first_and_text_is_escaped() {
         let stage = |id, inputs: &[usize], exchange| Stage {
             id,
             task_count: 2,

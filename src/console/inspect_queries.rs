@@ -3,9 +3,9 @@
 
 /// Columns and types.
 pub(crate) const SCHEMA: &str = "DESCRIBE SELECT * FROM {}";
-/// What is shown of files at first sight.
+/// An overview of each file.
 pub(crate) const FILES: &str = "SELECT file, bytes, rows, format, modified, problem FROM files({})";
-/// How files are written.
+/// The detected format and dialect.
 pub(crate) const SNIFF: &str = "SELECT * FROM sniff({})";
-/// All that is wrong with files.
+/// All problems in the files.
 pub(crate) const CHECK: &str = "SELECT * FROM check({})";

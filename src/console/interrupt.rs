@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use super::platform::signals::Stops;
+use super::platform::signals::StopSignals;
 use super::platform::terminal::Mode;
 use crate::engine::Handle;
 
-/// Passes signals on to the statement that runs.
+/// Forwards signals to the running statement.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Interrupt(Arc<State>);
 
@@ -19,24 +19,24 @@ pub(crate) struct Interrupt(Arc<State>);
 struct State {
     running: Mutex<Option<Handle>>,
     presses: AtomicUsize,
-    stays: AtomicBool,
-    /// How the terminal was before a line editor had it.
+    is_interactive: AtomicBool,
+    /// The terminal's mode before the line editor changed it.
     terminal: std::sync::OnceLock<Mode>,
 }
 
 impl Interrupt {
-    /// Listens for signals in the background. From here on none ends the process by itself: whoever puts a handler
-    /// of its own in place for a while, as the line editor does, puts ours back behind it.
+    /// Listens for signals in the background. From now on no signal ends the process by itself:
+    /// code that installs a temporary handler, as the line editor does, restores ours afterwards.
     pub(crate) fn install() -> Self {
         let interrupt = Interrupt::default();
         let listener = interrupt.clone();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
         // Without a listener the system's default applies: the process ends.
         if let Ok(runtime) = runtime
-            && let Ok(mut stops) = runtime.block_on(async { Stops::listen() })
+            && let Ok(mut signals) = runtime.block_on(async { StopSignals::listen() })
         {
             let listen = async move {
-                while let Some(code) = stops.next().await {
+                while let Some(code) = signals.next().await {
                     listener.stop(code);
                 }
             };
@@ -47,8 +47,8 @@ impl Interrupt {
         interrupt
     }
 
-    /// Stops what runs, as Ctrl-C does, once a reader has come to its end.
-    pub(crate) fn when_ended(&self, mut reader: impl std::io::Read + Send + 'static) {
+    /// Cancels the running statement, as Ctrl-C does, once `reader` reaches its end.
+    pub(crate) fn cancel_at_eof(&self, mut reader: impl std::io::Read + Send + 'static) {
         let interrupt = self.clone();
         let _ = std::thread::Builder::new().name("parent".into()).spawn(move || {
             let _ = std::io::copy(&mut reader, &mut std::io::sink());
@@ -60,16 +60,16 @@ impl Interrupt {
         });
     }
 
-    /// Does what a signal asks for that ends a process with this code.
+    /// Handles a signal whose conventional exit code is `code`.
     fn stop(&self, code: i32) {
         let running = self.0.running.lock().clone();
         let presses = self.0.presses.fetch_add(1, Ordering::Relaxed) + 1;
-        let stays = code == 130 && self.0.stays.load(Ordering::Relaxed);
+        let is_interactive = code == 130 && self.0.is_interactive.load(Ordering::Relaxed);
         match running {
-            Some(cancel) if stays || presses < 3 => cancel.cancel(),
-            None if stays => {}
+            Some(cancel) if is_interactive || presses < 3 => cancel.cancel(),
+            None if is_interactive => {}
             _ => {
-                // Someone who typed at a prompt wants to see the next one.
+                // Restore the terminal, or the user's next prompt would be in raw mode.
                 if let Some(terminal) = self.0.terminal.get() {
                     terminal.restore();
                 }
@@ -78,9 +78,10 @@ impl Interrupt {
         }
     }
 
-    /// Between statements Ctrl-C does nothing, as a shell wants it, which calls this before it reads a line.
-    pub(crate) fn stay(&self) {
-        self.0.stays.store(true, Ordering::Relaxed);
+    /// Makes Ctrl-C only cancel statements and never exit. The shell calls this before it reads a
+    /// line.
+    pub(crate) fn set_interactive(&self) {
+        self.0.is_interactive.store(true, Ordering::Relaxed);
         if let Some(terminal) = Mode::save() {
             let _ = self.0.terminal.set(terminal);
         }
@@ -94,7 +95,7 @@ impl Interrupt {
         cancel
     }
 
-    /// No statement runs any more.
+    /// Records that the statement has ended.
     pub(crate) fn end(&self) {
         *self.0.running.lock() = None;
     }
@@ -102,5 +103,5 @@ impl Interrupt {
 
 /// Waits until the process is asked to stop.
 pub(crate) async fn next_stop() -> Option<i32> {
-    Stops::listen().ok()?.next().await
+    StopSignals::listen().ok()?.next().await
 }

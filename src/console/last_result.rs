@@ -10,10 +10,10 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::format_bytes;
 use crate::output::with_unique_names;
 
-/// A larger result is not kept.
+/// A larger result is not retained.
 const LEN_MAX_BYTES: usize = 64 << 20;
 
-/// The rows of the last result, if they are not too many.
+/// The rows of the last result, unless it is too large.
 #[derive(Debug, Default)]
 pub(crate) struct LastResult {
     schema: Option<SchemaRef>,
@@ -21,18 +21,18 @@ pub(crate) struct LastResult {
     len_bytes: usize,
     /// Whether rows may still follow.
     is_open: bool,
-    /// The result before, until this one is whole.
-    before: Option<Box<LastResult>>,
+    /// The previous result, until this one is complete.
+    previous: Option<Box<LastResult>>,
 }
 
 impl LastResult {
     /// Begins a result of this schema.
     pub(super) fn start(&mut self, schema: &SchemaRef) {
-        let before = Some(Box::new(std::mem::take(self)));
+        let previous = Some(Box::new(std::mem::take(self)));
         *self = LastResult {
             schema: Some(Arc::clone(schema)),
             is_open: true,
-            before,
+            previous,
             ..LastResult::default()
         };
     }
@@ -47,13 +47,13 @@ impl LastResult {
     }
 
     pub(super) fn finish(&mut self) {
-        (self.is_open, self.before) = (false, None);
+        (self.is_open, self.previous) = (false, None);
     }
 
-    /// A result that did not come to its end is none: the last one is the one before.
-    pub(super) fn forget(&mut self) {
+    /// Discards an incomplete result, and restores the previous one.
+    pub(super) fn discard_incomplete(&mut self) {
         if self.is_open {
-            *self = self.before.take().map(|before| *before).unwrap_or_default();
+            *self = self.previous.take().map(|previous| *previous).unwrap_or_default();
         }
     }
 
@@ -76,8 +76,8 @@ impl LastResult {
         Ok((schema, &self.batches))
     }
 
-    /// The rows as batches of a table, one at least: no two columns have one name. None if there is no
-    /// result.
+    /// The rows as at least one batch, with unique column names, for registering as a table.
+    /// Returns `None` if there is no result.
     pub(crate) fn table(&self) -> Option<Vec<RecordBatch>> {
         let (schema, batches) = self.rows().ok()?;
         let schema = with_unique_names(schema);

@@ -24,7 +24,7 @@ pub(crate) use self::open_transaction::OpenTransaction;
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
 pub(crate) use self::pipe::{Pipe, external_command};
 #[cfg(feature = "server")]
-pub(crate) use self::platform::signals::Stops;
+pub(crate) use self::platform::signals::StopSignals;
 pub(crate) use self::report::Report;
 pub(crate) use self::watch::watch;
 pub(crate) use last_result::LastResult;
@@ -35,14 +35,13 @@ use crate::common::error::Result;
 use crate::engine::Params;
 use crate::output::{OutputFormat, TableOptions};
 
-/// What flags and terminal say about showing answers.
+/// The output settings, from the flags and the terminal.
 #[derive(Debug, Clone)]
 pub(crate) struct Settings {
-    /// How things are said on stderr.
+    /// The settings for diagnostics on stderr.
     pub report: Report,
-    /// How tables look.
     pub table: TableOptions,
-    /// The format that was asked for.
+    /// The requested output format.
     pub format: Option<OutputFormat>,
     /// Bound parameters.
     pub params: Params,

@@ -10,47 +10,47 @@ use crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers};
 use super::platform::process::shell_command;
 use super::platform::terminal;
 
-/// The terminal that answers are shown on.
+/// The size of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Screen {
-    /// Characters in a line.
+    /// In columns.
     pub width: usize,
-    /// Lines.
+    /// In lines.
     pub height: usize,
 }
 
 impl Screen {
-    /// The size of the terminal, if it tells; COLUMNS and LINES come first.
-    pub(crate) fn of_terminal() -> Option<Self> {
+    /// The size of the terminal, if it is known. `COLUMNS` and `LINES` take precedence.
+    pub(crate) fn from_terminal() -> Option<Self> {
         Some(Screen { width: terminal_width()?, height: terminal_height()? })
     }
 
     /// The size of the terminal, with 80 columns or 24 lines for a dimension that is unknown.
-    pub(crate) fn of_terminal_or_default() -> Self {
+    pub(crate) fn from_terminal_or_default() -> Self {
         Screen { width: terminal_width().unwrap_or(80), height: terminal_height().unwrap_or(24) }
     }
 
-    /// Whether a text has room here beside the prompt and a summary.
+    /// Whether the text fits on the screen, together with the prompt and a summary.
     pub(super) fn fits(self, text: &[u8]) -> bool {
         !Paged::new(self, true).is_too_large(text)
     }
 }
 
-/// Whether the terminal can do no more than print.
+/// Whether the terminal lacks support for escape sequences.
 pub(crate) fn is_dumb() -> bool {
     std::env::var_os("TERM").is_some_and(|term| term == "dumb") || !terminal::enable_ansi()
 }
 
-/// The width of the terminal, if it tells; COLUMNS comes first.
+/// The width of the terminal, if it is known. `COLUMNS` takes precedence.
 pub(crate) fn terminal_width() -> Option<usize> {
-    told("COLUMNS").or_else(|| Some(size()?.0))
+    size_from_env("COLUMNS").or_else(|| Some(size()?.0))
 }
 
 fn terminal_height() -> Option<usize> {
-    told("LINES").or_else(|| Some(size()?.1))
+    size_from_env("LINES").or_else(|| Some(size()?.1))
 }
 
-fn told(name: &str) -> Option<usize> {
+fn size_from_env(name: &str) -> Option<usize> {
     std::env::var(name).ok()?.parse().ok()
 }
 
@@ -64,45 +64,45 @@ pub(super) struct Paged {
     screen: Screen,
     /// Whether long lines may be wrapped.
     wraps: bool,
-    held: Vec<u8>,
+    buffer: Vec<u8>,
     line_count: usize,
-    /// Characters in the last line so far; bytes of one character count once.
+    /// The number of characters in the current line so far.
     line_len: usize,
-    shown_by: Shown,
+    state: PagerState,
 }
 
-enum Shown {
-    /// It may still fit.
+enum PagerState {
+    /// The output may still fit on the screen.
     Undecided,
-    Program(Child),
-    /// There is no program: a screen at a time.
-    Pages(Pages),
+    External(Child),
+    /// No external pager was found.
+    Builtin(BuiltinPager),
 }
 
-/// Shows a screen at a time, and waits for a key before the next one.
-struct Pages {
+/// The built-in pager: shows one screen at a time, and waits for a key before the next.
+struct BuiltinPager {
     height: usize,
     line_count: usize,
-    has_left: bool,
+    has_quit: bool,
 }
 
-impl Pages {
+impl BuiltinPager {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         let mut out = io::stdout().lock();
         for line in bytes.split_inclusive(|byte| *byte == b'\n') {
-            if !self.has_left && self.line_count + 1 >= self.height {
+            if !self.has_quit && self.line_count + 1 >= self.height {
                 self.line_count = 0;
                 write!(out, "-- more (Space: page, Enter: line, q: quit) --")?;
                 out.flush()?;
-                match asked_key()? {
-                    KeyCode::Char('q') | KeyCode::Esc => self.has_left = true,
+                match read_key()? {
+                    KeyCode::Char('q') | KeyCode::Esc => self.has_quit = true,
                     KeyCode::Enter => self.line_count = self.height.saturating_sub(2),
                     _ => {}
                 }
-                // The question goes where the next line comes.
+                // Erase the prompt, so that the next line replaces it.
                 write!(out, "\r\x1b[K")?;
             }
-            if self.has_left {
+            if self.has_quit {
                 return Ok(());
             }
             out.write_all(line)?;
@@ -112,8 +112,8 @@ impl Pages {
     }
 }
 
-/// The next key; Ctrl-C is `q`.
-fn asked_key() -> io::Result<KeyCode> {
+/// Reads the next key. Ctrl-C is reported as `q`.
+fn read_key() -> io::Result<KeyCode> {
     crossterm::terminal::enable_raw_mode()?;
     let key = loop {
         match event::read() {
@@ -131,11 +131,12 @@ fn asked_key() -> io::Result<KeyCode> {
 
 impl Paged {
     pub(super) fn new(screen: Screen, wraps: bool) -> Self {
-        let (held, shown_by) = (Vec::new(), Shown::Undecided);
-        Paged { screen, wraps, held, line_count: 0, line_len: 0, shown_by }
+        let (buffer, state) = (Vec::new(), PagerState::Undecided);
+        Paged { screen, wraps, buffer, line_count: 0, line_len: 0, state }
     }
 
-    /// Whether more was written than the screen has room for beside the prompt and a summary.
+    /// Adds `bytes` to the line counts, and returns whether the output no longer fits on the screen
+    /// together with the prompt and a summary.
     fn is_too_large(&mut self, bytes: &[u8]) -> bool {
         let mut is_too_wide = false;
         for &byte in bytes {
@@ -148,60 +149,62 @@ impl Paged {
                 0x80..=0xbf => {}
                 _ => {
                     self.line_len += 1;
-                    // The terminal goes on in a line of its own.
+                    // The terminal wraps the line.
                     let is_wrapped = self.wraps && self.line_len > self.screen.width;
                     if is_wrapped && self.line_len % self.screen.width.max(1) == 1 {
                         self.line_count += 1;
                     }
                 }
             }
-            // Colours take a few bytes and no room.
+            // The margin allows for color codes, which take bytes but no columns.
             is_too_wide |= self.line_len > self.screen.width + 16;
         }
         is_too_wide && !self.wraps || self.line_count + 3 > self.screen.height
     }
 
-    /// Shows what is left and waits until the user has seen it.
+    /// Writes any buffered output, and waits for an external pager to exit.
     pub(super) fn finish(mut self) -> io::Result<()> {
-        match std::mem::replace(&mut self.shown_by, Shown::Undecided) {
-            Shown::Undecided => {
+        match std::mem::replace(&mut self.state, PagerState::Undecided) {
+            PagerState::Undecided => {
                 let mut out = io::stdout().lock();
-                out.write_all(&self.held).and_then(|()| out.flush())
+                out.write_all(&self.buffer).and_then(|()| out.flush())
             }
-            Shown::Program(mut child) => {
+            PagerState::External(mut child) => {
                 drop(child.stdin.take());
                 child.wait().map(drop)
             }
-            Shown::Pages(_) => io::stdout().flush(),
+            PagerState::Builtin(_) => io::stdout().flush(),
         }
     }
 }
 
 impl Write for Paged {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if matches!(self.shown_by, Shown::Undecided) && self.is_too_large(bytes) {
-            // A terminal that can only print cannot take a question back.
+        if matches!(self.state, PagerState::Undecided) && self.is_too_large(bytes) {
+            // A dumb terminal cannot erase the prompt, so its output is never paused.
             let height = if is_dumb() { usize::MAX } else { self.screen.height };
-            let pages = Pages { height, line_count: 0, has_left: false };
-            self.shown_by = start().map_or(Shown::Pages(pages), Shown::Program);
-            let held = std::mem::take(&mut self.held);
-            match &mut self.shown_by {
-                Shown::Program(Child { stdin: Some(stdin), .. }) => stdin.write_all(&held)?,
-                Shown::Pages(pages) => pages.write(&held)?,
-                _ => io::stdout().write_all(&held)?,
+            let pager = BuiltinPager { height, line_count: 0, has_quit: false };
+            self.state = spawn_pager().map_or(PagerState::Builtin(pager), PagerState::External);
+            let buffer = std::mem::take(&mut self.buffer);
+            match &mut self.state {
+                PagerState::External(Child { stdin: Some(stdin), .. }) => {
+                    stdin.write_all(&buffer)?
+                }
+                PagerState::Builtin(pager) => pager.write(&buffer)?,
+                _ => io::stdout().write_all(&buffer)?,
             }
         }
-        match &mut self.shown_by {
-            Shown::Program(Child { stdin: Some(stdin), .. }) => stdin.write(bytes),
-            Shown::Undecided => self.held.write(bytes),
-            Shown::Pages(pages) => pages.write(bytes).map(|()| bytes.len()),
-            Shown::Program(_) => io::stdout().write(bytes),
+        match &mut self.state {
+            PagerState::External(Child { stdin: Some(stdin), .. }) => stdin.write(bytes),
+            PagerState::Undecided => self.buffer.write(bytes),
+            PagerState::Builtin(pager) => pager.write(bytes).map(|()| bytes.len()),
+            PagerState::External(_) => io::stdout().write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        match &mut self.shown_by {
-            Shown::Program(Child { stdin: Some(stdin), .. }) => stdin.flush(),
+        match &mut self.state {
+            PagerState::External(Child { stdin: Some(stdin), .. }) => stdin.flush(),
             _ => Ok(()),
         }
     }
@@ -209,16 +212,16 @@ impl Write for Paged {
 
 impl Drop for Paged {
     fn drop(&mut self) {
-        // After an error the user still looks at what came before it.
-        if let Shown::Program(child) = &mut self.shown_by {
+        // After an error, the user may still be reading the earlier output.
+        if let PagerState::External(child) = &mut self.state {
             drop(child.stdin.take());
             let _ = child.wait();
         }
     }
 }
 
-/// The user's pager, else `less` or `more`; None if there is none.
-fn start() -> Option<Child> {
+/// Starts the user's pager, or else `less` or `more`. Returns `None` if there is none.
+fn spawn_pager() -> Option<Child> {
     let mut lines = ["SWATH_PAGER", "PAGER"].iter().filter_map(|name| std::env::var(name).ok());
     let chosen = lines.find(|line| line.split_whitespace().next().is_some_and(is_program));
     let mut command = match chosen {
@@ -226,20 +229,21 @@ fn start() -> Option<Child> {
         None => Command::new(["less", "more"].into_iter().find(|name| is_program(name))?),
     };
     if std::env::var_os("LESS").is_none() {
-        // Long lines are cut, not wrapped; colours stay.
+        // Truncate long lines instead of wrapping them, and keep colors.
         command.env("LESS", "-SRX");
     }
     command.stdin(Stdio::piped()).spawn().ok()
 }
 
-/// Whether a program of this name can be started: a shell would say that there is none when the answer is
-/// already gone.
+/// Whether a program exists. A shell would report a missing one only after the result has been
+/// written to it and lost.
 fn is_program(name: &str) -> bool {
     let directories = std::env::var_os("PATH").unwrap_or_default();
-    let is_there = |directory: std::path::PathBuf| {
+    let contains_program = |directory: std::path::PathBuf| {
         directory.join(name).is_file() || directory.join(format!("{name}.exe")).is_file()
     };
-    std::path::Path::new(name).is_file() || std::env::split_paths(&directories).any(is_there)
+    std::path::Path::new(name).is_file()
+        || std::env::split_paths(&directories).any(contains_program)
 }
 
 #[cfg(test)]
@@ -247,7 +251,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_fits_is_not_paged() {
+    fn output_that_fits_is_not_paged() {
         let is_too_large = |text: &str| {
             Paged::new(Screen { width: 10, height: 10 }, false).is_too_large(text.as_bytes())
         };

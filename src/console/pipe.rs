@@ -7,7 +7,7 @@ use super::platform::process::shell_command;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::storage::sandbox::Sandbox;
 
-/// A running program; it is waited for when this goes.
+/// A running command. Dropping this waits for it to exit.
 #[derive(Debug)]
 pub(crate) struct Pipe {
     line: String,
@@ -15,7 +15,7 @@ pub(crate) struct Pipe {
 }
 
 impl Pipe {
-    /// Starts a command line of the system's shell.
+    /// Starts a command line in the system's shell.
     ///
     /// # Errors
     /// When there is no shell to run it, or it may not be run.
@@ -27,7 +27,7 @@ impl Pipe {
         Ok(Pipe { line: line.to_string(), child })
     }
 
-    /// What it reads.
+    /// The command's standard input.
     pub(crate) fn stdin(&self) -> Box<dyn Write + Send + '_> {
         match &self.child.stdin {
             Some(stdin) => Box::new(stdin),
@@ -35,7 +35,7 @@ impl Pipe {
         }
     }
 
-    /// Ends what it reads, and waits for it.
+    /// Closes the command's input, and waits for it to exit.
     ///
     /// # Errors
     /// When it fails.
@@ -50,10 +50,10 @@ impl Pipe {
     }
 }
 
-/// A command line that was typed, or stands in a script.
+/// Builds a shell command from user input.
 ///
 /// # Errors
-/// When there are roots, of which other programs know nothing.
+/// When there is a sandbox, which other programs would bypass.
 pub(crate) fn external_command(line: &str, sandbox: &Sandbox) -> Result<Command> {
     if sandbox.is_confined() {
         return Err(Error::usage(

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use super::pager::terminal_width;
 use crate::engine::Handle;
 
-/// Statements that are faster show nothing.
-const SILENT: Duration = Duration::from_secs(1);
-const PLAN_EVERY: Duration = Duration::from_millis(20);
-/// What is announced before it is read.
+/// Statements that finish sooner show no progress.
+const INITIAL_DELAY: Duration = Duration::from_secs(1);
+const PLAN_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// A scan of this size is announced before it starts.
 const LARGE_LEN_BYTES: u64 = 1_000_000_000;
-const BAR_EVERY: Duration = Duration::from_millis(200);
-const JSON_EVERY: Duration = Duration::from_secs(1);
+const BAR_INTERVAL: Duration = Duration::from_millis(200);
+const JSON_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How progress is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -22,9 +22,9 @@ pub(crate) enum ProgressForm {
     /// Not at all.
     #[default]
     Off,
-    /// Only that a large scan begins: for terminals that cannot write over a line.
+    /// Only the start of a large scan, for terminals that cannot redraw a line.
     Announcement,
-    /// One line that is written over.
+    /// One line that is redrawn.
     Bar,
     /// One JSON object each second.
     Json,
@@ -62,14 +62,14 @@ impl Drop for Bar {
 }
 
 fn show(form: ProgressForm, handle: &Handle, stopped: &Receiver<()>) {
-    let every = if form == ProgressForm::Json { JSON_EVERY } else { BAR_EVERY };
+    let interval = if form == ProgressForm::Json { JSON_INTERVAL } else { BAR_INTERVAL };
     let started = Instant::now();
     let mut is_drawn = false;
     let mut is_announced = false;
     loop {
-        // Until there is a plan, one looks after it: a large scan is announced at once.
-        let is_silent = started.elapsed() < SILENT;
-        let wait = if is_silent && !is_announced { PLAN_EVERY } else { every };
+        // Poll quickly until there is a plan, so that a large scan is announced at once.
+        let is_silent = started.elapsed() < INITIAL_DELAY;
+        let wait = if is_silent && !is_announced { PLAN_POLL_INTERVAL } else { interval };
         if stopped.recv_timeout(wait) != Err(RecvTimeoutError::Timeout) {
             break;
         }
@@ -80,7 +80,7 @@ fn show(form: ProgressForm, handle: &Handle, stopped: &Receiver<()>) {
                 write_stderr(&format!("reading {}\n", progress.scan()));
             }
         }
-        if started.elapsed() < SILENT {
+        if started.elapsed() < INITIAL_DELAY {
             continue;
         }
         match form {
@@ -92,10 +92,10 @@ fn show(form: ProgressForm, handle: &Handle, stopped: &Receiver<()>) {
                 }
             }
             ProgressForm::Bar => {
-                // Windows change their size.
+                // The terminal may have been resized.
                 let width = terminal_width().unwrap_or(80).saturating_sub(1);
                 let mut line = progress.to_string();
-                // Two blanks part what it says.
+                // Drop trailing fields, which are separated by two spaces, until the line fits.
                 while line.chars().count() > width {
                     line.truncate(line.rfind("  ").unwrap_or(0));
                 }

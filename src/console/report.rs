@@ -16,19 +16,19 @@ use crate::common::notes::{Note, NoteKind, Notes};
 use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::common::units::{format_bytes, format_counted, show_count, show_seconds};
 
-/// Writes a line to stderr; whoever closed it wants to hear nothing.
+/// Writes a line to stderr, and ignores errors such as a closed pipe.
 macro_rules! say {
     ($($part:tt)*) => {{
         let _ = writeln!(std::io::stderr(), $($part)*);
     }};
 }
 
-/// How things are said on stderr.
+/// The settings for diagnostics on stderr.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Report {
-    /// Whether to use colours.
+    /// Whether to use colors.
     pub color: bool,
-    /// Notes and errors as JSON objects, one a line.
+    /// Whether to write notes and errors as JSON objects, one per line.
     pub json: bool,
     /// Whether to show no notes at all.
     pub hides_notes: bool,
@@ -36,9 +36,9 @@ pub(crate) struct Report {
     pub shown_notes: Option<Arc<Mutex<BTreeSet<Note>>>>,
     /// Whether to show the summary line.
     pub summary: bool,
-    /// Whether to say only what changes the answer.
+    /// Whether to show only the notes that affect the result.
     pub quiet: bool,
-    /// Whether to say what each statement did to tables or files.
+    /// Whether to report what each statement did to tables or files.
     pub logs_outcomes: bool,
     /// Whether to show each statement's time.
     pub timer: bool,
@@ -137,7 +137,7 @@ impl Report {
         ) || self.shown_notes.as_ref().is_none_or(|shown| shown.lock().insert(note.clone()))
     }
 
-    /// Shows the time that something took, where that was asked for.
+    /// Shows an elapsed time, if the timer is on.
     pub(crate) fn time(&self, elapsed: Duration) {
         if self.timer {
             say!("Time: {}", show_seconds(elapsed));
@@ -160,7 +160,7 @@ fn summary(notes: &Notes, elapsed: Duration) -> Option<String> {
     let load = |count: &AtomicU64| count.load(Ordering::Relaxed);
     let total = load(&counts.files_total);
     let read = counts.distinct_files_read();
-    // Nothing to sum up where no file was to be read, as for DESCRIBE.
+    // There is no summary if no files were to be read, as for DESCRIBE.
     let is_idle = read == 0 && load(&counts.files_reused) == 0;
     if total == 0 || (is_idle && load(&counts.partitions_total) == 0) {
         return None;
@@ -179,8 +179,10 @@ fn summary(notes: &Notes, elapsed: Duration) -> Option<String> {
     };
     let len = match (load(&counts.bytes_read), load(&counts.bytes_in_memory)) {
         (read, 0) => format_bytes(read),
-        (0, kept) => format!("{} from memory", format_bytes(kept)),
-        (read, kept) => format!("{}, {} from memory", format_bytes(read), format_bytes(kept)),
+        (0, cached) => format!("{} from memory", format_bytes(cached)),
+        (read, cached) => {
+            format!("{}, {} from memory", format_bytes(read), format_bytes(cached))
+        }
     };
     Some(format!(
         "read {} of {}{partitions}{reused}, {}, {len} in {}",

@@ -25,64 +25,58 @@ use crate::engine::{Answer, AnswerKind, AnswerStream, Handle, Params, Session, S
 use crate::output::{FileOptions, OutputFile, OutputFormat, RowWriter, TableOptions};
 use crate::storage::sandbox::Sandbox;
 
-/// How to run one statement.
+/// The options for running one statement.
 pub(crate) struct StatementRunner<'a> {
-    /// Where it runs.
     pub session: &'a Session,
-    /// Its parameters.
     pub params: &'a Params,
-    /// Where the answer goes.
     pub destination: Destination<'a>,
-    /// The format that was asked for; a table if none.
+    /// The requested output format. By default it depends on the destination.
     pub format: Option<OutputFormat>,
-    /// How tables look.
     pub table: TableOptions,
-    /// The file that gets a page about the stages.
+    /// The output file of `--explain-html`.
     pub stage_page: Option<&'a Path>,
-    /// What keeps the rows for later.
-    pub kept: Option<&'a RefCell<LastResult>>,
+    /// Where the shell retains the rows for later commands.
+    pub last_result: Option<&'a RefCell<LastResult>>,
 }
 
-/// Where an answer goes.
+/// Where a result is written.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Destination<'a> {
-    /// To stdout as it comes.
+    /// To stdout, as it is produced.
     Stdout,
-    /// It is not written.
+    /// It is discarded.
     Nowhere,
     /// To a terminal; through a pager if it does not fit.
     Screen(Screen),
-    /// Into a file, whole or not at all.
+    /// To a file, atomically.
     File(&'a Path),
-    /// The same for the file in which a scheduler keeps it, which lies outside the roots.
+    /// Like `File`, for the result file of a scheduler's job, which is outside the sandbox.
     JobResult(&'a Path),
-    /// Into a file, behind what is there.
+    /// To the end of a file.
     Append(&'a Path),
-    /// To a program that is started for it.
+    /// To a command that is started for this result.
     Command(&'a str),
-    /// To a program that also takes others.
+    /// To a running command that receives several results.
     Pipe(&'a Pipe),
 }
 
-/// How a statement went.
+/// The summary of a successful statement.
 #[derive(Debug)]
 pub(crate) struct RunSummary {
-    /// Whether it had an answer, and not only something to do.
-    pub has_answer: bool,
-    /// Rows of the answer.
+    /// Whether the statement returned a result.
+    pub has_result: bool,
     pub row_count: u64,
-    /// What there is to be known about it.
     pub notes: Notes,
-    /// How long it took up to its last row; looking at it in a pager does not count.
+    /// The time until the last row. Time spent in a pager does not count.
     pub elapsed: Duration,
 }
 
-/// Why a statement did not end well.
+/// Why a statement did not complete.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// An error to show.
     Error(Error),
-    /// The reader of stdout is gone, which is fine.
+    /// The reader has closed the pipe, which is not an error.
     ClosedPipe,
 }
 
@@ -93,7 +87,7 @@ impl From<Error> for Failure {
 }
 
 impl StatementRunner<'_> {
-    /// Runs the statement, writes its answer and reports on it.
+    /// Runs the statement, writes its result, and reports its notes and summary.
     ///
     /// # Errors
     /// When it fails; an output file is then as it was before.
@@ -105,10 +99,11 @@ impl StatementRunner<'_> {
     ) -> Result<RunSummary, Failure> {
         let started = Instant::now();
         let handle = interrupt.start();
-        // A program that reads the answer may have the terminal, as a pager does.
-        let shares = matches!(self.destination, Destination::Command(_) | Destination::Pipe(_));
+        // A command that reads the result may be using the terminal, as a pager does.
+        let may_share_terminal =
+            matches!(self.destination, Destination::Command(_) | Destination::Pipe(_));
         let progress = match report.progress {
-            ProgressForm::Bar if shares => ProgressForm::Off,
+            ProgressForm::Bar if may_share_terminal => ProgressForm::Off,
             form => form,
         };
         let bar = Bar::start(progress, &handle);
@@ -117,14 +112,14 @@ impl StatementRunner<'_> {
             thread_count: self.session.thread_count(),
             ..self.table.clone()
         };
-        let result = StatementRunner { table, ..*self }.answer(statement, &handle, bar, started);
+        let result = StatementRunner { table, ..*self }.execute(statement, &handle, bar, started);
         interrupt.end();
-        if let (Err(_), Some(kept)) = (&result, self.kept) {
-            kept.borrow_mut().forget();
+        if let (Err(_), Some(last_result)) = (&result, self.last_result) {
+            last_result.borrow_mut().discard_incomplete();
         }
         let ran = result?;
-        if let Some(kept) = self.kept {
-            kept.borrow_mut().finish();
+        if let Some(last_result) = self.last_result {
+            last_result.borrow_mut().finish();
         }
         if let Some(path) = self.stage_page {
             match handle.stages() {
@@ -132,7 +127,7 @@ impl StatementRunner<'_> {
                     let page = render_stage_page(&statement.to_string(), &stages);
                     self.session.output(path)?.publish_bytes(page.as_bytes())?;
                 }
-                // What it did is done.
+                // Only a warning, because the statement has already taken effect.
                 None => report.warn(
                     "--explain-html: no file was written because the statement has no stages",
                 ),
@@ -142,7 +137,7 @@ impl StatementRunner<'_> {
         Ok(ran)
     }
 
-    fn answer(
+    fn execute(
         &self,
         statement: &Statement,
         handle: &Handle,
@@ -159,11 +154,11 @@ impl StatementRunner<'_> {
             | Destination::Append(_) => false,
             Destination::Command(_) | Destination::Pipe(_) => false,
         };
-        // Rows and bar do not mix.
+        // Stop the progress bar now if rows go to the terminal, where the two would interleave.
         let _bar = (!is_shown).then_some(bar);
         let notes = answer.notes().clone();
         let timed = |row_count| (row_count, started.elapsed());
-        let has_answer = answer.kind() != AnswerKind::Done;
+        let has_result = answer.kind() != AnswerKind::Done;
         let (row_count, elapsed) = match answer.kind() {
             AnswerKind::Done => {
                 answer.collect_all()?;
@@ -174,7 +169,7 @@ impl StatementRunner<'_> {
                 if let Destination::File(path) | Destination::JobResult(path) = self.destination {
                     self.text_to_file(&answer, path)?;
                     return Ok(RunSummary {
-                        has_answer: true,
+                        has_result: true,
                         row_count: answer.row_count() as u64,
                         notes,
                         elapsed: started.elapsed(),
@@ -184,12 +179,12 @@ impl StatementRunner<'_> {
                 let text = escape_control(&text, LINE_BREAK_AND_TAB);
                 self.with_output(|mut out| {
                     let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
-                    written.map_err(failed_write).map(|()| timed(answer.row_count() as u64))
+                    written.map_err(write_failure).map(|()| timed(answer.row_count() as u64))
                 })?
             }
             _ => {
-                if let Some(kept) = self.kept {
-                    kept.borrow_mut().start(answer.schema());
+                if let Some(last_result) = self.last_result {
+                    last_result.borrow_mut().start(answer.schema());
                 }
                 match self.destination {
                     Destination::File(path) | Destination::JobResult(path) => {
@@ -204,10 +199,10 @@ impl StatementRunner<'_> {
             }
         };
         notes.check_fatal()?;
-        Ok(RunSummary { has_answer, row_count, notes, elapsed })
+        Ok(RunSummary { has_result, row_count, notes, elapsed })
     }
 
-    /// Runs work that writes to the destination, which is no file.
+    /// Runs `work` with a writer for a destination that is not a file.
     fn with_output<T>(
         &self,
         work: impl FnOnce(Box<dyn Write + Send + '_>) -> Result<T, Failure>,
@@ -217,7 +212,7 @@ impl StatementRunner<'_> {
                 let pipe = Pipe::open(line, self.session.sandbox())?;
                 let result = work(pipe.stdin());
                 match (&result, pipe.close()) {
-                    // It has seen enough, unless it failed.
+                    // A closed pipe is harmless, unless the command failed.
                     (Ok(_) | Err(Failure::ClosedPipe), Err(error)) => Err(error.into()),
                     _ => result,
                 }
@@ -226,7 +221,7 @@ impl StatementRunner<'_> {
             Destination::Screen(screen) => {
                 let mut paged = Paged::new(screen, true);
                 let result = work(Box::new(&mut paged))?;
-                paged.finish().map_err(failed_write)?;
+                paged.finish().map_err(write_failure)?;
                 Ok(result)
             }
             Destination::Nowhere => work(Box::new(io::sink())),
@@ -242,7 +237,7 @@ impl StatementRunner<'_> {
         answer: AnswerStream,
         out: Box<dyn Write + Send + '_>,
     ) -> Result<u64, Failure> {
-        // Another program wants rows, and no drawing of them.
+        // Another program needs plain rows, not a drawn table.
         let plain = match self.destination {
             Destination::Command(_) | Destination::Pipe(_) => OutputFormat::Tsv,
             _ => OutputFormat::Table,
@@ -260,7 +255,7 @@ impl StatementRunner<'_> {
         let out = if is_terminal { for_terminal(out, format) } else { out };
         let schema = std::sync::Arc::clone(answer.schema());
         let table = match self.destination {
-            Destination::Command(_) | Destination::Pipe(_) => self.whole_table(),
+            Destination::Command(_) | Destination::Pipe(_) => self.untruncated_table(),
             _ => self.table.clone(),
         };
         let writer = if format == OutputFormat::Parquet {
@@ -268,7 +263,7 @@ impl StatementRunner<'_> {
         } else {
             format.writer(out, &schema, &table, false)
         };
-        self.write_rows(writer.map_err(failed_write)?, answer, format)
+        self.write_rows(writer.map_err(write_failure)?, answer, format)
     }
 
     fn parquet_writer<'a>(
@@ -297,26 +292,27 @@ impl StatementRunner<'_> {
         }
     }
 
-    /// How a table looks that nobody sees on this terminal.
-    fn whole_table(&self) -> TableOptions {
+    /// The table options for a file or a pipe: no colors and no truncation.
+    fn untruncated_table(&self) -> TableOptions {
         TableOptions { color: false, ..self.table.whole() }
     }
 
-    /// Writes a text as it is, if that is what a file of this kind holds; else its lines as rows.
+    /// Writes a text result unchanged if the file's format can hold it, and otherwise as one row
+    /// per line.
     fn text_to_file(&self, answer: &Answer, path: &Path) -> Result<()> {
         let text = answer.to_string();
         let format = self.format.map_or_else(|| OutputFormat::of_path(path), Ok)?;
-        let is_whole = match format {
+        let is_verbatim = match format {
             OutputFormat::Table | OutputFormat::Markdown => true,
             OutputFormat::Json => text.starts_with('{'),
             _ => false,
         };
         let file = self.output(path)?;
         let mut out = file.handle();
-        let written = match is_whole {
+        let written = match is_verbatim {
             true => out.write_all(text.as_bytes()),
             false => {
-                let table = self.whole_table();
+                let table = self.untruncated_table();
                 write_rows(Box::new(out), answer.schema(), answer.batches(), format, &table, true)
             }
         };
@@ -327,9 +323,9 @@ impl StatementRunner<'_> {
 
     fn to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
         if self.format.is_none()
-            && let Some(picture) = chart::ImageFormat::of_path(path)
+            && let Some(image_format) = chart::ImageFormat::of_path(path)
         {
-            return Ok(self.draw(answer, picture, path)?);
+            return Ok(self.draw(answer, image_format, path)?);
         }
         let format = match self.format {
             Some(format) => format,
@@ -337,7 +333,7 @@ impl StatementRunner<'_> {
         };
         let file = self.output(path)?;
         let schema = std::sync::Arc::clone(answer.schema());
-        let table = self.whole_table();
+        let table = self.untruncated_table();
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
         let out = Box::new(file.handle());
         let writer = if format == OutputFormat::Parquet {
@@ -356,7 +352,8 @@ impl StatementRunner<'_> {
         Ok(row_count)
     }
 
-    /// A table on the terminal; where it does not fit, all rows in a pager, and what a table says of them.
+    /// Prints a table. If it does not fit on the screen, pages all rows and then prints their
+    /// count.
     fn to_screen(
         &self,
         answer: AnswerStream,
@@ -366,10 +363,10 @@ impl StatementRunner<'_> {
         let schema = std::sync::Arc::clone(answer.schema());
         let mut text = Vec::new();
         let writer = OutputFormat::Table.writer(Box::new(&mut text), &schema, &self.table, false);
-        let writer = writer.map_err(failed_write)?;
+        let writer = writer.map_err(write_failure)?;
         let done = timed(self.write_rows(writer, answer, OutputFormat::Table)?);
-        let kept = self.kept.map(|kept| kept.borrow());
-        let rows = kept.as_ref().and_then(|kept| kept.rows().ok());
+        let last_result = self.last_result.map(|last_result| last_result.borrow());
+        let rows = last_result.as_ref().and_then(|last_result| last_result.rows().ok());
         match rows.filter(|_| !screen.fits(&text)) {
             Some((schema, batches)) => {
                 let table = match self.table.wraps {
@@ -385,34 +382,39 @@ impl StatementRunner<'_> {
         Ok(done)
     }
 
-    /// Adds a text to what a file holds.
+    /// Appends a result to a file in a text format.
     fn append_to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
         let format = match self.format.map_or_else(|| OutputFormat::of_path(path), Ok) {
             Ok(format) if !format.is_binary() => format,
-            // Of these a file has one.
+            // A binary file holds only one result.
             _ => return self.to_file(answer, path),
         };
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
         let file = OutputFile::behind(path, self.session.objects(), self.session.sandbox())?;
         let schema = std::sync::Arc::clone(answer.schema());
         let out = Box::new(io::BufWriter::new(file.handle()));
-        let writer = format.writer(out, &schema, &self.whole_table(), true).map_err(fail)?;
+        let writer = format.writer(out, &schema, &self.untruncated_table(), true).map_err(fail)?;
         let row_count = self.write_rows(writer, answer, format)?;
         file.publish()?;
         Ok(row_count)
     }
 
-    /// Draws the answer into a file, and returns the count of its rows.
-    fn draw(&self, answer: AnswerStream, picture: chart::ImageFormat, path: &Path) -> Result<u64> {
+    /// Renders the result as a chart in a file, and returns its row count.
+    fn draw(
+        &self,
+        answer: AnswerStream,
+        image_format: chart::ImageFormat,
+        path: &Path,
+    ) -> Result<u64> {
         let notes = answer.notes().clone();
         let answer = answer.collect_all()?;
-        if let Some(kept) = self.kept {
-            answer.batches().iter().for_each(|batch| kept.borrow_mut().push(batch));
+        if let Some(last_result) = self.last_result {
+            answer.batches().iter().for_each(|batch| last_result.borrow_mut().push(batch));
         }
         notes.check_fatal()?;
         let chart = Chart::from_result(answer.schema(), answer.batches(), &Request::default())?;
-        if let Some(note) = chart.write(picture, self.session.output(path)?)? {
-            // The picture is already published.
+        if let Some(note) = chart.write(image_format, self.session.output(path)?)? {
+            // The image is already published, so the note must not fail the statement.
             notes.set_fatal(false);
             notes.add(NoteKind::Lost, note);
         }
@@ -433,13 +435,13 @@ impl StatementRunner<'_> {
             if let Some(loss) = format.loss(&batch) {
                 notes.add(NoteKind::Lost, loss);
             }
-            if let Some(kept) = self.kept {
-                kept.borrow_mut().push(&batch);
+            if let Some(last_result) = self.last_result {
+                last_result.borrow_mut().push(&batch);
             }
-            writer.write(&batch).map_err(failed_write)?;
+            writer.write(&batch).map_err(write_failure)?;
         }
         notes.check_fatal()?;
-        writer.finish().map_err(failed_write)?;
+        writer.finish().map_err(write_failure)?;
         Ok(row_count)
     }
 }
@@ -456,10 +458,10 @@ fn println_bytes(text: &[u8]) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     let ends = text.ends_with(b"\n");
     let written = out.write_all(text).and_then(|()| out.write_all(if ends { b"" } else { b"\n" }));
-    written.and_then(|()| out.flush()).map_err(failed_write)
+    written.and_then(|()| out.flush()).map_err(write_failure)
 }
 
-/// Shows a text, through a pager if it does not fit on the screen.
+/// Shows text, through a pager if it does not fit on the screen.
 ///
 /// # Errors
 /// When stdout cannot be written to.
@@ -471,10 +473,10 @@ pub(crate) fn show_text(text: &str, screen: Option<Screen>) -> Result<()> {
         }
         None => io::stdout().write_all(text.as_bytes()),
     };
-    shown(written)
+    ignore_closed_pipe(written)
 }
 
-/// Shows rows that are already there, through a pager if they do not fit on the screen.
+/// Shows rows that are in memory, through a pager if they do not fit on the screen.
 ///
 /// # Errors
 /// When stdout cannot be written to.
@@ -496,12 +498,12 @@ pub(crate) fn show_rows(
         }
         _ => write(Box::new(io::stdout())),
     };
-    shown(written)
+    ignore_closed_pipe(written)
 }
 
-/// How it went to show something; the reader may leave early.
-fn shown(written: io::Result<()>) -> Result<()> {
-    match written.map_err(failed_write) {
+/// Maps a write error, and ignores it if the reader has closed the pipe.
+fn ignore_closed_pipe(written: io::Result<()>) -> Result<()> {
+    match written.map_err(write_failure) {
         Err(Failure::Error(error)) => Err(error),
         Ok(()) | Err(Failure::ClosedPipe) => Ok(()),
     }
@@ -520,7 +522,7 @@ fn write_rows(
     writer.finish()
 }
 
-fn failed_write(error: io::Error) -> Failure {
+fn write_failure(error: io::Error) -> Failure {
     let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(&error);
     while let Some(current) = cause {
         if current
@@ -534,8 +536,8 @@ fn failed_write(error: io::Error) -> Failure {
             None => current.source(),
         };
     }
-    if let Some(own) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
-        return Failure::Error(own.clone());
+    if let Some(inner_error) = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+        return Failure::Error(inner_error.clone());
     }
     Failure::Error(
         Error::new(ErrorKind::Data, format!("cannot write the result: {error}"))

@@ -15,23 +15,24 @@ use crate::common::units::quote_literal;
 use crate::formats::compression::Compression;
 use crate::storage::object_store::is_url;
 
-/// Lines that begin behind this are not looked for.
+/// Lines that begin after this offset are not shown.
 const FILE_LEN_MAX_BYTES: u64 = 256 << 20;
-/// Longer lines are cut around the mark.
+/// Only this much of a line is read.
 const CONTEXT_LEN_MAX_BYTES: usize = 2_000;
 
-/// A line and what is marked in it.
+/// A source line with a marked span.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct SourceSnippet {
     name: String,
     line_number: usize,
     line: String,
-    /// Bytes of the line.
+    /// A byte range of `line`.
     mark: Range<usize>,
 }
 
 impl SourceSnippet {
-    /// The snippet of a place, if its line can be shown. `origin` says where the SQL is from.
+    /// The snippet for an error position, if its line can be shown. `origin` names the source of
+    /// the SQL.
     pub(super) fn from_place(
         place: Option<&Place>,
         sql: Option<&str>,
@@ -48,11 +49,11 @@ impl SourceSnippet {
                 let mark = start..start + token_len(&text[start..]);
                 SourceSnippet::new(origin.to_string(), line_number, text, mark)
             }
-            // A file of that name is another one.
+            // These are not local files, even if one of that name exists.
             (Place::File { path, line: Some(_), .. }, _) if path == "stdin" || is_url(path) => None,
             (Place::File { path, line: Some(line), column: Some(column) }, _) => {
                 let line_number = usize::try_from(*line).ok()?;
-                let text = line_of(path, line_number)?;
+                let text = read_line(path, line_number)?;
                 let start = usize::try_from(*column).ok()?.checked_sub(1)?;
                 if !text.is_char_boundary(start) || start > text.len() {
                     return None;
@@ -60,7 +61,7 @@ impl SourceSnippet {
                 let mark = start..start + value_len(&text[start..]);
                 SourceSnippet::new(path.clone(), line_number, &text, mark)
             }
-            // A file that is not there has no place but where it is named.
+            // For a missing file, mark where the statement names it.
             (Place::File { path, line: None, .. }, Some(sql)) if !Path::new(path).exists() => {
                 let literal = quote_literal(path);
                 let mut lines = (1..).zip(sql.lines());
@@ -72,7 +73,8 @@ impl SourceSnippet {
         }
     }
 
-    /// Tabs are one blank wide, and control characters none of the terminal's business.
+    /// Replaces tabs with one space. Returns `None` for a line with other control characters, which
+    /// must not reach the terminal.
     fn new(name: String, line_number: usize, line: &str, mark: Range<usize>) -> Option<Self> {
         if line.chars().any(|c| is_control(c) && c != '\t') || line_number == 0 {
             return None;
@@ -82,7 +84,7 @@ impl SourceSnippet {
         Some(SourceSnippet { name, line_number, line, mark })
     }
 
-    /// The error's message above the line with its mark, of which as much is shown as fits.
+    /// Renders the error message above the marked line, truncated to `width`.
     pub(super) fn draw(&self, message: &str, color: bool, width: Option<usize>) -> String {
         let annotation = AnnotationKind::Primary.span(self.mark.clone());
         let snippet = Snippet::source(self.line.as_str())
@@ -97,7 +99,7 @@ impl SourceSnippet {
     }
 }
 
-/// Bytes of the word or the quoted text that begins here.
+/// The length in bytes of the word or the quoted string at the start of `text`.
 fn token_len(text: &str) -> usize {
     let Some(first) = text.chars().next() else { return 0 };
     let is_part = |c: char| c.is_alphanumeric() || c == '_';
@@ -110,17 +112,17 @@ fn token_len(text: &str) -> usize {
     first.len_utf8()
 }
 
-/// Bytes up to the end of a value, as far as that can be told without the file's dialect.
+/// The length in bytes of the field at the start of `text`, guessed without the file's dialect.
 fn value_len(text: &str) -> usize {
     let first = text.chars().next().map_or(0, char::len_utf8);
     text.find([',', ';', '\t', '|']).unwrap_or(text.len()).max(first)
 }
 
-/// A line of a file of UTF-8, also of a packed one, counted from 1.
-fn line_of(path: &str, line_number: usize) -> Option<String> {
+/// Reads a line of a UTF-8 file, which may be compressed. Line numbers start at 1.
+fn read_line(path: &str, line_number: usize) -> Option<String> {
     let mut file = BufReader::new(File::open(path).ok()?);
-    let packing = Compression::detect(file.fill_buf().ok()?);
-    let text = packing.decode(Box::new(file)).ok()?;
+    let compression = Compression::detect(file.fill_buf().ok()?);
+    let text = compression.decode(Box::new(file)).ok()?;
     let mut reader = BufReader::new(text.take(FILE_LEN_MAX_BYTES));
     for _ in 1..line_number {
         if reader.skip_until(b'\n').ok()? == 0 {

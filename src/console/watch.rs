@@ -10,40 +10,40 @@ use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
 use crate::engine::{Answer, Handle, Session};
 use crate::output::{OutputFormat, Table, TableOptions};
 
-/// Lines of a screen that no row has: names, types, a rule, the mark of rows left out, the count, a blank, the time, and
-/// the cursor's.
-const OTHER_LINES: usize = 8;
+/// The screen lines that rows cannot use: names, types, a rule, the marker of omitted rows, the row
+/// count, an empty line, the time and the cursor.
+const RESERVED_LINES: usize = 8;
 
-/// Watches until Ctrl-C, or until nobody reads any more: a table that is drawn anew on a terminal, a
-/// JSON object for each answer in a pipe.
+/// Watches until Ctrl-C, or until stdout is closed. A terminal gets a table that is redrawn, and a
+/// pipe one JSON object per result.
 ///
 /// # Errors
 /// When the statement fails.
 pub(crate) fn watch(
     session: &Session,
     sql: &str,
-    every: Duration,
+    interval: Duration,
     settings: &Settings,
     interrupt: &Interrupt,
 ) -> Result<()> {
     let handle = interrupt.start();
     if !std::io::stdout().is_terminal() {
-        end_with_reader(&handle);
+        cancel_when_stdout_closes(&handle);
     }
-    let answers = session.watch(sql, &settings.params, every, &handle);
-    let result = answers.and_then(|answers| show_answers(answers, settings));
+    let answers = session.watch(sql, &settings.params, interval, &handle);
+    let result = answers.and_then(|answers| show_results(answers, settings));
     interrupt.end();
     result
 }
 
-/// Stops the statement once nobody reads our pipe any more, also while there is nothing to write.
-fn end_with_reader(handle: &Handle) {
+/// Cancels the statement once the reader closes stdout, even while there is nothing to write.
+fn cancel_when_stdout_closes(handle: &Handle) {
     let handle = handle.clone();
     let wait = move || wait_for_closed_stdout().map(|()| handle.cancel());
     let _ = std::thread::Builder::new().name("reader".into()).spawn(wait);
 }
 
-fn show_answers(answers: impl Iterator<Item = Result<Answer>>, settings: &Settings) -> Result<()> {
+fn show_results(answers: impl Iterator<Item = Result<Answer>>, settings: &Settings) -> Result<()> {
     let is_drawn = std::io::stdout().is_terminal() && settings.format.is_none();
     let mut started = Instant::now();
     for answer in answers {
@@ -55,7 +55,11 @@ fn show_answers(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
             }
             answer => answer?,
         };
-        let text = if is_drawn { screen(&answer, settings) } else { line(&answer, settings)? };
+        let text = if is_drawn {
+            render_table(&answer, settings)
+        } else {
+            render_formatted(&answer, settings)?
+        };
         let mut out = std::io::stdout().lock();
         if out.write_all(text.as_bytes()).and_then(|()| out.flush()).is_err() {
             return Ok(());
@@ -67,14 +71,14 @@ fn show_answers(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
     Ok(())
 }
 
-/// The table in the place of the one before.
-fn screen(answer: &Answer, settings: &Settings) -> String {
+/// Renders a table that replaces the previous one on the screen.
+fn render_table(answer: &Answer, settings: &Settings) -> String {
     let notes = answer.notes().iter().filter(|_| !settings.report.hides_notes);
     let notes: Vec<String> =
         notes.map(|note| format!("note: {}\n", escape_control(&note.message, &[]))).collect();
-    // What scrolls away is not drawn over.
-    let height = Screen::of_terminal().map_or(usize::MAX, |screen| screen.height);
-    let room = height.saturating_sub(notes.len() + OTHER_LINES).max(2);
+    // Limit the rows to the screen: lines that scroll away cannot be redrawn.
+    let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
+    let room = height.saturating_sub(notes.len() + RESERVED_LINES).max(2);
     let rows_max = settings.table.rows_max.min(room);
     let options = TableOptions { rows_max, ..settings.table.clone() };
     let table = Table::of(answer.schema(), answer.batches(), &options);
@@ -84,8 +88,8 @@ fn screen(answer: &Answer, settings: &Settings) -> String {
     format!("{clear}{table}\n{}updated at {now} UTC; press Ctrl-C to stop\n", notes.concat())
 }
 
-/// One JSON object: the rows, and what is to be known about them.
-fn line(answer: &Answer, settings: &Settings) -> Result<String> {
+/// Renders a result in the requested format. JSON, the default, is one object with rows and notes.
+fn render_formatted(answer: &Answer, settings: &Settings) -> Result<String> {
     let format = settings.format.unwrap_or(OutputFormat::Json);
     let mut bytes = Vec::new();
     let fail = |error: std::io::Error| {

@@ -9,7 +9,7 @@ use datafusion::arrow::array::types::{Decimal128Type, DecimalType};
 use datafusion::physical_expr::PhysicalSortExpr;
 use regex::{Captures, Regex};
 
-/// Column numbers: `region@0`.
+/// Column indices: `region@0`.
 static INDEXES: LazyLock<Regex> = LazyLock::new(|| regex("@[0-9]+"));
 /// Literals with their types: `Int64(1)`, `Utf8("a")`, `Decimal128(Some(15),2,1)`.
 static LITERALS: LazyLock<Regex> = LazyLock::new(|| {
@@ -26,19 +26,20 @@ static WINDOWS: LazyLock<Regex> = LazyLock::new(|| {
         r" AND (?:UNBOUNDED|CURRENT|[^ ]+) (?:PRECEDING|FOLLOWING|ROW))"
     ))
 });
-/// Tables without a name of their own: `__swath_1.amount`, `__scalar_sq_2.total`.
+/// Qualifiers of generated table names: `__swath_1.amount`, `__scalar_sq_2.total`.
 static TABLES: LazyLock<Regex> = LazyLock::new(|| {
     regex(r"(?-u:\b)(?:__swath_[0-9]+|__(?:scalar|correlated)_sq_[0-9]+|unnamed_subquery[0-9]*)\.")
 });
-/// What stands for the values of `count(DISTINCT x)`, which are grouped first.
+/// DataFusion's alias for the argument of `count(DISTINCT x)`, after it has been rewritten to a
+/// GROUP BY.
 static DISTINCT: LazyLock<Regex> = LazyLock::new(|| regex(r"(?-u:\b)alias1(?-u:\b)"));
-/// What a window is over where nothing is said: with an order the first, without one either.
-const FRAMES: [&str; 2] = [
+/// The default window frames, which are not shown: the first with ORDER BY, and either without it.
+const DEFAULT_FRAMES: [&str; 2] = [
     "RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW",
     "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
 ];
-/// Orders, and names that only plans have.
-const WORDS: [(&str, &str); 16] = [
+/// Replacements for default sort options and for internal names.
+const REPLACEMENTS: [(&str, &str); 16] = [
     ("count(1)", "count(*)"),
     (" ASC NULLS LAST", ""),
     (" DESC NULLS LAST", " DESC"),
@@ -57,11 +58,11 @@ const WORDS: [(&str, &str); 16] = [
     (crate::functions::comparison::keyed::PREFIX, ""),
 ];
 
-/// How the names of functions begin that rules put in the place of operators.
-const RULED: &str = "swath_";
+/// The name prefix of the functions with which optimizer rules replace SQL operators.
+const INTERNAL_PREFIX: &str = "swath_";
 
 fn regex(pattern: &str) -> Regex {
-    Regex::new(pattern).expect("a pattern of ours")
+    Regex::new(pattern).expect("the pattern is a valid constant")
 }
 
 /// Rewrites DataFusion's display form or name of an expression as SQL.
@@ -86,13 +87,13 @@ pub(crate) fn to_sql(text: &str) -> String {
         let part =
             |word: &str, name| window.name(name).map(|part| format!("{word}{}", part.as_str()));
         let frame = part("", "frame").filter(|frame| match part("", "order") {
-            Some(_) => frame != FRAMES[0],
-            None => !FRAMES.contains(&frame.as_str()),
+            Some(_) => frame != DEFAULT_FRAMES[0],
+            None => !DEFAULT_FRAMES.contains(&frame.as_str()),
         });
         let parts = [part("PARTITION BY ", "keys"), part("ORDER BY ", "order"), frame];
         format!(" OVER ({})", parts.into_iter().flatten().collect::<Vec<_>>().join(" "))
     });
-    WORDS
+    REPLACEMENTS
         .iter()
         .fold(text, |text, (from, to)| match text.contains(from) {
             true => Cow::Owned(text.replace(from, to)),
@@ -101,13 +102,13 @@ pub(crate) fn to_sql(text: &str) -> String {
         .into_owned()
 }
 
-/// Several expressions.
+/// Formats expressions as a comma-separated list.
 pub(crate) fn list<T: ToString>(exprs: impl IntoIterator<Item = T>) -> String {
     let strings: Vec<_> = exprs.into_iter().map(|expr| to_sql(&expr.to_string())).collect();
     strings.join(", ")
 }
 
-/// An order, as ORDER BY has it.
+/// Formats a sort order as in ORDER BY.
 pub(crate) fn order<'a>(exprs: impl IntoIterator<Item = &'a PhysicalSortExpr>) -> String {
     list(exprs.into_iter().map(|sort| {
         let nulls = if sort.options.nulls_first { " NULLS FIRST" } else { "" };
@@ -116,19 +117,19 @@ pub(crate) fn order<'a>(exprs: impl IntoIterator<Item = &'a PhysicalSortExpr>) -
     }))
 }
 
-/// Functions of rules as the operators whose place they take.
+/// Turns the calls of internal functions back into the operators that they replace.
 fn as_operators(text: &str) -> String {
     let (mut shown, mut rest) = (String::with_capacity(text.len()), text);
-    while let Some(start) = rest.find(RULED) {
+    while let Some(start) = rest.find(INTERNAL_PREFIX) {
         shown.push_str(&rest[..start]);
-        let call = &rest[start + RULED.len()..];
+        let call = &rest[start + INTERNAL_PREFIX.len()..];
         rest = match as_operator(call) {
-            Some((operator, behind)) => {
+            Some((operator, after)) => {
                 shown.push_str(&operator);
-                behind
+                after
             }
             None => {
-                shown.push_str(RULED);
+                shown.push_str(INTERNAL_PREFIX);
                 call
             }
         };
@@ -136,24 +137,24 @@ fn as_operators(text: &str) -> String {
     shown + rest
 }
 
-/// The operator of a call that begins here, and what follows it.
+/// Formats the call at the start of `call` as an operator, and returns the text after it.
 fn as_operator(call: &str) -> Option<(String, &str)> {
-    let (name, behind) = call.split_once('(')?;
+    let (name, after) = call.split_once('(')?;
     let (mut args, mut start, mut depth) = (Vec::new(), 0, 0);
-    let end = behind.char_indices().find_map(|(idx, c)| {
+    let end = after.char_indices().find_map(|(idx, c)| {
         match c {
             '(' | '[' | '{' => depth += 1,
             ')' if depth == 0 => return Some(idx),
             ')' | ']' | '}' => depth -= 1,
             ',' if depth == 0 => {
-                args.push(&behind[start..idx]);
+                args.push(&after[start..idx]);
                 start = idx + 1;
             }
             _ => {}
         }
         None
     })?;
-    args.push(&behind[start..end]);
+    args.push(&after[start..end]);
     let args: Vec<String> = args.iter().map(|arg| as_operators(arg.trim())).collect();
     let operator = match (name, &args[..]) {
         (name, [arg])
@@ -179,7 +180,7 @@ fn as_operator(call: &str) -> Option<(String, &str)> {
         }
         _ => return None,
     };
-    Some((operator, &behind[end + 1..]))
+    Some((operator, &after[end + 1..]))
 }
 
 #[cfg(test)]
@@ -187,7 +188,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn functions_of_rules_are_shown_as_operators() {
+    fn internal_functions_are_shown_as_operators() {
         for (text, shown) in [
             ("swath_*(k@0, 2) > 3 AND b@1", "(k * 2) > 3 AND b"),
             ("swath_+-(a@0, swath_negative(b@1), f(c, 2))", "(a + (- b) - f(c, 2))"),
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_plans_are_said_in_sql() {
+    fn plan_names_are_shown_as_sql() {
         for (name, shown) in [
             ("count(Int64(1))", "count(*)"),
             (r#"t.a = Utf8("x") AND b@2 > Decimal128(Some(150),3,2)"#, "t.a = 'x' AND b > 1.50"),

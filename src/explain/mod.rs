@@ -23,36 +23,36 @@ pub(crate) mod operator;
 pub(crate) mod stages;
 
 /// Renders a plan as a tree, below the description of its write if it has one.
-pub(crate) fn draw(plan: &Arc<dyn ExecutionPlan>, written: Option<&str>) -> String {
+pub(crate) fn draw(plan: &Arc<dyn ExecutionPlan>, write_description: Option<&str>) -> String {
     let mut text = String::new();
-    let (own_prefix, child_prefix) = match written {
-        Some(written) => {
-            let _ = writeln!(text, "{written}");
+    let (prefix, child_prefix) = match write_description {
+        Some(write_description) => {
+            let _ = writeln!(text, "{write_description}");
             ("└─ ", "   ")
         }
         None => ("", ""),
     };
-    draw_node(plan, own_prefix, child_prefix, &mut HashSet::new(), &mut text);
+    draw_node(plan, prefix, child_prefix, &mut HashSet::new(), &mut text);
     text
 }
 
 fn draw_node(
     plan: &Arc<dyn ExecutionPlan>,
-    own_prefix: &str,
+    prefix: &str,
     child_prefix: &str,
     shown: &mut HashSet<usize>,
     text: &mut String,
 ) {
     let plan = operator::skip_wrappers(plan);
     let mark = operator::fallback_mark(plan);
-    let _ = writeln!(text, "{own_prefix}{}{mark}", operator::describe(plan));
+    let _ = writeln!(text, "{prefix}{}{mark}", operator::describe(plan));
     let shared = plan.downcast_ref::<SharedSubplanExec>();
     let cached = plan.downcast_ref::<AggregateCacheExec>().and_then(AggregateCacheExec::input);
     let children = match shared.filter(|shared| shown.insert(shared.identity())) {
         Some(shared) => vec![shared.inner()],
         None => plan.children().into_iter().chain(&cached).collect(),
     };
-    // This one has its exchange within.
+    // This operator repartitions internally, so its exchange is not a node of the plan.
     let exchange = plan.downcast_ref::<HashAggregateExec>().and_then(HashAggregateExec::exchange);
     let mut child_prefix = child_prefix.to_string();
     if let Some(exchange) = exchange {

@@ -46,20 +46,19 @@ use crate::exec::window::HashWindowExec;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
 use crate::plan::work_table::WorkTableScanExec;
 
-/// How DataFusion shows a filter that another operator has not set yet.
-const NO_FILTER_YET: &str = "DynamicFilter [ empty ]";
-/// Lists of keys in filters that joins set may be long.
+/// How DataFusion displays a dynamic filter that has not been set yet.
+const EMPTY_DYNAMIC_FILTER: &str = "DynamicFilter [ empty ]";
+/// Filters are truncated, because the key list of a join's dynamic filter can be long.
 const FILTER_CHARS_MAX: usize = 160;
 
-/// An operator in a line.
+/// Describes an operator in one line.
 pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
-    // What it does, and what it is about.
-    let (what, about) = if let Some(scan) = plan.downcast_ref::<DataSourceExec>() {
+    let (title, details) = if let Some(scan) = plan.downcast_ref::<DataSourceExec>() {
         if let Some(config) = scan.data_source().downcast_ref::<FileScanConfig>() {
             return describe_scan(config);
         }
         let Some(table) = scan.data_source().downcast_ref::<MemorySourceConfig>() else {
-            return other(plan);
+            return describe_other(plan);
         };
         let batches = table.partitions().iter().flatten();
         let row_count: usize = batches.map(RecordBatch::num_rows).sum();
@@ -74,12 +73,12 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(shared) = plan.downcast_ref::<SharedSubplanExec>() {
         return format!("Shared subplan {}, computed once", shared.id());
     } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
-        return describe_aggregate(aggregate, mode_of(aggregate));
+        return describe_aggregate(aggregate, mode_name(aggregate));
     } else if let Some(groups) = plan.downcast_ref::<HashAggregateExec>() {
         let mode = if groups.exchange().is_some() { "final" } else { "single" };
         return describe_aggregate(groups.aggregate(), mode);
     } else if let Some(phase) = plan.downcast_ref::<AggregatePhaseExec>() {
-        return describe_aggregate(phase.aggregate(), mode_of(phase.aggregate()));
+        return describe_aggregate(phase.aggregate(), mode_name(phase.aggregate()));
     } else if let Some(groups) = plan.downcast_ref::<PartialHashAggregateExec>() {
         return describe_aggregate(groups.aggregate(), "partial");
     } else if let Some(exchange) = plan.downcast_ref::<RepartitionExec>() {
@@ -107,13 +106,19 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(merge) = SortedMergeExec::original(plan) {
         ("Sort-preserving merge".into(), expr::order(merge.expr()))
     } else if let Some(join) = SharedHashJoinExec::original(plan) {
-        (format!("Hash join ({})", join.join_type()), joined_on(join.on(), join.filter()))
+        (
+            format!("Hash join ({})", join.join_type()),
+            format_join_condition(join.on(), join.filter()),
+        )
     } else if let Some(join) = plan.downcast_ref::<LoopJoinExec>() {
         return describe(join.original());
     } else if let Some(join) = plan.downcast_ref::<RangeJoinExec>() {
         describe_range_join("Range join", join.spec())
     } else if let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() {
-        (format!("Nested loop join ({})", join.join_type()), joined_on(&[], join.filter()))
+        (
+            format!("Nested loop join ({})", join.join_type()),
+            format_join_condition(&[], join.filter()),
+        )
     } else if let Some(window) = plan.downcast_ref::<BoundedWindowAggExec>() {
         ("Window".into(), expr::list(window.window_expr().iter().map(|expr| expr.name())))
     } else if let Some(window) = plan.downcast_ref::<WindowAggExec>() {
@@ -134,14 +139,14 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
         let strings = generators.map(|generator| generator.read().to_string());
         let bare = |text: String| text.split(", batch_size").next().unwrap_or_default().to_string();
         ("Generate".into(), strings.map(bare).collect::<Vec<_>>().join("; "))
-    } else if let Some(repeated) = plan.downcast_ref::<RecursiveCteExec>() {
-        ("Recursive CTE".into(), repeated.cte_name().to_string())
-    } else if let Some(last) = plan.downcast_ref::<WorkTableScanExec>() {
-        ("Recursive CTE work table".into(), last.cte_name().to_string())
+    } else if let Some(cte) = plan.downcast_ref::<RecursiveCteExec>() {
+        ("Recursive CTE".into(), cte.cte_name().to_string())
+    } else if let Some(work_table) = plan.downcast_ref::<WorkTableScanExec>() {
+        ("Recursive CTE work table".into(), work_table.cte_name().to_string())
     } else {
-        return other(plan);
+        return describe_other(plan);
     };
-    if about.is_empty() { what } else { format!("{what}: {about}") }
+    if details.is_empty() { title } else { format!("{title}: {details}") }
 }
 
 /// The mark of an operator that is DataFusion's, or that leaves some files to DataFusion's scan.
@@ -161,8 +166,8 @@ pub(super) fn file_fallback_mark(file_count: usize) -> String {
     }
 }
 
-/// Whether this is DataFusion's operator for work that ours usually does. An aggregate without groups
-/// does not count.
+/// Whether this is DataFusion's operator for work that ours usually does. An aggregate without
+/// groups does not count.
 fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
     const NAMES: [&str; 7] = [
         "BoundedWindowAggExec",
@@ -183,8 +188,9 @@ fn is_fallback(plan: &Arc<dyn ExecutionPlan>) -> bool {
             .is_some_and(|scan| scan.downcast_to_file_source::<ParquetSource>().is_some())
 }
 
-/// Operators that have nothing to say but their names, and those that came later than this line.
-fn other(plan: &Arc<dyn ExecutionPlan>) -> String {
+/// Describes the operators that have only a name, and falls back to DataFusion's display for
+/// unknown ones.
+fn describe_other(plan: &Arc<dyn ExecutionPlan>) -> String {
     match plan.name() {
         "UnionExec" | "InterleaveExec" => "Union".into(),
         "PlaceholderRowExec" => "Single row".into(),
@@ -200,20 +206,20 @@ fn other(plan: &Arc<dyn ExecutionPlan>) -> String {
     }
 }
 
-/// The operator itself: what stands above it does nothing to its rows.
+/// Skips the wrapper operators that pass their rows through unchanged.
 pub(crate) fn skip_wrappers(plan: &Arc<dyn ExecutionPlan>) -> &Arc<dyn ExecutionPlan> {
-    let is_idle = plan.is::<PropertyBarrierExec>() || plan.is::<CooperativeExec>();
+    let is_wrapper = plan.is::<PropertyBarrierExec>() || plan.is::<CooperativeExec>();
     match plan.children()[..] {
-        [input] if is_idle => skip_wrappers(input),
+        [input] if is_wrapper => skip_wrappers(input),
         _ => plan,
     }
 }
 
 fn describe_range_join(name: &str, spec: &JoinSpec) -> (String, String) {
-    (format!("{name} ({})", spec.join_type), joined_on(&spec.on, Some(&spec.filter)))
+    (format!("{name} ({})", spec.join_type), format_join_condition(&spec.on, Some(&spec.filter)))
 }
 
-fn joined_on(on: JoinOnRef<'_>, filter: Option<&JoinFilter>) -> String {
+fn format_join_condition(on: JoinOnRef<'_>, filter: Option<&JoinFilter>) -> String {
     // A join without keys may run on a constant one.
     let keys = on.iter().filter(|(left, right)| !(left.is::<Literal>() && left.eq(right)));
     let keys = keys.map(|(left, right)| format!("{left} = {right}"));
@@ -225,7 +231,7 @@ fn show_rows(count: usize) -> String {
     format_counted(count as u64, "row")
 }
 
-/// The partial aggregate of each file, and how many were not read.
+/// Describes the partial aggregate that is cached per file, and how many files were cache hits.
 fn describe_aggregate_cache(reuse: &AggregateCacheExec) -> String {
     let aggregate = describe(&reuse.template());
     let files = show_count(reuse.file_count() as u64);
@@ -238,7 +244,6 @@ fn describe_aggregate_cache(reuse: &AggregateCacheExec) -> String {
     }
 }
 
-/// How rows reach other tasks.
 pub(crate) fn describe_exchange(partitioning: &Partitioning) -> String {
     match partitioning {
         Partitioning::Hash(keys, count) => {
@@ -248,7 +253,7 @@ pub(crate) fn describe_exchange(partitioning: &Partitioning) -> String {
     }
 }
 
-fn mode_of(aggregate: &AggregateExec) -> &'static str {
+fn mode_name(aggregate: &AggregateExec) -> &'static str {
     match aggregate.mode() {
         AggregateMode::Partial => "partial",
         AggregateMode::Final | AggregateMode::FinalPartitioned => "final",
@@ -267,7 +272,7 @@ fn describe_aggregate(aggregate: &AggregateExec, mode: &str) -> String {
         .map(|(expr, name)| {
             let name = expr::to_sql(name);
             match expr::to_sql(&expr.to_string()) {
-                // What is ours is said once, where it is made.
+                // An internal alias is defined once, at the operator that creates it.
                 expr if name.starts_with('#') && expr != name => format!("{expr} AS {name}"),
                 _ => name,
             }
@@ -280,8 +285,8 @@ fn describe_aggregate(aggregate: &AggregateExec, mode: &str) -> String {
     format!("Aggregate ({mode}): {values} by {}", keys.join(", "))
 }
 
-/// What a scan reads.
-pub(crate) fn scan_of(config: &FileScanConfig) -> Scan {
+/// Summarizes the files and columns that a scan reads.
+pub(crate) fn summarize_scan(config: &FileScanConfig) -> Scan {
     let files = config.file_groups.iter().flat_map(|group| group.files());
     let plans = files.clone().filter_map(|file| file.extension::<FilePlan>());
     let names: HashSet<&str> = plans.clone().map(|plan| plan.file.name.as_str()).collect();
@@ -299,7 +304,7 @@ pub(crate) fn scan_of(config: &FileScanConfig) -> Scan {
     }
 }
 
-/// The only file, or the folder that all are in.
+/// The name of the only file, or the directory that contains all files.
 fn common_directory(names: &HashSet<&str>) -> String {
     let mut names = names.iter();
     let first = names.next().copied().unwrap_or_default();
@@ -311,7 +316,7 @@ fn common_directory(names: &HashSet<&str>) -> String {
     shared.to_string()
 }
 
-/// Ranges that are left out because of what was learned of their files, of how many.
+/// The number of byte ranges that zone maps have pruned, and the total.
 fn skipped_ranges(config: &FileScanConfig) -> SkippedRanges {
     let mut names = HashSet::new();
     let mut sum = SkippedRanges::default();
@@ -327,7 +332,7 @@ fn skipped_ranges(config: &FileScanConfig) -> SkippedRanges {
 }
 
 fn describe_scan(config: &FileScanConfig) -> String {
-    let scan = scan_of(config);
+    let scan = summarize_scan(config);
     let columns =
         if scan.columns.is_empty() { "none".to_string() } else { scan.columns.join(", ") };
     let mut text = format!(
@@ -346,8 +351,8 @@ fn describe_scan(config: &FileScanConfig) -> String {
     }
     if let Some(filter) = config.file_source().filter() {
         let filter = filter.to_string();
-        // What a join or a sort will find out is not known yet.
-        if filter != NO_FILTER_YET {
+        // The dynamic filter of a join or a sort has no value before execution.
+        if filter != EMPTY_DYNAMIC_FILTER {
             let _ = write!(text, "; filter {}", shorten(&expr::to_sql(&filter)));
         }
     }

@@ -28,7 +28,7 @@ use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 
 use super::expr;
-use super::operator::{describe, file_fallback_mark, scan_of, skip_wrappers};
+use super::operator::{describe, file_fallback_mark, skip_wrappers, summarize_scan};
 use crate::common::traverse::Traverse;
 use crate::common::units::{format_bytes, format_counted};
 use crate::exec::aggregate_cache::{AggregateCacheExec, FILES_REUSED};
@@ -44,18 +44,18 @@ use crate::formats::file_source::READ_BYTES;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// Cuts a plan at its exchanges; with `measured`, what each stage has done so far.
+/// Splits a plan into stages at its exchanges. With `measured`, includes their metrics so far.
 pub(crate) fn split(plan: &Plan, measured: bool) -> StageGraph {
-    let mut cutter =
+    let mut splitter =
         StageSplitter { graph: StageGraph::default(), measured, shared: HashMap::new() };
-    cutter.stage(plan, Exchange::Answer);
-    cutter.graph
+    splitter.stage(plan, Exchange::Answer);
+    splitter.graph
 }
 
 struct StageSplitter {
     graph: StageGraph,
     measured: bool,
-    /// The stages of plans that are used more than once.
+    /// The stage ID of each shared subplan, by its identity.
     shared: HashMap<usize, usize>,
 }
 
@@ -68,34 +68,36 @@ struct StageBuilder {
 }
 
 impl StageSplitter {
-    /// Adds the stage whose last operator is `top`, behind those that it reads; returns its number.
+    /// Adds the stage whose root is `top`, after the stages that it reads. Returns its ID.
     fn stage(&mut self, top: &Plan, exchange: Exchange) -> usize {
         let top = skip_wrappers(top);
-        let mut draft = StageBuilder::default();
-        self.walk(top, &mut draft, false);
-        let scans = draft.nodes.iter().flat_map(scans_below).collect();
+        let mut builder = StageBuilder::default();
+        self.walk(top, &mut builder, false);
+        let scans = builder.nodes.iter().flat_map(scans_below).collect();
         let estimate = StatisticsContext::new().compute(top.as_ref(), &StatisticsArgs::new()).ok();
-        let estimate = |of: fn(&Statistics) -> Precision<usize>| {
-            estimate.as_ref().and_then(|known| of(known).get_value().map(|value| *value as u64))
+        let estimate = |select: fn(&Statistics) -> Precision<usize>| {
+            estimate
+                .as_ref()
+                .and_then(|statistics| select(statistics).get_value().map(|value| *value as u64))
         };
-        let row_estimate = estimate(|known| known.num_rows);
+        let row_estimate = estimate(|statistics| statistics.num_rows);
         let id = self.graph.stages.len() + 1;
         self.graph.stages.push(Stage {
             id,
             task_count: top.output_partitioning().partition_count(),
-            inputs: draft.inputs,
+            inputs: builder.inputs,
             scans,
-            pipelines: draft.pipelines,
+            pipelines: builder.pipelines,
             exchange,
             row_estimate,
-            len_estimate_bytes: estimate(|known| known.total_byte_size)
+            len_estimate_bytes: estimate(|statistics| statistics.total_byte_size)
                 .or_else(|| Some(row_estimate?.saturating_mul(row_len_bytes(top)))),
-            measured: self.measured.then(|| measure(top, &draft.nodes)),
+            measured: self.measured.then(|| measure(top, &builder.nodes)),
         });
         id
     }
 
-    /// An operator in a line, with the rows that left it if it has run.
+    /// Describes an operator in one line, with its output row count if it has run.
     fn describe(&self, node: &Plan) -> String {
         let metrics = node.metrics().filter(|_| self.measured).unwrap_or_default();
         let fallbacks = metrics.sum_by_name(FALLBACK_FILES).map_or(0, |count| count.as_usize());
@@ -104,68 +106,69 @@ impl StageSplitter {
         describe(node) + &rows.unwrap_or_default() + &file_fallback_mark(fallbacks)
     }
 
-    fn walk(&mut self, node: &Plan, draft: &mut StageBuilder, is_broadcast: bool) {
+    fn walk(&mut self, node: &Plan, builder: &mut StageBuilder, is_broadcast: bool) {
         let node = skip_wrappers(node);
-        if let Some((input, exchange)) = exchange_of(node, is_broadcast) {
+        if let Some((input, exchange)) = as_exchange(node, is_broadcast) {
             let shared = node.downcast_ref::<SharedSubplanExec>().map(SharedSubplanExec::identity);
             let known = shared.and_then(|shared| self.shared.get(&shared).copied());
             let id = known.unwrap_or_else(|| self.stage(&input, exchange));
             if let Some(shared) = shared {
                 self.shared.insert(shared, id);
             }
-            draft.inputs.push(id);
-            draft.pipelines.push(vec![format!("stage {id}")]);
+            builder.inputs.push(id);
+            builder.pipelines.push(vec![format!("stage {id}")]);
             return;
         }
         let children = node.children();
         let exchange =
             node.downcast_ref::<HashAggregateExec>().and_then(HashAggregateExec::exchange);
         if let Some(exchange) = exchange {
-            let id = self.stage(children[0], exchange_by(exchange));
-            draft.inputs.push(id);
-            draft.pipelines.push(vec![format!("stage {id}"), self.describe(node)]);
-            draft.nodes.push(Arc::clone(node));
+            let id = self.stage(children[0], partitioning_exchange(exchange));
+            builder.inputs.push(id);
+            builder.pipelines.push(vec![format!("stage {id}"), self.describe(node)]);
+            builder.nodes.push(Arc::clone(node));
             return;
         }
         let broadcasts = SharedHashJoinExec::original(node)
             .is_some_and(|join| *join.partition_mode() == PartitionMode::CollectLeft)
             || node.downcast_ref::<RangeJoinExec>().is_some_and(RangeJoinExec::broadcasts);
         for (idx, child) in children.iter().enumerate() {
-            self.walk(child, draft, broadcasts && idx == 0);
+            self.walk(child, builder, broadcasts && idx == 0);
         }
         if children.is_empty() {
-            draft.pipelines.push(Vec::new());
+            builder.pipelines.push(Vec::new());
         }
-        if let Some(pipeline) = draft.pipelines.last_mut() {
+        if let Some(pipeline) = builder.pipelines.last_mut() {
             pipeline.push(self.describe(node));
         }
-        draft.nodes.push(Arc::clone(node));
+        builder.nodes.push(Arc::clone(node));
     }
 }
 
-/// How long the rows of an operator are, about.
+/// The estimated size of one output row of an operator.
 fn row_len_bytes(node: &Plan) -> u64 {
-    const TEXT_LEN_BYTES: usize = 24;
+    const STRING_LEN_BYTES: usize = 24;
     let schema = node.schema();
     let widths = schema.fields().iter().map(|field| field.data_type().primitive_width());
-    widths.map(|width| width.unwrap_or(TEXT_LEN_BYTES) as u64).sum()
+    widths.map(|width| width.unwrap_or(STRING_LEN_BYTES) as u64).sum()
 }
 
-/// A stage that someone else has cut: `input` tells the number of the stage that a node stands for.
-pub(crate) fn stage_of(
+/// Describes a stage that Ballista has planned. `input` returns the ID of the stage that a node
+/// reads, if the node is a shuffle reader.
+pub(crate) fn describe_planned_stage(
     top: &Plan,
     id: usize,
     exchange: Exchange,
     input: &dyn Fn(&Plan) -> Option<usize>,
 ) -> Stage {
-    let mut draft = StageBuilder::default();
-    walk_uncut(top, &mut draft, input);
+    let mut builder = StageBuilder::default();
+    walk_planned(top, &mut builder, input);
     Stage {
         id,
         task_count: top.output_partitioning().partition_count(),
-        inputs: draft.inputs,
-        scans: draft.nodes.iter().flat_map(scans_below).collect(),
-        pipelines: draft.pipelines,
+        inputs: builder.inputs,
+        scans: builder.nodes.iter().flat_map(scans_below).collect(),
+        pipelines: builder.pipelines,
         exchange,
         row_estimate: None,
         len_estimate_bytes: None,
@@ -173,50 +176,50 @@ pub(crate) fn stage_of(
     }
 }
 
-fn walk_uncut(node: &Plan, draft: &mut StageBuilder, input: &dyn Fn(&Plan) -> Option<usize>) {
+fn walk_planned(node: &Plan, builder: &mut StageBuilder, input: &dyn Fn(&Plan) -> Option<usize>) {
     let node = skip_wrappers(node);
     if let Some(id) = input(node) {
-        draft.inputs.push(id);
-        draft.pipelines.push(vec![format!("stage {id}")]);
+        builder.inputs.push(id);
+        builder.pipelines.push(vec![format!("stage {id}")]);
         return;
     }
     let children = node.children();
     for child in &children {
-        walk_uncut(child, draft, input);
+        walk_planned(child, builder, input);
     }
     if children.is_empty() {
-        draft.pipelines.push(Vec::new());
+        builder.pipelines.push(Vec::new());
     }
-    // Where it takes in a stage, the exchange of that stage says the same.
-    let is_said = exchange_of(node, false).is_some_and(|(below, _)| input(&below).is_some());
-    if let Some(pipeline) = draft.pipelines.last_mut().filter(|_| !is_said) {
+    // A gather or merge of an input stage is already shown as the exchange of that stage.
+    let is_redundant = as_exchange(node, false).is_some_and(|(below, _)| input(&below).is_some());
+    if let Some(pipeline) = builder.pipelines.last_mut().filter(|_| !is_redundant) {
         pipeline.push(describe(node));
     }
-    draft.nodes.push(Arc::clone(node));
+    builder.nodes.push(Arc::clone(node));
 }
 
-/// The keys of an exchange, by the names of columns.
-pub(crate) fn keys_of(keys: &[Arc<dyn PhysicalExpr>]) -> Vec<String> {
+/// Formats the hash keys of an exchange as SQL.
+pub(crate) fn format_keys(keys: &[Arc<dyn PhysicalExpr>]) -> Vec<String> {
     keys.iter().map(|key| expr::to_sql(&key.to_string())).collect()
 }
 
-/// The order that a merge keeps.
-pub(crate) fn order_of(merge: &SortPreservingMergeExec) -> String {
+/// Formats the sort order of a merge.
+pub(crate) fn format_merge_order(merge: &SortPreservingMergeExec) -> String {
     expr::order(merge.expr())
 }
 
-fn exchange_by(partitioning: &Partitioning) -> Exchange {
+fn partitioning_exchange(partitioning: &Partitioning) -> Exchange {
     match partitioning {
-        Partitioning::Hash(keys, into) => Exchange::Hash { keys: keys_of(keys), into: *into },
+        Partitioning::Hash(keys, into) => Exchange::Hash { keys: format_keys(keys), into: *into },
         other => Exchange::Deal { into: other.partition_count() },
     }
 }
 
-/// What lies below an exchange, and which one it is.
-fn exchange_of(node: &Plan, is_broadcast: bool) -> Option<(Plan, Exchange)> {
+/// The input and the kind of an exchange, or `None` if the node is not one.
+fn as_exchange(node: &Plan, is_broadcast: bool) -> Option<(Plan, Exchange)> {
     if let Some(exchange) = node.downcast_ref::<RepartitionExec>() {
         let input = Arc::clone(exchange.input());
-        return Some((input, exchange_by(exchange.partitioning())));
+        return Some((input, partitioning_exchange(exchange.partitioning())));
     }
     if let Some(shared) = node.downcast_ref::<SharedSubplanExec>() {
         return Some((Arc::clone(shared.inner()), Exchange::Gather));
@@ -229,10 +232,10 @@ fn exchange_of(node: &Plan, is_broadcast: bool) -> Option<(Plan, Exchange)> {
         return Some((Arc::clone(input), Exchange::Gather));
     }
     let merge = SortedMergeExec::original(node)?;
-    Some((Arc::clone(merge.input()), Exchange::Merge { order: order_of(merge) }))
+    Some((Arc::clone(merge.input()), Exchange::Merge { order: format_merge_order(merge) }))
 }
 
-/// What an operator reads from files, by itself or for the operator that it stands for.
+/// The file scans of an operator: itself, or those that an aggregate cache replaces.
 fn scans_below(node: &Plan) -> Vec<Scan> {
     if let Some(reuse) = node.downcast_ref::<AggregateCacheExec>() {
         let mut scans = Vec::new();
@@ -243,27 +246,29 @@ fn scans_below(node: &Plan) -> Vec<Scan> {
         return scans;
     }
     let scan = || node.downcast_ref::<DataSourceExec>()?.data_source().downcast_ref();
-    scan().map(scan_of).into_iter().collect()
+    scan().map(summarize_scan).into_iter().collect()
 }
 
-/// What the operators of a stage have done so far.
+/// The metrics of a stage so far.
 fn measure(top: &Plan, nodes: &[Plan]) -> Measured {
     let task_count = top.output_partitioning().partition_count();
     let measured = summarize_metrics(nodes.iter().filter_map(|node| node.metrics()), task_count);
     Measured {
-        task_done_count: top.metrics().map_or(0, |metrics| ended_count(&metrics, task_count)),
-        row_count: rows_out(top).unwrap_or(0) as u64,
+        task_done_count: top
+            .metrics()
+            .map_or(0, |metrics| finished_task_count(&metrics, task_count)),
+        row_count: output_row_count(top).unwrap_or(0) as u64,
         ..measured
     }
 }
 
-/// Rows that left an operator; some only pass on what comes from below and count nothing.
-fn rows_out(node: &Plan) -> Option<usize> {
-    let own = node.metrics().and_then(|metrics| metrics.output_rows());
-    own.or_else(|| rows_out(node.children().first()?))
+/// The output row count of an operator, or of its input if it has no such metric.
+fn output_row_count(node: &Plan) -> Option<usize> {
+    let reported = node.metrics().and_then(|metrics| metrics.output_rows());
+    reported.or_else(|| output_row_count(node.children().first()?))
 }
 
-/// What the metrics of a stage's operators say of it: all but rows and tasks.
+/// Sums the metrics of a stage's operators. The row and task counts are left to the caller.
 pub(crate) fn summarize_metrics(
     all: impl Iterator<Item = MetricsSet>,
     task_count: usize,
@@ -278,7 +283,7 @@ pub(crate) fn summarize_metrics(
         for metric in metrics.iter() {
             let nanos = match metric.value() {
                 MetricValue::ElapsedCompute(time) => time.value(),
-                // What a scan does between two batches.
+                // The time that a scan spends on producing batches.
                 MetricValue::Time { name, time } if name == "time_elapsed_processing" => {
                     time.value()
                 }
@@ -299,8 +304,8 @@ pub(crate) fn summarize_metrics(
     }
 }
 
-/// Tasks of an operator that have come to their end.
-fn ended_count(metrics: &MetricsSet, task_count: usize) -> usize {
+/// The number of an operator's tasks that have finished.
+fn finished_task_count(metrics: &MetricsSet, task_count: usize) -> usize {
     let mut has_ended = vec![false; task_count];
     for metric in metrics.iter() {
         if let (MetricValue::EndTimestamp(end), Some(task)) = (metric.value(), metric.partition())
@@ -339,7 +344,7 @@ pub(crate) fn draw(graph: &StageGraph) -> String {
     text
 }
 
-/// What the tasks of a stage did, in words.
+/// Formats the metrics of a stage.
 pub(crate) fn show_measured(measured: &Measured) -> String {
     let mut parts = vec![format_counted(measured.row_count, "row")];
     if measured.read_bytes > 0 {
@@ -355,7 +360,7 @@ pub(crate) fn show_measured(measured: &Measured) -> String {
     parts.join(", ")
 }
 
-/// How rows leave a stage, in words.
+/// Formats the exchange through which rows leave a stage.
 pub(crate) fn show_exchange(exchange: &Exchange) -> String {
     let tasks = |count: &usize| format_counted(*count as u64, "task");
     match exchange {

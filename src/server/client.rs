@@ -105,7 +105,7 @@ impl Shared {
     }
 }
 
-/// Who tries to log in.
+/// A login attempt.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Login<'a> {
     pub protocol: &'static str,
@@ -123,7 +123,7 @@ pub(super) struct Client {
     pub entry: Arc<Entry>,
     /// The fields that begin its log lines.
     label: Arc<str>,
-    /// Its place among the connections. A Flight session takes it over.
+    /// Its permit under the connection limit. A Flight session takes it over.
     pub connection: Option<OwnedSemaphorePermit>,
 }
 
@@ -136,16 +136,16 @@ impl Client {
     ) -> Result<Self> {
         let Login { protocol, peer, user } = login;
         let label = format!("protocol={protocol} peer={peer} user={user:?}");
-        let refuse = |error: ClientError| {
+        let reject = |error: ClientError| {
             server.log.write(format_args!("{label} login=refused status={}", error.sqlstate));
             error.fatal()
         };
         server.throttle.record(login, access.is_some());
         let access = access.ok_or_else(|| {
             let message = format!("password authentication failed for user \"{user}\"");
-            refuse(ClientError::new(sqlstate::INVALID_PASSWORD, message))
+            reject(ClientError::new(sqlstate::INVALID_PASSWORD, message))
         })?;
-        let connection = server.admit_connection(user).map_err(refuse)?;
+        let connection = server.admit_connection(user).map_err(reject)?;
         let may_write = server.allows_writes && access == Access::Write;
         let id = server.last_id.fetch_add(1, Ordering::Relaxed).wrapping_add(1) & i32::MAX;
         Ok(Client {

@@ -58,7 +58,7 @@ pub(super) struct Fields {
     pub position: Option<usize>,
     /// Whether the connection ends.
     pub is_fatal: bool,
-    /// Whether preparing the statement again may cure it.
+    /// Whether preparing the statement again may fix it.
     pub is_stale: bool,
 }
 
@@ -108,8 +108,8 @@ impl ClientError {
         self
     }
 
-    /// Turns the place into a position. `offset` is the number of characters before the statement,
-    /// or `None` if the client did not send this text.
+    /// Turns the line and column into a character position. `offset` is the number of characters
+    /// before the statement, or `None` if the client did not send this text.
     pub(super) fn within(mut self, statement: &str, offset: Option<usize>) -> Self {
         if let Some(((line, column), offset)) = self.0.place.take().zip(offset) {
             let lines = statement.split('\n').take(line.saturating_sub(1) as usize);
@@ -122,8 +122,8 @@ impl ClientError {
 
 impl From<Error> for ClientError {
     fn from(error: Error) -> Self {
-        let mut own = ClientError::new(error.code().sqlstate(), error.message());
-        own.0.hints = match error.code() {
+        let mut converted = ClientError::new(error.code().sqlstate(), error.message());
+        converted.0.hints = match error.code() {
             // The engine's hints name a flag that does not apply to a client.
             ErrorCode::OutOfMemory => {
                 vec!["the server sets the limits with --memory and --statement-memory".into()]
@@ -131,9 +131,9 @@ impl From<Error> for ClientError {
             _ => error.hints().to_vec(),
         };
         match error.place() {
-            Some(Place::Sql { line, column }) => own.at(*line, *column),
-            Some(place) => own.detail(format!("at {place}")),
-            None => own,
+            Some(Place::Sql { line, column }) => converted.at(*line, *column),
+            Some(place) => converted.detail(format!("at {place}")),
+            None => converted,
         }
     }
 }

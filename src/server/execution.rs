@@ -1,8 +1,9 @@
 //! The execution of one statement: admission control, timeout and cancellation.
 //!
 //! A statement holds one of a fixed number of slots while it runs. It gives the slot up while its
-//! client is not reading, so that slow clients cannot block the queue, and waits for one again if it
-//! has much left to compute. One that is stopped keeps its slot until its threads have stopped too.
+//! client is not reading, so that slow clients cannot block the queue, and waits for one again if
+//! it has much left to compute. One that is stopped keeps its slot until its threads have stopped
+//! too.
 
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
@@ -94,7 +95,7 @@ pub(super) struct Execution {
 }
 
 impl Execution {
-    /// Starts the clock. The client's `timeout` can only shorten that of the server.
+    /// Starts the statement timeout. The client's `timeout` can only shorten that of the server.
     pub(super) fn new(client: &Client, timeout: Option<Duration>) -> Self {
         let (server, status) = (&client.server, client.entry.add_statement());
         let canceller = status.canceller.clone();
@@ -119,7 +120,7 @@ impl Execution {
         execution
     }
 
-    /// Starts the clock of a command, unless it is running.
+    /// Starts the timeout of a command, unless it is already running.
     pub(super) fn resume(&mut self, timeout: Option<Duration>) {
         self.status.is_suspended.store(false, Relaxed);
         if self.command_timer.is_none() {

@@ -95,8 +95,8 @@ impl ServerBuilder {
         self
     }
 
-    /// Commits each statement when it ends, even between `BEGIN` and `COMMIT`. An error then does not
-    /// end the block, and a `ROLLBACK` after a write fails.
+    /// Commits each statement when it ends, even between `BEGIN` and `COMMIT`. An error then does
+    /// not end the block, and a `ROLLBACK` after a write fails.
     #[must_use]
     pub fn autocommit(mut self, is_on: bool) -> Self {
         self.autocommits = is_on;
@@ -110,8 +110,8 @@ impl ServerBuilder {
         self
     }
 
-    /// Lets a user see and cancel the statements of all users, and connect to a full server. It gives
-    /// no other rights.
+    /// Lets a user see and cancel the statements of all users, and connect to a full server. It
+    /// gives no other rights.
     #[must_use]
     pub fn administrator(mut self, user: &str) -> Self {
         self.administrators.push(user.to_string());
@@ -141,7 +141,7 @@ impl ServerBuilder {
         self
     }
 
-    /// Receives one line for each statement and each refused login.
+    /// Receives one line for each statement and each rejected login.
     #[must_use]
     pub fn log(mut self, write: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.log = Log::new(write);

@@ -38,7 +38,7 @@ struct Share {
 #[derive(Debug)]
 struct Waiter {
     user: String,
-    /// A statement that resumes does not count toward the limit, and is never refused.
+    /// A statement that resumes does not count toward the limit, and is never rejected.
     is_new: bool,
     sender: oneshot::Sender<Slot>,
 }
@@ -75,7 +75,7 @@ impl Queue {
         } else {
             state.waiters.retain(|waiter| !waiter.sender.is_closed());
             state.waiters.push(Waiter { user: user.to_string(), is_new, sender });
-            state.refuse_excess();
+            state.reject_excess();
         }
         receiver
     }
@@ -99,7 +99,7 @@ impl State {
     }
 
     /// If the queue is too long, drops the newest statement of the user who has the most in it.
-    fn refuse_excess(&mut self) {
+    fn reject_excess(&mut self) {
         let queued = || self.waiters.iter().enumerate().filter(|(_, waiter)| waiter.is_new);
         if queued().count() <= self.queued_max {
             return;
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     /// Each letter of `arrivals` is a statement of that user. They end in the order of their start.
-    /// `expected` has those that start at once, those that start later, and the refused ones.
+    /// `expected` has those that start at once, those that start later, and the rejected ones.
     fn check(slots: usize, user_count: usize, arrivals: &str, expected: [&str; 3]) {
         let limits =
             Limits { running_statements: slots, queued_statements: 4, ..Limits::default() };

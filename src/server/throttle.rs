@@ -1,7 +1,7 @@
 //! Throttling of failed logins, for each pair of an address and a user name.
 //!
-//! The delay comes before the password is checked: otherwise a client could take a late answer for
-//! a refusal, and need not wait. It has a bound, so that the right password is always accepted.
+//! The delay comes before the password is checked: otherwise a client could treat a late response
+//! as a rejection, and need not wait. It is bounded, so that the right password is always accepted.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};

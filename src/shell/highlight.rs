@@ -9,12 +9,13 @@ use super::command::is_command;
 use super::lexer::{Kind, tokenize};
 use crate::common::error::{Error, Result};
 
-/// Longer texts are shown as they are: each key would be felt.
+/// Longer input is not highlighted, because each keystroke would lag.
 const TEXT_LEN_MAX_BYTES: usize = 64 * 1024;
-/// Every terminal answers at once or says that it does not know; this is for those that are dead.
+/// A terminal replies at once, even if it does not support the query. This only limits the wait for
+/// one that hangs.
 const THEME_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// SGR codes for the kinds of pieces.
+/// The SGR color code of each kind of token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Palette {
     keyword: &'static str,
@@ -22,7 +23,7 @@ pub(super) struct Palette {
     text: &'static str,
     number: &'static str,
     comment: &'static str,
-    wrong: &'static str,
+    error: &'static str,
 }
 
 const DARK: Palette = Palette {
@@ -31,7 +32,7 @@ const DARK: Palette = Palette {
     text: "92",
     number: "95",
     comment: "90",
-    wrong: "1;91",
+    error: "1;91",
 };
 const LIGHT: Palette = Palette {
     keyword: "1;34",
@@ -39,12 +40,12 @@ const LIGHT: Palette = Palette {
     text: "32",
     number: "35",
     comment: "90",
-    wrong: "1;31",
+    error: "1;31",
 };
 
 impl Palette {
-    /// What suits the terminal's background.
-    pub(super) fn of_terminal() -> Self {
+    /// The palette that suits the terminal's background.
+    pub(super) fn from_terminal() -> Self {
         let mut options = QueryOptions::default();
         options.timeout = THEME_TIMEOUT;
         match theme_mode(options) {
@@ -53,8 +54,8 @@ impl Palette {
         }
     }
 
-    /// By name; None is no colours.
-    pub(super) fn of_name(name: &str) -> Result<Option<Self>> {
+    /// Returns `None` for `off`.
+    pub(super) fn from_name(name: &str) -> Result<Option<Self>> {
         match name {
             "dark" => Ok(Some(DARK)),
             "light" => Ok(Some(LIGHT)),
@@ -64,15 +65,15 @@ impl Palette {
         }
     }
 
-    /// Colours a text that is being typed; its width stays.
+    /// Adds color codes to the input, without changing its display width.
     pub(super) fn highlight(&self, text: &str) -> String {
         if text.len() > TEXT_LEN_MAX_BYTES || is_command(text) {
             return text.to_string();
         }
-        let pieces = tokenize(text);
+        let tokens = tokenize(text);
         let shown: Vec<(&str, Kind)> =
-            pieces.iter().map(|piece| (&text[piece.range.clone()], piece.kind)).collect();
-        let lonely = lonely(&shown);
+            tokens.iter().map(|token| (&text[token.range.clone()], token.kind)).collect();
+        let unmatched = unmatched_brackets(&shown);
         let mut colored = String::with_capacity(2 * text.len());
         for (idx, (text, kind)) in shown.into_iter().enumerate() {
             let code = match kind {
@@ -81,8 +82,8 @@ impl Palette {
                 Kind::Text => self.text,
                 Kind::Number => self.number,
                 Kind::Comment => self.comment,
-                Kind::Unclosed => self.wrong,
-                Kind::Open | Kind::Close if lonely.contains(&idx) => self.wrong,
+                Kind::Unclosed => self.error,
+                Kind::Open | Kind::Close if unmatched.contains(&idx) => self.error,
                 Kind::Name | Kind::Open | Kind::Close | Kind::Whitespace | Kind::Other => "",
             };
             if code.is_empty() {
@@ -95,26 +96,26 @@ impl Palette {
     }
 }
 
-/// The brackets without a partner.
-fn lonely(pieces: &[(&str, Kind)]) -> HashSet<usize> {
+/// The indices of the unmatched brackets.
+fn unmatched_brackets(tokens: &[(&str, Kind)]) -> HashSet<usize> {
     let mut open: Vec<(usize, &str)> = Vec::new();
-    let mut lonely = HashSet::new();
-    for (idx, (text, kind)) in pieces.iter().enumerate() {
+    let mut unmatched = HashSet::new();
+    for (idx, (text, kind)) in tokens.iter().enumerate() {
         match kind {
             Kind::Open => open.push((idx, text)),
             Kind::Close => match open.pop() {
                 Some((_, partner))
                     if matches!((partner, *text), ("(", ")") | ("[", "]") | ("{", "}")) => {}
                 partner => {
-                    lonely.insert(idx);
-                    lonely.extend(partner.map(|(idx, _)| idx));
+                    unmatched.insert(idx);
+                    unmatched.extend(partner.map(|(idx, _)| idx));
                 }
             },
             _ => {}
         }
     }
-    lonely.extend(open.into_iter().map(|(idx, _)| idx));
-    lonely
+    unmatched.extend(open.into_iter().map(|(idx, _)| idx));
+    unmatched
 }
 
 #[cfg(test)]
@@ -122,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_no_partner_is_red() {
+    fn unmatched_brackets_and_quotes_are_red() {
         assert_eq!(
             DARK.highlight("FROM f(1) x"),
             "\x1b[1;94mFROM\x1b[0m \x1b[96mf\x1b[0m(\x1b[95m1\x1b[0m) x"

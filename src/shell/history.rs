@@ -5,24 +5,24 @@ use std::path::Path;
 use rustyline::Result;
 use rustyline::history::{FileHistory, History, SearchDirection, SearchResult};
 
-/// The editor's own history, with a search that forgives.
+/// Wraps rustyline's file history, and replaces its search.
 pub(super) struct FuzzyHistory(pub(super) FileHistory);
 
-/// Whether an entry has what is looked for, the strictest way first; the first way that finds anything counts.
-const WAYS: [fn(&str, &str) -> bool; 3] = [
+/// The ways to match an entry, strictest first. The first one that matches any entry is used.
+const MATCHERS: [fn(&str, &str) -> bool; 3] = [
     |entry, term| entry.contains(term),
     |entry, term| term.split_whitespace().all(|word| entry.contains(word)),
-    |entry, term| term.split_whitespace().all(|word| has_letters(entry, word)),
+    |entry, term| term.split_whitespace().all(|word| is_subsequence(entry, word)),
 ];
 
-/// Whether the letters of a word occur in a text in their order.
-fn has_letters(text: &str, word: &str) -> bool {
+/// Whether `word` is a subsequence of `text`.
+fn is_subsequence(text: &str, word: &str) -> bool {
     let mut letters = text.chars();
     word.chars().all(|wanted| letters.any(|letter| letter == wanted))
 }
 
-/// Methods that are those of the history within.
-macro_rules! as_ever {
+/// Delegates methods to the inner history.
+macro_rules! delegate {
     ($(fn $name:ident(&mut self $(, $arg:ident: $type:ty)?) -> $result:ty;)*) => {
         $(fn $name(&mut self $(, $arg: $type)?) -> $result {
             self.0.$name($($arg)?)
@@ -31,7 +31,7 @@ macro_rules! as_ever {
 }
 
 impl History for FuzzyHistory {
-    /// Goes round: an entry that a stricter way has passed by may be the one when more is typed.
+    /// Wraps around, because an entry that a stricter matcher has skipped may match a longer term.
     fn search(
         &self,
         term: &str,
@@ -44,8 +44,9 @@ impl History for FuzzyHistory {
             SearchDirection::Forward => (start + step) % len,
             SearchDirection::Reverse => (start + len - step) % len,
         });
-        let found =
-            WAYS.iter().find_map(|has| order.clone().find(|idx| has(&entries[*idx], &term)));
+        let found = MATCHERS
+            .iter()
+            .find_map(|is_match| order.clone().find(|idx| is_match(&entries[*idx], &term)));
         Ok(found.map(|idx| {
             let entry = self.0[idx].as_str();
             let pos = entry.to_ascii_lowercase().find(&term).unwrap_or(entry.len());
@@ -74,7 +75,7 @@ impl History for FuzzyHistory {
         self.0.is_empty()
     }
 
-    as_ever! {
+    delegate! {
         fn add(&mut self, line: &str) -> Result<bool>;
         fn add_owned(&mut self, line: String) -> Result<bool>;
         fn set_max_len(&mut self, len: usize) -> Result<()>;
@@ -92,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_comes_before_its_words_and_these_before_letters() {
+    fn substrings_match_before_words_and_words_before_subsequences() {
         let mut history = FuzzyHistory(FileHistory::new());
         for line in ["FROM sales;", "SELECT sales FROM İstanbul;", "FROM samples;"] {
             history.add(line).expect("added");

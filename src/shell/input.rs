@@ -11,17 +11,17 @@ use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{Context, Helper, Result};
 use unicode_width::UnicodeWidthStr;
 
-use super::command::{is_command, of_word};
+use super::command::{expand_bare_word, is_command};
 use super::complete::Completion;
 use super::highlight::Palette;
-use super::lexer::{Kind, is_whole, tokenize};
+use super::lexer::{Kind, is_complete_input, tokenize};
 use crate::common::terminal::is_control;
 use crate::console::Screen;
 
-/// Tells rustyline whether more lines must follow, what Tab offers, and the colours.
+/// The rustyline helper: input validation, completion and highlighting.
 pub(super) struct EditorHelper {
     completion: Completion,
-    /// None shows no colours.
+    /// `None` disables colors.
     pub(super) palette: Option<Palette>,
 }
 
@@ -34,7 +34,7 @@ impl EditorHelper {
 impl Validator for EditorHelper {
     fn validate(&self, context: &mut ValidationContext<'_>) -> Result<ValidationResult> {
         let text = context.input();
-        let complete = is_command(of_word(text.trim())) || is_whole(text);
+        let complete = is_command(expand_bare_word(text.trim())) || is_complete_input(text);
         Ok(if complete { ValidationResult::Valid(None) } else { ValidationResult::Incomplete })
     }
 }
@@ -53,27 +53,27 @@ impl Completer for EditorHelper {
         found.retain(|pair| {
             !pair.display.contains(is_control) && !pair.replacement.contains(is_control)
         });
-        Ok((start, fitted(found)))
+        Ok((start, fit_to_screen(found)))
     }
 }
 
-/// As many candidates as the screen has room for, and how many more there are: where they do not fit, the editor would
-/// page them, and take what is typed for answers to it.
-fn fitted(mut found: Vec<Pair>) -> Vec<Pair> {
-    let Some(screen) = Screen::of_terminal() else { return found };
+/// Truncates the candidates to one screen, with a count of the rest. Otherwise the editor would
+/// page them, and take further typing as input to its pager.
+fn fit_to_screen(mut found: Vec<Pair>) -> Vec<Pair> {
+    let Some(screen) = Screen::from_terminal() else { return found };
     let widest = found.iter().map(|pair| pair.display.width()).max().unwrap_or(0) + 2;
     let room = (screen.width / widest).max(1) * screen.height.saturating_sub(3).max(2);
     if found.len() > room {
-        // What all have in common is put in.
+        // The editor inserts the common prefix of all candidates, which must not change.
         let common = longest_common_prefix(&found).unwrap_or_default().to_string();
-        let left = found.len() + 1 - room;
+        let omitted = found.len() + 1 - room;
         found.truncate(room - 1);
-        found.push(Pair { display: format!("... and {left} more"), replacement: common });
+        found.push(Pair { display: format!("... and {omitted} more"), replacement: common });
     }
     found
 }
 
-/// What is shown behind the cursor, and is no text to take over.
+/// A hint after the cursor that cannot be accepted as a completion.
 pub(super) struct Reminder(String);
 
 impl Hint for Reminder {
@@ -89,18 +89,19 @@ impl Hint for Reminder {
 impl Hinter for EditorHelper {
     type Hint = Reminder;
 
-    /// On an empty line that a statement goes on in; only where it looks unlike what is typed.
+    /// Shows a hint on an empty continuation line. Without colors it would look like typed text.
     fn hint(&self, line: &str, position: usize, _context: &Context<'_>) -> Option<Reminder> {
-        let goes_on = position == line.len() && line.ends_with('\n') && !is_whole(line);
-        let open = tokenize(line).pop().filter(|piece| piece.kind == Kind::Unclosed);
-        let text = match open.map(|piece| &line[piece.range]) {
+        let is_continuation =
+            position == line.len() && line.ends_with('\n') && !is_complete_input(line);
+        let open = tokenize(line).pop().filter(|token| token.kind == Kind::Unclosed);
+        let text = match open.map(|token| &line[token.range]) {
             Some(open) => {
                 let mark = open.get(..2).filter(|mark| ["/*", "$$"].contains(mark));
                 format!("  unclosed {}", mark.unwrap_or(&open[..1]))
             }
             None => "  end the statement with ;".to_string(),
         };
-        (goes_on && self.palette.is_some()).then_some(Reminder(text))
+        (is_continuation && self.palette.is_some()).then_some(Reminder(text))
     }
 }
 
@@ -128,7 +129,7 @@ impl Highlighter for EditorHelper {
     }
 
     fn highlight_char(&self, _line: &str, _position: usize, kind: CmdKind) -> bool {
-        // What is typed may change the colour of what stands before it.
+        // A typed character may change the color of the text before it.
         self.palette.is_some() && kind != CmdKind::MoveCursor
     }
 }

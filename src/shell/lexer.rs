@@ -10,7 +10,7 @@ use crate::sql::error_span::Offsets;
 use crate::sql::parser::dialect::SwathDialect;
 use crate::sql::parser::is_complete;
 
-/// What a piece of a text is.
+/// The category of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Keyword,
@@ -23,86 +23,88 @@ pub(super) enum Kind {
     Comment,
     Open,
     Close,
-    /// A quote or comment that has no end yet, up to the end of the text.
+    /// An unterminated quote or comment, which extends to the end of the input.
     Unclosed,
     Whitespace,
     Other,
 }
 
-/// A piece of a text, by bytes.
+/// A token, as a byte range of the input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Lexeme {
     pub(super) range: Range<usize>,
     pub(super) kind: Kind,
 }
 
-/// Cuts a text into pieces that cover all of it.
+/// Splits the input into tokens that cover all of it.
 pub(super) fn tokenize(text: &str) -> Vec<Lexeme> {
-    let mut tokens = Vec::new();
-    let is_whole = Tokenizer::new(&SwathDialect::default(), text)
-        .tokenize_with_location_into_buf(&mut tokens)
+    let mut raw_tokens = Vec::new();
+    let is_valid = Tokenizer::new(&SwathDialect::default(), text)
+        .tokenize_with_location_into_buf(&mut raw_tokens)
         .is_ok();
     let mut offsets = Offsets::new(text);
-    let mut pieces: Vec<Lexeme> = Vec::with_capacity(tokens.len() + 1);
-    for found in &tokens {
+    let mut tokens: Vec<Lexeme> = Vec::with_capacity(raw_tokens.len() + 1);
+    for found in &raw_tokens {
         let range = offsets.of(found.span.start)..offsets.of(found.span.end);
-        pieces.push(Lexeme { range, kind: kind_of(&found.token) });
+        tokens.push(Lexeme { range, kind: token_kind(&found.token) });
     }
-    let end = pieces.last().map_or(0, |piece| piece.range.end);
-    if !is_whole && end < text.len() {
-        pieces.push(Lexeme { range: end..text.len(), kind: Kind::Unclosed });
+    let end = tokens.last().map_or(0, |token| token.range.end);
+    if !is_valid && end < text.len() {
+        tokens.push(Lexeme { range: end..text.len(), kind: Kind::Unclosed });
     }
-    for idx in 0..pieces.len() {
-        let is_called = pieces[idx + 1..]
+    for idx in 0..tokens.len() {
+        let is_called = tokens[idx + 1..]
             .iter()
-            .find(|piece| piece.kind != Kind::Whitespace)
-            .is_some_and(|piece| &text[piece.range.clone()] == "(");
-        if pieces[idx].kind == Kind::Name && is_called {
-            pieces[idx].kind = Kind::Function;
+            .find(|token| token.kind != Kind::Whitespace)
+            .is_some_and(|token| &text[token.range.clone()] == "(");
+        if tokens[idx].kind == Kind::Name && is_called {
+            tokens[idx].kind = Kind::Function;
         }
     }
-    pieces
+    tokens
 }
 
-/// Statements and the command behind a bar that their answer goes to: `SELECT 1; | sort`.
-pub(super) fn piped(text: &str) -> Option<(&str, &str)> {
-    let said = tokenize(text);
-    let mut said =
-        said.iter().filter(|piece| !matches!(piece.kind, Kind::Whitespace | Kind::Comment));
-    let shown = |piece: &Lexeme| &text[piece.range.clone()];
+/// Splits `SELECT 1; | sort` into the statements and the command that their results are piped to.
+pub(super) fn split_pipe(text: &str) -> Option<(&str, &str)> {
+    let tokens = tokenize(text);
+    let mut tokens =
+        tokens.iter().filter(|token| !matches!(token.kind, Kind::Whitespace | Kind::Comment));
+    let text_of = |token: &Lexeme| &text[token.range.clone()];
     let mut is_end = false;
-    let bar = said
-        .find(|piece| std::mem::replace(&mut is_end, shown(piece) == ";") && shown(piece) == "|")?;
+    let bar = tokens.find(|token| {
+        std::mem::replace(&mut is_end, text_of(token) == ";") && text_of(token) == "|"
+    })?;
     Some((&text[..bar.range.start], text[bar.range.end..].trim()))
 }
 
-/// What the last word of statements asks for that end without a semicolon.
+/// The action of a backslash terminator, which ends statements in place of a semicolon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(super) enum Terminator {
     Run,
-    /// One value a line.
-    Upright,
+    /// Runs them with expanded output: one value per line.
+    Expanded,
     Edit,
 }
 
-const LAST_WORDS: [(&str, Ending); 4] = [
-    ("\\gx", Ending::Upright),
-    ("\\G", Ending::Upright),
-    ("\\g", Ending::Run),
-    ("\\e", Ending::Edit),
+const TERMINATORS: [(&str, Terminator); 4] = [
+    ("\\gx", Terminator::Expanded),
+    ("\\G", Terminator::Expanded),
+    ("\\g", Terminator::Run),
+    ("\\e", Terminator::Edit),
 ];
 
-/// Whether a line has such a word at its end, within quotes or not.
-pub(super) fn ends_by_word(line: &str) -> bool {
-    LAST_WORDS.iter().any(|(word, _)| line.ends_with(word))
+/// Whether a line ends with a backslash terminator, even inside quotes.
+pub(super) fn ends_with_terminator(line: &str) -> bool {
+    TERMINATORS.iter().any(|(word, _)| line.ends_with(word))
 }
 
-/// Statements that end with a word of other shells: `SELECT 1 \G`, and `\e` behind what is not done yet.
-pub(super) fn ended(text: &str) -> Option<(&str, Ending)> {
+/// Splits off a terminator of psql or mysql: `SELECT 1 \G`, or `\e` after an unfinished statement.
+pub(super) fn split_terminator(text: &str) -> Option<(&str, Terminator)> {
     let text = text.trim_end();
-    let found =
-        LAST_WORDS.iter().find_map(|(word, ending)| Some((text.strip_suffix(word)?, *ending)));
-    // Within a text or a comment it is one of its words.
+    let found = TERMINATORS
+        .iter()
+        .find_map(|(word, terminator)| Some((text.strip_suffix(word)?, *terminator)));
+    // Inside a string or a comment it is not a terminator.
     found.filter(|(sql, _)| {
         let last = tokenize(sql).pop();
         last.is_some_and(|last| !matches!(last.kind, Kind::Unclosed | Kind::Comment))
@@ -110,12 +112,12 @@ pub(super) fn ended(text: &str) -> Option<(&str, Ending)> {
     })
 }
 
-/// Whether a text of statements has come to its end.
-pub(super) fn is_whole(text: &str) -> bool {
-    is_complete(text) || piped(text).is_some() || ended(text).is_some()
+/// Whether the input ends with a complete statement.
+pub(super) fn is_complete_input(text: &str) -> bool {
+    is_complete(text) || split_pipe(text).is_some() || split_terminator(text).is_some()
 }
 
-fn kind_of(token: &Token) -> Kind {
+fn token_kind(token: &Token) -> Kind {
     match token {
         Token::Word(Word { value, quote_style: None, .. }) if is_keyword(value) => Kind::Keyword,
         Token::Word(_) => Kind::Name,
@@ -140,46 +142,46 @@ fn kind_of(token: &Token) -> Kind {
 mod tests {
     use super::*;
 
-    /// The pieces that are not blank, with their kinds.
-    fn cut(text: &str) -> Vec<(&str, Kind)> {
-        let pieces = tokenize(text);
-        assert!(pieces.windows(2).all(|pair| pair[0].range.end == pair[1].range.start));
-        assert_eq!(pieces.last().map_or(0, |piece| piece.range.end), text.len());
-        let shown = pieces.into_iter().filter(|piece| piece.kind != Kind::Whitespace);
-        shown.map(|piece| (&text[piece.range], piece.kind)).collect()
+    /// The tokens other than whitespace, with their kinds.
+    fn visible_tokens(text: &str) -> Vec<(&str, Kind)> {
+        let tokens = tokenize(text);
+        assert!(tokens.windows(2).all(|pair| pair[0].range.end == pair[1].range.start));
+        assert_eq!(tokens.last().map_or(0, |token| token.range.end), text.len());
+        let shown = tokens.into_iter().filter(|token| token.kind != Kind::Whitespace);
+        shown.map(|token| (&text[token.range], token.kind)).collect()
     }
 
     #[test]
-    fn a_bar_behind_the_end_of_a_statement_is_a_pipe() {
-        assert_eq!(piped("SELECT 1 | 2; | grep 'x"), Some(("SELECT 1 | 2; ", "grep 'x")));
+    fn a_bar_after_a_statement_is_a_pipe() {
+        assert_eq!(split_pipe("SELECT 1 | 2; | grep 'x"), Some(("SELECT 1 | 2; ", "grep 'x")));
         assert_eq!(
-            piped("SELECT 1;\n-- to\n|sort -r | uniq"),
+            split_pipe("SELECT 1;\n-- to\n|sort -r | uniq"),
             Some(("SELECT 1;\n-- to\n", "sort -r | uniq"))
         );
         for text in
             ["SELECT 1 | 2;", "SELECT '; | x';", "SELECT 1; SELECT 2 | 3", "| sort", "SELECT 1;"]
         {
-            assert_eq!(piped(text), None, "{text}");
+            assert_eq!(split_pipe(text), None, "{text}");
         }
     }
 
     #[test]
-    fn words_of_other_shells_end_a_statement() {
-        assert_eq!(ended("SELECT 1\\G\n"), Some(("SELECT 1", Ending::Upright)));
+    fn backslash_terminators_end_a_statement() {
+        assert_eq!(split_terminator("SELECT 1\\G\n"), Some(("SELECT 1", Terminator::Expanded)));
         assert_eq!(
-            ended("SELECT 1; SELECT 2 \\gx"),
-            Some(("SELECT 1; SELECT 2 ", Ending::Upright))
+            split_terminator("SELECT 1; SELECT 2 \\gx"),
+            Some(("SELECT 1; SELECT 2 ", Terminator::Expanded))
         );
-        assert_eq!(ended("SELECT 3 +\n\\e"), Some(("SELECT 3 +\n", Ending::Edit)));
+        assert_eq!(split_terminator("SELECT 3 +\n\\e"), Some(("SELECT 3 +\n", Terminator::Edit)));
         for text in ["SELECT '\\G", "SELECT 1 -- \\G", "\\e", "SELECT '\\G';"] {
-            assert_eq!(ended(text), None, "{text}");
+            assert_eq!(split_terminator(text), None, "{text}");
         }
     }
 
     #[test]
-    fn all_of_a_text_is_cut() {
+    fn tokens_cover_the_whole_input() {
         assert_eq!(
-            cut("select sum (x) -- ö;\nFROM 'ä b', \"from\""),
+            visible_tokens("select sum (x) -- ö;\nFROM 'ä b', \"from\""),
             [
                 ("select", Kind::Keyword),
                 ("sum", Kind::Function),
@@ -194,7 +196,7 @@ mod tests {
             ]
         );
         assert_eq!(
-            cut("SELECT 1, 'to be").as_slice(),
+            visible_tokens("SELECT 1, 'to be").as_slice(),
             [
                 ("SELECT", Kind::Keyword),
                 ("1", Kind::Number),
@@ -202,6 +204,6 @@ mod tests {
                 ("'to be", Kind::Unclosed),
             ]
         );
-        assert!(cut("").is_empty());
+        assert!(visible_tokens("").is_empty());
     }
 }

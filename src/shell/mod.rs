@@ -21,7 +21,7 @@ use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
 use rustyline::{CompletionType, Config, EditMode, Editor};
 
-use self::command::{Outcome, STAY};
+use self::command::{CONTINUE, Outcome};
 use self::complete::Completion;
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
@@ -35,24 +35,24 @@ use crate::console::{
 };
 use crate::engine::{Engine, Session};
 use crate::output::{OutputFormat, TableOptions};
-use lexer::Ending;
+use lexer::Terminator;
 
 const HISTORY_LEN_MAX: usize = 10_000;
-/// Lines of a screen that are not the rows': names, the count, a summary, the prompt.
-const ROOM_LINES: usize = 5;
-/// The table of the last result.
+/// The screen lines that rows cannot use: the header, the row count, a summary and the prompt.
+const RESERVED_LINES: usize = 5;
+/// The table name of the last result.
 const LAST: &str = "_";
 
-/// Where the shell keeps its things.
+/// The paths of the shell's own files.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Files {
-    /// What was typed.
+    /// The command history.
     pub history: Option<PathBuf>,
-    /// Statements and dot-commands that run at the start.
+    /// The startup script.
     pub rc: Option<PathBuf>,
 }
 
-/// Runs the shell until its user leaves.
+/// Runs the shell until the user exits.
 ///
 /// # Errors
 /// When the terminal cannot be used.
@@ -65,7 +65,7 @@ pub(crate) fn run(
     let mut shell = Shell::new(engine.session(), settings, interrupt);
     let (session, report) = (shell.session.clone(), shell.settings.report.clone());
     let _end = OpenTransaction { session: &session, report: &report };
-    interrupt.stay();
+    interrupt.set_interactive();
     let terminal = |error: ReadlineError| {
         Error::new(ErrorKind::Usage, format!("cannot use the terminal: {error}"))
     };
@@ -75,20 +75,20 @@ pub(crate) fn run(
         .and_then(|builder| builder.history_ignore_dups(true))
         .map_err(terminal)?
         .completion_type(CompletionType::List)
-        // As many are offered as the screen has room for.
+        // The helper already limits the candidates to one screen.
         .completion_prompt_limit(usize::MAX)
         .build();
-    let typed = FuzzyHistory(FileHistory::with_config(&config));
-    let mut editor = Editor::with_history(config, typed).map_err(terminal)?;
+    let entries = FuzzyHistory(FileHistory::with_config(&config));
+    let mut editor = Editor::with_history(config, entries).map_err(terminal)?;
     if shell.settings.table.color {
-        shell.palette = Some(Palette::of_terminal());
+        shell.palette = Some(Palette::from_terminal());
     }
     editor.set_helper(Some(EditorHelper::new(Completion::new(shell.session.clone()))));
     if let Some(path) = &files.history {
         if let Some(directory) = path.parent() {
             let _ = std::fs::create_dir_all(directory);
         }
-        // No history yet is no error.
+        // The file may not exist yet.
         let _ = editor.load_history(path);
     }
     println!(
@@ -98,22 +98,22 @@ pub(crate) fn run(
     let mut outcome = match &files.rc {
         Some(rc) if rc.exists() => {
             let done = shell.run_file(rc);
-            shell.shown(done).unwrap_or(Outcome::Stay)
+            shell.report_outcome(done).unwrap_or(Outcome::Continue)
         }
-        _ => Outcome::Stay,
+        _ => Outcome::Continue,
     };
     let from_rc = shell.session.temporary_names();
-    // Until it fails.
+    // Set to `None` after the first failure to save.
     let mut history = files.history.as_ref();
     loop {
         editor.set_edit_mode(shell.edit_mode);
         if let Some(helper) = editor.helper_mut() {
             helper.palette = shell.palette;
         }
-        let initial = match std::mem::replace(&mut outcome, Outcome::Stay) {
-            Outcome::Leave => break,
+        let initial = match std::mem::replace(&mut outcome, Outcome::Continue) {
+            Outcome::Exit => break,
             Outcome::Edit(text) => text,
-            Outcome::Stay => String::new(),
+            Outcome::Continue => String::new(),
         };
         match editor.readline_with_initial(&prompt(&shell.session), (&initial, "")) {
             Ok(line) => {
@@ -121,13 +121,13 @@ pub(crate) fn run(
                     continue;
                 }
                 let _ = editor.add_history_entry(crate::common::secrets::mask_secrets(line.trim()));
-                // At once: a terminal may be closed while something runs.
+                // Save it now: the terminal may be closed while the statement runs.
                 if let Some(Err(error)) = history.map(|path| editor.append_history(path)) {
                     history = None;
                     let message = format!("cannot save the history: {error}");
                     shell.settings.report.warn(&message);
                 }
-                outcome = shell.take(&line);
+                outcome = shell.run_input(&line);
             }
             Err(ReadlineError::Interrupted) => {}
             Err(ReadlineError::Eof) => break,
@@ -138,7 +138,8 @@ pub(crate) fn run(
     shell.end_output()
 }
 
-/// Names what ends with a session that has no catalog, except what rc.sql creates again.
+/// Warns about the objects that are lost when a session without a catalog ends, except those that
+/// rc.sql creates again.
 fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
     let mut lost = shell.session.temporary_names();
     lost.retain(|name| name != LAST && !from_rc.contains(name));
@@ -150,14 +151,14 @@ fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
     }
 }
 
-/// Whether dot-commands stand between the statements of a text.
+/// Whether a script contains dot-commands between its statements.
 pub(crate) fn has_commands(text: &str) -> bool {
-    // Most texts need not be cut into tokens for that.
+    // The first check saves tokenizing most scripts.
     text.lines().any(|line| command::is_command(line.trim()))
         && script::items(text).iter().any(|(_, item)| command::is_command(item))
 }
 
-/// Runs texts of statements and dot-commands without a terminal, up to the first error, which is shown.
+/// Runs scripts of statements and dot-commands non-interactively. Shows the first error and stops.
 ///
 /// # Errors
 /// The kind of that error.
@@ -176,71 +177,72 @@ pub(crate) fn run_scripts(
         shell.settings.report.script.clone_from(&source.file);
         shell.lines_before = line - 1;
         match shell.run_item(item) {
-            Some(Outcome::Leave) => break,
+            Some(Outcome::Exit) => break,
             Some(_) => {}
             None => return Err(shell.failure.unwrap_or(ErrorKind::Sql)),
         }
     }
-    let ended = shell.end_output().and(STAY);
-    match shell.shown(ended) {
+    let ended = shell.end_output().and(CONTINUE);
+    match shell.report_outcome(ended) {
         Some(_) => Ok(()),
         None => Err(shell.failure.unwrap_or(ErrorKind::Sql)),
     }
 }
 
-/// The prompt says where relative paths begin, and where statements run if that is elsewhere.
+/// The prompt shows the working directory, and the cluster if one is connected.
 fn prompt(session: &Session) -> String {
-    let here = std::env::current_dir().ok();
-    let name =
-        here.as_deref().and_then(Path::file_name).map(|name| name.to_string_lossy().into_owned());
-    let places = name.into_iter().chain(session.cluster_address());
-    let places = places.filter(|place| !place.contains(is_control));
-    places.map(|place| place + " ").collect::<String>() + "swath> "
+    let directory = std::env::current_dir().ok();
+    let name = directory
+        .as_deref()
+        .and_then(Path::file_name)
+        .map(|name| name.to_string_lossy().into_owned());
+    let parts = name.into_iter().chain(session.cluster_address());
+    let parts = parts.filter(|part| !part.contains(is_control));
+    parts.map(|part| part + " ").collect::<String>() + "swath> "
 }
 
-/// What lasts from line to line.
+/// The state of a shell session.
 struct Shell<'a> {
     session: Session,
     settings: Settings,
     interrupt: &'a Interrupt,
     output: Output,
-    /// Whether an answer has gone into the file of `output`.
-    has_answers: bool,
-    /// Where the next answer goes, if not to `output`.
+    /// Whether a result has already been written to `output`.
+    has_results: bool,
+    /// The destination of the next result only, set by `.once`.
     once: Option<Output>,
     has_pager: bool,
-    /// The width of tables, if it is not that of the terminal.
+    /// The maximum table width, if it is not that of the terminal.
     width_max: Option<usize>,
     palette: Option<Palette>,
     edit_mode: EditMode,
-    /// The rows of the last result.
-    kept: RefCell<LastResult>,
+    last_result: RefCell<LastResult>,
     /// The notes of the last statement.
     notes: Vec<Note>,
-    /// The last text of SQL.
+    /// The most recent SQL input.
     last_sql: String,
-    /// What went wrong last.
+    /// The kind of the most recent error.
     failure: Option<ErrorKind>,
-    /// How many scripts run within each other.
+    /// The nesting depth of `.read`.
     depth: usize,
-    /// Lines of the script before the statements that run.
+    /// The number of script lines before the current statements, for error positions.
     lines_before: usize,
 }
 
-/// Where answers go.
+/// The destination of results.
 #[derive(Debug, Clone)]
 enum Output {
     Terminal,
     File(PathBuf),
-    /// One behind the other into a file.
-    Answers(PathBuf),
+    /// A file to which successive results are appended.
+    Append(PathBuf),
     Command(String),
-    /// One behind the other to a program.
+    /// A running command that receives successive results.
     Pipe(Rc<Pipe>),
 }
 
 impl Output {
-    /// Waits for its program, if nobody else holds it.
+    /// Closes a pipe and waits for its command, if this is the last reference to it.
     fn end(self) -> Result<()> {
         match self {
             Output::Pipe(pipe) => Rc::into_inner(pipe).map_or(Ok(()), Pipe::close),
@@ -248,10 +250,12 @@ impl Output {
         }
     }
 
-    /// What has no room for a second answer: a file of some kinds, or what reads one.
-    fn holds_one(&self, format: Option<OutputFormat>) -> Option<String> {
+    /// Describes the destination if its format cannot hold a second result.
+    fn single_result_name(&self, format: Option<OutputFormat>) -> Option<String> {
         match self {
-            Output::Answers(path) => command::holds_one(path).then(|| path.display().to_string()),
+            Output::Append(path) => {
+                command::holds_one_result(path).then(|| path.display().to_string())
+            }
             Output::Pipe(_) => {
                 let format = format.filter(|format| format.is_binary())?;
                 Some(format!("a pipe in {} format", format.name()))
@@ -269,13 +273,13 @@ impl<'a> Shell<'a> {
             settings,
             interrupt,
             output: Output::Terminal,
-            has_answers: false,
+            has_results: false,
             once: None,
             has_pager: !is_dumb() || std::env::var_os("PAGER").is_some(),
             width_max: None,
             palette: None,
             edit_mode: EditMode::Emacs,
-            kept: RefCell::default(),
+            last_result: RefCell::default(),
             notes: Vec::new(),
             last_sql: String::new(),
             failure: None,
@@ -284,39 +288,39 @@ impl<'a> Shell<'a> {
         }
     }
 
-    /// Runs what was typed or pasted: dot-commands and statements, up to the first error, which is shown.
-    fn take(&mut self, text: &str) -> Outcome {
+    /// Runs typed or pasted statements and dot-commands. Shows the first error and stops.
+    fn run_input(&mut self, text: &str) -> Outcome {
         for (_, item) in script::items(text) {
             match self.run_item(item) {
-                Some(Outcome::Stay) => {}
-                outcome => return outcome.unwrap_or(Outcome::Stay),
+                Some(Outcome::Continue) => {}
+                outcome => return outcome.unwrap_or(Outcome::Continue),
             }
         }
-        Outcome::Stay
+        Outcome::Continue
     }
 
-    /// [`Shell::take`]; None after an error.
+    /// Runs one dot-command or one piece of SQL input. Returns `None` after an error.
     fn run_item(&mut self, line: &str) -> Option<Outcome> {
-        let line = command::of_word(line.trim());
+        let line = command::expand_bare_word(line.trim());
         if command::is_command(line) {
             let done = self.command(line);
-            return self.shown(done);
+            return self.report_outcome(done);
         }
-        if let Some((sql, ending)) = lexer::ended(line) {
-            return match ending {
-                Ending::Edit => {
+        if let Some((sql, terminator)) = lexer::split_terminator(line) {
+            return match terminator {
+                Terminator::Edit => {
                     self.last_sql = sql.trim_end().to_string();
                     let done = self.edit();
-                    self.shown(done)
+                    self.report_outcome(done)
                 }
-                Ending::Run => self.run_item(sql),
-                Ending::Upright => self.upright(|shell| shell.run_item(sql)),
+                Terminator::Run => self.run_item(sql),
+                Terminator::Expanded => self.with_expanded_output(|shell| shell.run_item(sql)),
             };
         }
-        let (sql, done) = match lexer::piped(line) {
+        let (sql, done) = match lexer::split_pipe(line) {
             Some((_, "")) => {
                 let done = self.pipe_last("");
-                return self.shown(done);
+                return self.report_outcome(done);
             }
             Some((sql, to)) => {
                 let to = Output::Command(to.to_string());
@@ -325,11 +329,11 @@ impl<'a> Shell<'a> {
             None => (line, self.run_sql(line)),
         };
         self.last_sql = sql.trim_end().to_string();
-        done.then_some(Outcome::Stay)
+        done.then_some(Outcome::Continue)
     }
 
-    /// What a command came to, its error shown.
-    fn shown(&mut self, done: Result<Option<Outcome>>) -> Option<Outcome> {
+    /// Returns the outcome of a command, or shows its error and returns `None`.
+    fn report_outcome(&mut self, done: Result<Option<Outcome>>) -> Option<Outcome> {
         done.unwrap_or_else(|error| {
             self.failure = Some(error.kind());
             self.settings.report.error(&error, None);
@@ -337,22 +341,24 @@ impl<'a> Shell<'a> {
         })
     }
 
-    /// Runs statements; whether all went well.
+    /// Runs statements, and returns whether all succeeded.
     fn run_sql(&mut self, text: &str) -> bool {
         let (mut once, output) = (self.once.take(), self.output.clone());
         let is_done = self.run_sql_to(text, &mut once, &output);
         self.once = once;
-        // Nobody holds it any more if it reads no more: whether it failed is known now.
-        is_done & self.shown(output.end().and(STAY)).is_some()
+        // If the command has closed its input, this is the last reference to the pipe, and its exit
+        // status is checked now.
+        is_done & self.report_outcome(output.end().and(CONTINUE)).is_some()
     }
 
-    /// Shows answers here again, and waits for the program that took them.
+    /// Sends results to the terminal again, and waits for the command that was receiving them.
     fn end_output(&mut self) -> Result<()> {
-        self.has_answers = false;
+        self.has_results = false;
         std::mem::replace(&mut self.output, Output::Terminal).end()
     }
 
-    /// Runs statements with their answers to `rest`, but for the first if it goes elsewhere, which is then taken.
+    /// Runs statements. The first result goes to `once` if that is set, which clears it, and all
+    /// others go to `rest`.
     fn run_sql_to(&mut self, text: &str, once: &mut Option<Output>, rest: &Output) -> bool {
         let mut rest = rest.clone();
         let statements = match self.session.parse(text) {
@@ -364,7 +370,7 @@ impl<'a> Shell<'a> {
         };
         for statement in statements {
             let output = &once.clone().unwrap_or_else(|| rest.clone());
-            let full = output.holds_one(self.settings.format).filter(|_| self.has_answers);
+            let full = output.single_result_name(self.settings.format).filter(|_| self.has_results);
             if let Some(full) = full {
                 let error = Error::usage(format!("{full} can hold only one result"));
                 self.failure = Some(error.kind());
@@ -373,15 +379,15 @@ impl<'a> Shell<'a> {
                     .error(&error.hint("to send results to the terminal again: .output"), None);
                 return false;
             }
-            // Windows change their size.
+            // The terminal may have been resized.
             let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
-            let height = Screen::of_terminal().map_or(usize::MAX, |screen| screen.height);
-            let upright = self.settings.table.upright.min(height.saturating_sub(ROOM_LINES));
+            let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
+            let upright = self.settings.table.upright.min(height.saturating_sub(RESERVED_LINES));
             let destination = match output {
                 Output::Terminal => self.screen().map_or(Destination::Stdout, Destination::Screen),
                 Output::File(path) => Destination::File(path),
-                Output::Answers(path) if self.has_answers => Destination::Append(path),
-                Output::Answers(path) => Destination::File(path),
+                Output::Append(path) if self.has_results => Destination::Append(path),
+                Output::Append(path) => Destination::File(path),
                 Output::Command(line) => Destination::Command(line),
                 Output::Pipe(pipe) => Destination::Pipe(pipe),
             };
@@ -390,33 +396,34 @@ impl<'a> Shell<'a> {
                 params: &self.settings.params,
                 destination,
                 format: match output {
-                    Output::File(path) | Output::Answers(path) => {
-                        self.settings.format.filter(|_| !command::tells_format(path))
+                    Output::File(path) | Output::Append(path) => {
+                        self.settings.format.filter(|_| !command::implies_format(path))
                     }
                     _ => self.settings.format,
                 },
                 table: TableOptions { width, upright, ..self.settings.table.clone() },
                 stage_page: None,
-                kept: Some(&self.kept),
+                last_result: Some(&self.last_result),
             };
             let result = job.run(&statement, &self.settings.report, self.interrupt);
-            // Also after an error: what is no last result any more must not answer as one.
-            self.name_last_result();
+            // Also after an error, so that `_` never refers to an outdated result.
+            self.register_last_result();
             match result {
                 Ok(ran) => {
                     self.notes = ran.notes.list();
-                    if ran.has_answer {
+                    if ran.has_result {
                         *once = None;
                     }
-                    self.has_answers |= matches!(output, Output::Answers(_) | Output::Pipe(_));
+                    self.has_results |= matches!(output, Output::Append(_) | Output::Pipe(_));
                 }
-                // It has seen enough.
+                // The reader has closed the pipe, as `head` does.
                 Err(Failure::ClosedPipe) => match output {
                     Output::Command(_) => {}
                     Output::Pipe(_) => {
-                        let said = "the command closed its input; results go to the terminal again";
-                        self.settings.report.warn(said);
-                        (self.output, self.has_answers) = (Output::Terminal, false);
+                        let message =
+                            "the command closed its input; results go to the terminal again";
+                        self.settings.report.warn(message);
+                        (self.output, self.has_results) = (Output::Terminal, false);
                         rest = Output::Terminal;
                     }
                     _ => return true,
@@ -440,11 +447,11 @@ impl<'a> Shell<'a> {
         self.settings.report.error(&error, Some(&("\n".repeat(self.lines_before) + text)));
     }
 
-    /// Makes the last result a table, so that `FROM _` reads it.
-    fn name_last_result(&self) {
+    /// Registers the last result as a table, so that `FROM _` reads it.
+    fn register_last_result(&self) {
         self.session.deregister(LAST);
-        if let Some(batches) = self.kept.borrow().table() {
-            // A result that cannot be a table is none.
+        if let Some(batches) = self.last_result.borrow().table() {
+            // If that fails, `_` stays undefined.
             let _ = self.session.register_batches(LAST, batches);
         }
     }

@@ -1,9 +1,9 @@
 //! Script splitting: divides a script into statements and dot-commands.
 
 use super::command::is_command;
-use super::lexer::{ends_by_word, is_whole};
+use super::lexer::{ends_with_terminator, is_complete_input};
 
-/// The statements and dot-commands of a text, with the line that each begins in, counted from 1.
+/// Splits a script into statements and dot-commands, each with its 1-based starting line.
 pub(super) fn items(text: &str) -> Vec<(usize, &str)> {
     let mut items = Vec::new();
     let mut start = None;
@@ -21,7 +21,7 @@ pub(super) fn items(text: &str) -> Vec<(usize, &str)> {
             continue;
         }
         let (line_number, from) = *start.get_or_insert((idx + 1, at));
-        if may_end(trimmed) && is_whole(&text[from..end]) {
+        if may_end(trimmed) && is_complete_input(&text[from..end]) {
             items.push((line_number, text[from..end].trim()));
             start = None;
         }
@@ -32,11 +32,11 @@ pub(super) fn items(text: &str) -> Vec<(usize, &str)> {
     items
 }
 
-/// Whether a line can be the last of a statement; to be sure takes a look at all lines before it.
+/// A cheap check of whether a line can end a statement. The exact one tokenizes all its lines.
 fn may_end(line: &str) -> bool {
     let mut rests = line.split(';').skip(1).map(str::trim_start);
     rests.any(|rest| rest.is_empty() || rest.starts_with(['-', '/', '|', '#']))
-        || ends_by_word(line)
+        || ends_with_terminator(line)
 }
 
 #[cfg(test)]
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_stand_between_statements_only() {
+    fn commands_are_recognized_only_between_statements() {
         let text = "-- first\n.mode csv\n\nSELECT ';'\n.5;\nSELECT 2; SELECT 3;\n.timer on\nSELECT 4; | sort\n| wc\nSELECT 5";
         assert_eq!(
             items(text),

@@ -37,7 +37,7 @@ fn failed(error: ArrowError) -> Error {
     Error::usage(format!("cannot plot a column: {error}"))
 }
 
-/// The finite values of a column. Times are in seconds, on the clock of their time zone.
+/// The finite values of a column. Temporal values are in seconds, in the local time of their zone.
 pub(super) fn numbers(column: &ArrayRef) -> Result<Vec<Option<f64>>> {
     let zone = match column.data_type() {
         DataType::Timestamp(_, zone) => zone.clone(),

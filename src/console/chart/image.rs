@@ -42,19 +42,19 @@ const PALETTE: [RGBColor; SERIES_MAX] = [
     RGBColor(0xbb, 0xbb, 0xbb),
 ];
 
-/// How a picture is written.
+/// The file format of a chart image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ImageFormat {
     /// Scalable Vector Graphics.
     Svg,
     /// Portable Network Graphics.
     Png,
-    /// A page that needs nothing else.
+    /// A self-contained page.
     Html,
 }
 
 impl ImageFormat {
-    /// The picture that a file's extension asks for.
+    /// The format for a file's extension.
     pub(crate) fn of_path(path: &Path) -> Option<Self> {
         match path.extension()?.to_str()?.to_lowercase().as_str() {
             "svg" => Some(ImageFormat::Svg),

@@ -126,7 +126,7 @@ impl Chart {
     /// The chart of a result.
     ///
     /// # Errors
-    /// When there is nothing in it to draw, or a column that was asked for is not there.
+    /// When the result has nothing to draw, or a requested column does not exist.
     pub(crate) fn from_result(
         schema: &SchemaRef,
         batches: &[RecordBatch],
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_drawn_is_said() {
+    fn results_that_cannot_be_drawn_are_errors() {
         let error = chart("SELECT 'x' AS a", "").expect_err("no number").to_string();
         assert!(error.contains("no numeric column"), "{error}");
         let error = chart("SELECT 1 AS a", "bar b").expect_err("no column").to_string();

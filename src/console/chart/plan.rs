@@ -125,7 +125,7 @@ impl Plan {
         })
     }
 
-    /// Finds the columns that name series: categories that tell rows with the same x apart.
+    /// Finds the columns that name series: categories that distinguish rows with the same x.
     fn infer_series(&self, rows: &RecordBatch, roles: &[Role], is_bar: bool) -> Result<Vec<usize>> {
         let Some(x) = self.x else { return Ok(Vec::new()) };
         let row_count = rows.num_rows();

@@ -16,7 +16,7 @@ use crate::output::fit;
 const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
 /// The nearest of the 256 terminal colors to Okabe and Ito's palette for color-blind readers.
 const PALETTE: [u8; SERIES_MAX] = [32, 214, 244, 117, 166, 36, 175, 185];
-/// What tells series apart without colors.
+/// The markers that distinguish series without colors.
 const SIGNS: [&str; SERIES_MAX] = ["⠿", "•", "x", "o", "+", "#", "*", "="];
 const RESET: &str = "\x1b[0m";
 const LABEL_WIDTH_MAX: usize = 32;

@@ -1,4 +1,4 @@
-//! What differs between systems for the command line. `common/platform` has the same for the library.
+//! Platform-specific code of the command line. That of the library is in `common/platform`.
 
 pub(crate) mod process;
 pub(super) mod signals;

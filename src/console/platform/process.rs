@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 pub(crate) const DEFAULT_EDITOR: &str = if cfg!(windows) { "notepad" } else { "vi" };
-/// Stands for the path of [`pass_path`] in a command line, so that the shell does not interpret it.
+/// A placeholder in a command line for the path of [`pass_path`], so that the shell does not
+/// interpret the path.
 pub(crate) const PATH_ARGUMENT: &str = if cfg!(windows) { "\"%SWATH_FILE%\"" } else { "\"$0\"" };
 
 /// Runs the command with as much stack and as many open files as it would have on Linux.
@@ -20,7 +21,7 @@ pub(crate) fn run_main(main: impl FnOnce() -> ExitCode + Send + Copy + 'static) 
         limit.current = limit.current.map(|current| current.max(wanted));
         let _ = setrlimit(Resource::Nofile, limit);
     }
-    // Also for `--color always`, which does not ask.
+    // Also needed for `--color always`, which skips terminal detection.
     super::terminal::enable_ansi();
     // The main thread of Windows has 1 MB.
     if cfg!(windows)
@@ -31,13 +32,13 @@ pub(crate) fn run_main(main: impl FnOnce() -> ExitCode + Send + Copy + 'static) 
     main()
 }
 
-/// The user's directory, if there is one.
+/// The user's home directory, if there is one.
 pub(crate) fn home() -> Option<PathBuf> {
     let names: &[&str] = if cfg!(windows) { &["HOME", "USERPROFILE"] } else { &["HOME"] };
     names.iter().filter_map(std::env::var_os).map(PathBuf::from).find(|home| home.is_absolute())
 }
 
-/// A line as the system's shell runs it.
+/// A command that runs `line` in the system's shell.
 pub(in crate::console) fn shell_command(line: &str) -> Command {
     let mut command = Command::new(if cfg!(windows) { "cmd" } else { "sh" });
     #[cfg(unix)]

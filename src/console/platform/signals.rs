@@ -5,22 +5,22 @@ use tokio::signal::unix::{Signal as Interrupt, Signal as Terminate, SignalKind, 
 #[cfg(windows)]
 use tokio::signal::windows::{CtrlBreak as Terminate, CtrlC as Interrupt, ctrl_break, ctrl_c};
 
-/// A listener. No signal is lost between two calls of [`Stops::next`].
-pub(crate) struct Stops(Interrupt, Terminate);
+/// A listener. No signal is lost between two calls of [`StopSignals::next`].
+pub(crate) struct StopSignals(Interrupt, Terminate);
 
-impl Stops {
-    /// Listens from now on; within a runtime.
+impl StopSignals {
+    /// Starts listening. Must be called within a Tokio runtime.
     #[cfg(unix)]
     pub(crate) fn listen() -> std::io::Result<Self> {
-        Ok(Stops(signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?))
+        Ok(StopSignals(signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?))
     }
 
     #[cfg(windows)]
     pub(crate) fn listen() -> std::io::Result<Self> {
-        Ok(Stops(ctrl_c()?, ctrl_break()?))
+        Ok(StopSignals(ctrl_c()?, ctrl_break()?))
     }
 
-    /// Waits for the next one; the exit code that stands for it.
+    /// Waits for the next signal, and returns its conventional exit code.
     pub(crate) async fn next(&mut self) -> Option<i32> {
         tokio::select! {
             _ = self.0.recv() => Some(130),

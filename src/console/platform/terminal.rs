@@ -21,7 +21,7 @@ mod system {
         crossterm::terminal::window_size().map(|size| (size.columns, size.rows))
     }
 
-    /// Waits until nobody reads stdout any more. Fails if that cannot be known, as for a file.
+    /// Waits until the reader of stdout closes it. Fails if that cannot be detected, as for a file.
     pub(crate) fn wait_for_closed_stdout() -> io::Result<()> {
         let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(1));
         let out = io::stdout().as_raw_fd();
@@ -65,7 +65,7 @@ mod system {
         // terminal's group.
         let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields);
         let fields: Vec<&str> = fields.split_whitespace().collect();
-        matches!(fields[..], [_, _, group, _, _, of_terminal, ..] if group == of_terminal)
+        matches!(fields[..], [_, _, group, _, _, foreground_group, ..] if group == foreground_group)
     }
 }
 

@@ -28,7 +28,7 @@ const WRITE_BYTES: usize = 256 << 10;
 pub(super) struct Connection {
     pub peer: SocketAddr,
     pub sessions: Mutex<Vec<Arc<FlightSession>>>,
-    /// Its place among the pending logins, and then among the connections unless a session holds that.
+    /// Its permit as a pending login, and then as a connection unless a session holds that one.
     pub permit: Mutex<Option<OwnedSemaphorePermit>>,
     /// Held while a password waits and is checked, so that a socket tries one at a time.
     pub login_turn: tokio::sync::Mutex<()>,

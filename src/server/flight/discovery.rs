@@ -1,4 +1,4 @@
-//! GetSchema and ListActions, whose answers arrow-flight's `FlightSqlService` cannot override.
+//! GetSchema and ListActions, which arrow-flight's `FlightSqlService` cannot override.
 
 use arrow_flight::flight_service_server::FlightService;
 use arrow_flight::sql::{Any, Command};
@@ -25,7 +25,7 @@ const ACTIONS: [(&str, &str); 5] = [
     ("CreatePreparedStatement", "Creates a prepared statement."),
 ];
 
-/// Answers these two calls, and passes the others to [`Service`].
+/// Handles these two calls, and passes the others to [`Service`].
 pub(super) struct WithDiscovery;
 
 #[tonic::async_trait]
@@ -39,7 +39,7 @@ impl FlightService for WithDiscovery {
     type ListActionsStream = <Service as FlightService>::ListActionsStream;
 
     async fn get_schema(&self, request: Request<FlightDescriptor>) -> Reply<SchemaResult> {
-        answer_get_schema(request).await
+        handle_get_schema(request).await
     }
 
     async fn list_actions(&self, _: Request<Empty>) -> Reply<Self::ListActionsStream> {
@@ -88,7 +88,7 @@ impl FlightService for WithDiscovery {
 }
 
 /// Boxed outside the trait, where rustc would take seconds to prove that the future is `Send`.
-fn answer_get_schema(
+fn handle_get_schema(
     request: Request<FlightDescriptor>,
 ) -> BoxFuture<'static, Reply<SchemaResult>> {
     Box::pin(async move {

@@ -26,7 +26,7 @@ use tonic::codegen::Service;
 
 use crate::server::error::{ClientError, Result, sqlstate};
 
-/// The size that a message should not exceed. Many clients refuse more than 4 MiB.
+/// The size that a message should not exceed. Many clients reject more than 4 MiB.
 const MESSAGE_BYTES_MAX: usize = 3 << 20;
 
 /// Smaller buffers are copied, because each part of a message becomes a frame of HTTP/2.

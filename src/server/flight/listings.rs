@@ -1,4 +1,4 @@
-//! The answers to the metadata calls: catalogs, schemas, tables and the server's capabilities.
+//! The results of the metadata calls: catalogs, schemas, tables and the server's capabilities.
 
 use std::sync::Arc;
 

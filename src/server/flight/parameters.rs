@@ -37,7 +37,7 @@ pub(super) fn batches(
     )
 }
 
-/// Refuses a small message that describes much data, for which the decoder would allocate memory.
+/// Rejects a small message that declares much data, for which the decoder would allocate memory.
 fn check_lengths(message: FlightData) -> Result<FlightData, Status> {
     let header = arrow::ipc::root_as_message(&message.data_header).ok();
     let dictionary = || header?.header_as_dictionary_batch()?.data();

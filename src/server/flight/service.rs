@@ -30,7 +30,7 @@ use crate::{Description, Effect, Params};
 /// How many encoded messages may wait for the client.
 const MESSAGES_WAITING_MAX: usize = 2;
 
-/// The value of an enumeration in the answers to CancelQuery and CloseSession.
+/// The status value in the responses to CancelQuery and CloseSession.
 const SUCCEEDED: i32 = 1;
 
 pub(super) type Reply<T> = Result<Response<T>, Status>;
@@ -91,7 +91,7 @@ impl FlightSqlService for Service {
             call.end_stream(&ticket);
             sent
         });
-        // Without the task's own word, a stream that a panic has cut off would look complete.
+        // Without the task's result, a stream that a panic has cut off would look complete.
         let end = futures::stream::once(task).filter_map(async |ended| match ended {
             Ok(sent) => sent.err().map(|error| Err(error.into())),
             Err(error) => Some(Err(Status::internal(error.to_string()))),
@@ -317,7 +317,7 @@ impl FlightSqlService for Service {
     async fn register_sql_info(&self, _: i32, _: &SqlInfo) {}
 }
 
-/// Keeps a result, and tells the client its schema and its ticket.
+/// Stores a result, and sends the client its schema and its ticket.
 fn announce(result: OpenResult, request: InfoRequest) -> Reply<FlightInfo> {
     let info = FlightInfo::new().try_with_schema(&result.schema).map_err(ClientError::from)?;
     let ticket =
@@ -332,7 +332,8 @@ fn list(batch: RecordBatch, request: InfoRequest) -> Reply<FlightInfo> {
     announce(OpenResult::listing(batch), request)
 }
 
-/// The encoded schemas of the result and of the parameters. They are empty if they depend on values.
+/// The encoded schemas of the result and of the parameters. They are empty if they depend on
+/// values.
 pub(super) async fn describe(call: &Call, prepared: &Prepared) -> Result<(Bytes, Bytes)> {
     let is_query = call.client.session.effect(&prepared.statement) == Effect::Read
         || prepared.statement.has_returning();

@@ -132,7 +132,7 @@ struct State {
     unread: Vec<(Bytes, OpenResult)>,
     /// The results that are being read, by ticket.
     streaming: HashMap<Bytes, Canceller>,
-    /// Its place among the connections, unless it is detached.
+    /// Its permit under the connection limit, unless it is detached.
     permit: Option<OwnedSemaphorePermit>,
     socket_count: usize,
     call_count: usize,
@@ -246,7 +246,7 @@ impl FlightSession {
         })
     }
 
-    /// Keeps a prepared statement under a handle, in place of any that had it.
+    /// Stores a prepared statement under a handle, replacing any that had it.
     pub(super) fn keep(&self, handle: Bytes, prepared: Prepared) -> Result<()> {
         let bytes_max = self.client.server.limits.message_bytes;
         let mut state = self.state.lock();
@@ -302,8 +302,8 @@ impl FlightSession {
         }
     }
 
-    /// Keeps a result until its ticket is redeemed. Clients need not redeem it, so the oldest result
-    /// is dropped to make room.
+    /// Keeps a result until its ticket is redeemed. Clients need not redeem it, so the oldest
+    /// result is dropped to make room.
     pub(super) fn issue_ticket(&self, result: OpenResult) -> Bytes {
         let ticket = new_handle();
         let mut state = self.state.lock();

@@ -1,4 +1,4 @@
-//! The answer to GetXdbcTypeInfo: the SQL types that have a counterpart in JDBC and ODBC.
+//! The result of GetXdbcTypeInfo: the SQL types that have a counterpart in JDBC and ODBC.
 
 use arrow::array::RecordBatch;
 use arrow_flight::sql::metadata::{XdbcTypeInfo, XdbcTypeInfoDataBuilder};

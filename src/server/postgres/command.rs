@@ -142,7 +142,8 @@ fn parse_set(tokens: &mut Tokens<'_>) -> Result<Option<Command>> {
     let is_interval = name == settings::TIME_ZONE && tokens.keywords("interval");
     let mut value = tokens.value()?;
     if is_interval {
-        // Without the unit, a number would be seconds or minutes. With HOUR, minutes would be dropped.
+        // Without the unit, a number would be seconds or minutes. With HOUR, minutes would be
+        // dropped.
         if value.contains(':') {
             tokens.keywords("hour to minute");
         } else if !tokens.keywords("hour") {

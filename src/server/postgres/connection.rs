@@ -79,12 +79,12 @@ impl Connection {
         };
         let cause = connection.handle_messages().await.err();
         connection.client.log_lost_changes();
-        // Its statements and its place among the connections are freed before the socket closes.
+        // Its statements and its connection permit are released before the socket closes.
         let wire = { connection }.wire;
         wire.close(cause).await;
     }
 
-    /// Returns when the client says goodbye, or with the error that ends the connection.
+    /// Returns when the client sends Terminate, or with the error that ends the connection.
     async fn handle_messages(&mut self) -> Result<()> {
         self.send_ready().await?;
         let mut skips_until_sync = false;
@@ -149,7 +149,7 @@ impl Connection {
 
     pub(super) async fn receive(&mut self) -> Result<Received> {
         if let Some(received) = futures::FutureExt::now_or_never(self.wire.receive()) {
-            return self.refuse_new_request(received?);
+            return self.reject_new_request(received?);
         }
         self.release_slots();
         let server = &self.client.server;
@@ -170,7 +170,7 @@ impl Connection {
         !self.is_ready || self.portals.values().any(Portal::is_open)
     }
 
-    fn refuse_new_request(&self, received: Received) -> Result<Received> {
+    fn reject_new_request(&self, received: Received) -> Result<Received> {
         match !self.is_busy() && self.client.server.draining.is_cancelled() {
             true => Err(ClientError::shutdown()),
             false => Ok(received),

@@ -27,9 +27,9 @@ use crate::{AnswerKind, Description, Effect, Param, Params};
 pub(super) struct Prepared {
     pub sql: String,
     pub command: Command,
-    /// The type of each parameter, if the client declared it or was told.
+    /// The type of each parameter, if the client declared it or the server has described it.
     parameter_types: Mutex<Vec<Option<Type>>>,
-    /// The columns that the client was told last, which is none for a statement without rows.
+    /// The columns that were last described to the client. A statement without rows has none.
     pub announced: Mutex<Option<Vec<Column>>>,
 }
 

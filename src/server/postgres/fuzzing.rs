@@ -142,7 +142,7 @@ fn check_value(bytes: &[u8]) {
     }
 }
 
-/// A value that is sent to a client and comes back as a parameter is the same. Some are refused as
+/// A value that is sent to a client and comes back as a parameter is the same. Some are rejected as
 /// text, such as dates before the year 1.
 fn check_round_trip(value: &ScalarValue, zone: Zone) {
     let column = Column::new(&Field::new("value", value.data_type(), true), false);
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn damaged_values_are_refused_or_survive_a_round_trip() {
+    fn damaged_values_are_rejected_or_survive_a_round_trip() {
         let values: [&[u8]; 18] = [
             b"true",
             b"-12345",

@@ -92,8 +92,8 @@ impl Authenticator {
         Some(LoggedIn { wire, client, parameters: startup.parameters, key, cancel_target })
     }
 
-    /// Answers requests for encryption. Nothing is read ahead, so no plain text can be taken for a
-    /// part of the encrypted stream.
+    /// Handles requests for encryption. Nothing is read ahead, so no plaintext can be mistaken for
+    /// a part of the encrypted stream.
     async fn negotiate_tls(
         &self,
         mut socket: TcpStream,

@@ -59,7 +59,8 @@ enum Accepts {
     /// The least and the greatest value.
     Integer(i8, i8),
     OneOf(&'static [&'static str]),
-    /// ISO with any order of fields. No order changes a result, because an ambiguous date is an error.
+    /// ISO with any order of fields. No order changes a result, because an ambiguous date is an
+    /// error.
     DateStyle,
     /// A list of schemas that includes the default one, which the engine always searches, or has
     /// only those of the system.
@@ -107,7 +108,7 @@ const PARAMETERS: [(&str, &str, Accepts); 35] = [
     ("xmloption", "content", Accepts::Nothing),
 ];
 
-/// The spelling of a parameter of the server, or `None` if there is none of this name.
+/// The canonical name of a parameter of the server, or `None` if there is none of this name.
 pub(super) fn canonical_name(name: &str) -> Option<&'static str> {
     if ["time.zone", "datafusion.execution.time_zone"].contains(&name) {
         return Some(TIME_ZONE);

@@ -61,13 +61,13 @@ impl Connection {
         self.check_transaction_mode(effect)?;
         let mut execution = self.new_execution();
         let session = self.session_for(query, &mut execution).await?;
-        let (statement, misses_keys) =
+        let (statement, is_keyless) =
             choose_statement(query, &session, &mut execution, &params).await?;
         let stream = execution.start(&session, statement, params);
         let stream =
             self.wire.while_connected(stream).await.map_err(|error| query.locate(error))?;
         query.notices.iter().for_each(|notice| self.inform(notice));
-        if misses_keys {
+        if is_keyless {
             self.inform("this form of catalog query lists no keys; information_schema has them");
         }
         let (kind, gives_count) = (stream.kind(), stream.gives_count());
@@ -165,8 +165,8 @@ impl Connection {
     }
 }
 
-/// The statement that runs for a query, and whether it misses keys. Clients ask for keys with many
-/// functions and types that only PostgreSQL has, and must get an answer all the same.
+/// The statement that runs for a query, and whether it is the fallback that finds no keys. Clients
+/// query keys with many functions and types that only PostgreSQL has, and must still get a result.
 pub(super) async fn choose_statement<'a>(
     query: &'a Query,
     session: &Session,

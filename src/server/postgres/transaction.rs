@@ -1,8 +1,9 @@
-//! Transaction blocks. The engine keeps their changes, and the connection their settings and whether
-//! an error has ended them. The engine's transaction begins with the first statement that needs it.
+//! Transaction blocks. The engine keeps their changes, and the connection their settings and
+//! whether an error has ended them. The engine's transaction begins with the first statement that
+//! needs it.
 //!
-//! With `--autocommit`, each statement commits when it ends. A rollback then succeeds only if nothing
-//! was written since the point that it returns to.
+//! With `--autocommit`, each statement commits when it ends. A rollback then succeeds only if
+//! nothing was written since the point that it returns to.
 
 use super::command::Command;
 use super::connection::Connection;
@@ -134,7 +135,7 @@ impl Connection {
         Ok(session.query_async(begin, &params).await.map(drop)?)
     }
 
-    /// Runs transaction control. It takes no slot, so that a full queue cannot refuse a rollback.
+    /// Runs transaction control. It takes no slot, so that a full queue cannot reject a rollback.
     async fn run_in_engine(&mut self, sql: &str) -> Result<()> {
         if !self.has_begun_in_engine() {
             return Ok(());
@@ -150,7 +151,7 @@ impl Connection {
         let limit = limit.unwrap_or(self.client.server.limits.statement_timeout);
         self.client.session.set_lock_timeout(Some(limit));
         let ended = self.run_in_engine(sql).await;
-        // Otherwise later statements would join a transaction that the client takes for ended.
+        // Otherwise later statements would join a transaction that the client considers ended.
         ended.map_err(|error| if self.has_begun_in_engine() { error.fatal() } else { error })
     }
 

@@ -56,7 +56,8 @@ impl Wire {
                 self.context.awaiting_frontend_startup = false;
                 return Ok(received);
             }
-            // An empty buffer keeps its largest allocation, of which `capacity` shows only the rest.
+            // An empty buffer keeps its largest allocation, of which `capacity` shows only the
+            // rest.
             for buffer in [&mut self.input, &mut self.output] {
                 if buffer.is_empty() {
                     *buffer = BytesMut::new();

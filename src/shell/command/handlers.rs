@@ -7,7 +7,7 @@ use std::time::Duration;
 use rustyline::EditMode;
 
 use super::help::describe_functions;
-use super::{Done, Outcome, STAY, tells_format};
+use super::{CONTINUE, CommandResult, Outcome, implies_format};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::paths::{mkdir_command, strip_home};
 use crate::common::terminal::escape_control;
@@ -20,33 +20,36 @@ use crate::shell::highlight::Palette;
 use crate::shell::{LAST, Output, Shell, script};
 use crate::storage::object_store::is_url;
 
-/// How often a watched statement looks after its files.
-const WATCH_EVERY: Duration = Duration::from_secs(2);
-/// Scripts that read scripts, at most.
+/// The default interval at which `.watch` checks for changed files.
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+/// The nesting limit of `.read`.
 const DEPTH_MAX: usize = 50;
 const CHART_HEIGHT_MAX: usize = 30;
-/// Our own few settings come before the many of DataFusion.
+/// Lists swath's few settings before DataFusion's many.
 const ALL_SETTINGS: &str = "SELECT name, value FROM information_schema.df_settings \
     ORDER BY starts_with(name, 'datafusion.'), name";
 
 impl Shell<'_> {
-    /// A query about what the user names.
-    pub(super) fn inspect(&mut self, argument: &str, sql: &str, example: &str) -> Done {
+    /// Runs an inspection query on the table or path that the user names.
+    pub(super) fn inspect(&mut self, argument: &str, sql: &str, example: &str) -> CommandResult {
         if argument.is_empty() {
             return Err(Error::usage("no path given").hint(format!("example: {example}")));
         }
-        // A path without quotes, where a name would not do.
+        // Quote an argument that is a path rather than a table name.
         let is_table =
             || self.table_names().iter().any(|table| table.eq_ignore_ascii_case(argument));
         let is_path = !argument.contains(['\'', '"', '('])
             && (argument.contains(['/', '.', '*', '~'])
                 || Path::new(argument).exists() && !is_table());
         let argument = if is_path { quote_literal(argument) } else { argument.to_string() };
-        Ok(self.run_sql(&sql.replace("{}", &argument)).then_some(Outcome::Stay))
+        Ok(self.run_sql(&sql.replace("{}", &argument)).then_some(Outcome::Continue))
     }
 
-    /// Runs work that shows one value a line, if nothing else was asked for.
-    pub(in crate::shell) fn upright<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+    /// Runs `work` with expanded output (one value per line), unless a format has been set.
+    pub(in crate::shell) fn with_expanded_output<T>(
+        &mut self,
+        work: impl FnOnce(&mut Self) -> T,
+    ) -> T {
         let before = self.settings.format;
         self.settings.format = before.or(Some(OutputFormat::Line));
         let result = work(self);
@@ -54,9 +57,9 @@ impl Shell<'_> {
         result
     }
 
-    /// Says or changes where statements run.
+    /// Shows or changes the cluster that statements run on.
     #[cfg(feature = "cluster")]
-    pub(super) fn connect(&self, address: &str) -> Done {
+    pub(super) fn connect(&self, address: &str) -> CommandResult {
         let address = address.trim_matches(['\'', '"']);
         let members = match address {
             "" => self.session.members()?,
@@ -75,19 +78,19 @@ impl Shell<'_> {
         };
         let Some(members) = members else {
             println!("statements run locally");
-            return STAY;
+            return CONTINUE;
         };
         let cores: u32 = members.iter().map(|member| member.cores).sum();
-        let of = crate::common::units::format_counted(members.len() as u64, "executor");
+        let executors = crate::common::units::format_counted(members.len() as u64, "executor");
         println!(
-            "statements run on {of} with {}",
+            "statements run on {executors} with {}",
             crate::common::units::format_counted(cores.into(), "core")
         );
         for member in members {
             let cores = crate::common::units::format_counted(member.cores.into(), "core");
             println!("  {}  {cores}", member.address());
         }
-        STAY
+        CONTINUE
     }
 
     /// The names of all tables but the last result.
@@ -97,16 +100,16 @@ impl Shell<'_> {
         names
     }
 
-    pub(super) fn tables(&self) -> Done {
+    pub(super) fn tables(&self) -> CommandResult {
         let mut names = self.table_names();
         if names.is_empty() {
             names = self.session.data_paths();
         }
         names.iter().for_each(|name| println!("{}", escape_control(name, &[])));
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn schema(&mut self, name: &str) -> Done {
+    pub(super) fn schema(&mut self, name: &str) -> CommandResult {
         if !name.is_empty() {
             return self.inspect(name, inspect_queries::SCHEMA, ".schema 'data/sales'");
         }
@@ -114,7 +117,7 @@ impl Shell<'_> {
         if names.is_empty() {
             println!("no tables are defined; to describe files: .schema 'data/sales'");
         }
-        let mut done = STAY;
+        let mut done = CONTINUE;
         for name in names {
             println!("{}", escape_control(&name, &[]));
             let quoted = name.replace('"', "\"\"");
@@ -123,77 +126,77 @@ impl Shell<'_> {
         done
     }
 
-    /// Shows one value a line, or tables again.
-    pub(super) fn expanded(&mut self) -> Done {
+    /// Toggles expanded output.
+    pub(super) fn expanded(&mut self) -> CommandResult {
         self.settings.format = match self.settings.format {
             Some(OutputFormat::Line) => None,
             _ => Some(OutputFormat::Line),
         };
         println!("mode is {}", self.settings.format.unwrap_or(OutputFormat::Table).name());
-        STAY
+        CONTINUE
     }
 
     /// Lists all functions, or describes those that match a search term.
-    pub(super) fn functions(&self, term: &str) -> Done {
+    pub(super) fn functions(&self, term: &str) -> CommandResult {
         let term = term.trim_matches(['(', ')', '\'']).to_lowercase();
         let (signatures, docs) = (self.session.function_signatures(), self.session.function_docs());
         show_text(&describe_functions(&term, &signatures, &docs), None)?;
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn last(&self) -> Done {
-        let kept = self.kept.borrow();
-        let (schema, batches) = kept.rows()?;
+    pub(super) fn last(&self) -> CommandResult {
+        let last_result = self.last_result.borrow();
+        let (schema, batches) = last_result.rows()?;
         let table = self.settings.table.whole();
         let format = self.settings.format.unwrap_or(OutputFormat::Table);
         show_rows(schema, batches, format, &table, self.screen())?;
-        STAY
+        CONTINUE
     }
 
-    /// The terminal, if what does not fit on it is paged.
+    /// The size of the terminal, if paging is enabled.
     pub(in crate::shell) fn screen(&self) -> Option<Screen> {
-        Screen::of_terminal().filter(|_| self.has_pager && self.settings.table.width.is_some())
+        Screen::from_terminal().filter(|_| self.has_pager && self.settings.table.width.is_some())
     }
 
     /// Sends the last result to a command.
-    pub(in crate::shell) fn pipe_last(&mut self, to: &str) -> Done {
+    pub(in crate::shell) fn pipe_last(&mut self, to: &str) -> CommandResult {
         if to.is_empty() {
             return Err(Error::usage("no command given").hint("example: | sort"));
         }
-        self.kept.borrow().rows()?;
+        self.last_result.borrow().rows()?;
         let sql = format!("FROM {LAST}");
         let done = self.run_sql_to(&sql, &mut None, &Output::Command(to.to_string()));
-        Ok(done.then_some(Outcome::Stay))
+        Ok(done.then_some(Outcome::Continue))
     }
 
-    pub(super) fn chart(&self, request: &str) -> Done {
+    pub(super) fn chart(&self, request: &str) -> CommandResult {
         let (request, file) = match request.split_once('>') {
             Some((request, file)) => (request, Some(self.path(file))),
             None => (request, None),
         };
-        let kept = self.kept.borrow();
-        let (schema, batches) = kept.rows()?;
+        let last_result = self.last_result.borrow();
+        let (schema, batches) = last_result.rows()?;
         let chart = Chart::from_result(schema, batches, &Request::parse(request))?;
         let Some(file) = file else {
-            let screen = Screen::of_terminal_or_default();
+            let screen = Screen::from_terminal_or_default();
             let height = screen.height.saturating_sub(4).min(CHART_HEIGHT_MAX);
             print!(
                 "{}",
                 chart.text(screen.width.saturating_sub(1), height, self.settings.table.color)
             );
-            return STAY;
+            return CONTINUE;
         };
-        let picture = ImageFormat::of_path(&file).ok_or_else(|| {
+        let image_format = ImageFormat::of_path(&file).ok_or_else(|| {
             Error::usage(format!("cannot determine the image format of {}", file.display()))
                 .hint("use .svg, .png or .html")
         })?;
-        if let Some(note) = chart.write(picture, self.session.output(&file)?)? {
+        if let Some(note) = chart.write(image_format, self.session.output(&file)?)? {
             self.settings.report.warn(&note);
         }
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn notes(&mut self, word: &str) -> Done {
+    pub(super) fn notes(&mut self, word: &str) -> CommandResult {
         if !word.is_empty() {
             let mut is_on = !self.settings.report.hides_notes;
             let done = switch(".notes", word, &mut is_on);
@@ -206,22 +209,22 @@ impl Shell<'_> {
         for note in &self.notes {
             println!("{}: {}", note.kind.name(), escape_control(&note.message, &[]));
         }
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn mode(&mut self, name: &str) -> Done {
+    pub(super) fn mode(&mut self, name: &str) -> CommandResult {
         if name.is_empty() {
             let names: Vec<_> = OutputFormat::ALL.iter().map(|(name, _)| *name).collect();
             let mode = self.settings.format.unwrap_or(OutputFormat::Table).name();
             println!("mode is {mode}; available modes: {}", names.join(", "));
-            return STAY;
+            return CONTINUE;
         }
         let format = parse_format(name)?;
         self.settings.format = (format != OutputFormat::Table).then_some(format);
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn rows(&mut self, count: &str) -> Done {
+    pub(super) fn rows(&mut self, count: &str) -> CommandResult {
         match count.parse() {
             Ok(count) => self.settings.table.rows_max = count,
             Err(_) if count == "-1" => self.settings.table.rows_max = usize::MAX,
@@ -234,10 +237,10 @@ impl Shell<'_> {
                 );
             }
         }
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn max_width(&mut self, count: &str) -> Done {
+    pub(super) fn max_width(&mut self, count: &str) -> CommandResult {
         match (count.parse::<usize>(), self.width_max) {
             (Ok(width), _) => self.width_max = (width > 0).then_some(width),
             (Err(_), _) if !count.is_empty() => {
@@ -248,27 +251,27 @@ impl Shell<'_> {
             (Err(_), Some(width)) => println!("tables are at most {width} characters wide"),
             (Err(_), None) => println!("tables are at most as wide as the terminal"),
         }
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn watch(&self, words: &str) -> Done {
-        // `.watch 5` and `.watch 500ms SELECT ...`, as psql has it.
+    pub(super) fn watch(&self, words: &str) -> CommandResult {
+        // `.watch 5` and `.watch 500ms SELECT ...`, as in psql.
         let (first, rest) = words.split_once(char::is_whitespace).unwrap_or((words, ""));
         let seconds = first.parse::<u64>().ok().map(Duration::from_secs);
-        let every = seconds.or_else(|| crate::common::units::parse_duration(first).ok());
-        let sql = if every.is_some() { rest.trim() } else { words };
+        let interval = seconds.or_else(|| crate::common::units::parse_duration(first).ok());
+        let sql = if interval.is_some() { rest.trim() } else { words };
         let sql = if sql.is_empty() { &self.last_sql } else { sql };
         if sql.is_empty() {
             return Err(Error::usage("no statement given")
                 .hint("example: .watch SELECT count(*) FROM 'logs'"));
         }
-        let every = every.unwrap_or(WATCH_EVERY);
-        watch(&self.session, sql, every, &self.settings, self.interrupt)?;
-        STAY
+        let interval = interval.unwrap_or(WATCH_INTERVAL);
+        watch(&self.session, sql, interval, &self.settings, self.interrupt)?;
+        CONTINUE
     }
 
-    /// Opens the last statement in an editor; what it has become is typed next.
-    pub(in crate::shell) fn edit(&self) -> Done {
+    /// Opens the last statement in an editor. The edited text becomes the next input line.
+    pub(in crate::shell) fn edit(&self) -> CommandResult {
         let editor = ["VISUAL", "EDITOR"].iter().find_map(|name| std::env::var(name).ok());
         let editor = editor.unwrap_or_else(|| DEFAULT_EDITOR.to_string());
         let fail = |error: std::io::Error| {
@@ -291,14 +294,14 @@ impl Shell<'_> {
         Ok(Some(Outcome::Edit(text.trim_end().to_string())))
     }
 
-    pub(super) fn read(&mut self, path: &str) -> Done {
+    pub(super) fn read(&mut self, path: &str) -> CommandResult {
         let path = self.path(path);
         self.session.sandbox().check(&path)?;
         self.run_file(&path)
     }
 
-    /// Runs a script up to its end, the first error, or where it leaves the shell.
-    pub(in crate::shell) fn run_file(&mut self, path: &Path) -> Done {
+    /// Runs a script until its end, its first error, or a command that exits the shell.
+    pub(in crate::shell) fn run_file(&mut self, path: &Path) -> CommandResult {
         let shown = path.display();
         let text = std::fs::read_to_string(path).map_err(|error| {
             let error = Error::usage(format!("cannot read {shown}: {error}"));
@@ -312,7 +315,7 @@ impl Shell<'_> {
             .with_code(ErrorCode::LimitExceeded));
         }
         self.depth += 1;
-        let mut last = Some(Outcome::Stay);
+        let mut last = Some(Outcome::Continue);
         let lines_before = self.lines_before;
         let outer = self.settings.report.script.replace(shown.to_string());
         for (line, item) in script::items(text) {
@@ -321,7 +324,7 @@ impl Shell<'_> {
             if last.is_none() {
                 self.settings.report.warn(&format!("stopped in {shown}, line {line}"));
             }
-            if last != Some(Outcome::Stay) {
+            if last != Some(Outcome::Continue) {
                 break;
             }
         }
@@ -330,9 +333,9 @@ impl Shell<'_> {
         Ok(last)
     }
 
-    /// Reads a file into a table, which is made if there is none.
-    pub(super) fn import(&mut self, words: &str) -> Done {
-        // The name of a table may have blanks, in quotes.
+    /// Loads a file into a table, which is created if it does not exist.
+    pub(super) fn import(&mut self, words: &str) -> CommandResult {
+        // A quoted table name may contain spaces.
         let quoted = words.strip_suffix('"').and_then(|rest| rest.rfind('"'));
         let at = quoted.or_else(|| Some(words.rfind(char::is_whitespace)? + 1));
         let (path, table) = words.split_at(at.unwrap_or(0));
@@ -342,17 +345,17 @@ impl Shell<'_> {
         }
         let source = quote_literal(&self.path(path).to_string_lossy());
         let name = unquoted(table);
-        let is_there =
+        let exists =
             self.session.table_names().iter().any(|known| known.eq_ignore_ascii_case(&name));
-        let verb = match is_there {
-            // Headers may stand in another order.
+        let prefix = match exists {
+            // The file may have its columns in a different order.
             true => format!("INSERT INTO {table} BY NAME"),
             false => format!("CREATE TABLE {table} AS"),
         };
-        Ok(self.run_sql(&format!("{verb} SELECT * FROM {source}")).then_some(Outcome::Stay))
+        Ok(self.run_sql(&format!("{prefix} SELECT * FROM {source}")).then_some(Outcome::Continue))
     }
 
-    pub(super) fn set(&mut self, words: &str) -> Done {
+    pub(super) fn set(&mut self, words: &str) -> CommandResult {
         let sql = match words.split_once(char::is_whitespace) {
             _ if words.is_empty() => ALL_SETTINGS.to_string(),
             None => format!("SHOW {words}"),
@@ -361,31 +364,31 @@ impl Shell<'_> {
                 format!("SET {} = {}", name.trim_end_matches('='), quote_literal(value))
             }
         };
-        Ok(self.run_sql(&sql).then_some(Outcome::Stay))
+        Ok(self.run_sql(&sql).then_some(Outcome::Continue))
     }
 
-    pub(super) fn cd(&self, path: &str) -> Done {
+    pub(super) fn cd(&self, path: &str) -> CommandResult {
         let directory = self.path(if path.is_empty() { "~" } else { path });
         self.session.sandbox().check(&directory)?;
         std::env::set_current_dir(&directory).map_err(|error| {
             Error::usage(format!("cannot change directory to {}: {error}", directory.display()))
                 .with_code(ErrorCode::IoError)
         })?;
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn open(&self, path: &str) -> Done {
+    pub(super) fn open(&self, path: &str) -> CommandResult {
         if !path.is_empty() {
-            return self.session.open_catalog(self.path(path)).and(STAY);
+            return self.session.open_catalog(self.path(path)).and(CONTINUE);
         }
         match self.session.catalog_directory() {
             Some(directory) => println!("{}", escape_control(&directory.to_string_lossy(), &[])),
             None => println!("no catalog is open; to open or create one: .open DIR"),
         }
-        STAY
+        CONTINUE
     }
 
-    /// A path as it was typed; `~` is the home folder.
+    /// Unquotes a path and expands `~`.
     fn path(&self, text: &str) -> PathBuf {
         let path = unquoted(text);
         match self.session.home().zip(strip_home(&path)) {
@@ -394,7 +397,7 @@ impl Shell<'_> {
         }
     }
 
-    /// Where answers are to go.
+    /// Parses the argument of `.output` or `.once`.
     pub(super) fn output_to(&self, to: &str) -> Result<Output> {
         if let Some(line) = to.strip_prefix('|') {
             return Ok(Output::Command(line.trim().to_string()));
@@ -403,10 +406,10 @@ impl Shell<'_> {
         if path.as_os_str().is_empty() || path.as_os_str() == "stdout" {
             return Ok(Output::Terminal);
         }
-        if !tells_format(&path) && self.settings.format.is_none() {
+        if !implies_format(&path) && self.settings.format.is_none() {
             OutputFormat::of_path(&path)?;
         }
-        // Before a long query is run for it.
+        // Fail now rather than after a long query.
         let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty());
         if let Some(directory) = directory.filter(|directory| !is_url(to) && !directory.is_dir()) {
             return Err(Error::usage(format!("directory {} does not exist", directory.display()))
@@ -416,7 +419,7 @@ impl Shell<'_> {
         Ok(Output::File(path))
     }
 
-    pub(super) fn keys(&mut self, name: &str) -> Done {
+    pub(super) fn keys(&mut self, name: &str) -> CommandResult {
         self.edit_mode = match name {
             "emacs" => EditMode::Emacs,
             "vi" => EditMode::Vi,
@@ -425,29 +428,29 @@ impl Shell<'_> {
                     "key bindings are {}",
                     if self.edit_mode == EditMode::Vi { "vi" } else { "emacs" }
                 );
-                return STAY;
+                return CONTINUE;
             }
             _ => {
                 return Err(Error::usage(format!("unknown key bindings '{name}'"))
                     .hint("use .keys emacs or .keys vi"));
             }
         };
-        STAY
+        CONTINUE
     }
 
-    pub(super) fn colors(&mut self, name: &str) -> Done {
+    pub(super) fn colors(&mut self, name: &str) -> CommandResult {
         let palette = match name {
-            "" => Some(Palette::of_terminal()),
-            name => Palette::of_name(name)?,
+            "" => Some(Palette::from_terminal()),
+            name => Palette::from_name(name)?,
         };
         self.palette = palette;
         self.settings.table.color = palette.is_some();
         self.settings.report.color = palette.is_some();
-        STAY
+        CONTINUE
     }
 }
 
-/// A text as it may be written, in quotes or without.
+/// Removes the single or double quotes around an argument, if it has them.
 pub(super) fn unquoted(text: &str) -> String {
     let text = text.trim();
     let within = |quote: &str| {
@@ -457,7 +460,7 @@ pub(super) fn unquoted(text: &str) -> String {
     within("'").or_else(|| within("\"")).unwrap_or_else(|| text.to_string())
 }
 
-pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> Done {
+pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> CommandResult {
     match word {
         "on" => *is_on = true,
         "off" => *is_on = false,
@@ -467,5 +470,5 @@ pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> Done {
                 .hint(format!("example: {name} on")));
         }
     }
-    STAY
+    CONTINUE
 }

@@ -1,6 +1,6 @@
 //! Help texts: `.help` and `.functions`.
 
-use super::{COMMANDS, Command, Done, STAY, commands, unknown};
+use super::{COMMANDS, CONTINUE, Command, CommandResult, commands, unknown};
 use crate::console::{Screen, show_text};
 use crate::functions::registry::FunctionDoc;
 
@@ -18,15 +18,15 @@ const KEYS: [(&str, &str); 11] = [
     ("Ctrl-D", "Exit the shell"),
 ];
 
-/// Shows one command, or all of them, which may be more than fit on a screen.
-pub(super) fn help(name: &str, screen: Option<Screen>) -> Done {
+/// Shows the help for one command, or for all of them, through the pager if needed.
+pub(super) fn help(name: &str, screen: Option<Screen>) -> CommandResult {
     let name = name.trim_start_matches('.');
     if !name.is_empty() {
         let dotted = format!(".{name}");
         let command = commands().find(|command| command.name == dotted);
         let Command { name, arguments, help, .. } = command.ok_or_else(|| unknown(&dotted))?;
         println!("{name} {arguments}\n  {help}");
-        return STAY;
+        return CONTINUE;
     }
     let mut text = String::new();
     for (title, commands) in COMMANDS {
@@ -38,13 +38,13 @@ pub(super) fn help(name: &str, screen: Option<Screen>) -> Done {
     text += "Keys and statement endings\n";
     text.extend(KEYS.iter().map(|(keys, help)| help_lines(keys, help)));
     show_text(&text, screen)?;
-    STAY
+    CONTINUE
 }
 
-/// What something does beside its name, in as many lines as it takes.
+/// Formats a name and its description in two columns, wrapped to the width of the terminal.
 fn help_lines(name: &str, help: &str) -> String {
     const NAME_LEN: usize = 26;
-    let width = Screen::of_terminal_or_default().width;
+    let width = Screen::from_terminal_or_default().width;
     let room = width.saturating_sub(NAME_LEN + 3).max(20);
     let mut lines = vec![String::new()];
     for word in help.split(' ') {

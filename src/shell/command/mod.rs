@@ -19,20 +19,20 @@ use crate::output::OutputFormat;
 /// What happens after a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Outcome {
-    Stay,
-    Leave,
-    /// The next line begins with this text.
+    Continue,
+    Exit,
+    /// The next input line is prefilled with this text.
     Edit(String),
 }
 
-/// None stands for an error that was shown.
-type Done = Result<Option<Outcome>>;
+/// `Ok(None)` means that the command failed and its error has been shown.
+type CommandResult = Result<Option<Outcome>>;
 
 struct Command {
     name: &'static str,
     arguments: &'static str,
     help: &'static str,
-    run: fn(&mut Shell<'_>, &str) -> Done,
+    run: fn(&mut Shell<'_>, &str) -> CommandResult,
 }
 
 /// All commands, in groups.
@@ -60,7 +60,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "'PATH'",
                 "Show the detected format and a call that reads it explicitly",
                 |shell, path| {
-                    shell.upright(|shell| {
+                    shell.with_expanded_output(|shell| {
                         shell.inspect(path, inspect_queries::SNIFF, ".sniff 'data.csv'")
                     })
                 },
@@ -112,16 +112,16 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 "Send all following results to a file or command (no argument: back to the terminal)",
                 |shell, to| {
                     let output = shell.output_to(to)?;
-                    // First: the next program may read what this one writes.
+                    // Close the previous output first: the next command may read what it writes.
                     shell.end_output()?;
                     shell.output = match output {
-                        Output::File(path) => Output::Answers(path),
+                        Output::File(path) => Output::Append(path),
                         Output::Command(line) => {
                             Output::Pipe(Rc::new(Pipe::open(&line, shell.session.sandbox())?))
                         }
                         other => other,
                     };
-                    STAY
+                    CONTINUE
                 },
             ),
             command(
@@ -135,7 +135,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                         );
                     }
                     shell.once = Some(shell.output_to(to)?);
-                    STAY
+                    CONTINUE
                 },
             ),
             command(
@@ -155,7 +155,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             }),
             command(".nullvalue", "[TEXT]", "Set the string shown for NULL", |shell, text| {
                 shell.settings.table.null = (!text.is_empty()).then(|| unquoted(text));
-                STAY
+                CONTINUE
             }),
             command(
                 ".pager",
@@ -182,7 +182,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                         return Err(Error::usage("no query given")
                             .hint("example: .explain SELECT count(*) FROM 'logs'"));
                     }
-                    Ok(shell.run_sql(&format!("EXPLAIN STAGES {sql}")).then_some(Outcome::Stay))
+                    Ok(shell.run_sql(&format!("EXPLAIN STAGES {sql}")).then_some(Outcome::Continue))
                 },
             ),
             command(
@@ -200,13 +200,13 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             ),
             command(".print", "TEXT", "Print a line of text", |_, text| {
                 println!("{}", unquoted(text));
-                STAY
+                CONTINUE
             }),
             command(".shell", "COMMAND", "Run a command in the system shell", |shell, line| {
                 let status =
                     crate::console::external_command(line, shell.session.sandbox())?.status();
                 match status {
-                    Ok(status) if status.success() => STAY,
+                    Ok(status) if status.success() => CONTINUE,
                     Ok(status) => Err(Error::usage(format!("command `{line}` failed: {status}"))),
                     Err(error) => Err(Error::usage(format!("cannot run `{line}`: {error}"))
                         .with_code(ErrorCode::IoError)),
@@ -252,19 +252,19 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             command(".help", "[COMMAND]", "List all commands, or describe one", |shell, name| {
                 help(name, shell.screen())
             }),
-            command(".quit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Leave))),
-            command(".exit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Leave))),
+            command(".quit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Exit))),
+            command(".exit", "", "Exit the shell", |_, _| Ok(Some(Outcome::Exit))),
         ],
     ),
 ];
 
-pub(super) const STAY: Done = Ok(Some(Outcome::Stay));
+pub(super) const CONTINUE: CommandResult = Ok(Some(Outcome::Continue));
 
 const fn command(
     name: &'static str,
     arguments: &'static str,
     help: &'static str,
-    run: fn(&mut Shell<'_>, &str) -> Done,
+    run: fn(&mut Shell<'_>, &str) -> CommandResult,
 ) -> Command {
     Command { name, arguments, help, run }
 }
@@ -273,7 +273,7 @@ fn commands() -> impl Iterator<Item = &'static Command> {
     COMMANDS.iter().flat_map(|(_, commands)| commands.iter())
 }
 
-/// What other shells call commands of ours; any of them may be written with a backslash as well.
+/// The names of our commands in other shells. Any command may also be written with a backslash.
 const ALIASES: [(&str, &str); 17] = [
     (".databases", ".tables"),
     (".header", ".headers"),
@@ -294,13 +294,13 @@ const ALIASES: [(&str, &str); 17] = [
     ("\\timing", ".timer"),
 ];
 
-/// Whether a line is a command, and no SQL.
+/// Whether a line is a command rather than SQL.
 pub(super) fn is_command(line: &str) -> bool {
     line.trim_start().starts_with(['.', '\\', '|'])
 }
 
-/// The command that a word stands for by which people leave other programs, or ask them; else the line.
-pub(super) fn of_word(line: &str) -> &str {
+/// Maps the bare words `exit`, `quit` and `help` to their commands. Other lines are unchanged.
+pub(super) fn expand_bare_word(line: &str) -> &str {
     match line.trim_end_matches(';').trim_end() {
         "exit" | "quit" => ".quit",
         "help" => ".help",
@@ -308,11 +308,11 @@ pub(super) fn of_word(line: &str) -> &str {
     }
 }
 
-/// The name of a command as it stands in the table.
+/// The name under which a command is listed in [`COMMANDS`].
 pub(super) fn canonical_name(name: &str) -> String {
     let lower = name.to_lowercase();
-    match ALIASES.iter().find(|(elsewhere, _)| *elsewhere == lower) {
-        Some((_, own)) => own.to_string(),
+    match ALIASES.iter().find(|(alias, _)| *alias == lower) {
+        Some((_, canonical)) => canonical.to_string(),
         None => lower.replacen('\\', ".", 1),
     }
 }
@@ -326,33 +326,33 @@ impl Shell<'_> {
     /// Runs a dot-command.
     ///
     /// # Errors
-    /// When there is none of that name, or it fails.
-    pub(super) fn command(&mut self, line: &str) -> Done {
+    /// When the command does not exist or fails.
+    pub(super) fn command(&mut self, line: &str) -> CommandResult {
         if let Some(to) = line.strip_prefix('|') {
             return self.pipe_last(to.trim());
         }
         let line = line.trim_end_matches(';').trim_end();
         let (name, argument) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
-        let own = match (name, argument.trim()) {
-            // Without a name it lists what there is to be described.
+        let canonical = match (name, argument.trim()) {
+            // As in psql, `\d` without a name lists the tables.
             ("\\d", "") => ".tables".to_string(),
             ("\\x", "") => return self.expanded(),
             _ => canonical_name(name),
         };
         let command =
-            commands().find(|command| command.name == own).ok_or_else(|| unknown(name))?;
+            commands().find(|command| command.name == canonical).ok_or_else(|| unknown(name))?;
         (command.run)(self, argument.trim())
     }
 }
 
-/// Whether the name of a file says what is written into it; `.txt` takes any text.
-pub(super) fn tells_format(path: &Path) -> bool {
+/// Whether the extension of a file determines its format. `.txt` accepts any text format.
+pub(super) fn implies_format(path: &Path) -> bool {
     ImageFormat::of_path(path).is_some()
         || OutputFormat::of_path(path).is_ok_and(|format| format != OutputFormat::Table)
 }
 
-/// Whether nothing can stand behind an answer in a file.
-pub(super) fn holds_one(path: &Path) -> bool {
+/// Whether the format of a file allows only one result, so that nothing can be appended.
+pub(super) fn holds_one_result(path: &Path) -> bool {
     ImageFormat::of_path(path).is_some()
         || OutputFormat::of_path(path).is_ok_and(OutputFormat::fills_file)
 }

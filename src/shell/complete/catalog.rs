@@ -15,13 +15,12 @@ use super::context::Source;
 use super::ranking::matching;
 use crate::common::units::quote_literal;
 
-/// What was looked up is looked up again after this time.
 const CACHE_TTL: Duration = Duration::from_secs(10);
-/// More values of a key than this are no help.
+/// The maximum number of partition values to offer.
 const VALUES_MAX: usize = 200;
 
 impl Completion {
-    /// Functions with their arguments.
+    /// The functions whose names begin with `lower`, displayed with their arguments.
     pub(super) fn functions(&self, lower: &str) -> Vec<Pair> {
         let signatures = self.session.function_signatures().into_iter();
         signatures
@@ -32,7 +31,7 @@ impl Completion {
 
     pub(super) fn settings(&self, word: &str) -> Vec<Pair> {
         let names = self.first_column("SELECT name FROM information_schema.df_settings ORDER BY 1");
-        // Of DataFusion's own there are too many to look through.
+        // DataFusion has too many settings to list, unless their prefix is being typed.
         let is_asked_for = |name: &&str| !name.starts_with("datafusion.") || word.starts_with("da");
         matching(names.iter().map(String::as_str).filter(is_asked_for), word)
     }
@@ -52,7 +51,7 @@ impl Completion {
         })
     }
 
-    /// The values of a partition key in what a statement reads that begin with a word.
+    /// The values of a partition key in the sources of a statement that begin with `word`.
     pub(super) fn partition_values(
         &self,
         sources: &[Source],
@@ -71,13 +70,13 @@ impl Completion {
         sources.iter().filter_map(|source| source.location.as_ref()).flat_map(of_source).collect()
     }
 
-    /// The first column of an answer as texts; nothing if there is none.
+    /// The first column of a query's result as strings. Empty if the query fails.
     fn first_column(&self, sql: &str) -> Vec<String> {
         self.cached(sql, || {
-            let Ok(answer) = self.session.query(sql) else { return Vec::new() };
+            let Ok(result) = self.session.query(sql) else { return Vec::new() };
             let options = FormatOptions::default();
             let mut values = Vec::new();
-            for batch in answer.batches() {
+            for batch in result.batches() {
                 let Ok(format) = ArrayFormatter::try_new(batch.column(0), &options) else {
                     continue;
                 };
@@ -87,18 +86,18 @@ impl Completion {
         })
     }
 
-    fn cached(&self, key: &str, look: impl FnOnce() -> Vec<String>) -> Vec<String> {
-        if let Some((when, found)) = self.known.borrow().get(key)
+    fn cached(&self, key: &str, lookup: impl FnOnce() -> Vec<String>) -> Vec<String> {
+        if let Some((when, found)) = self.cache.borrow().get(key)
             && when.elapsed() < CACHE_TTL
         {
             return found.clone();
         }
-        let found = look();
+        let found = lookup();
         if found.is_empty() {
-            // It may be made in a moment.
+            // Not cached: the table or file may be created in a moment.
             return found;
         }
-        self.known.borrow_mut().insert(key.to_string(), (Instant::now(), found.clone()));
+        self.cache.borrow_mut().insert(key.to_string(), (Instant::now(), found.clone()));
         found
     }
 }

@@ -8,35 +8,36 @@ use crate::output::{Compression, OutputFormat};
 use crate::shell::lexer::{Kind, Lexeme, tokenize};
 use crate::sql::locations::sources::TABLE_FUNCTIONS;
 
-/// Something that a statement reads.
+/// A table, location or subquery that a statement reads.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Source {
-    /// A query of all its columns.
+    /// A query that selects all its columns.
     pub(super) query: String,
     /// The location, if it is one.
     pub(super) location: Option<String>,
-    /// The names that it goes by, in lower case.
+    /// Its name and alias, in lower case.
     pub(super) names: Vec<String>,
 }
 
 /// Whether a type follows: `x::`, `CAST(x AS`.
 pub(super) fn takes_type(head: &[Lexeme], text: &str) -> bool {
-    let shown = |piece: &Lexeme| text[piece.range.clone()].to_lowercase();
+    let text_of = |token: &Lexeme| text[token.range.clone()].to_lowercase();
     let Some((last, before)) = head.split_last() else { return false };
-    if shown(last) == "::"
-        || shown(last) == ":" && before.last().is_some_and(|piece| shown(piece) == ":")
+    if text_of(last) == "::"
+        || text_of(last) == ":" && before.last().is_some_and(|token| text_of(token) == ":")
     {
         return true;
     }
-    let call = open_bracket(before).and_then(|open| Some(shown(before.get(open.checked_sub(1)?)?)));
-    shown(last) == "as" && call.is_some_and(|call| call == "cast" || call == "try_cast")
+    let call =
+        open_bracket(before).and_then(|open| Some(text_of(before.get(open.checked_sub(1)?)?)));
+    text_of(last) == "as" && call.is_some_and(|call| call == "cast" || call == "try_cast")
 }
 
-/// The bracket that the end of some pieces stands in.
-fn open_bracket(pieces: &[Lexeme]) -> Option<usize> {
+/// The index of the innermost bracket that is still open at the end of `tokens`.
+fn open_bracket(tokens: &[Lexeme]) -> Option<usize> {
     let mut depth = 0;
-    pieces.iter().rposition(|piece| {
-        depth += match piece.kind {
+    tokens.iter().rposition(|token| {
+        depth += match token.kind {
             Kind::Close => 1,
             Kind::Open => -1,
             _ => 0,
@@ -45,14 +46,14 @@ fn open_bracket(pieces: &[Lexeme]) -> Option<usize> {
     })
 }
 
-/// Whether the name of a column follows where no other value may stand: `UPDATE t SET`, `USING (`, `INSERT INTO t (`.
+/// Whether only a column name can follow: `UPDATE t SET`, `USING (`, `INSERT INTO t (`.
 pub(super) fn takes_column(head: &[Lexeme], text: &str) -> bool {
     let words: Vec<String> =
-        head.iter().map(|piece| text[piece.range.clone()].to_lowercase()).collect();
+        head.iter().map(|token| text[token.range.clone()].to_lowercase()).collect();
     let (Some(verb), Some(last)) = (words.first(), words.last()) else { return false };
     let is_next = |word: &str| last == word || last == "," && words.iter().any(|one| one == word);
     let open = words.iter().rposition(|word| word == "(" || word == ")");
-    let behind = |word: &str, distance: usize| {
+    let opens_after = |word: &str, distance: usize| {
         let at =
             open.filter(|open| words[*open] == "(").and_then(|open| open.checked_sub(distance));
         at.is_some_and(|at| words[at] == word)
@@ -60,26 +61,29 @@ pub(super) fn takes_column(head: &[Lexeme], text: &str) -> bool {
     match verb.as_str() {
         "update" if is_next("set") => true,
         "pivot" | "unpivot" if is_next("on") => true,
-        _ => ["using", "partition_by"].iter().any(|word| behind(word, 1)) || behind("into", 2),
+        _ => {
+            ["using", "partition_by"].iter().any(|word| opens_after(word, 1))
+                || opens_after("into", 2)
+        }
     }
 }
 
-/// The options of `read_csv` and its kin, where one of them may stand.
+/// The options of `read_csv` and the other readers, if one is allowed at the cursor.
 pub(super) fn reader_options(head: &[Lexeme], text: &str) -> Option<Vec<String>> {
-    let shown = |piece: &Lexeme| text[piece.range.clone()].to_lowercase();
-    let function = shown(head.get(open_bracket(head)?.checked_sub(1)?)?);
-    let is_next = head.last().is_some_and(|piece| shown(piece) == ",");
+    let text_of = |token: &Lexeme| text[token.range.clone()].to_lowercase();
+    let function = text_of(head.get(open_bracket(head)?.checked_sub(1)?)?);
+    let is_next = head.last().is_some_and(|token| text_of(token) == ",");
     let reads = function.starts_with("read_") && TABLE_FUNCTIONS.contains(&function.as_str());
     (reads && is_next)
         .then(|| OPTIONS.iter().map(|option| format!("{} => ", option.name)).collect())
 }
 
-/// What may stand in the brackets of `COPY .. TO 'path' (`: options, and the words that one takes.
+/// The candidates inside `COPY .. TO 'path' (`: option names, or the values of an option.
 pub(super) fn copy_options(head: &[Lexeme], text: &str) -> Option<Vec<&'static str>> {
-    let shown = |piece: &Lexeme| text[piece.range.clone()].to_lowercase();
+    let text_of = |token: &Lexeme| text[token.range.clone()].to_lowercase();
     let target = open_bracket(head)?.checked_sub(1)?;
-    let is_copy = shown(head.first()?) == "copy" && head[target].kind == Kind::Text;
-    match shown(head.last().filter(|_| is_copy)?).as_str() {
+    let is_copy = text_of(head.first()?) == "copy" && head[target].kind == Kind::Text;
+    match text_of(head.last().filter(|_| is_copy)?).as_str() {
         "(" | "," => Some(write::OPTION_DOCS.map(|(name, ..)| name).to_vec()),
         "format" => Some(OutputFormat::ALL.map(|(name, _)| name).to_vec()),
         "compression" => Some(Compression::NAMES.to_vec()),
@@ -87,39 +91,39 @@ pub(super) fn copy_options(head: &[Lexeme], text: &str) -> Option<Vec<&'static s
     }
 }
 
-/// The column that what is typed is compared with: `year = `, `year IN (1, `.
+/// The column that the value at the cursor is compared with: `year = `, `year IN (1, `.
 pub(super) fn compared_column(head: &[Lexeme], text: &str) -> Option<String> {
-    let shown = |piece: &Lexeme| &text[piece.range.clone()];
+    let text_of = |token: &Lexeme| &text[token.range.clone()];
     let mut rest = head;
-    // Back over the list of an IN.
-    if let Some(open) = rest.iter().rposition(|piece| piece.kind == Kind::Open)
+    // Skip backwards over an IN list.
+    if let Some(open) = rest.iter().rposition(|token| token.kind == Kind::Open)
         && open > 0
-        && shown(&rest[open - 1]).eq_ignore_ascii_case("in")
+        && text_of(&rest[open - 1]).eq_ignore_ascii_case("in")
         && rest[open + 1..]
             .iter()
-            .all(|piece| matches!(piece.kind, Kind::Number | Kind::Text) || shown(piece) == ",")
+            .all(|token| matches!(token.kind, Kind::Number | Kind::Text) || text_of(token) == ",")
     {
         rest = &rest[..open - 1];
     } else {
         let (operator, before) = rest.split_last()?;
         const COMPARING: [&str; 10] =
             ["=", "<>", "!=", "<", ">", "<=", ">=", "like", "ilike", "between"];
-        if !COMPARING.contains(&shown(operator).to_lowercase().as_str()) {
+        if !COMPARING.contains(&text_of(operator).to_lowercase().as_str()) {
             return None;
         }
         rest = before;
     }
-    let name = rest.last().filter(|piece| matches!(piece.kind, Kind::Name | Kind::Function))?;
-    Some(shown(name).trim_matches('"').to_string())
+    let name = rest.last().filter(|token| matches!(token.kind, Kind::Name | Kind::Function))?;
+    Some(text_of(name).trim_matches('"').to_string())
 }
 
 /// The names of CTEs, and the text from WITH up to the end of each.
 pub(super) fn ctes(text: &str) -> Vec<(String, String)> {
     let all: Vec<Lexeme> =
-        tokenize(text).into_iter().filter(|piece| piece.kind != Kind::Whitespace).collect();
-    let shown = |piece: &Lexeme| &text[piece.range.clone()];
+        tokenize(text).into_iter().filter(|token| token.kind != Kind::Whitespace).collect();
+    let text_of = |token: &Lexeme| &text[token.range.clone()];
     let is = |idx: usize, word: &str| {
-        all.get(idx).is_some_and(|piece: &Lexeme| shown(piece).eq_ignore_ascii_case(word))
+        all.get(idx).is_some_and(|token: &Lexeme| text_of(token).eq_ignore_ascii_case(word))
     };
     let Some(with) = (0..all.len()).find(|idx| is(*idx, "with")) else { return Vec::new() };
     let mut found = Vec::new();
@@ -127,18 +131,18 @@ pub(super) fn ctes(text: &str) -> Vec<(String, String)> {
         if all[idx].kind != Kind::Name || !is(idx + 1, "as") || !is(idx + 2, "(") {
             continue;
         }
-        let Some(close) = closing(&all, idx + 2) else { continue };
+        let Some(close) = closing_bracket(&all, idx + 2) else { continue };
         let prefix = &text[all[with].range.start..all[close].range.end];
-        found.push((shown(&all[idx]).trim_matches('"').to_string(), prefix.to_string()));
+        found.push((text_of(&all[idx]).trim_matches('"').to_string(), prefix.to_string()));
     }
     found
 }
 
-/// The bracket that closes one.
-fn closing(pieces: &[Lexeme], open: usize) -> Option<usize> {
+/// The index of the bracket that matches the one at `open`.
+fn closing_bracket(tokens: &[Lexeme], open: usize) -> Option<usize> {
     let mut depth = 0_usize;
-    for (idx, piece) in pieces.iter().enumerate().skip(open) {
-        match piece.kind {
+    for (idx, token) in tokens.iter().enumerate().skip(open) {
+        match token.kind {
             Kind::Open => depth += 1,
             Kind::Close => {
                 depth = depth.saturating_sub(1);
@@ -152,31 +156,31 @@ fn closing(pieces: &[Lexeme], open: usize) -> Option<usize> {
     None
 }
 
-/// What stands behind FROM and JOIN.
+/// The sources of a statement: what follows FROM, JOIN, INTO and similar keywords.
 pub(super) fn find_sources(text: &str) -> Vec<Source> {
     let all: Vec<Lexeme> =
-        tokenize(text).into_iter().filter(|piece| piece.kind != Kind::Whitespace).collect();
-    let shown = |piece: &Lexeme| &text[piece.range.clone()];
+        tokenize(text).into_iter().filter(|token| token.kind != Kind::Whitespace).collect();
+    let text_of = |token: &Lexeme| &text[token.range.clone()];
     let ctes = ctes(text);
     let mut found = Vec::new();
-    // Behind the last table: a comma there begins another one.
-    let mut behind = usize::MAX;
-    for (idx, piece) in all.iter().enumerate() {
-        let word = shown(piece).to_lowercase();
+    // The index after the previous source. A comma there begins another one.
+    let mut after_source = usize::MAX;
+    for (idx, token) in all.iter().enumerate() {
+        let word = text_of(token).to_lowercase();
         let is_from = ["from", "join", "into", "pivot", "unpivot", "update", "copy"]
             .contains(&word.as_str())
-            || idx == behind && word == ",";
+            || idx == after_source && word == ",";
         let Some(source) = all.get(idx + 1).filter(|_| is_from) else { continue };
         let end = match source.kind {
             Kind::Text | Kind::Name => idx + 1,
             // The columns of `INSERT INTO t (` look like arguments.
             Kind::Function if word == "into" => idx + 1,
-            Kind::Function => match closing(&all, idx + 2) {
+            Kind::Function => match closing_bracket(&all, idx + 2) {
                 Some(close) => close,
                 None => continue,
             },
             // `FROM (SELECT ..) AS q`
-            Kind::Open => match closing(&all, idx + 1) {
+            Kind::Open => match closing_bracket(&all, idx + 1) {
                 Some(close) => close,
                 None => continue,
             },
@@ -188,14 +192,14 @@ pub(super) fn find_sources(text: &str) -> Vec<Source> {
             names.push(written.trim_matches('"').to_lowercase());
         }
         let mut next = end + 1;
-        if all.get(next).is_some_and(|piece| shown(piece).eq_ignore_ascii_case("as")) {
+        if all.get(next).is_some_and(|token| text_of(token).eq_ignore_ascii_case("as")) {
             next += 1;
         }
-        if let Some(alias) = all.get(next).filter(|piece| piece.kind == Kind::Name) {
-            names.push(shown(alias).trim_matches('"').to_lowercase());
+        if let Some(alias) = all.get(next).filter(|token| token.kind == Kind::Name) {
+            names.push(text_of(alias).trim_matches('"').to_lowercase());
             next += 1;
         }
-        behind = next;
+        after_source = next;
         let cte = ctes.iter().find(|(name, _)| name.eq_ignore_ascii_case(written));
         let query = match cte {
             Some((name, prefix)) => format!("{prefix} SELECT * FROM {name}"),

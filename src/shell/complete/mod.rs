@@ -10,7 +10,7 @@
 //! WHERE year = <Tab>                        values of that partition key
 //! date_trunc('mo<Tab>                       parts of dates
 //! SET exe<Tab>                              settings
-//! COPY t TO 'folder' (par<Tab>              options of COPY, and the words that they take
+//! COPY t TO 'out' (par<Tab>                 options of COPY, and their values
 //! ```
 
 mod catalog;
@@ -35,37 +35,37 @@ use super::lexer::{Lexeme, tokenize};
 use crate::engine::Session;
 use crate::output::OutputFormat;
 
-/// Finds what may stand at the cursor.
+/// Finds the completion candidates at the cursor.
 pub(super) struct Completion {
     session: Session,
     home: Option<PathBuf>,
-    /// First columns of answers by the query, and when they were looked up.
-    known: RefCell<HashMap<String, (Instant, Vec<String>)>>,
+    /// The results of catalog lookups, with the time of each.
+    cache: RefCell<HashMap<String, (Instant, Vec<String>)>>,
 }
 
 impl Completion {
     pub(super) fn new(session: Session) -> Self {
         let home = session.home();
-        Completion { session, home, known: RefCell::default() }
+        Completion { session, home, cache: RefCell::default() }
     }
 
-    /// Where the word at the cursor begins, and what it may become, best first.
+    /// The start of the word at the cursor, and its candidates, best first.
     pub(super) fn candidates(&self, line: &str, cursor: usize) -> (usize, Vec<Pair>) {
         if let Some(found) = self.complete_command(line, cursor) {
             return found;
         }
-        // Only the statement that the cursor is in.
+        // Consider only the statement that contains the cursor.
         let all = tokenize(line);
-        let is_end = |piece: &&Lexeme| &line[piece.range.clone()] == ";";
-        let start = all.iter().filter(is_end).map(|piece| piece.range.end);
+        let is_end = |token: &&Lexeme| &line[token.range.clone()] == ";";
+        let start = all.iter().filter(is_end).map(|token| token.range.end);
         let start = start.filter(|end| *end <= cursor).max().unwrap_or(0);
-        let end = all.iter().filter(is_end).map(|piece| piece.range.start);
+        let end = all.iter().filter(is_end).map(|token| token.range.start);
         let end = end.filter(|at| *at >= cursor).min().unwrap_or(line.len());
         let (at, found) = self.complete_statement(&line[start..end], cursor - start);
         (at + start, found)
     }
 
-    /// What may follow in a dot-command; None where SQL follows.
+    /// Completes a dot-command or its argument. Returns `None` if the cursor is in SQL.
     fn complete_command(&self, line: &str, cursor: usize) -> Option<(usize, Vec<Pair>)> {
         let before = &line[..cursor];
         let dotted = before.trim_start();
@@ -119,7 +119,7 @@ mod tests {
     use crate::engine::Engine;
     use crate::storage::object_store::in_memory;
 
-    /// What is offered at `|`.
+    /// The candidates for a cursor at `|`.
     fn offered(line: &str) -> Vec<String> {
         let engine = Engine::open().expect("opens");
         let session = engine.default_session();
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lies_in_a_bucket_is_known() {
+    fn object_store_paths_are_completed() {
         assert_eq!(offered("FROM 's3://b/sal|"), ["s3://b/sales/", "s3://b/salt.csv'"]);
         assert_eq!(offered("FROM 's3://b/sales/year=2024/|"), ["s3://b/sales/year=2024/a.csv'"]);
         assert_eq!(offered("FROM 's3://b/sales' WHERE year = |"), ["2023", "2024"]);
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_fits_at_the_cursor_is_offered() {
+    fn candidates_depend_on_the_cursor_position() {
         assert_eq!(offered(".ti|"), [".timer"]);
         assert_eq!(offered(r"\ti|"), [r"\timer"]);
         assert_eq!(offered(".mode js|"), ["json", "jsonl"]);
@@ -155,7 +155,7 @@ mod tests {
         assert_eq!(offered("SELECT * FROM ze|"), ["zeros"]);
         assert_eq!(offered("SELECT * FROM read_c|"), ["read_csv('"]);
         assert_eq!(offered("SELECT l_sh| FROM 'testdata/tpch/lineitem.csv'").len(), 3);
-        // Where a column begins so, no function is in its way.
+        // Functions are not offered when a column matches.
         assert_eq!(offered("SELECT * FROM 'testdata/sales' WHERE re|"), ["region"]);
         let functions = offered("SELECT * FROM 'testdata/sales' WHERE rege|");
         assert!(functions.contains(&"regexp_like(".to_string()), "{functions:?}");
@@ -215,7 +215,7 @@ mod tests {
                 "SELECT 1 FROM zeros ORDER BY n DESC NULLS FIRST |",
                 "FETCH FIRST,LIMIT,OFFSET,USING SAMPLE",
             ),
-            // Where the parser gives up all of a CASE, nobody knows, and all are offered.
+            // The parser backtracks over a whole CASE, so all keywords are offered inside one.
             ("SELECT CASE WHEN true THEN 1 el|", "ELSE"),
         ] {
             let mut found = offered(line);
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_the_statement_makes_are_known() {
+    fn names_defined_by_the_statement_are_offered() {
         assert_eq!(
             offered("SELECT s.re| FROM 'testdata/sales' AS s, 'testdata/tpch/region.csv'"),
             ["region"]
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_partition_keys_are_known() {
+    fn partition_values_are_offered() {
         let years = offered("SELECT * FROM 'testdata/sales' WHERE year = |");
         assert!(
             years.len() > 1 && years.iter().all(|year| year.parse::<u32>().is_ok()),
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn letters_in_order_find_what_no_beginning_finds() {
+    fn fuzzy_matches_are_offered_without_prefix_matches() {
         assert_eq!(offered("SELECT l_rtf| FROM 'testdata/tpch/lineitem.csv'"), ["l_returnflag"]);
         assert!(offered("SET swath.re|").contains(&"swath.reuse".to_string()));
     }

@@ -10,7 +10,7 @@ pub(super) fn to_pairs(strings: Vec<String>) -> Vec<Pair> {
     strings.into_iter().map(|text| Pair { display: text.clone(), replacement: text }).collect()
 }
 
-/// What begins with a word, or else all that has its letters; each once.
+/// Keeps only the prefix matches if there are any, and removes duplicates.
 pub(super) fn rank(mut found: Vec<Pair>, word: &str) -> Vec<Pair> {
     let lower = word.trim_start_matches('"').to_lowercase();
     let begins = |pair: &Pair| pair.display.to_lowercase().starts_with(&lower);
@@ -22,7 +22,7 @@ pub(super) fn rank(mut found: Vec<Pair>, word: &str) -> Vec<Pair> {
     found
 }
 
-/// The columns and tables that fit a word, in quotes where they would be no names without.
+/// The column or table names that match a word, quoted where necessary.
 pub(super) fn matching_names(names: &[String], word: &str) -> Vec<Pair> {
     let typed = word.strip_prefix('"');
     let mut found = matching(names.iter().map(String::as_str), typed.unwrap_or(word));
@@ -34,7 +34,7 @@ pub(super) fn matching_names(names: &[String], word: &str) -> Vec<Pair> {
     found
 }
 
-/// Those that begin with a word, without regard to case; else those that have its letters in order.
+/// The case-insensitive prefix matches of a word, or its fuzzy matches if there are none.
 pub(super) fn matching<'a>(all: impl Iterator<Item = &'a str>, word: &str) -> Vec<Pair> {
     let lower = word.to_lowercase();
     let (best, rest): (Vec<&str>, Vec<&str>) = all
@@ -44,7 +44,7 @@ pub(super) fn matching<'a>(all: impl Iterator<Item = &'a str>, word: &str) -> Ve
     to_pairs(chosen.into_iter().map(str::to_string).collect())
 }
 
-/// Whether the letters of a word occur in a text in their order, the first of them at its start.
+/// Whether `lower` is a subsequence of `text` and has the same first letter.
 fn is_fuzzy_match(text: &str, lower: &str) -> bool {
     let mut letters = text.chars().flat_map(char::to_lowercase);
     let mut wanted = lower.chars();

@@ -39,14 +39,14 @@ struct Cursor<'a> {
 impl<'a> Cursor<'a> {
     fn new(text: &'a str, cursor: usize) -> Self {
         let mut head = tokenize(&text[..cursor]);
-        head.retain(|piece| piece.kind != Kind::Whitespace);
-        let is_word = |piece: &mut Lexeme| {
+        head.retain(|token| token.kind != Kind::Whitespace);
+        let is_word = |token: &mut Lexeme| {
             matches!(
-                piece.kind,
+                token.kind,
                 Kind::Name | Kind::Keyword | Kind::Function | Kind::Number | Kind::Unclosed
-            ) && piece.range.end == cursor
+            ) && token.range.end == cursor
         };
-        let start = head.pop_if(is_word).map_or(cursor, |piece| piece.range.start);
+        let start = head.pop_if(is_word).map_or(cursor, |token| token.range.start);
         let word = &text[start..cursor];
         // The open quote of a name would hide the FROM clause after it.
         let sources = match word.starts_with('"') && text.matches('"').count() % 2 == 1 {
@@ -65,13 +65,13 @@ impl<'a> Cursor<'a> {
         names
     }
 
-    fn text_of(&self, piece: &Lexeme) -> &'a str {
-        &self.text[piece.range.clone()]
+    fn text_of(&self, token: &Lexeme) -> &'a str {
+        &self.text[token.range.clone()]
     }
 
     /// The token before the word, as it was typed.
     fn previous(&self) -> &'a str {
-        self.head.last().map_or("", |piece| self.text_of(piece))
+        self.head.last().map_or("", |token| self.text_of(token))
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use crate::shell::lexer::tokenize;
 use crate::sql::parser::{Following, following};
 
-/// What statements are made of. Where several words follow each other, Tab gives all of them.
+/// Keywords and phrases. Tab completes a phrase of several words at once.
 pub(super) const KEYWORDS: [&str; 104] = [
     "ALL",
     "ANALYZE",
@@ -113,7 +113,7 @@ pub(super) const KEYWORDS: [&str; 104] = [
     "WITH",
     "WITHIN GROUP",
 ];
-/// Those that are values, or begin one, although the parser also takes them for names.
+/// The keywords that are values or begin one, although the parser also accepts them as names.
 pub(super) const VALUES: [&str; 11] = [
     "CASE",
     "CAST",
@@ -128,7 +128,7 @@ pub(super) const VALUES: [&str; 11] = [
     "TRY_CAST",
 ];
 
-/// Types, by the names that people use most.
+/// The most common names of types.
 pub(super) const TYPES: [&str; 20] = [
     "BIGINT",
     "BLOB",
@@ -152,7 +152,7 @@ pub(super) const TYPES: [&str; 20] = [
     "VARCHAR",
 ];
 
-/// Parts of dates and times, for functions that take one first.
+/// Date parts, for the functions that take one as their first argument.
 pub(super) const PARTS: [&str; 13] = [
     "century",
     "day",
@@ -169,7 +169,7 @@ pub(super) const PARTS: [&str; 13] = [
     "year",
 ];
 
-/// What follows a word that says nothing by itself: BY behind ORDER, JOIN behind LEFT.
+/// The rest of the phrases that begin with an incomplete keyword: BY after ORDER, JOIN after LEFT.
 pub(super) fn keyword_continuations(last: &str) -> Vec<&'static str> {
     let last = last.to_uppercase();
     if last != "CREATE" && KEYWORDS.contains(&last.as_str()) {
@@ -181,39 +181,40 @@ pub(super) fn keyword_continuations(last: &str) -> Vec<&'static str> {
         .collect()
 }
 
-/// Whether a word is one of SQL's, for colours.
+/// Whether a word is highlighted as a keyword.
 pub(in crate::shell) fn is_keyword(word: &str) -> bool {
     static WORDS: LazyLock<HashSet<&str>> =
         LazyLock::new(|| KEYWORDS.into_iter().flat_map(|phrase| phrase.split(' ')).collect());
     WORDS.contains(word.to_uppercase().as_str())
 }
 
-/// The keywords that may follow a text, as the parser sees it; all where the text itself is wrong.
+/// The keywords that the parser accepts after `before`, or all if `before` is already invalid.
 pub(super) fn valid_keywords(before: &str) -> impl Iterator<Item = &'static str> {
     let before = before.trim_end().to_string();
-    let here = following(&before);
-    let goes_on = {
+    let expected = following(&before);
+    let accepts = {
         let before = before.clone();
         move |text: &str| following(&format!("{before} {text}")) != Following::Nothing
     };
-    // Where a name may stand, the parser takes many a keyword for one; a comma or a
-    // closing parenthesis after it tells which.
-    let takes_names = goes_on("a_name");
-    // One row needs no FETCH FIRST, and FROM begins with the same letter.
+    // Where a name is allowed, the parser accepts many keywords as names. Appending a comma or a
+    // closing parenthesis reveals whether it did.
+    let takes_names = accepts("a_name");
+    // A query without FROM needs no FETCH FIRST, which would compete with FROM for `F`.
     let reads = tokenize(&before)
         .iter()
-        .any(|piece| before[piece.range.clone()].eq_ignore_ascii_case("from"));
+        .any(|token| before[token.range.clone()].eq_ignore_ascii_case("from"));
     let keywords = KEYWORDS.into_iter().filter(move |keyword| reads || *keyword != "FETCH FIRST");
     keywords.filter(move |keyword| {
-        let is_value = here == Following::Value && VALUES.contains(keyword);
+        let is_value = expected == Following::Value && VALUES.contains(keyword);
         let first = keyword.split(' ').next().unwrap_or_default();
         let is_name = || {
-            takes_names && [", a_name", ")"].iter().any(|next| goes_on(&format!("{first}{next}")))
+            takes_names && [", a_name", ")"].iter().any(|next| accepts(&format!("{first}{next}")))
         };
-        // The parser sees this one respelled.
-        let is_own = *keyword == "POSITIONAL JOIN" && here == Following::Other;
-        // Without a number it is nothing yet.
+        // A token rewrite replaces this phrase before the parser sees it.
+        let is_rewritten = *keyword == "POSITIONAL JOIN" && expected == Following::Other;
+        // SAMPLE does not parse without a size.
         let written = keyword.replace("SAMPLE", "SAMPLE 10");
-        here == Following::Nothing || goes_on(&written) && (is_value || is_own || !is_name())
+        expected == Following::Nothing
+            || accepts(&written) && (is_value || is_rewritten || !is_name())
     })
 }

@@ -1,5 +1,5 @@
-//! COPY FROM STDIN. All rows are received first, and one INSERT then adds them. So a COPY is atomic,
-//! and a slow sender holds neither a slot of the queue nor the turn to write the table.
+//! COPY FROM STDIN. All rows are received first, and one INSERT then adds them. So a COPY is
+//! atomic, and a slow sender holds neither a slot of the queue nor the table's write lock.
 
 use std::sync::Arc;
 

@@ -25,7 +25,8 @@ impl Connection {
     ) -> Result<String> {
         let mut rows = self.start_read(query, &portal.params).await?;
         let is_binary = format.kind == Kind::Binary;
-        // The binary format names no types. A client that describes the query first relies on those.
+        // The binary format names no types. A client that describes the query first relies on
+        // those.
         if let Some((sql, announced)) = self.last_described.take()
             && is_binary
             && sql == query.sql

@@ -16,7 +16,7 @@ const SIGNATURE_LEN: usize = 11;
 pub(super) struct Record {
     /// The values without quotes and escapes.
     pub bytes: Vec<u8>,
-    /// The place of each value, and whether it is written as NULL.
+    /// The range of each value in `bytes`, and whether it is written as NULL.
     pub fields: Vec<(Range<usize>, bool)>,
     /// Whether it marks the end of the data.
     pub is_end: bool,

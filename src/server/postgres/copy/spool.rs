@@ -1,4 +1,5 @@
-//! The rows of COPY FROM STDIN, converted to the types of their columns and kept in a temporary file.
+//! The rows of COPY FROM STDIN, converted to the types of their columns and kept in a temporary
+//! file.
 
 use std::fs::File;
 use std::io::{BufWriter, Read, Seek, SeekFrom};
@@ -218,7 +219,7 @@ impl<'a> Spool<'a> {
     }
 }
 
-/// Refuses what a cast would round or keep unchecked, but PostgreSQL does not accept.
+/// Rejects values that a cast would round or leave unchecked, but PostgreSQL does not accept.
 fn check_value(text: &str, data_type: &DataType, logical_type: Option<&str>) -> Result<()> {
     let expected = match (data_type, logical_type) {
         (DataType::List(element), _) => {
@@ -236,7 +237,7 @@ fn check_value(text: &str, data_type: &DataType, logical_type: Option<&str>) -> 
     Err(ClientError::new(sqlstate::INVALID_TEXT, message))
 }
 
-/// PostgreSQL allows braces, and hyphens at other places than the standard ones.
+/// PostgreSQL allows braces, and hyphens at nonstandard positions.
 fn is_uuid(text: &str) -> bool {
     uuid::Uuid::try_parse(&text.replace(['-', '{', '}'], "")).is_ok()
 }

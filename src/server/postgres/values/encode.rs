@@ -1,6 +1,6 @@
 //! Result values in the text and binary formats. Structs, maps and nested lists are sent as JSON.
 //!
-//! Invariant: a value that a client cannot receive whole causes an error or a warning.
+//! Invariant: a value that a client cannot receive without loss causes an error or a warning.
 
 use bytes::{BufMut, BytesMut};
 use pgwire::api::Type;

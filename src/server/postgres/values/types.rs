@@ -37,8 +37,8 @@ const TYPES: [(Type, Type, &str, i16); 21] = [
     (Type::UUID, Type::UUID_ARRAY, "uuid", 16),
 ];
 
-/// The type in which values are sent. The tables of `pg_catalog` hold `oid` as UINTEGER and `"char"`
-/// as BLOB.
+/// The type in which values are sent. The tables of `pg_catalog` hold `oid` as UINTEGER and
+/// `"char"` as BLOB.
 pub(crate) fn wire_type(data_type: &DataType, is_catalog: bool) -> Type {
     use DataType::*;
     match data_type {
