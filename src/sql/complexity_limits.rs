@@ -30,10 +30,10 @@ use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::show_count;
 use crate::sql::ast::visit::walk;
 
-/// Expressions nested deeper than this are refused before they can exhaust the stack.
+/// Expressions nested deeper than this are rejected before they can exhaust the stack.
 pub(crate) const DEPTH_MAX: usize = 200;
-/// Operators in one chain (`a + b + ...`, `x OR y OR ...`) and set operations in one statement: each
-/// nests one deeper in the syntax tree.
+/// The maximum number of operators in one chain (`a + b + ...`, `x OR y OR ...`) and set operations
+/// in one statement. Each adds a level to the syntax tree.
 const CHAIN_LEN_MAX: usize = 1500;
 
 const MORE_TIME: &str =
@@ -46,12 +46,13 @@ fn words_max(planning_limit: Option<Duration>) -> usize {
         .map_or(WORDS_DEFAULT, |limit| (limit.as_secs_f64().max(1.0) * WORDS_PER_SECOND) as usize)
 }
 
-/// Refuses a statement that could not be planned in so much time, before its tokens take a thousand times its memory.
+/// Rejects a statement that is too long to plan within the limit. This runs before the tokenizer,
+/// whose output can take a thousand times the memory of the text.
 ///
 /// # Errors
-/// When there are too many words and signs between two semicolons; a text in quotes is one.
+/// When there are too many tokens between two semicolons. A quoted string counts as one.
 pub(crate) fn check_len(sql: &str, planning_limit: Option<Duration>) -> Result<()> {
-    /// What only parts words makes no node of a tree, and counts so much less.
+    /// The weight of a token relative to a separator, which creates no syntax node.
     const WORD_WEIGHT: usize = 4;
     let words_max = words_max(planning_limit);
     let (mut rest, mut weight) = (sql.as_bytes(), 0);
@@ -73,7 +74,7 @@ pub(crate) fn check_len(sql: &str, planning_limit: Option<Duration>) -> Result<(
     Ok(())
 }
 
-/// About how long the first token of a text is, without the memory that the tokenizer takes.
+/// The approximate length of the first token, found without allocating.
 fn token_len(text: &[u8]) -> usize {
     let up_to = |start: usize, end: &[u8]| {
         memchr::memmem::find(&text[start..], end).map_or(text.len(), |at| start + at + end.len())
@@ -95,22 +96,22 @@ pub(crate) fn too_deep() -> Error {
         .hint("move parts of it into CTEs: WITH a AS (SELECT ...) SELECT ...")
 }
 
-/// Refuses chains of operators, brackets and names so long that their tree would exhaust the stack.
+/// Rejects chains of operators, brackets and names so long that their tree would exhaust the stack.
 pub(crate) fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
     // One count for each open parenthesis or CASE, and the sum of all; a comma starts a new chain.
     let mut open: Vec<usize> = vec![0];
-    let (mut sum, mut whole_steps, mut name_parts) = (0, 0, 0);
+    let (mut sum, mut query_steps, mut name_parts) = (0, 0, 0);
     let mut before = &Token::EOF;
     let tokens = tokens.iter().map(|found| &found.token);
     for token in tokens.filter(|token| !matches!(token, Token::Whitespace(_))) {
-        let is_whole_step = takes_whole_query(token);
-        whole_steps += usize::from(is_whole_step);
+        let is_query_step = nests_query(token);
+        query_steps += usize::from(is_query_step);
         let keyword =
             if let Token::Word(Word { keyword, .. }) = token { Some(keyword) } else { None };
-        // The branches of a CASE stand beside each other, as the items of a list do.
+        // The branches of a CASE are siblings, like the items of a list.
         let is_branch = matches!(keyword, Some(Keyword::WHEN | Keyword::THEN | Keyword::ELSE));
         let chain = open.last_mut().expect("the first one is never taken off");
-        if *token == Token::Comma || is_branch || is_whole_step {
+        if *token == Token::Comma || is_branch || is_query_step {
             sum -= std::mem::take(chain);
         } else if is_operator(token, before) {
             *chain += 1;
@@ -121,14 +122,14 @@ pub(crate) fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
             (Token::RParen | Token::RBracket, _) | (_, Some(Keyword::END)) if open.len() > 1 => {
                 sum -= open.pop().unwrap_or_default();
             }
-            (Token::SemiColon, _) => (open, sum, whole_steps) = (vec![0], 0, 0),
+            (Token::SemiColon, _) => (open, sum, query_steps) = (vec![0], 0, 0),
             _ => {}
         }
         name_parts = if [token, before].contains(&&Token::Period) { name_parts + 1 } else { 0 };
         if open.len() > CHAIN_LEN_MAX || name_parts > CHAIN_LEN_MAX {
             return Err(too_deep());
         }
-        if sum + whole_steps > CHAIN_LEN_MAX {
+        if sum + query_steps > CHAIN_LEN_MAX {
             let message =
                 format!("the statement has a chain of more than {CHAIN_LEN_MAX} operators");
             return Err(Error::sql(message)
@@ -140,15 +141,16 @@ pub(crate) fn check_chains(tokens: &[TokenWithSpan]) -> Result<()> {
     Ok(())
 }
 
-/// Whether a token puts a query or a statement into another one.
-fn takes_whole_query(token: &Token) -> bool {
+/// Whether a token nests a query or a statement in another one.
+fn nests_query(token: &Token) -> bool {
     use Keyword::{EXCEPT, EXPLAIN, INTERSECT, MINUS, PIVOT, UNION, UNPIVOT};
     let words = [EXCEPT, EXPLAIN, INTERSECT, MINUS, PIVOT, UNION, UNPIVOT];
     *token == Token::VerticalBarRightAngleBracket
         || matches!(token, Token::Word(word) if words.contains(&word.keyword))
 }
 
-/// Whether a token may put an expression into another one; `-`, `*` and `[` do so only after a value.
+/// Whether a token may nest an expression in another one; `-`, `*` and `[` do so only after a
+/// value.
 fn is_operator(token: &Token, before: &Token) -> bool {
     use Keyword::{
         AND, AT, COLLATE, DIV, ILIKE, IN, INTERVAL, IS, LIKE, MATCH, MEMBER, NOT, OPERATOR, OR,
@@ -170,21 +172,21 @@ fn is_operator(token: &Token, before: &Token) -> bool {
     }
 }
 
-/// How often the parser has begun anew at the tokens of a statement.
+/// Counts how often the parser has backtracked in a statement.
 ///
-/// Where `CAST(` or `CASE` does not work out it tries a function or a column of that name: a mistake within thirty of
-/// them is met 2^30 times.
+/// If `CAST(` or `CASE` fails to parse, sqlparser tries a function or a column of that name. A
+/// syntax error inside thirty of them is therefore reached 2^30 times.
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
     /// The retries in this statement beyond `COUNT_MAX` at one token.
     excess_count: u32,
     furthest_idx: usize,
     counts: HashMap<usize, u32>,
-    given_up_at: Option<Location>,
+    stopped_at: Option<Location>,
 }
 
 impl Retries {
-    /// A valid statement is parsed again a few times in places.
+    /// Parts of a valid statement can be parsed a few times too.
     const COUNT_MAX: u32 = 8;
     const EXCESS_MAX: u32 = 100_000;
 
@@ -192,31 +194,31 @@ impl Retries {
         self.excess_count = 0;
     }
 
-    /// Counts an expression that begins; false once it has been too much.
-    pub(crate) fn may_go_on(&mut self, parser: &Parser<'_>) -> bool {
+    /// Counts the start of an expression. Returns false once the limit is exceeded.
+    pub(crate) fn count_attempt(&mut self, parser: &Parser<'_>) -> bool {
         if parser.index() > self.furthest_idx {
             self.furthest_idx = parser.index();
-        } else if self.given_up_at.is_none() {
+        } else if self.stopped_at.is_none() {
             let count = self.counts.entry(parser.index()).or_default();
             *count = count.saturating_add(1);
             self.excess_count += u32::from(*count > Self::COUNT_MAX);
             if self.excess_count > Self::EXCESS_MAX {
-                self.given_up_at = Some(parser.peek_token_ref().span.start);
+                self.stopped_at = Some(parser.peek_token_ref().span.start);
             }
         }
-        self.given_up_at.is_none()
+        self.stopped_at.is_none()
     }
 
-    pub(crate) fn given_up_at(&self) -> Option<Location> {
-        self.given_up_at
+    pub(crate) fn stopped_at(&self) -> Option<Location> {
+        self.stopped_at
     }
 }
 
-/// Refuses a statement of whose parts planning would make more copies than it has time for.
+/// Rejects a statement whose parts planning would copy too often to finish in time.
 ///
 /// # Errors
-/// When tables of WITH use each other twice, or `coalesce`, BETWEEN and the like stand within their own operands, some
-/// twenty times over.
+/// When CTEs that use another one twice, or expressions that repeat an operand such as `coalesce`
+/// and BETWEEN, are nested about twenty levels deep.
 pub(crate) fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> Result<()> {
     let mut copies = ExpandedSize { open: vec![0], ..ExpandedSize::default() };
     let _ = walk(statement, &mut copies);
@@ -232,13 +234,13 @@ pub(crate) fn check_copies(statement: &Statement, planning_limit: Option<Duratio
         .hint(MORE_TIME))
 }
 
-/// Counts the nodes of a tree, as they are written and as they will be.
+/// Counts the nodes of a tree, both as written and after repeated parts are expanded.
 #[derive(Default)]
 struct ExpandedSize {
     written_count: usize,
-    /// Of each node that has begun, how many there will be within it.
+    /// The expanded size so far of each node that is being visited.
     open: Vec<usize>,
-    /// How many times these operands will be there.
+    /// How many copies of these operands there will be.
     operands: HashMap<*const Expr, usize>,
     names: HashMap<*const Query, String>,
     tables: HashMap<String, usize>,
@@ -263,7 +265,7 @@ impl Visitor for ExpandedSize {
     type Break = ();
 
     fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
-        /// Its operators take as much as so many expressions.
+        /// The operators of a query cost as much as this many expressions.
         const QUERY_WEIGHT: usize = 10;
         for table in query.with.iter().flat_map(|with| &with.cte_tables) {
             self.names.insert(&raw const *table.query, table.alias.name.value.to_lowercase());
@@ -299,7 +301,7 @@ impl Visitor for ExpandedSize {
     }
 }
 
-/// How many signs the pattern of a call has: each becomes a node of its tree.
+/// The length of the regular expression in a call. Each character becomes a node of its tree.
 fn pattern_len(expr: &Expr) -> usize {
     let Expr::Function(call) = expr else { return 0 };
     match arguments(call).get(1) {
@@ -324,7 +326,7 @@ fn arguments(call: &Function) -> Vec<&Expr> {
     plain.collect()
 }
 
-/// The operands that an expression has several times when it is simplified, and how often.
+/// The operands that an expression repeats when it is simplified, and the number of copies.
 fn copied(expr: &Expr) -> (Vec<&Expr>, usize) {
     match expr {
         Expr::Between { expr, .. } | Expr::InSubquery { expr, .. } => (vec![expr], 2),

@@ -19,19 +19,20 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::units::quote_literal;
 use crate::sql::ast::visit::visit_expressions;
 
-/// The error with its place in the text, if that can be told. `index` is the number of the failed
-/// statement among those of the text.
+/// Adds its position in `text` to an error, if that can be determined. `index` is the number of the
+/// failed statement in the text.
 pub(crate) fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
-    let is_ours = matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data | ErrorKind::Usage);
-    // Where a value comes from is known by then.
+    let may_have_position =
+        matches!(error.kind(), ErrorKind::Sql | ErrorKind::Data | ErrorKind::Usage);
+    // A data error with a position already points at the source of its value.
     let is_found = error.kind() == ErrorKind::Data && error.place().is_some();
-    if !is_ours || is_found || matches!(error.place(), Some(Place::File { .. })) {
+    if !may_have_position || is_found || matches!(error.place(), Some(Place::File { .. })) {
         return error;
     }
     let error = hint_single_quotes(error, text);
     let names = names_in(&error);
     let mut tokens = Vec::new();
-    // What cannot be cut into tokens has a place of its own.
+    // A tokenizer error has its own position.
     let _ =
         Tokenizer::new(&SwathDialect::default(), text).tokenize_with_location_into_buf(&mut tokens);
     let place_of = |found: &TokenWithSpan| Place::Sql {
@@ -39,11 +40,11 @@ pub(crate) fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
         column: found.span.start.column,
     };
     if let Some(place) = error.place() {
-        let stands_there = names.is_empty()
+        let is_valid_position = names.is_empty()
             || tokens.iter().any(|found| {
                 place_of(found) == *place && names.iter().any(|name| is_named(&found.token, name))
             });
-        if stands_there {
+        if is_valid_position {
             return error;
         }
     }
@@ -51,9 +52,9 @@ pub(crate) fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
         tokens.iter().any(|found| !matches!(found.token, Token::Whitespace(_)))
     };
     let mut statements = tokens.split(|found| found.token == Token::SemiColon).filter(has_words);
-    let own = index.and_then(|index| statements.nth(index)).unwrap_or(&tokens);
+    let statement_tokens = index.and_then(|index| statements.nth(index)).unwrap_or(&tokens);
     for name in &names {
-        let mut same = own.iter().filter(|found| is_named(&found.token, name));
+        let mut same = statement_tokens.iter().filter(|found| is_named(&found.token, name));
         if let (Some(found), None) = (same.next(), same.next()) {
             return error.at(place_of(found));
         }
@@ -61,7 +62,7 @@ pub(crate) fn locate(error: Error, text: &str, index: Option<usize>) -> Error {
     error.without_place()
 }
 
-/// The casts that a statement writes, to find the one that a value does not pass.
+/// The explicit casts of a statement, among which a failed cast is looked up.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StatementCasts {
     text: Arc<str>,
@@ -70,16 +71,16 @@ pub(crate) struct StatementCasts {
 
 #[derive(Debug, Clone)]
 struct StatementCast {
-    /// What is cast.
+    /// The operand as SQL.
     value: String,
-    /// The type by the name that errors give it.
+    /// The target type, as errors name it.
     to: String,
     start: Location,
 }
 
 impl StatementCasts {
-    /// Those of a statement whose views are in it, and of its text.
-    pub(crate) fn of(
+    /// Collects the casts of a statement whose views are inlined. `text` is its SQL text.
+    pub(crate) fn collect(
         statement: &Statement,
         text: &Arc<str>,
         parse_type: impl Fn(&str) -> Result<DataType>,
@@ -107,7 +108,7 @@ impl StatementCasts {
         StatementCasts { text: Arc::clone(text), casts }
     }
 
-    /// The error of a value with the place of its cast, unless several may have given it.
+    /// Adds the position of the failed cast to an error, unless several casts may have caused it.
     pub(crate) fn locate(&self, error: Error) -> Error {
         const SHOWN_LEN_MAX: usize = 40;
         if error.kind() != ErrorKind::Data || error.place().is_some() {
@@ -121,28 +122,28 @@ impl StatementCasts {
         };
         let error =
             if cast.value.len() <= SHOWN_LEN_MAX { error.about(&cast.value) } else { error };
-        // A cast of a view stands in another text.
-        let stands_there = cast.start.line > 0 && {
-            let at = Offsets::new(&self.text).of(cast.start);
+        // The span of a cast in a view refers to another text.
+        let is_valid_position = cast.start.line > 0 && {
+            let at = Offsets::new(&self.text).advance_to(cast.start);
             let first = words(&self.text[at..]).next();
             first.is_some_and(|first| {
                 words(&cast.value).any(|word| word.eq_ignore_ascii_case(first))
             })
         };
-        match stands_there {
+        match is_valid_position {
             true => error.at(Place::Sql { line: cast.start.line, column: cast.start.column }),
             false => error,
         }
     }
 }
 
-/// Names, numbers and the like in a text.
+/// The identifiers, keywords and numbers in SQL text.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
     text.split(move |letter| !is_part(letter)).filter(|word| !word.is_empty())
 }
 
-/// A text in double quotes is a name in SQL; many come from languages where it is a text.
+/// Double quotes enclose an identifier in SQL, but a string in many other languages.
 fn hint_single_quotes(error: Error, text: &str) -> Error {
     let is_quoted = |name: &&str| text.contains(&format!("\"{name}\""));
     let name = error.subjects().next().filter(is_quoted).map(str::to_string);
@@ -180,7 +181,8 @@ fn is_named(token: &Token, name: &str) -> bool {
     }
 }
 
-/// Turns lines and columns, both counted from 1, into offsets; each must lie behind the one before.
+/// Converts lines and columns, both counted from 1, to byte offsets. Positions must be requested in
+/// ascending order.
 #[derive(Debug)]
 pub(crate) struct Offsets<'a> {
     text: &'a str,
@@ -190,13 +192,13 @@ pub(crate) struct Offsets<'a> {
 }
 
 impl<'a> Offsets<'a> {
-    /// From the start of a text.
+    /// Starts at the beginning of `text`.
     pub(crate) fn new(text: &'a str) -> Self {
         Offsets { text, at: 0, line: 1, column: 1 }
     }
 
-    /// The offset of a place; the end of the text if it lies behind that.
-    pub(crate) fn of(&mut self, wanted: Location) -> usize {
+    /// The offset of a position, or the length of the text if the position is past its end.
+    pub(crate) fn advance_to(&mut self, wanted: Location) -> usize {
         for c in self.text[self.at..].chars() {
             if (self.line, self.column) >= (wanted.line, wanted.column) {
                 break;
@@ -222,12 +224,12 @@ mod tests {
     }
 
     #[test]
-    fn a_place_is_where_the_name_stands() {
+    fn the_position_is_that_of_the_name() {
         let at = |text: &str| Some(text.to_string());
         let text = "SELECT a,\n  nme FROM t WHERE nme > 1";
-        // The planner's place is right.
+        // The planner's position is correct.
         assert_eq!(place("column `nme` does not exist", Some((2, 20)), text), at("statement:2:20"));
-        // It comes from another text, and the name stands at two places here.
+        // The position comes from another text, and the name appears twice in this one.
         assert_eq!(place("column `nme` does not exist", Some((1, 8)), text), None);
         assert_eq!(
             place("column `nme` does not exist", Some((1, 8)), "SELECT nme"),

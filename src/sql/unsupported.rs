@@ -37,10 +37,10 @@ pub(crate) fn check(statement: &Statement) -> Result<()> {
     result(walk(statement, &mut UnsupportedClauses))
 }
 
-/// Checks a plan for what DataFusion would take for something else.
+/// Checks a plan for expressions that DataFusion would misinterpret.
 ///
 /// # Errors
-/// When there is such a comparison, order or call.
+/// When there is such a comparison, sort key or call.
 pub(crate) fn check_plan(plan: &LogicalPlan) -> Result<()> {
     let checked = plan.apply_deep(|node| {
         let schema = schema_within(node)?;
@@ -85,7 +85,7 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
             let feature = format!("a t-digest with more than {ITEMS_MAX} centroids");
             return Err(unsupported(&feature, "for an exact result, use quantile_cont"));
         }
-        // They would be taken for their texts.
+        // The lists would be cast to strings.
         LogicalExpr::ScalarFunction(call)
             if has_property(call.func.name(), Property::RejectsLists)
                 && call
@@ -121,7 +121,7 @@ fn check_types(expr: &LogicalExpr, schema: &DFSchema) -> Result<()> {
     Ok(())
 }
 
-/// DataFusion makes room for all items of an array or a sketch at once, without asking for the memory.
+/// DataFusion allocates all items of an array or a sketch at once, without a memory reservation.
 const ITEMS_MAX: i64 = 100_000;
 
 fn fixed_len(data_type: &DataType) -> i64 {
@@ -143,8 +143,8 @@ fn is_arrow_cast(name: &str) -> bool {
     ["arrow_cast", "arrow_try_cast"].contains(&name.trim_matches('"').to_lowercase().as_str())
 }
 
-/// Arrow reads the text of a type by calling itself for each bracket.
-fn names_a_vast_type(function: &Function) -> bool {
+/// Arrow parses the name of a type recursively, with one call for each parenthesis.
+fn has_too_deep_type_name(function: &Function) -> bool {
     const BRACKETS_MAX: usize = 1000;
     let FunctionArguments::List(list) = &function.args else { return false };
     is_arrow_cast(&function.name.to_string())
@@ -157,7 +157,7 @@ fn has_too_many_centroids(call: &AggregateFunction) -> bool {
         && matches!(last, Some(ScalarValue::Int64(Some(count))) if *count > ITEMS_MAX)
 }
 
-/// Checks how far a RANGE reaches: a number over times would be taken for months.
+/// Checks the offset of a RANGE frame. Over dates or timestamps, a number would be read as months.
 fn check_offset(offset: &str, key: &DataType) -> Result<()> {
     let is_number = offset.trim().parse::<f64>().is_ok();
     match key {
@@ -215,7 +215,7 @@ impl Visitor for UnsupportedClauses {
     }
 
     fn pre_visit_select(&mut self, select: &Select) -> Verdict {
-        // The parser has taken the one that makes the statement a CREATE TABLE.
+        // The parser has removed the top-level INTO, which makes the statement a CREATE TABLE.
         if select.into.is_some() {
             return ControlFlow::Break(Error::sql("SELECT INTO is not allowed in a subquery"));
         }
@@ -264,7 +264,7 @@ impl Visitor for UnsupportedClauses {
                     "use EXISTS (SELECT 1 FROM ... WHERE ...)",
                 )
             }
-            // They would be months in one place, and nanoseconds in another.
+            // A number without a unit would mean months in some places, and nanoseconds in others.
             Expr::Interval(interval) if interval.leading_field.is_none() => {
                 reject_if(has_no_unit(&interval.value), NO_UNIT, "add a unit: INTERVAL '1 second'")
             }
@@ -277,7 +277,7 @@ impl Visitor for UnsupportedClauses {
                     "use SELECT count(*) FROM (SELECT DISTINCT * FROM t)",
                 ))
             }
-            Expr::Function(function) if names_a_vast_type(function) => {
+            Expr::Function(function) if has_too_deep_type_name(function) => {
                 ControlFlow::Break(unsupported("a type this complex", "cast its fields separately"))
             }
             Expr::Cube(groups) => reject_if(
@@ -285,7 +285,7 @@ impl Visitor for UnsupportedClauses {
                 &format!("CUBE with more than {CUBE_KEYS_MAX} keys"),
                 "list the combinations that you need in GROUPING SETS",
             ),
-            // It would be a text of its own.
+            // The pattern would be printed as literal text.
             Expr::Function(function) => match unknown_pattern(function) {
                 Some(pattern) => ControlFlow::Break(unsupported(
                     &format!("`{pattern}` in a date/time format"),
@@ -298,7 +298,7 @@ impl Visitor for UnsupportedClauses {
     }
 }
 
-/// Whether a table of WITH RECURSIVE would cut its rows on their way to itself: it never ends.
+/// Whether a recursive CTE has a LIMIT or FETCH around its own recursion, which would never end.
 fn is_limited_within_itself(table: &Cte) -> bool {
     let names_itself = |name: &ObjectName| match name.to_string() {
         name if name.eq_ignore_ascii_case(&table.alias.name.value) => ControlFlow::Break(()),
@@ -326,7 +326,7 @@ fn counts_all_once(function: &Function) -> bool {
         && matches!(list.args[..], [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)])
 }
 
-/// Words that other engines know as joins, and this parser reads as a table's alias.
+/// Rejects the join keywords of other engines that this parser reads as a table alias.
 fn check_alias(alias: Option<&TableAlias>) -> Verdict {
     let Some(alias) = alias else { return ControlFlow::Continue(()) };
     let word = alias.name.value.to_uppercase();

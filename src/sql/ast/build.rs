@@ -37,7 +37,7 @@ fn value(text: String) -> Value {
     if !is_misprinted(&text, '\'') {
         return Value::SingleQuotedString(text);
     }
-    // The text must not hold the beginning of what ends it either.
+    // The value must not contain even the start of the closing delimiter.
     let tag = (0..).map(|n| format!("q{n}")).find(|tag| !text.contains(tag.as_str()));
     Value::DollarQuotedString(DollarQuotedString { value: text, tag })
 }
@@ -51,7 +51,8 @@ pub(crate) fn text_of(value: &Value) -> Option<&str> {
     }
 }
 
-/// A name in quotes. One that no quotes can hold names nothing, which is an error where it is used.
+/// A quoted name. If no kind of quotes can hold it, it matches nothing, which is an error where it
+/// is used.
 pub(crate) fn name(name: impl Into<String>) -> Ident {
     let name = name.into();
     match ['"', '`'].into_iter().find(|quote| !is_misprinted(&name, *quote)) {
@@ -75,8 +76,8 @@ pub(crate) fn alias(name: Ident) -> TableAlias {
     TableAlias { explicit: true, name, columns: Vec::new(), at: None }
 }
 
-/// The alias of what replaces the table `schema.name`, whose columns can still be qualified with both.
-/// The schema is carried in `at`, a clause that our dialect does not parse.
+/// The alias of what replaces the table `schema.name`, whose columns can still be qualified with
+/// both. The schema is carried in `at`, a clause that our dialect does not parse.
 pub(crate) fn alias_in_schema(name: Ident, schema: Option<Ident>) -> TableAlias {
     TableAlias { at: schema, ..alias(name) }
 }
@@ -241,11 +242,11 @@ fn operand(expr: Expr, binds: impl FnOnce(Precedence) -> bool) -> Box<Expr> {
 
 /// `left op right`
 pub(crate) fn binary(left: Expr, op: BinaryOperator, right: Expr) -> Expr {
-    let own = Precedence::of_operator(&op);
-    let binds = |other, is_left| match own {
+    let precedence = Precedence::of_operator(&op);
+    let binds = |other, is_left| match precedence {
         Precedence::Unknown => other == Precedence::Atom,
         // Operators associate to the left.
-        _ => other > own || other == own && is_left,
+        _ => other > precedence || other == precedence && is_left,
     };
     let left = operand(left, |left| binds(left, true));
     Expr::BinaryOp { left, op, right: operand(right, |right| binds(right, false)) }
@@ -278,7 +279,10 @@ pub(crate) fn disjunction(conditions: impl IntoIterator<Item = Expr>) -> Expr {
 
 /// `NOT expr`
 pub(crate) fn not(expr: Expr) -> Expr {
-    Expr::UnaryOp { op: UnaryOperator::Not, expr: operand(expr, |own| own >= Precedence::Not) }
+    Expr::UnaryOp {
+        op: UnaryOperator::Not,
+        expr: operand(expr, |precedence| precedence >= Precedence::Not),
+    }
 }
 
 /// `NOT expr` if `negated`, otherwise `expr`.
@@ -288,12 +292,12 @@ pub(crate) fn not_if(negated: bool, expr: Expr) -> Expr {
 
 /// `expr IS NULL`
 pub(crate) fn is_null(expr: Expr) -> Expr {
-    Expr::IsNull(operand(expr, |own| own >= Precedence::Is))
+    Expr::IsNull(operand(expr, |precedence| precedence >= Precedence::Is))
 }
 
 /// `expr IS NOT NULL`
 pub(crate) fn is_not_null(expr: Expr) -> Expr {
-    Expr::IsNotNull(operand(expr, |own| own >= Precedence::Is))
+    Expr::IsNotNull(operand(expr, |precedence| precedence >= Precedence::Is))
 }
 
 /// `CASE WHEN condition THEN result .. ELSE otherwise END`
@@ -321,7 +325,8 @@ pub(crate) fn lambda(parameter: &str, body: Expr) -> Expr {
     })
 }
 
-/// `name(args)`. Not for `substr`, `trim`, `floor` and the other forms that have nodes of their own.
+/// `name(args)`. Not for `substr`, `trim`, `floor` and the other forms that have nodes of their
+/// own.
 pub(crate) fn call(name: &str, args: impl IntoIterator<Item = Expr>) -> Expr {
     Expr::Function(function(name, args))
 }
@@ -520,7 +525,7 @@ pub(crate) fn table(
     }
 }
 
-/// Whether the printer would take quotes within a text for escapes.
+/// Whether the printer would take quotes within a string for escapes.
 pub(crate) fn is_misprinted(text: &str, quote: char) -> bool {
     let mut previous = ' ';
     text.chars().any(|c| {
@@ -529,7 +534,7 @@ pub(crate) fn is_misprinted(text: &str, quote: char) -> bool {
     })
 }
 
-/// Quotes the texts and names of a syntax tree so that they can be printed.
+/// Quotes the strings and names of a syntax tree so that they can be printed.
 pub(crate) fn make_printable(tree: &mut impl VisitMut) {
     struct Literals;
     impl VisitorMut for Literals {
@@ -556,7 +561,7 @@ pub(crate) fn make_printable(tree: &mut impl VisitMut) {
     let _ = walk_mut(tree, &mut Literals);
 }
 
-/// A printed expression with all texts in single quotes, as people write them.
+/// A printed expression with all strings in single quotes, as people write them.
 pub(crate) fn in_plain_quotes(printed: &str) -> Cow<'_, str> {
     static BY_DOLLARS: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"(?s)\$q0\$(.*?)\$q0\$").expect("a valid pattern"));

@@ -43,8 +43,8 @@ pub(crate) fn assign_call_sites(tree: &mut impl VisitMut) {
     change_sites(tree, |span| {
         if *span == Span::empty() {
             count += 1;
-            let place = Location::new(0, count);
-            *span = Span::new(place, place);
+            let location = Location::new(0, count);
+            *span = Span::new(location, location);
         }
     });
 }

@@ -47,7 +47,7 @@ pub(crate) fn text_in(expr: &Expr) -> Option<&str> {
 }
 
 pub(crate) fn is_called(function: &Function, name: &str) -> bool {
-    matches!(&function.name.0[..], [only] if only.as_ident().is_some_and(|own| own.value.eq_ignore_ascii_case(name)))
+    matches!(&function.name.0[..], [only] if only.as_ident().is_some_and(|ident| ident.value.eq_ignore_ascii_case(name)))
 }
 
 pub(crate) fn arguments(function: &Function) -> &[FunctionArg] {

@@ -130,7 +130,10 @@ pub(crate) fn has(part: &impl Visit, mut is_wanted: impl FnMut(&Expr) -> bool) -
 
 /// Whether any expression outside subqueries satisfies `is_wanted`. A subquery has its own tables,
 /// windows and groups.
-pub(crate) fn has_own(part: &impl Visit, is_wanted: impl FnMut(&Expr) -> bool) -> bool {
+pub(crate) fn has_outside_subqueries(
+    part: &impl Visit,
+    is_wanted: impl FnMut(&Expr) -> bool,
+) -> bool {
     struct Finder<F>(F, usize);
     impl<F: FnMut(&Expr) -> bool> Visitor for Finder<F> {
         type Break = ();
@@ -154,7 +157,7 @@ pub(crate) fn has_own(part: &impl Visit, is_wanted: impl FnMut(&Expr) -> bool) -
 }
 
 /// Changes each expression outside subqueries, children first, up to the first error.
-pub(crate) fn change_own<E>(
+pub(crate) fn change_outside_subqueries<E>(
     part: &mut impl VisitMut,
     change: impl FnMut(&mut Expr) -> Result<(), E>,
 ) -> Result<(), E> {

@@ -2,12 +2,14 @@
 //!
 //! ```text
 //! t ASOF JOIN u ON t.k = u.k AND t.at >= u.at
-//! t JOIN (SELECT *, lead(at) OVER (PARTITION BY k ORDER BY at) AS next FROM u WHERE at IS NOT NULL) u
+//! t JOIN (SELECT *, lead(at) OVER (PARTITION BY k ORDER BY at) AS next FROM u
+//!         WHERE at IS NOT NULL) u
 //!   ON t.k = u.k AND t.at >= u.at AND (u.next IS NULL OR t.at < u.next)
 //! ```
 //!
 //! Each row of `u` is then valid for an interval, which the range join finds by binary search. The
-//! window sees the values that the join compares, because the operands include their implicit casts.
+//! window sees the values that the join compares, because the operands include their implicit
+//! casts.
 //!
 //! The partner is the nearest row among those that meet all conditions. With a condition such as
 //! `t.v <> u.v` the candidates differ for each row of `t`, so there are no such intervals, and a

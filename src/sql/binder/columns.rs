@@ -26,7 +26,7 @@ use crate::sql::ast::call_sites::forget_call_sites;
 use crate::sql::ast::inspect::{
     args_of_call, arguments, expr_of, is_called, positional, text_in, unparenthesized,
 };
-use crate::sql::ast::visit::{change_own, has_own};
+use crate::sql::ast::visit::{change_outside_subqueries, has_outside_subqueries};
 use crate::sql::desugar;
 use crate::sql::parser::markers::UNPACK;
 
@@ -44,7 +44,7 @@ pub(super) fn is_columns(expr: &ast::Expr) -> bool {
 
 /// Whether an expression stands for several columns of its own query.
 pub(crate) fn has_columns(expr: &ast::Expr) -> bool {
-    has_own(expr, is_columns)
+    has_outside_subqueries(expr, is_columns)
 }
 
 /// The expression that `UNPACK(..)` or `*COLUMNS(..)` repeats.
@@ -74,22 +74,24 @@ impl Binder<'_> {
         select: &'q ast::Select,
         input: &Input,
     ) -> Result<Cow<'q, ast::Select>> {
-        if !self.expands_columns || !has_own(select, is_columns) {
+        if !self.expands_columns || !has_outside_subqueries(select, is_columns) {
             return Ok(Cow::Borrowed(select));
         }
         let mut select = ast::Select { from: Vec::new(), ..select.clone() };
-        for item in
-            select.projection.iter_mut().filter(|item| has_own(&**item, has_packed_operands))
+        for item in select
+            .projection
+            .iter_mut()
+            .filter(|item| has_outside_subqueries(&**item, has_packed_operands))
         {
-            change_own(item, |expr| self.unpack_operands(expr, input))?;
+            change_outside_subqueries(item, |expr| self.unpack_operands(expr, input))?;
             if let ast::SelectItem::UnnamedExpr(expr) = item
                 && !has_columns(expr)
             {
                 *item = build::item(expr.clone(), build::name(title(expr)));
             }
         }
-        change_own(&mut select, |expr| self.unpack_operands(expr, input))?;
-        if has_own(&select, |expr| packed(expr).is_some()) {
+        change_outside_subqueries(&mut select, |expr| self.unpack_operands(expr, input))?;
+        if has_outside_subqueries(&select, |expr| packed(expr).is_some()) {
             return Err(Error::sql("*COLUMNS(...) must be an argument or an element of a list")
                 .with_code(ErrorCode::SyntaxError)
                 .hint("use coalesce(*COLUMNS(*)) or [*COLUMNS(*)]; to select columns, omit the *")
@@ -213,7 +215,7 @@ impl Binder<'_> {
     fn instantiate(&mut self, template: &ast::Expr, input: &Input) -> Result<Vec<Instance>> {
         let columns: Vec<&ScopeColumn> = input.visible().collect();
         let mut calls = Vec::new();
-        has_own(template, |part| {
+        has_outside_subqueries(template, |part| {
             calls.extend((is_columns(part) && !calls.contains(part)).then(|| part.clone()));
             false
         });
@@ -229,7 +231,7 @@ impl Binder<'_> {
             let mut expr = template.clone();
             // Each column draws its own `random()`.
             forget_call_sites(&mut expr);
-            change_own(&mut expr, |part| -> Result<()> {
+            change_outside_subqueries(&mut expr, |part| -> Result<()> {
                 if is_columns(part) {
                     *part =
                         replacement(part, columns[position]).unwrap_or_else(|| reference.clone());

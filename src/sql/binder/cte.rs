@@ -122,8 +122,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Marks a volatile subquery, so that it is computed once even if the plan comes to read it twice.
-    /// One that depends on an outer row or on an iteration must be computed for each.
+    /// Marks a volatile subquery, so that it is computed once even if the plan comes to read it
+    /// twice. One that depends on an outer row or on an iteration must be computed for each.
     pub(super) fn mark_if_volatile(&mut self, plan: LogicalPlan) -> Result<LogicalPlan> {
         let is_in_step = self.ctes.iter().any(|cte| cte.recurring.is_some());
         if is_in_step || !cte_marker::is_volatile(&plan) || !outer_columns(&plan)?.is_empty() {
@@ -197,7 +197,7 @@ impl Binder<'_> {
                 dependency: None,
             });
             let step = self.bind_body(step, &[], outer)?;
-            if self.ctes.pop().is_some_and(|own| own.reference_count == 0) {
+            if self.ctes.pop().is_some_and(|anchor_part| anchor_part.reference_count == 0) {
                 using_key::check_absent(key)?;
                 return self.bind_set_operation(
                     relation(anchor),
@@ -210,14 +210,16 @@ impl Binder<'_> {
             check_same_width(ast::SetOperator::Union, columns.len(), step.columns.len())?;
             let types = anchor.schema().fields().iter().zip(step.fields()).enumerate();
             let wider: Vec<_> = types
-                .map(|(position, (own, next))| match (own.data_type(), next.data_type()) {
-                    (DataType::Null, next) if !next.is_null() => Some(next.clone()),
-                    (DataType::Date32, next @ DataType::Timestamp(..))
-                        if shifted_dates.contains(&position) =>
-                    {
-                        Some(next.clone())
+                .map(|(position, (anchor_part, next))| {
+                    match (anchor_part.data_type(), next.data_type()) {
+                        (DataType::Null, next) if !next.is_null() => Some(next.clone()),
+                        (DataType::Date32, next @ DataType::Timestamp(..))
+                            if shifted_dates.contains(&position) =>
+                        {
+                            Some(next.clone())
+                        }
+                        _ => None,
                     }
-                    _ => None,
                 })
                 .collect();
             if wider.iter().any(Option::is_some) {
@@ -259,7 +261,7 @@ fn term_rows(term: Relation, key: &[KeyItem]) -> Result<LogicalPlan> {
     Ok(limit_rows(term.into_result()?, None, Some(lit(i64::MAX))))
 }
 
-/// How often each lower-case name stands for a table in a query.
+/// How often each lower-case name is used as a table in a query.
 fn count_mentions(query: &ast::Query) -> HashMap<String, usize> {
     let mut counts = HashMap::new();
     let _ = visit_relations(query, |table| {
@@ -271,8 +273,9 @@ fn count_mentions(query: &ast::Query) -> HashMap<String, usize> {
 
 fn mentions_table(body: &ast::SetExpr, name: &str) -> bool {
     let recurring = format!("{RECURRING}.{name}");
-    let is_own = |written: &str| is_same_name(written, name) || is_same_name(written, &recurring);
-    let found = visit_relations(body, |table| match is_own(&written_name(table)) {
+    let is_self_reference =
+        |written: &str| is_same_name(written, name) || is_same_name(written, &recurring);
+    let found = visit_relations(body, |table| match is_self_reference(&written_name(table)) {
         true => ControlFlow::Break(()),
         false => ControlFlow::Continue(()),
     });

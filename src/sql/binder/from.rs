@@ -196,8 +196,8 @@ impl<'a> Binder<'a> {
             plan = convert_columns(plan, &table.logical_types, self.state)?;
         }
         let mut rows = Relation::new(respell(plan, &self.spellings)?);
-        for (column, own) in rows.columns.iter_mut().zip(&table.logical_types) {
-            column.logical_type.clone_from(own);
+        for (column, logical_type) in rows.columns.iter_mut().zip(&table.logical_types) {
+            column.logical_type.clone_from(logical_type);
         }
         Ok(rows)
     }
@@ -267,8 +267,8 @@ impl<'a> Binder<'a> {
         let types = rows.logical_types();
         let plan = self.number_rows(rows.into_result()?, Vec::new(), Vec::new(), ORDINALITY)?;
         let mut rows = Relation::new(plan);
-        for (column, own) in rows.columns.iter_mut().zip(types) {
-            column.logical_type = own;
+        for (column, logical_type) in rows.columns.iter_mut().zip(types) {
+            column.logical_type = logical_type;
         }
         Ok(rows)
     }
@@ -278,13 +278,13 @@ impl<'a> Binder<'a> {
 /// analyzer has given casts of strings their meaning.
 fn adapt_series_argument(value: &mut Expr, scope: &Scope<'_>) -> Result<()> {
     replace_parts(value, &|part| {
-        let Expr::Cast(own) = part else { return None };
-        let text = ScalarValue::from(string_literal(&own.expr)?);
-        cast_constant(&text, own.field.data_type()).map(lit)
+        let Expr::Cast(original) = part else { return None };
+        let text = ScalarValue::from(string_literal(&original.expr)?);
+        cast_constant(&text, original.field.data_type()).map(lit)
     })?;
     let target = match scope.type_of(value) {
         Ok(DataType::Timestamp(_, zone)) => DataType::Timestamp(TimeUnit::Nanosecond, zone),
-        Ok(own) if own.is_integer() && own != DataType::Int64 => DataType::Int64,
+        Ok(original) if original.is_integer() && original != DataType::Int64 => DataType::Int64,
         _ => return Ok(()),
     };
     *value = cast(std::mem::take(value), target);

@@ -161,7 +161,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Adds the aggregation to a plan. `of_subqueries` are the named aggregates that subqueries use.
+    /// Adds the aggregation to a plan. `of_subqueries` are the named aggregates that subqueries
+    /// use.
     pub(super) fn plan_grouping(
         &self,
         plan: LogicalPlan,
@@ -239,8 +240,8 @@ impl Binder<'_> {
     }
 }
 
-/// Computes keys below the aggregation if they contain subqueries, or have the name of another key as
-/// `x::TEXT` has that of `x`. Also returns the names that are taken.
+/// Computes keys below the aggregation if they contain subqueries, or have the name of another key
+/// as `x::TEXT` has that of `x`. Also returns the names that are taken.
 fn name_keys(
     plan: LogicalPlan,
     keys: &mut [Expr],
@@ -279,7 +280,8 @@ fn with_input_order(mut aggregate: Expr, order: &[SortExpr]) -> Expr {
     aggregate
 }
 
-/// Whether a column has one value for each group, as the result of an inner GROUP BY with these keys has.
+/// Whether a column has one value for each group, as the result of an inner GROUP BY with these
+/// keys has.
 fn is_determined_by(column: &Column, keys: &[Expr], input: &LogicalPlan) -> Result<bool> {
     let input = dependencies::recompute(input.clone())?.data;
     let schema = input.schema();
@@ -291,7 +293,7 @@ fn is_determined_by(column: &Column, keys: &[Expr], input: &LogicalPlan) -> Resu
 
 fn ungrouped_column(column: &Column, input: &Input) -> Interrupt {
     // The statement was lowered to this query, so the user cannot add a GROUP BY.
-    if input.columns().iter().any(|own| own.name == ROW_ID) {
+    if input.columns().iter().any(|candidate| candidate.name == ROW_ID) {
         let error = Error::sql("aggregate functions are not allowed in UPDATE or MERGE")
             .with_code(ErrorCode::GroupingError)
             .hint("use a subquery: SET n = (SELECT sum(n) FROM t)");

@@ -45,25 +45,22 @@ pub(crate) fn mentioned_parts(statement: &Statement) -> HashSet<String> {
     names
 }
 
-/// The tables that a query makes in its WITH, in lower case.
+/// The names of the CTEs that a query defines, in lower case.
 pub(crate) fn ctes_of(query: &Query) -> impl Iterator<Item = String> {
     let with = query.with.iter().flat_map(|with| &with.cte_tables);
     with.map(|cte| cte.alias.name.value.to_lowercase())
 }
 
-/// Whether a subquery of a plan names columns of the query around it.
-///
-/// # Errors
-/// None of its own.
+/// Whether a subquery of a plan refers to columns of the enclosing query.
 pub(crate) fn has_outer_references(plan: &LogicalPlan) -> datafusion::common::Result<bool> {
     any_node(plan, |node| Ok(node.contains_outer_reference()))
 }
 
-/// Gives names of tables without quotes the spelling of the session's table that they mean.
+/// Gives unquoted table names the case of the session's tables that they refer to.
 pub(crate) fn resolve_table_case(statement: &mut Statement, tables: &[String]) {
     struct Tables<'a> {
         tables: &'a [String],
-        /// Tables of a WITH have no other name.
+        /// The names of CTEs, which stay as they are.
         ctes: HashSet<String>,
     }
     impl Tables<'_> {
@@ -136,7 +133,7 @@ pub(crate) fn table_references(statement: &Statement) -> HashSet<TableReference>
     names
 }
 
-/// A name without quotes, its parts joined by points.
+/// A name without quotes, its parts joined by periods.
 pub(crate) fn written_name(name: &ObjectName) -> String {
     let parts = name.0.iter().filter_map(|part| Some(part.as_ident()?.value.as_str()));
     parts.collect::<Vec<_>>().join(".")
@@ -149,7 +146,7 @@ pub(crate) fn view_key(name: &ObjectName) -> String {
     key.strip_prefix(qualifier).unwrap_or(&key).to_string()
 }
 
-/// What a join joins by, if it may say so.
+/// The ON, USING or NATURAL constraint of a join, if its kind has one.
 pub(crate) fn constraint_of(join: &mut Join) -> Option<&mut JoinConstraint> {
     match &mut join.join_operator {
         JoinOperator::Join(constraint)

@@ -209,9 +209,9 @@ impl Binder<'_> {
                     name,
                 ));
             };
-            let (own, other) =
+            let (left_column, other) =
                 (left.columns()[in_left].clone(), right.columns()[in_right].expr.clone());
-            keys.push((own.expr.clone(), other.clone()));
+            keys.push((left_column.expr.clone(), other.clone()));
             let expr = match kind {
                 // Only one side remains.
                 JoinType::LeftSemi
@@ -221,7 +221,7 @@ impl Binder<'_> {
                 JoinType::Right => Some(other),
                 JoinType::Full => {
                     let mut operands = [
-                        Operand::new(own.expr.clone(), &Scope::new(left, None)),
+                        Operand::new(left_column.expr.clone(), &Scope::new(left, None)),
                         Operand::new(other, &Scope::new(right, None)),
                     ];
                     self.unify_operands(&mut operands, Context::Arguments, "`USING`")?;
@@ -237,7 +237,8 @@ impl Binder<'_> {
             right.columns_mut()[in_right].visibility = Visibility::Qualified;
             if let Some(expr) = expr {
                 left.columns_mut()[in_left].visibility = Visibility::Qualified;
-                left.columns_mut().insert(in_left, ScopeColumn { table: None, expr, ..own });
+                left.columns_mut()
+                    .insert(in_left, ScopeColumn { table: None, expr, ..left_column });
             }
         }
         Ok(keys)
@@ -271,9 +272,10 @@ impl Binder<'_> {
                 &side.helper_name("position"),
             )?;
         }
-        let (own, other) = (last_column(&left.plan), last_column(&right.plan));
-        let position = self.call_builtin("coalesce", vec![own.clone(), other.clone()])?;
-        let mut both = Sides::new(left, right)?.join(JoinType::Full, Some(own.eq(other)))?;
+        let (left_number, other) = (last_column(&left.plan), last_column(&right.plan));
+        let position = self.call_builtin("coalesce", vec![left_number.clone(), other.clone()])?;
+        let mut both =
+            Sides::new(left, right)?.join(JoinType::Full, Some(left_number.eq(other)))?;
         let position = position.alias(both.helper_name(JOINED));
         both.plan = add_columns(both.plan, vec![position])?;
         Ok(both)

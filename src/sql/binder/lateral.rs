@@ -1,5 +1,6 @@
 //! Lateral joins. A right side that reads no table, such as `unnest(t.list)` or `(SELECT t.x + 1)`,
-//! needs no join: it is computed on the rows of the left side. The analyzer decorrelates the others.
+//! needs no join: it is computed on the rows of the left side. The analyzer decorrelates the
+//! others.
 
 use std::sync::Arc;
 
@@ -24,8 +25,8 @@ pub(super) fn as_lateral_subquery(plan: LogicalPlan) -> Result<LogicalPlan> {
     }
 }
 
-/// The rows of `left` with the columns of `right`, if that needs no join. `right` then refers to the
-/// new columns. With `is_outer`, a row with an empty list is kept.
+/// The rows of `left` with the columns of `right`, if that needs no join. `right` then refers to
+/// the new columns. With `is_outer`, a row with an empty list is kept.
 pub(super) fn inline_lateral(
     left: &LogicalPlan,
     right: &mut Input,
@@ -56,10 +57,9 @@ pub(super) fn inline_lateral(
     for column in right.columns_mut() {
         replace_parts(&mut column.expr, &|part| moved(part.try_as_col()?))?;
     }
-    let types = right
-        .logical_types
-        .drain()
-        .filter_map(|(column, own)| Some((moved(&column)?.try_as_col()?.clone(), own)));
+    let types = right.logical_types.drain().filter_map(|(column, logical_type)| {
+        Some((moved(&column)?.try_as_col()?.clone(), logical_type))
+    });
     right.logical_types = types.collect();
     add_columns(inliner.plan, added).map(Some)
 }

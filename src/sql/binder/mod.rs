@@ -92,7 +92,7 @@ pub(crate) struct Environment<'a> {
     pub(crate) tables: &'a HashMap<TableReference, crate::common::error::Result<FoundTable>>,
     pub(crate) virtual_columns: &'a VirtualColumns,
     pub(crate) inferred: Option<&'a dyn InferredColumns>,
-    /// The answers to [`Binding::NeedsValues`], in the order of the requests.
+    /// The values requested by [`Binding::NeedsValues`], in the order of the requests.
     pub(crate) values: &'a [Vec<ScalarValue>],
     /// The columns that the query is assigned to, if it is the VALUES list of an INSERT.
     pub(crate) targets: &'a [TargetColumn],
@@ -217,11 +217,11 @@ impl Binder<'_> {
                 Error::unsupported(format!("a reference to an outer query in {purpose}")).into()
             );
         }
-        let Some((answer, rest)) = self.environment.values.split_first() else {
+        let Some((first, rest)) = self.environment.values.split_first() else {
             return Err(Interrupt::NeedsValues(Box::new(query)));
         };
         self.environment.values = rest;
-        Ok(answer.clone())
+        Ok(first.clone())
     }
 
     /// The value of an expression without columns.

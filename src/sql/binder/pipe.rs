@@ -1,4 +1,5 @@
-//! Pipe syntax: `FROM t |> WHERE .. |> AGGREGATE ..`. Each operator reads the result of the one before.
+//! Pipe syntax: `FROM t |> WHERE .. |> AGGREGATE ..`. Each operator reads the result of the one
+//! before.
 
 use datafusion::common::TableReference;
 use datafusion::sql::sqlparser::ast;
@@ -85,8 +86,8 @@ impl Binder<'_> {
         // Columns that are passed on can still be qualified with their tables.
         let passed = rows.plan.schema().columns();
         let mut output = rows.into_input(outer)?;
-        for (column, own) in output.columns_mut().iter_mut().zip(&passed) {
-            column.table = input.as_written(own).relation;
+        for (column, source) in output.columns_mut().iter_mut().zip(&passed) {
+            column.table = input.as_written(source).relation;
         }
         Ok(output)
     }

@@ -1,5 +1,5 @@
-//! PIVOT is one filtered aggregate for each value, and UNPIVOT a union with one branch for each column.
-//! For many columns, see `wide_unpivot.rs`.
+//! PIVOT is one filtered aggregate for each value, and UNPIVOT a union with one branch for each
+//! column. For many columns, see `wide_unpivot.rs`.
 
 use std::collections::HashSet;
 use std::slice::from_ref;
@@ -22,7 +22,7 @@ use super::{Binder, Result};
 use crate::common::error::{Error, ErrorCode};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{as_identifier, expr_of, pivot_value_name, row_fields, text_in};
-use crate::sql::ast::visit::change_own;
+use crate::sql::ast::visit::change_outside_subqueries;
 use crate::sql::desugar;
 use crate::sql::parser::grammar::parse_items;
 use crate::sql::parser::markers::{GROUP_BY, PIVOT_VALUE, UNPIVOTED, marker_args, without_markers};
@@ -97,7 +97,7 @@ impl Binder<'_> {
         let columns: Vec<&ScopeColumn> = scope.input.visible().collect();
         let references = columns.iter().zip(column_references(&columns));
         let others = references.filter(|(column, _)| {
-            !column.expr.column_refs().into_iter().all(|own| used.contains(own))
+            !column.expr.column_refs().into_iter().all(|referenced| used.contains(referenced))
         });
         Ok(others.map(|(_, reference)| reference).collect())
     }
@@ -174,7 +174,8 @@ impl Binder<'_> {
         value: Expr,
         key: &ast::Expr,
     ) -> Result<Vec<ast::ExprWithAlias>> {
-        // Without the count, the LIMIT would select DataFusion's top-k aggregation, which is far slower.
+        // Without the count, the LIMIT would select DataFusion's top-k aggregation, which is far
+        // slower.
         let count = self.state.udaf("count")?.call(vec![value.clone()]);
         let groups =
             LogicalPlan::Aggregate(Aggregate::try_new(Arc::new(rows), vec![value], vec![count])?);
@@ -192,8 +193,8 @@ impl Binder<'_> {
         as_literals(&values)
     }
 
-    /// The distinct values of `IN (subquery)`, in the order of its rows. If it has very many rows and
-    /// no order, they are sorted instead.
+    /// The distinct values of `IN (subquery)`, in the order of its rows. If it has very many rows
+    /// and no order, they are sorted instead.
     fn listed_values(
         &mut self,
         query: &ast::Query,
@@ -219,7 +220,7 @@ impl Binder<'_> {
     /// An expression whose aggregates see only the rows that meet a condition.
     fn filter_aggregates(&self, expr: &ast::Expr, condition: &ast::Expr) -> Result<ast::Expr> {
         let mut filtered = expr.clone();
-        change_own(&mut filtered, |part| -> Result<()> {
+        change_outside_subqueries(&mut filtered, |part| -> Result<()> {
             if let ast::Expr::Function(call) = part
                 && call.over.is_none()
                 && self
@@ -227,8 +228,12 @@ impl Binder<'_> {
                     .aggregate_functions()
                     .contains_key(&written_name(&call.name).to_lowercase())
             {
-                let conditions =
-                    call.filter.take().map(|own| *own).into_iter().chain([condition.clone()]);
+                let conditions = call
+                    .filter
+                    .take()
+                    .map(|existing| *existing)
+                    .into_iter()
+                    .chain([condition.clone()]);
                 call.filter = Some(Box::new(build::conjunction(conditions)));
             }
             Ok(())

@@ -182,7 +182,8 @@ fn limit_percentage(count: &ast::Expr) -> Option<String> {
     }
 }
 
-/// The count, the offset and the BY keys of LIMIT or FETCH. `one` is the count of `FETCH FIRST ROW`.
+/// The count, the offset and the BY keys of LIMIT or FETCH. `one` is the count of
+/// `FETCH FIRST ROW`.
 fn limit_parts<'q>(
     query: &'q ast::Query,
     one: &'q ast::Expr,

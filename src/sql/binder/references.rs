@@ -14,7 +14,7 @@ use crate::sql::ast::build;
 use crate::sql::ast::visit::{visit_expressions_mut, walk};
 use crate::sql::params::Params;
 use crate::sql::parser::location_parameters;
-use crate::sql::parser::markers::{ANSWER_OF, is_marker};
+use crate::sql::parser::markers::{NESTED_STATEMENT, is_marker};
 use crate::sql::statement::Statement;
 use crate::sql::statement::change::Verb;
 use crate::sql::statement::table_names::{CteScopes, is_in_main};
@@ -129,7 +129,7 @@ impl Visitor for References {
         match table {
             TableFactor::Table { name, args: None, .. } => self.add_table(name),
             TableFactor::Table { name, args: Some(args), .. }
-                if is_marker(&name.to_string(), ANSWER_OF) =>
+                if is_marker(&name.to_string(), NESTED_STATEMENT) =>
             {
                 self.add_nested_tables(&args.args);
             }

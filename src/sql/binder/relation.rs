@@ -1,7 +1,7 @@
 //! Bound queries, and how they become results or tables.
 //!
-//! An ORDER BY is recorded, and applied only where the order is visible: under a LIMIT, in the result,
-//! or in an order-sensitive call of the query that reads it.
+//! An ORDER BY is recorded, and applied only where the order is visible: under a LIMIT, in the
+//! result, or in an order-sensitive call of the query that reads it.
 
 use std::collections::{HashMap, HashSet};
 
@@ -117,7 +117,8 @@ impl Relation {
         }
         let fields = self.plan.schema().fields();
         let has_capitals = |name: &str| name.contains(char::is_uppercase);
-        // An unquoted name is folded to lower case, unless it respells a column that has capitals.
+        // An unquoted name is folded to lower case, unless it is another spelling of a column that
+        // has capitals.
         let respells = |name: &str| {
             has_capitals(name)
                 && fields
@@ -161,7 +162,7 @@ impl Relation {
         let qualifier = unique_qualifier(name.table(), outer);
         let has_qualifier = match &relation.plan {
             LogicalPlan::TableScan(scan) => scan.table_name.table() == qualifier,
-            LogicalPlan::SubqueryAlias(own) => own.alias.table() == qualifier,
+            LogicalPlan::SubqueryAlias(original) => original.alias.table() == qualifier,
             _ => false,
         };
         if !has_qualifier {
@@ -169,18 +170,21 @@ impl Relation {
         }
         let order = relation.sort_keys();
         let (mut columns, mut logical_types) = (Vec::new(), HashMap::new());
-        for (column, own) in relation.plan.schema().columns().into_iter().zip(&relation.columns) {
-            logical_types.extend(own.logical_type.clone().map(|own| (column.clone(), own)));
+        for (column, original) in
+            relation.plan.schema().columns().into_iter().zip(&relation.columns)
+        {
+            logical_types
+                .extend(original.logical_type.clone().map(|original| (column.clone(), original)));
             columns.push(ScopeColumn {
                 table: Some(name.clone()),
                 name: column.name.clone(),
                 expr: Expr::Column(column),
                 visibility: Visibility::Visible,
-                is_quoted: own.is_quoted,
+                is_quoted: original.is_quoted,
             });
         }
-        for (position, own) in relation.columns.into_iter().enumerate() {
-            if let Some(name) = own.synonym.or_else(|| duckdb_name(&columns[position].name)) {
+        for (position, original) in relation.columns.into_iter().enumerate() {
+            if let Some(name) = original.synonym.or_else(|| duckdb_name(&columns[position].name)) {
                 columns.push(ScopeColumn {
                     name,
                     visibility: Visibility::Synonym,
@@ -197,8 +201,8 @@ impl Relation {
     pub(super) fn into_input(self, outer: Outer<'_>) -> Result<Input> {
         let names = self.plan.schema().columns().into_iter().take(self.columns.len());
         let mut input = self.into_table(TableReference::bare(UNNAMED), None, outer)?;
-        for (column, own) in input.columns_mut().iter_mut().zip(names) {
-            (column.table, column.name) = (own.relation, own.name);
+        for (column, written) in input.columns_mut().iter_mut().zip(names) {
+            (column.table, column.name) = (written.relation, written.name);
         }
         Ok(input)
     }
@@ -215,7 +219,8 @@ pub(super) fn unique_name(name: &str, taken: &mut HashSet<String>) -> String {
     unique
 }
 
-/// DuckDB's name for a column that a subquery names automatically, where that is common and differs.
+/// DuckDB's name for a column that a subquery names automatically, where that is common and
+/// differs.
 fn duckdb_name(name: &str) -> Option<String> {
     match name.rsplit_once(':') {
         Some((repeated, count)) if count.parse::<u16>().is_ok() => {

@@ -62,7 +62,9 @@ impl Binder<'_> {
             return Ok(plan);
         }
         let mut marked = known.marked.iter();
-        if let Some((.., marker)) = marked.find(|(own, rows, _)| own == syntax && *rows == plan) {
+        if let Some((.., marker)) =
+            marked.find(|(earlier, rows, _)| earlier == syntax && *rows == plan)
+        {
             return Ok(marker.mark(plan)?);
         }
         let marker = Marker { id: self.next_id(), sharing: Sharing::Optional };

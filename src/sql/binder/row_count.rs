@@ -77,7 +77,10 @@ impl Binder<'_> {
 /// The marker of the table that a column belongs to.
 fn find_marker(input: &Input, column: &ScopeColumn) -> Option<Expr> {
     let name = marker_name();
-    let marker = input.columns().iter().find(|own| own.name == name && own.table == column.table);
+    let marker = input
+        .columns()
+        .iter()
+        .find(|candidate| candidate.name == name && candidate.table == column.table);
     marker.map(|marker| marker.expr.clone())
 }
 

@@ -1,8 +1,8 @@
 //! Scopes: the columns, aliases and lambda parameters that a name can refer to.
 //!
-//! The names that users write are separate from those in the plan. Each table has a qualifier in the
-//! plan that no table of its own or an enclosing FROM clause has, so a bound column keeps its meaning
-//! wherever it is moved.
+//! The names that users write are separate from those in the plan. Each table has a qualifier in
+//! the plan that no table of its own or an enclosing FROM clause has, so a bound column keeps its
+//! meaning wherever it is moved.
 
 use std::cell::OnceCell;
 use std::collections::HashMap;
@@ -49,9 +49,11 @@ impl ScopeColumn {
     /// Whether it belongs to the table with this name, which may include a schema and a database.
     pub(super) fn is_in(&self, qualifier: &[Ident]) -> bool {
         let Some(table) = &self.table else { return false };
-        let own = [Some(table.table()), table.schema(), table.catalog()];
-        let mut pairs = qualifier.iter().rev().zip(own);
-        pairs.all(|(written, own)| own.is_none_or(|own| is_same_name(&written.value, own)))
+        let actual = [Some(table.table()), table.schema(), table.catalog()];
+        let mut pairs = qualifier.iter().rev().zip(actual);
+        pairs.all(|(written, actual)| {
+            actual.is_none_or(|actual| is_same_name(&written.value, actual))
+        })
     }
 }
 
@@ -118,8 +120,8 @@ impl Input {
         found
     }
 
-    /// The positions of the best matches for `qualifier.name`. A name matches exactly if it can, and
-    /// otherwise regardless of case.
+    /// The positions of the best matches for `qualifier.name`. A name matches exactly if it can,
+    /// and otherwise regardless of case.
     pub(super) fn find(&self, qualifier: &[Ident], name: &Ident) -> Vec<usize> {
         let index = self.index.get_or_init(|| {
             let mut index: HashMap<String, Vec<usize>> = HashMap::new();
@@ -137,7 +139,8 @@ impl Input {
         prefer(&mut found, |at| column(at).visibility != Visibility::Synonym);
         prefer(&mut found, |at| has_written_schema(column(at), qualifier));
         prefer(&mut found, |at| has_exact_table(column(at), qualifier));
-        // `id` is ambiguous between the `ID` and the `id` of two tables, unless quotes set one apart.
+        // `id` is ambiguous between the `ID` and the `id` of two tables, unless quotes set one
+        // apart.
         let is_one_table = found.iter().all(|at| column(at).table == column(&found[0]).table);
         let needs_case = is_one_table || name.quote_style.is_some();
         prefer(&mut found, |at| {
@@ -149,11 +152,16 @@ impl Input {
 
     /// A column of the plan under the names that the statement gives it.
     pub(super) fn as_written(&self, column: &Column) -> Column {
-        let mut own = self.columns.iter().filter(|own| own.expr.try_as_col() == Some(column));
-        own.find_map(|own| {
-            Some(Column::new(Some(TableReference::bare(own.table.as_ref()?.table())), &own.name))
-        })
-        .unwrap_or_else(|| column.clone())
+        let mut matching =
+            self.columns.iter().filter(|matching| matching.expr.try_as_col() == Some(column));
+        matching
+            .find_map(|matching| {
+                Some(Column::new(
+                    Some(TableReference::bare(matching.table.as_ref()?.table())),
+                    &matching.name,
+                ))
+            })
+            .unwrap_or_else(|| column.clone())
     }
 
     /// A name for a helper column that no other input of the statement's enclosing queries has.
@@ -164,7 +172,7 @@ impl Input {
 
 /// A table without a schema matches `s.t` only if no table of `s` does.
 fn has_written_schema(column: &ScopeColumn, qualifier: &[Ident]) -> bool {
-    qualifier.len() > 1 && column.table.as_ref().is_some_and(|own| own.schema().is_some())
+    qualifier.len() > 1 && column.table.as_ref().is_some_and(|table| table.schema().is_some())
 }
 
 fn has_exact_table(column: &ScopeColumn, qualifier: &[Ident]) -> bool {
@@ -172,7 +180,7 @@ fn has_exact_table(column: &ScopeColumn, qualifier: &[Ident]) -> bool {
         .table
         .as_ref()
         .zip(qualifier.last())
-        .is_some_and(|(own, written)| own.table() == normalize(written))
+        .is_some_and(|(table, written)| table.table() == normalize(written))
 }
 
 /// Keeps only the preferred candidates, if there are any.
@@ -248,7 +256,7 @@ impl<'a> Scope<'a> {
         let logical_type = &|column: &Column| {
             self.chain().find_map(|scope| scope.input.logical_types.get(column).cloned())
         };
-        ColumnTypes { schema: self.schema(), logical_type }.of(expr)
+        ColumnTypes { schema: self.schema(), logical_type }.derive_type(expr)
     }
 
     /// This scope and those around it, from the inside out.

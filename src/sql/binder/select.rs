@@ -1,5 +1,5 @@
-//! SELECT. All clauses are bound over the FROM clause. Each later step computes some of their parts,
-//! such as the aggregates, and replaces these by its columns:
+//! SELECT. All clauses are bound over the FROM clause. Each later step computes some of their
+//! parts, such as the aggregates, and replaces these by its columns:
 //!
 //! ```text
 //! FROM -> WHERE -> GROUP BY -> HAVING -> windows -> QUALIFY -> unnest -> select list -> DISTINCT

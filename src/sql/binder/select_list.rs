@@ -88,9 +88,10 @@ impl Binder<'_> {
             let bound = self.bind_item(syntax, &Scope { items: &items, ..*scope })?;
             let in_subquery = self.outer_aggregates[earlier_aggregates..]
                 .iter()
-                .any(|own| own.depth == scope.depth());
+                .any(|aggregate| aggregate.depth == scope.depth());
             for mut item in bound {
-                // As a key of grouping sets a literal can become NULL, so it must differ from equal literals.
+                // As a key of grouping sets a literal can become NULL, so it must differ from equal
+                // literals.
                 if let Expr::Literal(value, _) = &item.expr
                     && item.is_alias()
                     && has_grouping_sets(select)
@@ -127,7 +128,7 @@ impl Binder<'_> {
                 return self.bind_wildcard(columns.iter().collect(), options, scope);
             }
         };
-        let (expr, own_name) = match unparenthesized(syntax) {
+        let (expr, implicit_name) = match unparenthesized(syntax) {
             ast::Expr::Identifier(name) => {
                 self.bind_name_item(std::slice::from_ref(name), scope)?
             }
@@ -140,7 +141,7 @@ impl Binder<'_> {
             }
             other => (self.bind_expr(other, scope)?, None),
         };
-        let item = match (alias, own_name) {
+        let item = match (alias, implicit_name) {
             (Some(alias), _) => Item::with_alias(expr, alias),
             (None, Some((name, naming))) => Item::new(expr, name, naming),
             (None, None) => {
@@ -370,7 +371,8 @@ pub(super) fn find_item<'i, 'q>(
     Ok(Some(item))
 }
 
-/// The name of an expression that `desugar/item_names.rs` has not named, such as `t.a` for `a::TEXT`.
+/// The name of an expression that `desugar/item_names.rs` has not named, such as `t.a` for
+/// `a::TEXT`.
 fn default_name(syntax: &ast::Expr, expr: &Expr, input: &Input) -> Result<String> {
     if let Some(column) = expr.try_as_col() {
         return Ok(input.as_written(column).name);
@@ -412,7 +414,7 @@ pub(super) fn result_names(items: &[Item<'_>], values: &[Expr]) -> Vec<String> {
             continue;
         }
         let name = match item.syntax {
-            // Default names omit casts, so the text tells more.
+            // Default names omit casts, so the SQL text is more informative.
             Some(syntax)
                 if item.naming == Naming::Expression && counts.get(&item.name) > Some(&1) =>
             {
@@ -432,7 +434,7 @@ fn has_grouping_sets(select: &ast::Select) -> bool {
     keys.iter().any(|key| matches!(key, Cube(_) | GroupingSets(_) | Rollup(_)))
 }
 
-/// Computes every so many items of a chain of aliases in a projection of their own. Each item
+/// Cuts a long chain of aliases by computing some items in a separate projection. Each item
 /// contains all those that it refers to, and planning takes quadratic time for a deep expression.
 pub(super) fn compute_long_aliases(
     mut plan: LogicalPlan,

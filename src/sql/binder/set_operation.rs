@@ -115,7 +115,9 @@ impl Binder<'_> {
                 self.unify_operands(&mut operands, Context::Branches, &purpose)?;
             }
             let typed = operands.iter().zip(is_typed).filter(|(_, is_typed)| *is_typed);
-            let common = LogicalType::common(typed.map(|(own, _)| own.logical_type.clone()));
+            let common = LogicalType::common(
+                typed.map(|(result_column, _)| result_column.logical_type.clone()),
+            );
             for (side, operand) in operands.into_iter().enumerate() {
                 if !is_compared {
                     columns[side][position].logical_type.clone_from(&common);
@@ -132,8 +134,8 @@ impl Binder<'_> {
         Ok((side(left, left_values, left_columns)?, side(right, right_values, right_columns)?))
     }
 
-    /// INTERSECT or EXCEPT as a semi or anti join. With ALL, equal rows are numbered first. Strings are
-    /// compared with other types as `=` compares them.
+    /// INTERSECT or EXCEPT as a semi or anti join. With ALL, equal rows are numbered first. Strings
+    /// are compared with other types as `=` compares them.
     fn compare_rows(
         &self,
         left: Relation,
@@ -253,9 +255,11 @@ fn align_by_name(left: Relation, right: Relation) -> Result<(Relation, Relation)
         (0..left_fields.len()).map(|position| [Some(position), None]).collect();
     let mut names: Vec<&str> = left_fields.iter().map(|field| field.name().as_str()).collect();
     for (position, field) in right_fields.iter().enumerate() {
-        let is_mutual = |own: &usize| find_field(&right_fields, names[*own]) == Some(position);
+        let is_mutual = |left_position: &usize| {
+            find_field(&right_fields, names[*left_position]) == Some(position)
+        };
         match find_field(&left_fields, field.name()).filter(is_mutual) {
-            Some(own) => pairs[own][1] = Some(position),
+            Some(left_position) => pairs[left_position][1] = Some(position),
             None => {
                 pairs.push([None, Some(position)]);
                 names.push(field.name());
@@ -276,8 +280,8 @@ fn align_by_name(left: Relation, right: Relation) -> Result<(Relation, Relation)
     Ok((align(left, 0)?, align(right, 1)?))
 }
 
-/// Replaces the sort keys that repeat an item of one of the SELECTs, as `t.name` may, by its position.
-/// The names of the result take precedence.
+/// Replaces the sort keys that repeat an item of one of the SELECTs, as `t.name` may, by its
+/// position. The names of the result take precedence.
 pub(super) fn keys_by_position(
     keys: &ast::OrderByKind,
     body: &ast::SetExpr,

@@ -1,5 +1,5 @@
-//! One spelling for columns that the tables of a statement write in different cases, such as `Id` and
-//! `id`. It decides the names of result columns. Datasets get theirs when they are opened.
+//! One spelling for columns that the tables of a statement write in different cases, such as `Id`
+//! and `id`. It decides the names of result columns. Datasets get theirs when they are opened.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 

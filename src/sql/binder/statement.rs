@@ -98,8 +98,8 @@ impl Binder<'_> {
                 let exprs = plan_columns(&rows).into_iter().zip(declared.iter());
                 let exprs = exprs
                     .zip(&types)
-                    .map(|((value, field), own)| {
-                        let column = TargetColumn::declared(field, own.clone());
+                    .map(|((value, field), logical_type)| {
+                        let column = TargetColumn::declared(field, logical_type.clone());
                         Ok(column.assign(value, rows.schema(), self.state)?)
                     })
                     .collect::<Result<_>>()?;

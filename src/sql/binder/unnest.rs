@@ -1,8 +1,8 @@
 //! `unnest`, in a select list and in FROM.
 //!
 //! A list becomes rows and a struct becomes columns. Lists at the same depth are unnested side by
-//! side. With `recursive := true` or `max_depth`, nested lists come first and then nested structs, as
-//! in DuckDB; lists inside structs stay lists.
+//! side. With `recursive := true` or `max_depth`, nested lists come first and then nested structs,
+//! as in DuckDB; lists inside structs stay lists.
 
 use std::sync::Arc;
 
@@ -183,7 +183,7 @@ pub(super) fn plan_unnests(
     calls.retain(|call| {
         !inner.iter().any(|nested| {
             nested
-                .exists(|part| Ok(matches!(part, Expr::Unnest(own) if own == call)))
+                .exists(|part| Ok(matches!(part, Expr::Unnest(candidate) if candidate == call)))
                 .unwrap_or_default()
         })
     });
@@ -205,7 +205,7 @@ pub(super) fn plan_unnests(
     for expr in exprs {
         replace_parts(expr, &|part| {
             let Expr::Unnest(call) = part else { return None };
-            Some(helper_column(&lists[calls.iter().position(|own| own == call)?].1))
+            Some(helper_column(&lists[calls.iter().position(|candidate| candidate == call)?].1))
         })?;
     }
     unnest_lists(

@@ -52,8 +52,9 @@ pub(super) fn operator_names(items: &[KeyItem], anchor: &Relation) -> Result<Vec
     let mut marked = names.clone();
     for (role, ident) in items {
         let name = normalize(ident);
-        let exact = names.iter().position(|own| *own == name);
-        let Some(at) = exact.or_else(|| names.iter().position(|own| is_same_name(own, &name)))
+        let exact = names.iter().position(|column_name| *column_name == name);
+        let Some(at) =
+            exact.or_else(|| names.iter().position(|column_name| is_same_name(column_name, &name)))
         else {
             let error = Error::sql(format!("column `{name}` in USING KEY does not exist"))
                 .with_code(ErrorCode::UndefinedColumn)
@@ -65,12 +66,12 @@ pub(super) fn operator_names(items: &[KeyItem], anchor: &Relation) -> Result<Vec
             let error = Error::unsupported(format!("the type of `{name}` in this USING KEY item"));
             return Err(error_at(error.hint("convert the column to a number or a string"), ident));
         }
-        let own = role.column_name(&names[at]);
-        if marked[at] != names[at] && marked[at] != own {
+        let column_name = role.column_name(&names[at]);
+        if marked[at] != names[at] && marked[at] != column_name {
             let error = Error::sql(format!("column `{name}` has conflicting uses in USING KEY"));
             return Err(error_at(error, ident));
         }
-        marked[at] = own;
+        marked[at] = column_name;
     }
     Ok(marked)
 }

@@ -20,8 +20,8 @@ use crate::sql::ast::build;
 const UNION_COLUMNS_MAX: usize = 16;
 
 impl Binder<'_> {
-    /// `items` is the select list for the first of the labeled `columns`, and ends with its label and
-    /// value. Returns `None` if the columns need a union.
+    /// `items` is the select list for the first of the labeled `columns`, and ends with its label
+    /// and value. Returns `None` if the columns need a union.
     pub(super) fn bind_wide_unpivot(
         &mut self,
         input: &Input,
@@ -89,20 +89,23 @@ fn unified_values(rows: &Relation, first: usize) -> Option<Vec<Expr>> {
     let mut common = rows.fields()[first].data_type().clone();
     let mut values: Vec<Expr> = Vec::new();
     for (at, field) in rows.fields().iter().enumerate().skip(first) {
-        let own = field.data_type();
-        if own.is_nested() || own.is_null() || rows.columns[at].logical_type.is_some() {
+        let column_type = field.data_type();
+        if column_type.is_nested()
+            || column_type.is_null()
+            || rows.columns[at].logical_type.is_some()
+        {
             return None;
         }
-        if *own != common {
-            let wider = common_type(&common, own, Context::Branches)
-                .filter(|_| common.is_numeric() && own.is_numeric())?;
+        if *column_type != common {
+            let wider = common_type(&common, column_type, Context::Branches)
+                .filter(|_| common.is_numeric() && column_type.is_numeric())?;
             if wider != common {
                 values = values.into_iter().map(|value| cast(value, wider.clone())).collect();
                 common = wider;
             }
         }
         let value = column_at(&rows.plan, at);
-        values.push(if *own == common { value } else { cast(value, common.clone()) });
+        values.push(if *column_type == common { value } else { cast(value, common.clone()) });
     }
     Some(values)
 }

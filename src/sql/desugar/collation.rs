@@ -237,14 +237,14 @@ fn item_meant(key: &Expr, select: &Select) -> Option<Expr> {
     Some(if position(item).is_some() { build::nested(item.clone()) } else { item.clone() })
 }
 
-/// The place of the item that a key of GROUP BY or ORDER BY names by its number, from 0.
+/// The index of the item that a key of GROUP BY or ORDER BY names by its number, from 0.
 fn position(key: &Expr) -> Option<usize> {
     let Expr::Value(value) = key else { return None };
     let Value::Number(number, _) = &value.value else { return None };
     number.parse::<usize>().ok()?.checked_sub(1)
 }
 
-/// What the alias of an item stands for.
+/// The expression of the select item with this alias.
 fn aliased<'a>(items: &'a [SelectItem], name: &str) -> Option<&'a Expr> {
     items.iter().find_map(|item| match item {
         SelectItem::ExprWithAlias { expr, alias } if alias.value.eq_ignore_ascii_case(name) => {

@@ -1,5 +1,6 @@
-//! A computed column is named by its text. That is recorded as an alias before macros and desugaring
-//! change the text. The columns of a plain query get theirs from `parser::written_headers` instead.
+//! A computed column is named by its text. That is recorded as an alias before macros and
+//! desugaring change the text. The columns of a plain query get theirs from
+//! `parser::written_headers` instead.
 
 use std::ops::ControlFlow;
 
@@ -13,8 +14,8 @@ use crate::sql::parser::markers::without_markers;
 use crate::sql::parser::printed_name;
 use crate::sql::statement::Statement;
 
-/// Names the items of the queries whose columns others can refer to: subqueries in FROM, common table
-/// expressions, and new tables and views.
+/// Names the items of the queries whose columns others can refer to: subqueries in FROM, common
+/// table expressions, and new tables and views.
 pub(crate) fn name_parts(statement: &mut Statement) {
     struct Parts;
     impl ast::VisitorMut for Parts {

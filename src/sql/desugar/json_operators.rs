@@ -2,7 +2,7 @@
 //! as calls with one argument for each step of the path.
 //!
 //! ```text
-//! j -> 'a', json_extract(j, 'a')             json_get_json(j, 'a'): JSON as text, `"x"` or `{"b":1}`
+//! j -> 'a', json_extract(j, 'a')             json_get_json(j, 'a'): JSON, `"x"` or `{"b":1}`
 //! j ->> 'a', json_extract_string(j, 'a')     json_as_text(j, 'a'): `x`
 //! j -> '$.a.b[0]'                            json_get_json(j, 'a', 'b', 0)
 //! j -> '$.a[*]'                              swath_json_matches(j, '$.a[*]'): a list
@@ -33,7 +33,7 @@ use crate::sql::ast::inspect::{args_of_call, text_in, unparenthesized};
 use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::parser::dialect::ARROW;
 
-/// What gives JSON, and what gives text, under the names of other tools.
+/// The names that other engines have for the functions that extract JSON or a string.
 const GETTERS: [(&str, &str); 4] = [
     ("json_extract", AS_JSON),
     ("json_extract_path", AS_JSON),
@@ -47,46 +47,48 @@ const AS_KEYS: &str = "json_keys";
 /// The parameter of the lambdas that are built here.
 const ITEM: &str = "swath_item";
 
-/// Tells the parser which arrows are operators: all but those between the parameters and the body of a
-/// function that is an argument.
+/// Marks the arrows that are JSON operators for the parser: all but those of lambda arguments.
 pub(crate) fn mark_operators(tokens: &mut [TokenWithSpan]) {
-    // For each bracket that is open, where it stands, and whether functions may be given in it.
+    // For each open parenthesis, its position and whether its function takes a lambda.
     let mut open: Vec<(usize, bool)> = Vec::new();
-    let is_blank = |token: &Token| matches!(token, Token::Whitespace(_));
-    let mut said: Vec<usize> = Vec::new();
+    let is_whitespace = |token: &Token| matches!(token, Token::Whitespace(_));
+    let mut significant: Vec<usize> = Vec::new();
     let mut closed = None;
     for idx in 0..tokens.len() {
-        let before = |back: usize| said.len().checked_sub(back).map(|at| &tokens[said[at]].token);
+        let before = |back: usize| {
+            significant.len().checked_sub(back).map(|at| &tokens[significant[at]].token)
+        };
         match &tokens[idx].token {
-            token if is_blank(token) => continue,
+            token if is_whitespace(token) => continue,
             Token::LParen => {
-                let is_higher = matches!(before(1), Some(Token::Word(word))
+                let takes_lambda = matches!(before(1), Some(Token::Word(word))
                     if has_property(word.value.to_lowercase().as_str(), Property::TakesLambda));
-                open.push((said.len(), is_higher));
+                open.push((significant.len(), takes_lambda));
             }
             Token::RParen => closed = open.pop().map(|(at, _)| at),
             Token::Arrow => {
-                // `x -> ..` and `(x, y) -> ..`, behind a bracket or a comma.
+                // `x -> ..` and `(x, y) -> ..`, after a parenthesis or a comma.
                 let start = match before(1) {
-                    Some(Token::Word(_)) => said.len().checked_sub(1),
+                    Some(Token::Word(_)) => significant.len().checked_sub(1),
                     Some(Token::RParen) => closed,
                     _ => None,
                 };
                 let begins = start.and_then(|start| start.checked_sub(1)).is_some_and(|at| {
-                    matches!(tokens[said[at]].token, Token::LParen | Token::Comma)
+                    matches!(tokens[significant[at]].token, Token::LParen | Token::Comma)
                 });
-                let is_function = begins && open.last().is_some_and(|(_, is_higher)| *is_higher);
+                let is_function =
+                    begins && open.last().is_some_and(|(_, takes_lambda)| *takes_lambda);
                 if !is_function {
                     tokens[idx].token = Token::CustomBinaryOperator(ARROW.to_string());
                 }
             }
             _ => {}
         }
-        said.push(idx);
+        significant.push(idx);
     }
 }
 
-/// Gives the operators that were marked their own kind.
+/// Replaces the marked operators with the JSON arrow operator.
 pub(crate) fn unmark_operators(statement: &mut impl VisitMut) {
     let _ = visit_expressions_mut(statement, |expr| {
         if let Expr::BinaryOp { op, .. } = expr
@@ -98,10 +100,10 @@ pub(crate) fn unmark_operators(statement: &mut impl VisitMut) {
     });
 }
 
-/// The call of a function of ours for an operator or another tool's function.
+/// Rewrites a JSON operator, or another engine's function, to a call of a built-in function.
 ///
 /// # Errors
-/// When a path has steps that are not supported.
+/// When a path has unsupported steps.
 pub(crate) fn rewrite_extraction(expr: &Expr) -> Result<Option<Expr>> {
     let (name, args) = match expr {
         Expr::BinaryOp { left, op: BinaryOperator::Arrow, right } => {
@@ -129,9 +131,9 @@ pub(crate) fn rewrite_extraction(expr: &Expr) -> Result<Option<Expr>> {
             (AS_KEYS, args)
         }
         Expr::Function(call) => {
-            let own = call.name.to_string().to_lowercase();
-            let own = GETTERS.iter().find(|(elsewhere, _)| *elsewhere == own);
-            let (Some((_, name)), FunctionArguments::List(list)) = (own, &call.args) else {
+            let getter = call.name.to_string().to_lowercase();
+            let getter = GETTERS.iter().find(|(alias, _)| *alias == getter);
+            let (Some((_, name)), FunctionArguments::List(list)) = (getter, &call.args) else {
                 return Ok(None);
             };
             let args = list.args.iter().map(|arg| match arg {
@@ -161,7 +163,7 @@ fn has_paths(args: &[&Expr]) -> bool {
     }
 }
 
-/// What a function of ours gets by keys, positions and paths.
+/// Builds the extraction call for arguments that are keys, positions or paths.
 fn extract_call(name: &str, json: &Expr, keys: &[&Expr]) -> Result<Expr> {
     if let (AS_KEYS, [path]) = (name, keys) {
         let found = build::call(COMPUTED_JSON, [json.clone(), (*path).clone()]);
@@ -222,7 +224,7 @@ fn path_of_braces(path: &Expr) -> Option<Vec<Expr>> {
     let steps = text.trim().strip_prefix('{')?.strip_suffix('}')?.split(',').map(|step| {
         let step = step.trim();
         match step.parse::<u32>() {
-            Ok(place) => build::number(place),
+            Ok(index) => build::number(index),
             Err(_) => build::text(step),
         }
     });
@@ -250,12 +252,12 @@ fn extract_by_steps(name: &str, json: &Expr, steps: &Expr) -> Option<Expr> {
 /// A step of a JSON Pointer (RFC 6901), such as `/a/0`.
 fn step_of_pointer(step: &str) -> Expr {
     match step.parse::<u32>() {
-        Ok(place) => build::number(place),
+        Ok(index) => build::number(index),
         Err(_) => build::text(step.replace("~1", "/").replace("~0", "~")),
     }
 }
 
-/// The path from the root that a literal is: `$.a.b`.
+/// The JSONPath in a literal such as `$.a.b`.
 fn path_in(key: &Expr) -> Option<&str> {
     text_in(key).filter(|text| starts_at_root(text))
 }

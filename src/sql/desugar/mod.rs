@@ -1,7 +1,7 @@
 //! Desugaring: replaces syntax that is shorthand for other syntax, before the binder runs.
 //!
-//! These rewrites know neither columns nor types; whatever depends on those belongs in the binder. They
-//! build nodes with [`build`], so they cannot fail to parse, and source spans survive.
+//! These rewrites know neither columns nor types; whatever depends on those belongs in the binder.
+//! They build nodes with [`build`], so they cannot fail to parse, and source spans survive.
 //!
 //! ```text
 //! a ^ b, TRY(CAST(..))            power(a, b), TRY_CAST(..)
@@ -46,13 +46,13 @@ use crate::sql::ast::visit::{flow, has, result, walk_mut};
 use crate::sql::binder::has_packed_operands;
 use crate::sql::parser::markers::{POSITIONAL, sample_of_tables};
 
-/// `swath_by_type(value, 'list', a, b)` stands for `a` if the value is a list, and otherwise for `b`.
-/// It leaves an overload of a rewrite or a built-in macro to the binder. The other kinds of types are
-/// 'string', 'interval', 'timestamptz' and 'datetime'.
+/// `swath_by_type(value, 'list', a, b)` stands for `a` if the value is a list, and otherwise for
+/// `b`. It leaves an overload of a rewrite or a built-in macro to the binder. The other kinds of
+/// types are 'string', 'interval', 'timestamptz' and 'datetime'.
 pub(crate) const BY_TYPE: &str = "swath_by_type";
 
-/// Some rewrites repeat an operand, so nested ones grow exponentially. A rewritten expression may have
-/// this many nodes, plus [`EXPR_GROWTH_MAX`] for each node of the original statement.
+/// Some rewrites repeat an operand, so nested ones grow exponentially. A rewritten expression may
+/// have this many nodes, plus [`EXPR_GROWTH_MAX`] for each node of the original statement.
 const EXPR_SIZE_BASE: usize = 100_000;
 const EXPR_GROWTH_MAX: usize = 32;
 
@@ -103,8 +103,8 @@ impl Functions<'_> {
     }
 }
 
-/// Rewrites a statement whose macros are expanded. Returns whether its result depends on the order of
-/// the rows in their files.
+/// Rewrites a statement whose macros are expanded. Returns whether its result depends on the order
+/// of the rows in their files.
 ///
 /// # Errors
 /// When an expression cannot be rewritten.

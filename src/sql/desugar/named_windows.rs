@@ -7,12 +7,12 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::sql::ast::visit::change_own;
+use crate::sql::ast::visit::change_outside_subqueries;
 
 /// Replaces the names of windows by their definitions.
 ///
 /// # Errors
-/// When a window is not there, or would be ordered or partitioned twice.
+/// When a window is not defined, or would be ordered or partitioned twice.
 pub(crate) fn inline_named_windows(
     select: &mut Select,
     order_by: &mut Option<OrderBy>,
@@ -43,10 +43,10 @@ pub(crate) fn inline_named_windows(
             None => Ok(()),
         }
     };
-    change_own(&mut select.projection, &mut inline)?;
-    change_own(order_by, &mut inline)?;
-    change_own(&mut select.distinct, &mut inline)?;
-    change_own(&mut select.qualify, &mut inline)
+    change_outside_subqueries(&mut select.projection, &mut inline)?;
+    change_outside_subqueries(order_by, &mut inline)?;
+    change_outside_subqueries(&mut select.distinct, &mut inline)?;
+    change_outside_subqueries(&mut select.qualify, &mut inline)
 }
 
 fn find<'a>(name: &Ident, known: &'a [(Ident, WindowSpec)]) -> Result<&'a WindowSpec> {
@@ -58,7 +58,7 @@ fn find<'a>(name: &Ident, known: &'a [(Ident, WindowSpec)]) -> Result<&'a Window
     })
 }
 
-/// Gives a window what the one that it names has.
+/// Copies the clauses of a named window into a window that refers to it.
 fn inherit(spec: &mut WindowSpec, known: &[(Ident, WindowSpec)]) -> Result<()> {
     let Some(name) = spec.window_name.take() else { return Ok(()) };
     let base = find(&name, known)?;

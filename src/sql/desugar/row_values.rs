@@ -1,8 +1,8 @@
 //! Comparisons of row values, such as `(a, b) IN ((1, 2), (3, 4))` and `(a, b) < (c, d)`.
 //!
 //! A row comparison becomes comparisons of the fields, with the three-valued logic of the standard.
-//! Fields are repeated, so a row is left as it is if their copies could differ.
-//! If a subquery has one struct column, rows are compared as structs, in which NULL fields are equal.
+//! Fields are repeated, so a row is left as it is if their copies could differ. If a subquery has
+//! one struct column, rows are compared as structs, in which NULL fields are equal.
 
 use datafusion::sql::sqlparser::ast::{BinaryOperator, Expr, Ident, Query, SelectItem};
 
@@ -24,10 +24,10 @@ pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> O
             compare_rows(row(left, functions)?, op, row(right, functions)?)?
         }
         Expr::InList { expr, list, negated } => {
-            let own = row(expr, functions)?;
+            let fields = row(expr, functions)?;
             let matches = list.iter().map(|other| {
-                let other = row(other, functions).filter(|other| other.len() == own.len())?;
-                Some(nested(equal(own, other)))
+                let other = row(other, functions).filter(|other| other.len() == fields.len())?;
+                Some(nested(equal(fields, other)))
             });
             let matches: Vec<Expr> = matches.collect::<Option<_>>()?;
             build::not_if(*negated, any_of(matches))
@@ -49,7 +49,8 @@ pub(super) fn rewrite_row_comparison(expr: &Expr, functions: Functions<'_>) -> O
     Some(nested(condition))
 }
 
-/// The disjunction of conditions. Rules take quadratic time for a deep tree, so a long one is balanced.
+/// The disjunction of conditions. Rules take quadratic time for a deep tree, so a long one is
+/// balanced.
 fn any_of(mut conditions: Vec<Expr>) -> Expr {
     const CHAIN_LEN_MAX: usize = 16;
     if conditions.len() > CHAIN_LEN_MAX {
@@ -84,11 +85,11 @@ fn opposite(op: &BinaryOperator) -> Option<BinaryOperator> {
 }
 
 /// `[NOT] (own op ANY (subquery))`, with three-valued logic.
-fn any_row(own: &[Expr], op: &BinaryOperator, subquery: &Query, negated: bool) -> Option<Expr> {
-    let holds = compare_rows(own, op, &subquery_row(own.len()))?;
+fn any_row(fields: &[Expr], op: &BinaryOperator, subquery: &Query, negated: bool) -> Option<Expr> {
+    let holds = compare_rows(fields, op, &subquery_row(fields.len()))?;
     let is_unknown = [nested(holds.clone()), subquery_struct()].map(build::is_null);
-    let unknown = exists_row(own.len(), subquery, is_unknown);
-    let found = exists_row(own.len(), subquery, [holds, compare_structs(own, op.clone())]);
+    let unknown = exists_row(fields.len(), subquery, is_unknown);
+    let found = exists_row(fields.len(), subquery, [holds, compare_structs(fields, op.clone())]);
     let branches = [(found, build::boolean(!negated)), (unknown, build::null())];
     Some(build::case(branches, Some(build::boolean(negated))))
 }
@@ -107,8 +108,8 @@ fn subquery_struct() -> Expr {
     subquery_row(1).remove(0)
 }
 
-fn compare_structs(own: &[Expr], op: BinaryOperator) -> Expr {
-    build::binary(Expr::Tuple(own.to_vec()), op, subquery_struct())
+fn compare_structs(fields: &[Expr], op: BinaryOperator) -> Expr {
+    build::binary(Expr::Tuple(fields.to_vec()), op, subquery_struct())
 }
 
 /// Whether a query has a row that meets a condition, which has the two forms of [`BY_ROW_SHAPE`].
@@ -133,10 +134,10 @@ pub(super) fn rewrite_in_as_exists(condition: &mut Expr, functions: Functions<'_
         Expr::InSubquery { expr, subquery, negated: false }
             if !functions.has_volatile_call(expr) =>
         {
-            if let Some(own) = row(expr, functions) {
-                let on_fields = equal(&subquery_row(own.len()), own);
-                let on_struct = compare_structs(own, BinaryOperator::Eq);
-                *condition = exists_row(own.len(), subquery, [on_fields, on_struct]);
+            if let Some(fields) = row(expr, functions) {
+                let on_fields = equal(&subquery_row(fields.len()), fields);
+                let on_struct = compare_structs(fields, BinaryOperator::Eq);
+                *condition = exists_row(fields.len(), subquery, [on_fields, on_struct]);
             }
         }
         _ => {}

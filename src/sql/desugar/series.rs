@@ -12,7 +12,7 @@ use crate::functions::json::entries;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build::{self, alias};
 use crate::sql::ast::inspect::{expr_of, is_called, is_subquery, only_arg};
-use crate::sql::ast::visit::{has_own, walk_mut};
+use crate::sql::ast::visit::{has_outside_subqueries, walk_mut};
 use crate::sql::binder::identifiers::mentioned;
 use crate::sql::statement::Statement;
 
@@ -24,15 +24,15 @@ pub(crate) fn series_function(table: &TableFactor) -> Option<String> {
     let TableFactor::Table { name, alias, args: Some(_), .. } = table else { return None };
     let name = name.to_string().to_lowercase();
     let is_unnamed = alias.as_ref().is_none_or(|alias| match &alias.columns[..] {
-        [own] => own.name.value == name || own.name == alias.name,
+        [column] => column.name.value == name || column.name == alias.name,
         columns => columns.is_empty(),
     });
     (is_unnamed && has_property(&name, Property::Series)).then_some(name)
 }
 
 /// Names the column of each series after its function, or after its table as in
-/// `generate_series(1, 3) AS i`, unless the statement refers to `value`. A series whose bounds are not
-/// constant becomes a list that is unnested.
+/// `generate_series(1, 3) AS i`, unless the statement refers to `value`. A series whose bounds are
+/// not constant becomes a list that is unnested.
 pub(super) fn name_series(statement: &mut Statement) {
     struct Series {
         used: HashSet<String>,
@@ -94,7 +94,9 @@ fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
         _ => false,
     };
     let (name, args) = match table {
-        TableFactor::Table { name, args: Some(given), .. } if has_own(&given.args, is_by_row) => {
+        TableFactor::Table { name, args: Some(given), .. }
+            if has_outside_subqueries(&given.args, is_by_row) =>
+        {
             (name, &given.args)
         }
         TableFactor::Function { name, args, lateral: true, .. } => (name, args),
@@ -107,8 +109,9 @@ fn list_of(table: &TableFactor) -> Option<(String, Expr)> {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(stop)),
         step,
     ] = &mut args[..]
-        && has_own(&*step, |part| matches!(part, Expr::Interval(_)))
-        && (has_own(&*start, is_subquery) || has_own(&*stop, is_subquery))
+        && has_outside_subqueries(&*step, |part| matches!(part, Expr::Interval(_)))
+        && (has_outside_subqueries(&*start, is_subquery)
+            || has_outside_subqueries(&*stop, is_subquery))
     {
         (*start, *stop) = (as_timestamp(start), as_timestamp(stop));
     }
@@ -124,7 +127,8 @@ fn as_timestamp(bound: &Expr) -> Expr {
     build::call("coalesce", [bound.clone(), timestamp])
 }
 
-/// `SELECT unnest(range(n))` takes its rows from the table `range(n)`, and makes no list of them first.
+/// `SELECT unnest(range(n))` takes its rows from the table `range(n)`, without building a list
+/// first.
 pub(super) fn rewrite_unnested_series(select: &mut Select) {
     let ([item], []) = (&select.projection[..], &select.from[..]) else { return };
     let Some(Expr::Function(call)) = expr_of(item) else { return };

@@ -5,9 +5,9 @@ use datafusion::sql::sqlparser::ast::{Expr, GroupByExpr, Query, Select, SetExpr}
 use super::Functions;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{expr_of, is_called};
-use crate::sql::ast::visit::{has, has_own};
+use crate::sql::ast::visit::{has, has_outside_subqueries};
 
-/// Whether a SELECT gives a row for each of its tables' for which its WHERE holds.
+/// Whether a SELECT has no DISTINCT, GROUP BY, HAVING or QUALIFY.
 fn is_plain(select: &Select) -> bool {
     select.distinct.is_none()
         && select.having.is_none()
@@ -28,7 +28,7 @@ pub(super) fn inline_scalar_subquery(subquery: &Query, functions: Functions<'_>)
         && subquery.fetch.is_none();
     let is_column = |expr: &Expr| matches!(expr, Expr::Identifier(_) | Expr::CompoundIdentifier(_));
     let is_window_or_unnest = |expr: &Expr| matches!(expr, Expr::Function(call) if call.over.is_some() || is_called(call, "unnest"));
-    let is_same = has_own(value, is_column)
+    let is_same = has_outside_subqueries(value, is_column)
         && !has(value, |part| functions.is_aggregate_call(part) || is_window_or_unnest(part))
         && functions.is_repeatable(value);
     (is_value && is_same).then(|| Expr::Nested(Box::new(value.clone())))

@@ -10,14 +10,14 @@ use datafusion::sql::sqlparser::ast::{
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{is_called, text_in, unparenthesized};
 
-/// What a pattern stands for.
+/// The translation of a pattern.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Part {
     /// A part of a format.
     Format(&'static str),
     /// A string that an expression computes.
     Computed(Field),
-    /// What is not known here: it is an error, and not a text.
+    /// An unsupported pattern. It is an error, and not literal text.
     Unknown,
 }
 
@@ -84,8 +84,8 @@ fn format_time(time: &Expr, format: &str) -> Expr {
     build::call("to_char", [time.clone(), build::text(format)])
 }
 
-/// Patterns of PostgreSQL that mean the same in capitals and small letters.
-const OF_POSTGRES: [(&str, Part); 36] = [
+/// The patterns of PostgreSQL that are case-insensitive.
+const POSTGRES_PATTERNS: [(&str, Part); 36] = [
     ("FM", Format("")),
     ("YYYY", Format("%Y")),
     ("YY", Format("%y")),
@@ -124,8 +124,8 @@ const OF_POSTGRES: [(&str, Part); 36] = [
     ("I", Unknown),
 ];
 
-/// Those of which the letters are those of the text.
-const OF_POSTGRES_SPELLED: [(&str, Part); 16] = [
+/// The patterns of PostgreSQL whose case decides that of the output.
+const POSTGRES_CASED_PATTERNS: [(&str, Part); 16] = [
     ("Month", Format("%B")),
     ("MONTH", Computed(Upper("%B"))),
     ("month", Computed(Lower("%B"))),
@@ -145,7 +145,7 @@ const OF_POSTGRES_SPELLED: [(&str, Part); 16] = [
 ];
 
 /// Patterns of Java and Spark.
-const OF_JAVA: [(&str, Part); 19] = [
+const JAVA_PATTERNS: [(&str, Part); 19] = [
     ("yyyy", Format("%Y")),
     ("y", Format("%Y")),
     ("yy", Format("%y")),
@@ -167,24 +167,24 @@ const OF_JAVA: [(&str, Part); 19] = [
     ("a", Format("%p")),
 ];
 
-/// Whose templates they are.
+/// The syntax of a template.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Dialect {
     Postgres,
     Java,
 }
 
-/// The parts of a template: patterns with what they stand for, and texts.
+/// The parts of a template: patterns with their translations, and literal text.
 type Parts<'a> = Vec<(&'a str, Option<Part>)>;
 
-/// A template in its parts; None if it is a format already.
+/// Splits a template into its parts. `None` if it is already a strftime format.
 fn parts_of(template: &str, dialect: Dialect) -> Option<Parts<'_>> {
     if template.contains('%') {
         return None;
     }
     let (quote, caseless, spelled) = match dialect {
-        Dialect::Postgres => ('"', &OF_POSTGRES[..], &OF_POSTGRES_SPELLED[..]),
-        Dialect::Java => ('\'', &[][..], &OF_JAVA[..]),
+        Dialect::Postgres => ('"', &POSTGRES_PATTERNS[..], &POSTGRES_CASED_PATTERNS[..]),
+        Dialect::Java => ('\'', &[][..], &JAVA_PATTERNS[..]),
     };
     let (mut parts, mut rest) = (Vec::new(), template);
     while let Some(first) = rest.chars().next() {
@@ -216,7 +216,7 @@ fn parts_of(template: &str, dialect: Dialect) -> Option<Parts<'_>> {
     parts.iter().any(|(_, part)| part.is_some()).then_some(parts)
 }
 
-/// The value, and the parts of the template that a call has.
+/// The formatted value of a call, and the parts of its template.
 fn call_of(function: &Function) -> Option<(&Expr, Parts<'_>)> {
     let dialect = match is_called(function, "date_format") {
         true => Dialect::Java,
@@ -237,7 +237,7 @@ fn call_of(function: &Function) -> Option<(&Expr, Parts<'_>)> {
     Some((value, parts_of(text_in(unparenthesized(template))?, dialect)?))
 }
 
-/// The first pattern of a call that is not known.
+/// The first unsupported pattern in the template of a call.
 pub(crate) fn unknown_pattern(function: &Function) -> Option<&str> {
     let reads = ["to_date", "to_timestamp"].iter().any(|name| is_called(function, name));
     let is_unknown = |part: &Option<Part>| match part {
@@ -249,7 +249,7 @@ pub(crate) fn unknown_pattern(function: &Function) -> Option<&str> {
     parts.into_iter().find(|(_, part)| is_unknown(part)).map(|(pattern, _)| pattern)
 }
 
-/// A call with a template as one with formats.
+/// Rewrites a call with a template to calls with strftime formats.
 pub(crate) fn rewrite_template_call(function: &Function) -> Option<Expr> {
     let (value, parts) = call_of(function)?;
     let mut strings: Vec<Expr> = Vec::new();
@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_is_said() {
+    fn unsupported_patterns_are_reported() {
         let check = |call: &str, expected: Option<&str>| {
             let Ok(Expr::Function(function)) = parse_with(call, |parser| parser.parse_expr())
             else {

@@ -5,8 +5,8 @@
 //!   INSERT INTO t SELECT * FROM read_csv('a.csv', header => true, delimiter => ';')
 //! ```
 //!
-//! JSON keys are matched with columns by name, and the columns of other formats by position. Text is
-//! read with the types of the table, so that no inferred type changes a value on its way.
+//! JSON keys are matched with columns by name, and the columns of other formats by position. Text
+//! is read with the types of the table, so that no inferred type changes a value on its way.
 
 use datafusion::arrow::datatypes::Field;
 use datafusion::sql::sqlparser::ast::{
@@ -129,7 +129,10 @@ impl CopiedColumns {
                     scalars.map(|field| (field.name().to_lowercase(), viewed(field.data_type())));
                 options.types.extend(types);
                 // A string keeps its quotes in a JSON column.
-                let json = self.columns.iter().filter(|(_, own)| *own == Some(LogicalType::Json));
+                let json = self
+                    .columns
+                    .iter()
+                    .filter(|(_, declared)| *declared == Some(LogicalType::Json));
                 let json = json.map(|(field, _)| (field.name().to_lowercase(), LogicalType::Json));
                 options.logical_types.extend(json);
                 options.allows_unused_types = true;

@@ -93,7 +93,7 @@ fn arguments(table: &ExternalTable, function: &str) -> Result<Vec<FunctionArg>> 
     Ok([FunctionArg::Unnamed(FunctionArgExpr::Expr(locations))].into_iter().chain(named).collect())
 }
 
-/// One option as the reading functions write it; `format.has_header` is `header`.
+/// One option as an argument of a table function; `format.has_header` is `header`.
 fn option(key: &str, value: &Value) -> Result<(&'static str, OptionValue)> {
     let lower = key.to_lowercase();
     let name = lower.rsplit('.').next().unwrap_or(&lower);

@@ -27,7 +27,7 @@ use crate::sql::ast::inspect::args_of_call;
 use crate::sql::ast::visit::{flow, result, walk_mut};
 use crate::sql::binder::identifiers::{name_parts, view_key};
 use crate::sql::desugar::derived_tables;
-use crate::sql::parser::markers::{ANSWER_OF, is_marker};
+use crate::sql::parser::markers::{NESTED_STATEMENT, is_marker};
 use crate::sql::statement::Statement;
 use crate::sql::statement::table_names::{
     CteScopes, DEFAULT_SCHEMA, change_references, other_schema,
@@ -36,7 +36,7 @@ use crate::sql::statement::table_names::{
 /// A dataset that a statement reads.
 #[derive(Debug, Clone)]
 pub(crate) struct Source {
-    /// The number that stands for it.
+    /// The number that errors refer to.
     pub id: u64,
     /// The name that replaces it in the statement.
     pub table: String,
@@ -44,7 +44,7 @@ pub(crate) struct Source {
     pub locations: Vec<String>,
     /// The options.
     pub options: ReadOptions,
-    /// What the statement wants of it.
+    /// How the statement uses it.
     pub purpose: Purpose,
 }
 
@@ -91,32 +91,32 @@ const AFTER_READ_FUNCTIONS: [&str; 5] =
 const TABLE_FUNCTION_COUNT: usize =
     BEFORE_READ_FUNCTIONS.len() + FORMATS.len() + AFTER_READ_FUNCTIONS.len();
 
-/// What a statement wants of a dataset.
+/// How a statement uses a dataset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// Its rows.
     Read,
-    /// How its files are written: `sniff('path')`.
+    /// The detected format of its files: `sniff('path')`.
     Sniff,
     /// The same in DuckDB's columns: `sniff_csv('path')`.
     SniffCsv,
     /// Something that needs only its listing, such as `glob('path')` or `read_text('path')`.
     Listed(ListedFunction),
-    /// What cannot be read: `rejects('path')`.
+    /// Its invalid rows: `rejects('path')`.
     Rejects,
-    /// All that is wrong with it: `check('path')`.
+    /// All of its problems: `check('path')`.
     Check,
     /// Its files: `files('path')`.
     Files,
     /// Its partitions: `partitions('path')`.
     Partitions,
-    /// What the footers of its Parquet files say: `parquet_metadata('path')`.
+    /// The footers of its Parquet files: `parquet_metadata('path')`.
     Parquet,
     /// The commits of a Delta Lake or Iceberg table: `history('path')`.
     History,
-    /// The rows of the materialized view whose name stands in the place of the location.
+    /// The rows of a materialized view. The location is the name of the view.
     MaterializedView,
-    /// The answer of a statement, which stands in the place of the location: `FROM (DESCRIBE t)`.
+    /// The result of a nested statement, as in `FROM (DESCRIBE t)`. The location is its SQL text.
     Answer,
 }
 
@@ -132,7 +132,7 @@ impl Purpose {
             "partitions" => Some(Purpose::Partitions),
             "parquet_metadata" => Some(Purpose::Parquet),
             "history" => Some(Purpose::History),
-            _ if is_marker(name, ANSWER_OF) => Some(Purpose::Answer),
+            _ if is_marker(name, NESTED_STATEMENT) => Some(Purpose::Answer),
             _ => ListedFunction::named(name).map(Purpose::Listed),
         }
     }
@@ -160,16 +160,16 @@ pub(crate) struct Context<'a> {
     pub rejecting: &'a dyn Fn(&[String]) -> Option<ReadOptions>,
     /// Options that are set for all locations, by name.
     pub defaults: &'a [(String, OptionValue)],
-    /// Reads a type's name as SQL does.
+    /// Parses the name of a SQL type.
     pub parse_type: ParseType<'a>,
-    /// Gives out numbers for datasets.
+    /// Allocates dataset IDs.
     pub next_id: &'a mut dyn FnMut() -> u64,
 }
 
 /// Replaces the locations in a statement and returns them.
 ///
 /// # Errors
-/// When a reading function is called wrongly.
+/// When a table function has invalid arguments.
 pub(crate) fn bind(statement: &mut Statement, context: Context<'_>) -> Result<Vec<Source>> {
     let mut binder = Binder { context, sources: Vec::new(), ctes: CteScopes::default(), views: 0 };
     result(walk_mut(statement, &mut binder))?;
@@ -180,7 +180,7 @@ struct Binder<'a> {
     context: Context<'a>,
     sources: Vec<Source>,
     ctes: CteScopes,
-    /// Views put in so far.
+    /// The views that have been inlined so far.
     views: usize,
 }
 
@@ -199,7 +199,7 @@ fn each_table(
     walk_mut(query, &mut Each(change))
 }
 
-/// More views than this in one statement are views that name each other.
+/// A statement that inlines more views than this is assumed to have a cycle of views.
 const VIEWS_MAX: usize = 1000;
 
 impl VisitorMut for Binder<'_> {
@@ -221,7 +221,7 @@ impl VisitorMut for Binder<'_> {
 }
 
 impl Binder<'_> {
-    /// Puts the query of a view in the place of its name.
+    /// Replaces the name of a view with its query.
     fn expand_view(&mut self, table: &mut TableFactor) -> Result<bool> {
         let TableFactor::Table { name, alias, args: None, sample, .. } = table else {
             return Ok(false);
@@ -301,7 +301,7 @@ impl Binder<'_> {
                     options.as_written = Some(written.join(", "));
                 }
                 if purpose == Purpose::Answer {
-                    self.check_answer(&locations)?;
+                    self.check_nested_statement(&locations)?;
                 }
                 let is_bare = purpose == Purpose::Rejects && args.args.len() == 1;
                 let earlier = is_bare.then(|| (self.context.rejecting)(&locations)).flatten();
@@ -317,20 +317,20 @@ impl Binder<'_> {
             },
         };
         if alias.is_none() {
-            let own = match purpose {
+            let default_alias = match purpose {
                 Purpose::Listed(_) => name.to_string().to_lowercase(),
                 _ => stem(&locations[0]),
             };
-            *alias = Some(build::alias(build::name(own)));
+            *alias = Some(build::alias(build::name(default_alias)));
         }
         *name = ObjectName::from(vec![build::name(self.add(locations, options, purpose))]);
         *args = None;
         Ok(())
     }
 
-    /// Refuses statements within this one that would change something, or name a table of a WITH around them, which
-    /// they do not see.
-    fn check_answer(&self, statement: &[String]) -> Result<()> {
+    /// Rejects a nested statement that would change something, or that names an enclosing CTE,
+    /// which it cannot see.
+    fn check_nested_statement(&self, statement: &[String]) -> Result<()> {
         let text = statement.join(" ").to_lowercase();
         let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
         let verb = words.next().unwrap_or_default();
@@ -359,7 +359,7 @@ impl Binder<'_> {
         Ok(options)
     }
 
-    /// The table that stands for a location; the same location twice is one table.
+    /// The table that replaces a location. Repeated locations share one table.
     fn add(&mut self, locations: Vec<String>, options: ReadOptions, purpose: Purpose) -> String {
         let same = |source: &&Source| {
             (&source.locations, source.purpose) == (&locations, purpose)
@@ -374,7 +374,7 @@ impl Binder<'_> {
         table
     }
 
-    /// The location that a name stands for, if it is no table.
+    /// The location that a name refers to, if it is not a table.
     fn location_of(&self, name: &ObjectName) -> Result<Option<String>> {
         let parts: Vec<&Ident> = name.0.iter().filter_map(ObjectNamePart::as_ident).collect();
         if let [only] = parts[..] {
@@ -408,7 +408,7 @@ impl Binder<'_> {
         Ok(None)
     }
 
-    /// Reads the arguments of `read_csv(...)` and its kin.
+    /// Reads the arguments of `read_csv(...)` and similar functions.
     fn call(
         &self,
         function: &str,
@@ -463,11 +463,12 @@ impl Binder<'_> {
     }
 }
 
-/// Checks a view under a search path. `(DESCRIBE t)` is held as a string, so its names cannot be pinned.
+/// Checks a view under a search path. `(DESCRIBE t)` is held as a string, so its names cannot be
+/// pinned.
 pub(crate) fn check_no_nested_statement(view: &Query) -> Result<()> {
     result(each_table(&mut view.clone(), &mut |table| match table {
         TableFactor::Table { name, args: Some(_), .. }
-            if is_marker(&name.to_string(), ANSWER_OF) =>
+            if is_marker(&name.to_string(), NESTED_STATEMENT) =>
         {
             Err(Error::unsupported("a view over DESCRIBE, SUMMARIZE or SHOW under a search path")
                 .hint("RESET search_path, and qualify the table with its schema"))
@@ -498,7 +499,7 @@ fn value(expr: &Expr) -> Result<OptionValue> {
         },
         // Macros put their arguments in parentheses.
         Expr::Nested(inner) => value(inner)?,
-        // A double-quoted text is an identifier to the parser.
+        // A double-quoted string is an identifier to the parser.
         Expr::Identifier(ident) if ident.quote_style == Some('"') => {
             OptionValue::Text(ident.value.clone())
         }

@@ -152,9 +152,9 @@ impl VisitorMut for Substitution {
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
         match &*expr {
-            Expr::Lambda(lambda) => {
-                self.shadowed.extend(lambda.params.iter().map(|own| own.name.value.to_lowercase()))
-            }
+            Expr::Lambda(lambda) => self
+                .shadowed
+                .extend(lambda.params.iter().map(|node| node.name.value.to_lowercase())),
             Expr::CompoundFieldAccess { access_chain, .. } => {
                 for access in access_chain.iter().rev() {
                     if let AccessExpr::Dot(field) = access {
@@ -169,7 +169,7 @@ impl VisitorMut for Substitution {
 
     fn post_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<()> {
         let replacement = match &*expr {
-            own if self.fields.pop_if(|field| std::ptr::eq(*field, own)).is_some() => None,
+            node if self.fields.pop_if(|field| std::ptr::eq(*field, node)).is_some() => None,
             Expr::Identifier(name) => self.argument(name),
             Expr::CompoundIdentifier(parts) => self.access(parts, None),
             Expr::Function(call) if call.name.0.len() > 1 => self.method_call(call),

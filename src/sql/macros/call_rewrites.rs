@@ -194,13 +194,13 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
         return Ok(());
     };
     let aggregate = aggregate.value.clone().into_string().unwrap_or_default().to_lowercase();
-    let own = match aggregate.as_str() {
+    let list_function = match aggregate.as_str() {
         "group_concat" | "listagg" => "list_string_agg".to_string(),
         other => format!("list_{other}"),
     };
     let is_known = rest.is_empty() && AGGREGATES.contains(&aggregate.as_str())
         || rest.len() == 1 && aggregate == QUANTILE
-        || find_builtin(&own, 1 + rest.len()).is_some();
+        || find_builtin(&list_function, 1 + rest.len()).is_some();
     if !is_known {
         return Err(Error::sql(format!("{name} does not support the aggregate '{aggregate}'"))
             .with_code(ErrorCode::InvalidParameterValue)
@@ -209,7 +209,7 @@ pub(super) fn rewrite_list_aggregate(function: &mut Function) -> Result<()> {
             ));
     }
     list.args.remove(1);
-    function.name = ObjectName::from(vec![Ident::new(own)]);
+    function.name = ObjectName::from(vec![Ident::new(list_function)]);
     Ok(())
 }
 
@@ -251,8 +251,8 @@ pub(super) fn split_quantile_list(function: &Function) -> Option<Expr> {
     Some(build::case([(has_values, build::array(fractions.elem.iter().map(call)))], None))
 }
 
-/// Rewrites `regexp_extract(string, pattern, ['a', 'b'] [, options])` to a struct with one field per
-/// group, and the same call of `regexp_extract_all` to a list of such structs.
+/// Rewrites `regexp_extract(string, pattern, ['a', 'b'] [, options])` to a struct with one field
+/// per group, and the same call of `regexp_extract_all` to a list of such structs.
 pub(super) fn extract_named_groups(function: &str, args: &[Expr], names: &[Expr]) -> Expr {
     const MATCH: &str = "__swath_match";
     let group = |idx: usize| {

@@ -44,22 +44,22 @@ const EXPANSIONS_MAX: usize = 10_000;
 /// How deep nested macros are searched for aggregates.
 const NESTING_MAX: usize = 8;
 
-/// Expands the macros in a statement. `is_aggregate` tells by lower-case name whether a function is
-/// an aggregate or a window function, and `is_registered` whether it exists at all.
-/// `evaluate` turns a constant expression into a literal. Returns the macros and variables of `own`
+/// Expands the macros in a statement. `is_aggregate` decides by lower-case name whether a function
+/// is an aggregate or a window function, and `is_registered` whether it exists at all. `evaluate`
+/// turns a constant expression into a literal. Returns the macros and variables of `session_macros`
 /// that were used.
 ///
 /// # Errors
 /// When a macro is recursive or is called incorrectly.
 pub(crate) fn expand(
     statement: &mut Statement,
-    own: &Macros,
+    session_macros: &Macros,
     is_aggregate: &dyn Fn(&str) -> bool,
     is_registered: &dyn Fn(&str) -> bool,
     evaluate: &dyn Fn(&Expr) -> Result<Expr>,
 ) -> Result<Macros> {
     let mut expander = Expander {
-        own,
+        session_macros,
         is_aggregate,
         is_registered,
         evaluate,
@@ -68,12 +68,12 @@ pub(crate) fn expand(
         is_folding: false,
     };
     result(walk_mut(statement, &mut expander))?;
-    super::named_types::expand_types(statement, own);
+    super::named_types::expand_types(statement, session_macros);
     Ok(expander.used)
 }
 
 struct Expander<'a> {
-    own: &'a Macros,
+    session_macros: &'a Macros,
     is_aggregate: &'a dyn Fn(&str) -> bool,
     is_registered: &'a dyn Fn(&str) -> bool,
     evaluate: &'a dyn Fn(&Expr) -> Result<Expr>,
@@ -88,9 +88,9 @@ impl Expander<'_> {
         let [ObjectNamePart::Identifier(name)] = &name.0[..] else { return None };
         let key = (name.value.to_lowercase(), arg_count);
         let builtin = || find_builtin(&key.0, arg_count).filter(|_| !self.is_replaced(&key.0));
-        self.own.get(&key).or_else(builtin).or_else(|| {
+        self.session_macros.get(&key).or_else(builtin).or_else(|| {
             // Trailing parameters may have defaults.
-            self.own
+            self.session_macros
                 .iter()
                 .find(|((name, _), made)| {
                     *name == key.0
@@ -104,28 +104,29 @@ impl Expander<'_> {
     /// Whether a program's function or a macro takes the place of a built-in one.
     fn is_replaced(&self, name: &str) -> bool {
         has_property(name, Property::Replaceable)
-            && ((self.is_registered)(name) || self.own.keys().any(|(own, _)| own == name))
+            && ((self.is_registered)(name)
+                || self.session_macros.keys().any(|(key_name, _)| key_name == name))
     }
 
     /// Turns `main.f(x)` into `f(x)` if a macro of the session accepts that call. Otherwise it is a
     /// method call on a column named `main`.
     fn unqualify_call(&self, expr: &mut Expr) {
-        let is_own = |call: &Function| {
+        let is_session_macro = |call: &Function| {
             call.name.0.last().and_then(ObjectNamePart::as_ident).is_some_and(|name| {
                 let name = name.value.to_lowercase();
-                self.own.keys().any(|(own, _)| *own == name)
+                self.session_macros.keys().any(|(key_name, _)| *key_name == name)
                     && self.find(&build::object_name(name), arguments(call).len()).is_some()
             })
         };
         match expr {
-            Expr::Function(call) if is_in_main(&call.name) && is_own(&*call) => {
+            Expr::Function(call) if is_in_main(&call.name) && is_session_macro(&*call) => {
                 call.name.0.remove(0);
             }
             Expr::CompoundFieldAccess { root, access_chain } => {
                 if let Expr::Identifier(schema) = root.as_ref()
                     && schema.value.eq_ignore_ascii_case(MAIN_SCHEMA)
                     && let [AccessExpr::Dot(Expr::Function(call)), _, ..] = &access_chain[..]
-                    && is_own(call)
+                    && is_session_macro(call)
                 {
                     **root = Expr::Function(call.clone());
                     access_chain.remove(0);
@@ -137,13 +138,13 @@ impl Expander<'_> {
 
     /// Records the use of a variable, or of all macros of a lower-case name.
     fn record_use(&mut self, name: String) {
-        for (key, defined) in self.own.range((name.clone(), 0)..=(name, usize::MAX)) {
+        for (key, defined) in self.session_macros.range((name.clone(), 0)..=(name, usize::MAX)) {
             self.used.entry(key.clone()).or_insert_with(|| defined.clone());
         }
     }
 
     fn count(&mut self, name: &ObjectName) -> Result<()> {
-        if !self.own.is_empty() {
+        if !self.session_macros.is_empty() {
             self.record_use(written_name(name).to_lowercase());
         }
         self.expansion_count += 1;
@@ -194,7 +195,7 @@ impl Expander<'_> {
             ("getvariable", [Expr::Value(name)]) => {
                 let name = name.value.clone().into_string().unwrap_or_default();
                 // Otherwise the call stays, because a view may be read after the variable is set.
-                if let Some(value) = variable_value(self.own, &name) {
+                if let Some(value) = variable_value(self.session_macros, &name) {
                     *expr = value;
                     self.record_use(variable_key(&name));
                 }
@@ -210,7 +211,9 @@ impl Expander<'_> {
         let mut body = body.clone();
         check_names(&name, names, &named)?;
         // No built-in macro uses an argument inside a lambda or a subquery.
-        if self.own.keys().any(|(own, _)| *own == lower) && hygiene::may_capture(&body) {
+        if self.session_macros.keys().any(|(key_name, _)| *key_name == lower)
+            && hygiene::may_capture(&body)
+        {
             for argument in args.iter_mut().chain(named.iter_mut().map(|(_, value)| value)) {
                 hygiene::annotate_argument(argument, self.expansion_count);
             }
@@ -224,7 +227,8 @@ impl Expander<'_> {
         self.count(&name)
     }
 
-    /// Turns a constant list into a literal, in the calls that become one call for each of its items.
+    /// Turns a constant list into a literal, in the calls that become one call for each of its
+    /// items.
     fn fold_list_argument(&mut self, call: &mut Function) -> Result<()> {
         let name = call.name.to_string().to_lowercase();
         let position = match name.as_str() {
@@ -284,8 +288,8 @@ impl Expander<'_> {
                 if self.find(name, 2).is_none() {
                     return Err(date_parts::invalid_part_error(function, part));
                 }
-                let in_zone = |own: &Expr, other: &Expr| {
-                    build::call(IN_ZONE_OF, [own.clone(), other.clone()])
+                let in_zone = |time_arg: &Expr, other: &Expr| {
+                    build::call(IN_ZONE_OF, [time_arg.clone(), other.clone()])
                 };
                 *args = vec![in_zone(&args[1], &args[2]), in_zone(&args[2], &args[1])];
             }
@@ -303,14 +307,14 @@ impl Expander<'_> {
             }
             // Spares the usual call the second form, which repeats the arguments.
             ("strftime", [_, Expr::Value(_)])
-                if !self.own.contains_key(&(function.to_string(), 2)) =>
+                if !self.session_macros.contains_key(&(function.to_string(), 2)) =>
             {
                 *name = build::object_name("strftime_value");
             }
             ("time_bucket", [width, rest @ ..]) => {
                 if let [_, start] = rest
                     && date_parts::is_time_zone(start)
-                    && !self.own.contains_key(&(function.to_string(), 3))
+                    && !self.session_macros.contains_key(&(function.to_string(), 3))
                 {
                     *name = build::object_name("time_bucket_in_zone");
                 }
@@ -364,8 +368,8 @@ impl Expander<'_> {
             }
             if let Some(filter) = call.filter.clone() {
                 inner.filter = Some(match inner.filter.take() {
-                    Some(own) => Box::new(Expr::BinaryOp {
-                        left: Box::new(Expr::Nested(own)),
+                    Some(existing) => Box::new(Expr::BinaryOp {
+                        left: Box::new(Expr::Nested(existing)),
                         op: BinaryOperator::And,
                         right: Box::new(Expr::Nested(filter)),
                     }),
@@ -485,8 +489,8 @@ impl VisitorMut for Expander<'_> {
 /// `arg_max` does, the keys of the call break its ties.
 fn add_clause(clauses: &mut Vec<FunctionArgumentClause>, clause: &FunctionArgumentClause) {
     use FunctionArgumentClause::OrderBy;
-    match (clauses.iter_mut().find(|own| matches!(own, OrderBy(_))), clause) {
-        (Some(OrderBy(own)), OrderBy(keys)) => own.extend(keys.iter().cloned()),
+    match (clauses.iter_mut().find(|existing| matches!(existing, OrderBy(_))), clause) {
+        (Some(OrderBy(existing)), OrderBy(keys)) => existing.extend(keys.iter().cloned()),
         _ => clauses.push(clause.clone()),
     }
 }

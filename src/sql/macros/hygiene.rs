@@ -1,7 +1,7 @@
 //! Macro hygiene: an argument keeps the meaning that it has where the macro is called.
 //!
-//! If the body of a macro has a subquery or a lambda, their names could capture an argument. The body
-//! and the arguments are then annotated with the id of the call, for the binder.
+//! If the body of a macro has a subquery or a lambda, their names could capture an argument. The
+//! body and the arguments are then annotated with the id of the call, for the binder.
 
 use datafusion::sql::sqlparser::ast;
 

@@ -69,10 +69,11 @@ pub(crate) fn updated(used: &Macros, mut current: Macros) -> Option<Macros> {
 
 /// The name and syntax of each of a session's own macros, sorted by name. The forms of an
 /// overloaded macro are joined with " or ".
-pub(crate) fn signatures(own: &Macros) -> impl Iterator<Item = (String, String)> {
+pub(crate) fn signatures(session_macros: &Macros) -> impl Iterator<Item = (String, String)> {
     let mut forms: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-    for ((name, _), defined) in
-        own.iter().filter(|((name, _), _)| !is_variable(name) && type_name(name).is_none())
+    for ((name, _), defined) in session_macros
+        .iter()
+        .filter(|((name, _), _)| !is_variable(name) && type_name(name).is_none())
     {
         let args: Vec<_> = defined.args.iter().map(|arg| arg.name.value.as_str()).collect();
         forms.entry(name).or_default().push(format!("{name}({})", args.join(", ")));
@@ -120,13 +121,13 @@ mod tests {
     use crate::sql::statement::Statement;
 
     fn check(sql: &str, expected: &str) {
-        let mut own = Macros::new();
+        let mut session_macros = Macros::new();
         let mut last = String::new();
         for mut statement in crate::sql::parser::parse(sql).expect("parses") {
             match &statement {
-                Statement::CreateMacro(create) => own.extend(define_macros(create)),
+                Statement::CreateMacro(create) => session_macros.extend(define_macros(create)),
                 Statement::SetVariable(name, value) => {
-                    own.extend([define_variable(name, Expr::clone(value))]);
+                    session_macros.extend([define_variable(name, Expr::clone(value))]);
                 }
                 _ => {}
             }
@@ -134,9 +135,13 @@ mod tests {
                 continue;
             }
             let is_aggregate = |name: &str| ["avg", "array_agg", "count"].contains(&name);
-            last = match expand(&mut statement, &own, &is_aggregate, &is_aggregate, &|value| {
-                Ok(value.clone())
-            }) {
+            last = match expand(
+                &mut statement,
+                &session_macros,
+                &is_aggregate,
+                &is_aggregate,
+                &|value| Ok(value.clone()),
+            ) {
                 Ok(_) => statement.as_query().expect("a query").to_string(),
                 Err(error) => error.message().to_string(),
             };

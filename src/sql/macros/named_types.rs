@@ -1,5 +1,5 @@
-//! CREATE TYPE. A named type is stored as the macro `CAST(NULL AS type)`, under a name that no other
-//! macro can have. Tables hold the type itself, so they do not depend on the name.
+//! CREATE TYPE. A named type is stored as the macro `CAST(NULL AS type)`, under a name that no
+//! other macro can have. Tables hold the type itself, so they do not depend on the name.
 
 use std::ops::ControlFlow;
 
@@ -32,42 +32,42 @@ pub(crate) fn define_type(create: &CreateType) -> ((String, usize), Macro) {
 }
 
 /// Replaces the names of types in casts and column definitions by their definitions.
-pub(crate) fn expand_types(statement: &mut Statement, own: &Macros) {
-    if !own.keys().any(|(name, _)| type_name(name).is_some()) {
+pub(crate) fn expand_types(statement: &mut Statement, session_macros: &Macros) {
+    if !session_macros.keys().any(|(name, _)| type_name(name).is_some()) {
         return;
     }
-    statement.column_types_mut().into_iter().for_each(|it| expand_type(it, own, &[]));
+    statement.column_types_mut().into_iter().for_each(|it| expand_type(it, session_macros, &[]));
     let _ = visit_expressions_mut(statement, |expr| {
         if let Expr::Cast { data_type, .. } = expr {
-            expand_type(data_type, own, &[]);
+            expand_type(data_type, session_macros, &[]);
         }
         ControlFlow::<()>::Continue(())
     });
 }
 
 /// A type that contains itself keeps its name there, and so is unknown.
-fn expand_type(sql_type: &mut DataType, own: &Macros, enclosing: &[&str]) {
+fn expand_type(sql_type: &mut DataType, session_macros: &Macros, enclosing: &[&str]) {
     use ArrayElemTypeDef::{AngleBracket, SquareBracket};
     match sql_type {
         DataType::Custom(name, arguments) if arguments.is_empty() => {
             let key = (type_key(&written_name(name)), 0);
-            if let Some(defined) = own.get(&key)
+            if let Some(defined) = session_macros.get(&key)
                 && enclosing.len() < NESTING_MAX
                 && !enclosing.contains(&key.0.as_str())
                 && let MacroDefinition::Expr(Expr::Cast { data_type, .. }) = &defined.definition
             {
                 *sql_type = data_type.clone();
-                expand_type(sql_type, own, &[enclosing, &[key.0.as_str()]].concat());
+                expand_type(sql_type, session_macros, &[enclosing, &[key.0.as_str()]].concat());
             }
         }
         DataType::Array(AngleBracket(item) | SquareBracket(item, _)) => {
-            expand_type(item, own, enclosing)
+            expand_type(item, session_macros, enclosing)
         }
-        DataType::Tuple(fields) => {
-            fields.iter_mut().for_each(|field| expand_type(&mut field.field_type, own, enclosing))
-        }
+        DataType::Tuple(fields) => fields
+            .iter_mut()
+            .for_each(|field| expand_type(&mut field.field_type, session_macros, enclosing)),
         DataType::Map(key, value) => {
-            [key, value].into_iter().for_each(|part| expand_type(part, own, enclosing))
+            [key, value].into_iter().for_each(|part| expand_type(part, session_macros, enclosing))
         }
         _ => {}
     }

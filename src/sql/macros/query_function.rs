@@ -25,7 +25,8 @@ pub(super) fn constant_text(expr: &Expr) -> Option<String> {
     }
 }
 
-/// Replaces a constant argument of `query` or `query_table` by its value. A name stands for a table.
+/// Replaces a constant argument of `query` or `query_table` by its value. A name stands for a
+/// table.
 pub(super) fn fold_argument(
     argument: &mut Expr,
     evaluate: &dyn Fn(&Expr) -> Result<Expr>,
@@ -47,7 +48,7 @@ pub(super) fn fold_argument(
     Ok(())
 }
 
-/// Parses a text that must be one query.
+/// Parses SQL text that must be one query.
 pub(super) fn parse_query(text: &str) -> Result<Box<Query>> {
     let not_a_query = || {
         Error::sql("the argument of `query` must be a single SELECT statement")

@@ -17,8 +17,8 @@ pub(crate) fn define_variable(name: &str, value: Expr) -> ((String, usize), Macr
 }
 
 /// The value of a variable, if it is set.
-pub(crate) fn variable_value(own: &Macros, variable: &str) -> Option<Expr> {
-    match &own.get(&(variable_key(variable), 0))?.definition {
+pub(crate) fn variable_value(session_macros: &Macros, variable: &str) -> Option<Expr> {
+    match &session_macros.get(&(variable_key(variable), 0))?.definition {
         MacroDefinition::Expr(value) => Some(value.clone()),
         MacroDefinition::Table(_) => None,
     }

@@ -1,5 +1,5 @@
-//! Parameters: values that a statement names as `$day`, `$1` or `?`. They are bound as syntax nodes,
-//! never pasted into the SQL text.
+//! Parameters: values that a statement names as `$day`, `$1` or `?`. They are bound as syntax
+//! nodes, never pasted into the SQL text.
 
 mod convert;
 mod input;

@@ -160,7 +160,8 @@ impl Cursor for Parser<'_> {
     }
 }
 
-/// Skips the tokens up to the parenthesis that closes one that is open. Returns whether there is one.
+/// Skips the tokens up to the parenthesis that closes one that is open. Returns whether there is
+/// one.
 pub(super) fn skip_to_closing<'t>(tokens: &mut impl Iterator<Item = &'t Token>) -> bool {
     let mut depth = 1_usize;
     tokens.any(|token| {

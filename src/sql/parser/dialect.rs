@@ -18,15 +18,15 @@ use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
 use crate::sql::complexity_limits::Retries;
 
-/// The generic dialect with numbers such as `1_000_000`, `ORDER BY ALL`, lambdas and commas behind the
-/// last item.
+/// The generic dialect with numbers such as `1_000_000`, `ORDER BY ALL`, lambdas and trailing
+/// commas.
 #[derive(Debug, Default)]
 pub(crate) struct SwathDialect {
-    /// The parser asks its dialect before each expression: nowhere else can it be stopped.
+    /// The parser calls its dialect before each expression, which is the only place to stop it.
     pub(crate) retries: RefCell<Retries>,
 }
 
-/// The operator of JSON, where it is not the arrow of a function.
+/// The JSON operator `->`, as opposed to the arrow of a lambda.
 pub(crate) const ARROW: &str = "->";
 
 /// Whether `<->` follows, which the tokenizer splits into `<` and an arrow.
@@ -38,7 +38,7 @@ fn peek_distance(parser: &Parser<'_>) -> bool {
         }
 }
 
-/// `ISNULL` or `NOTNULL` behind a value.
+/// `ISNULL` or `NOTNULL` after a value.
 pub(crate) fn is_null_test(word: &Word) -> bool {
     let is_test = word.keyword == Keyword::NOTNULL || word.value.eq_ignore_ascii_case("isnull");
     is_test && word.quote_style.is_none()
@@ -48,7 +48,7 @@ pub(crate) fn is_null_test(word: &Word) -> bool {
 pub(crate) const GLOB: &str = "GLOB";
 pub(crate) const NOT_GLOB: &str = "NOT GLOB";
 
-/// Whether a word is GLOB, which is no keyword of the parser.
+/// Whether a word is GLOB, which is not a keyword of the parser.
 pub(crate) fn is_glob(word: &Word) -> bool {
     word.quote_style.is_none() && word.value.eq_ignore_ascii_case(GLOB)
 }
@@ -76,8 +76,9 @@ fn peek_glob(parser: &Parser<'_>) -> Option<bool> {
 pub(crate) const IN_VALUE: &str = "IN";
 pub(crate) const NOT_IN_VALUE: &str = "NOT IN";
 
-/// `10 %` or `10 PERCENT` after LIMIT, as a number with the suffix `%`. The node for `FETCH FIRST 10
-/// PERCENT` does not fit: that clause rounds the number of rows up, and this one rounds it down.
+/// `10 %` or `10 PERCENT` after LIMIT, as a number with the suffix `%`. The node for
+/// `FETCH FIRST 10 PERCENT` does not fit: that clause rounds the number of rows up, and this one
+/// rounds it down.
 fn parse_percentage(parser: &mut Parser<'_>) -> Option<Expr> {
     if !is_keyword(&parser.get_current_token().token, Keyword::LIMIT) {
         return None;
@@ -100,7 +101,8 @@ pub(crate) fn percentage_in(expr: &Expr) -> Option<&str> {
     digits.strip_suffix('%')
 }
 
-/// `INTERVAL` starts a literal only if a string follows, or a value and a unit. Otherwise it is a name.
+/// `INTERVAL` starts a literal only if a string follows, or a value and a unit. Otherwise it is a
+/// name.
 fn parse_interval_or_name(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
     let literal = parser.maybe_parse(|parser| {
         parser.expect_keyword_is(Keyword::INTERVAL)?;
@@ -150,13 +152,13 @@ fn parse_typed_literal(parser: &mut Parser<'_>) -> Result<Expr, ParserError> {
     Ok(build::cast(Expr::Value(parser.parse_value()?), data_type))
 }
 
-/// What this dialect shares with the generic one, which leaves everything else to the parser.
+/// Enables features that the generic dialect has.
 macro_rules! yes {
     ($($name:ident)*) => { $(fn $name(&self) -> bool { true })* };
 }
 
 impl Dialect for SwathDialect {
-    /// Where the parser asks for a dialect by its type, this is the generic one.
+    /// Makes sqlparser's checks of the dialect's type find the generic dialect.
     fn dialect(&self) -> TypeId {
         TypeId::of::<GenericDialect>()
     }
@@ -173,8 +175,8 @@ impl Dialect for SwathDialect {
         GenericDialect.is_identifier_part(ch) || names::is_extended_part(ch)
     }
 
-    /// As in DuckDB, from loosest to tightest: IS; comparisons; LIKE, IN and BETWEEN; operators such
-    /// as `@>`; `||`; the bitwise operators, which share one level; `+` and `-`.
+    /// As in DuckDB, from loosest to tightest: IS; comparisons; LIKE, IN and BETWEEN; operators
+    /// such as `@>`; `||`; the bitwise operators, which share one level; `+` and `-`.
     fn prec_value(&self, precedence: Precedence) -> u8 {
         let generic = |level| GenericDialect.prec_value(level);
         match precedence {
@@ -189,7 +191,7 @@ impl Dialect for SwathDialect {
         }
     }
 
-    /// As in PostgreSQL: `j ->> 'a' = 'x'` compares what stands at the key, `2 * 3 ^ 2` is 18, and
+    /// As in PostgreSQL: `j ->> 'a' = 'x'` compares the extracted value, `2 * 3 ^ 2` is 18, and
     /// `'n: ' || 1 + 2` is `n: 3`.
     fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
         let below = |other| Some(Ok(self.prec_value(other) - 1));
@@ -251,7 +253,7 @@ impl Dialect for SwathDialect {
     }
 
     fn parse_prefix(&self, parser: &mut Parser<'_>) -> Option<Result<Expr, ParserError>> {
-        if !self.retries.borrow_mut().may_go_on(parser) {
+        if !self.retries.borrow_mut().count_attempt(parser) {
             return Some(Err(ParserError::RecursionLimitExceeded));
         }
         if let Some(percentage) = parse_percentage(parser) {
@@ -260,8 +262,8 @@ impl Dialect for SwathDialect {
         if let Some(name) = names::parse_keyword_as_name(parser).transpose() {
             return Some(name);
         }
-        if let Some(own) = grammar::parse_prefix(parser).transpose() {
-            return Some(own);
+        if let Some(parsed) = grammar::parse_prefix(parser).transpose() {
+            return Some(parsed);
         }
         let [first, second] = [0, 1].map(|at| &parser.peek_nth_token_ref(at).token);
         if is_keyword(first, Keyword::INTERVAL) {
@@ -290,8 +292,8 @@ impl Dialect for SwathDialect {
         })
     }
 
-    /// `x IS DISTINCT FROM y AND z`, of which the parser would compare with all that follows, and
-    /// `x ISNULL`, `<->`, GLOB, COLLATE and the operators of the grammar.
+    /// Parses `x IS DISTINCT FROM y AND z`, where sqlparser would take `y AND z` as the operand,
+    /// and `x ISNULL`, `<->`, GLOB, COLLATE and the operators of the grammar.
     fn parse_infix(
         &self,
         parser: &mut Parser<'_>,
@@ -325,8 +327,8 @@ impl Dialect for SwathDialect {
             let name = parser.parse_object_name(false);
             return Some(name.map(|collation| Expr::Collate { expr: left(), collation }));
         }
-        if let Some(own) = grammar::parse_infix(parser, expr, precedence).transpose() {
-            return Some(own);
+        if let Some(parsed) = grammar::parse_infix(parser, expr, precedence).transpose() {
+            return Some(parsed);
         }
         let is_negated = if parser.parse_keywords(&[IS, DISTINCT, FROM]) {
             false
@@ -364,7 +366,7 @@ impl Dialect for SwathDialect {
         supports_window_function_null_treatment_arg supports_with_fill supports_xml_expressions
     }
 
-    // Beyond the generic dialect.
+    // The generic dialect does not have these.
     yes! {
         supports_alter_column_type_using supports_factorial_operator supports_lambda_functions
         supports_numeric_literal_underscores supports_order_by_all

@@ -20,9 +20,9 @@ pub(super) fn backtracking_limit(location: Location) -> Error {
 
 /// Translates an error of the parser; "at Line: 1, Column: 8" becomes a position.
 pub(super) fn translate(error: DataFusionError, sql: &str) -> Error {
-    let is_own = matches!(error, DataFusionError::External(_));
+    let is_from_grammar = matches!(error, DataFusionError::External(_));
     let error = Error::from(error);
-    if is_own {
+    if is_from_grammar {
         return error;
     }
     let mut message = error.message();
@@ -52,15 +52,15 @@ pub(super) fn translate(error: DataFusionError, sql: &str) -> Error {
         let error = syntax_error(format!("{wanted}, found end of input"));
         return error.with_detail(Detail::EndOfInput).at(end_of(sql));
     }
-    let placed = message.rsplit_once(" at Line: ").and_then(|(text, position)| {
+    let positioned = message.rsplit_once(" at Line: ").and_then(|(text, position)| {
         let (line, column) = position.split_once(", Column: ")?;
         let number = |text: &str| {
             text.chars().take_while(char::is_ascii_digit).collect::<String>().parse::<u64>().ok()
         };
         Some((text, Location { line: number(line)?, column: number(column)? }))
     });
-    let (text, place) = placed.map_or((message, None), |(text, at)| (text, Some(place_of(at))));
-    if let Some(error) = placed.and_then(|(_, location)| find_foreign_clause(sql, location)) {
+    let (text, place) = positioned.map_or((message, None), |(text, at)| (text, Some(place_of(at))));
+    if let Some(error) = positioned.and_then(|(_, location)| find_foreign_clause(sql, location)) {
         return error;
     }
     // These are sqlparser's messages: "Expected: X, found: Y", and one for an unknown operator.
@@ -91,7 +91,8 @@ pub(super) fn translate(error: DataFusionError, sql: &str) -> Error {
     }
 }
 
-/// What may have been meant where the parser stopped: a path without quotes, or a word of SQL.
+/// A hint for the token at which the parser stopped: a path that lacks quotes, or a misspelled
+/// keyword.
 fn suggest_fix(sql: &str, place: &Option<Place>, found: &str, is_first: bool) -> Option<String> {
     const FIRST: [&str; 13] = [
         "SELECT",
@@ -143,7 +144,7 @@ pub(super) fn place_of(location: Location) -> Place {
     Place::Sql { line: location.line, column: location.column }
 }
 
-/// The place behind the last word of a text.
+/// The position after the last word of the SQL text.
 fn end_of(sql: &str) -> Place {
     let text = sql.trim_end();
     let last = text.lines().last().unwrap_or_default();

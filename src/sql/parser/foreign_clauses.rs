@@ -1,5 +1,5 @@
-//! Clauses of other dialects that the grammar does not have. A syntax error at one of them is reported
-//! as an unsupported feature, with the form to use instead.
+//! Clauses of other dialects that the grammar does not have. A syntax error at one of them is
+//! reported as an unsupported feature, with the form to use instead.
 
 use datafusion::sql::sqlparser::tokenizer::{Location, Token};
 
@@ -15,7 +15,8 @@ const SORT: (&str, &str) = ("CLUSTER BY or SORT BY", "use ORDER BY");
 const UPSERT: &str = "use ON CONFLICT (key) DO UPDATE SET x = excluded.x, or DO NOTHING";
 const PIPE: (&str, &str) = ("this pipe operator", "use |> SELECT, as in |> SELECT * EXCLUDE (a)");
 
-/// The tokens of a clause, its name and a hint. The parser stops at the token after `^`, or else at the first.
+/// The tokens of a clause, its name and a hint. The parser stops at the token after `^`, or else at
+/// the first.
 const CLAUSES: &[(&str, (&str, &str))] = &[
     ("array join", ("ARRAY JOIN", "use unnest(...)")),
     ("cluster by", SORT),

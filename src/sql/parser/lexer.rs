@@ -37,7 +37,7 @@ pub(super) fn tokenize(sql: &str) -> Result<Vec<TokenWithSpan>, TokenizerError> 
             }
             // `0x1F` is a number, and `X'1F'` a BLOB.
             Token::HexStringLiteral(digits)
-                if sql[offsets.of(span.start)..].starts_with("0x")
+                if sql[offsets.advance_to(span.start)..].starts_with("0x")
                     && let Ok(number) = u128::from_str_radix(digits, 16) =>
             {
                 Token::Number(number.to_string(), false)
@@ -73,7 +73,7 @@ fn tokenize_with_at_signs(sql: &str) -> Result<Vec<TokenWithSpan>, TokenizerErro
                 Token::Word(Word { value, quote_style: None, .. })
                     if value.starts_with("@(") || value.starts_with("@-") =>
                 {
-                    let at = offsets.of(span.start);
+                    let at = offsets.advance_to(span.start);
                     text.to_mut().replace_range(at..=at, ",");
                     starts.insert(span.start);
                 }
@@ -91,8 +91,8 @@ fn visible(tokens: &[TokenWithSpan]) -> impl Iterator<Item = &Token> {
     tokens.iter().map(|found| &found.token).filter(|token| !matches!(token, Token::Whitespace(_)))
 }
 
-/// The token that ends with the first of `rest`, if the tokenizer has split one. Also returns the name
-/// before it, if that has swallowed its first character.
+/// The token that ends with the first of `rest`, if the tokenizer has split one. Also returns the
+/// name before it, if that has swallowed its first character.
 fn join_with_next(token: &Token, rest: &[TokenWithSpan]) -> Option<(Token, Option<Token>)> {
     match (token, &rest[0].token) {
         (Token::Mul, Token::Mul) => Some((Token::Caret, None)),
@@ -105,7 +105,8 @@ fn join_with_next(token: &Token, rest: &[TokenWithSpan]) -> Option<(Token, Optio
             let number = format!("{number}{}", digits.value.replace('_', ""));
             is_exponent.then_some((Token::Number(number, *is_long), None))
         }
-        // `l@>[1]` and `j#>'{a}'`. Without a path, `n#>1` compares a column whose name ends with `#`.
+        // `l@>[1]` and `j#>'{a}'`. Without a path, `n#>1` compares a column whose name ends with
+        // `#`.
         (Token::Word(word), next @ (Token::Gt | Token::ShiftRight))
             if word.quote_style.is_none() =>
         {

@@ -1,7 +1,7 @@
 //! Parameters that stand for a location or a BATCH name, as in `DELETE FROM $lake`.
 //!
-//! The grammar accepts only a name or a string there, so such a parameter is parsed as a string with
-//! a reserved prefix. Its value replaces that string in the syntax tree, and is never parsed.
+//! The grammar accepts only a name or a string there, so such a parameter is parsed as a string
+//! with a reserved prefix. Its value replaces that string in the syntax tree, and is never parsed.
 
 use std::ops::ControlFlow;
 

@@ -13,26 +13,26 @@ use crate::sql::ast::inspect::args_of_call;
 
 /// Starts the names that swath reserves.
 pub(crate) const PREFIX: &str = "__swath_";
-/// Stands around the list of a desugared `x IN list`, in which a NULL matches nothing.
+/// Wraps the list of a desugared `x IN list`, in which a NULL matches nothing.
 pub(crate) const LISTED: &str = "__swath_listed";
-/// Stands around a value, a NULL with the type of the column that it is assigned to, and its name.
+/// Wraps a value, a NULL with the type of the column that it is assigned to, and its name.
 pub(crate) const ASSIGNED: &str = "__swath_assigned";
-/// Stands around two points in time, and gives the first, as a TIMESTAMPTZ if the second is one.
+/// Wraps two points in time, and gives the first, as a TIMESTAMPTZ if the second is one.
 pub(crate) const IN_ZONE_OF: &str = "__swath_in_zone_of";
 
-/// Stands around the text of a statement such as DESCRIBE that is used as a subquery.
-pub(crate) const ANSWER_OF: &str = "__swath_answer_of";
+/// Wraps the text of a statement such as DESCRIBE that is used as a subquery.
+pub(crate) const NESTED_STATEMENT: &str = "__swath_answer_of";
 /// Qualifies a string that names a table if there is one, and otherwise a location.
 pub(crate) const TABLE_OR_LOCATION: &str = "__swath_table_or_location";
-/// Stands around `COLUMNS(..)` for the `*` before it.
+/// Wraps `COLUMNS(..)` for the `*` before it.
 pub(crate) const UNPACK: &str = "UNPACK";
-/// Stands for the GROUP BY of a PIVOT, among its aggregates.
+/// Represents the GROUP BY of a PIVOT, among its aggregates.
 pub(crate) const GROUP_BY: &str = "__swath_pivot_group_by";
-/// Stands around a value of a PIVOT that is more than a call.
+/// Wraps a value of a PIVOT that is more than a call.
 pub(crate) const PIVOT_VALUE: &str = "__swath_pivot_value";
-/// Stands around the text of the columns of an UNPIVOT, unless they are names.
+/// Wraps the text of the columns of an UNPIVOT, unless they are names.
 pub(crate) const UNPIVOTED: &str = "__swath_unpivoted_columns";
-/// Stands for the last bound of a frame with its EXCLUDE clause: `1 FOLLOWING EXCLUDE TIES` is
+/// Represents the last bound of a frame with its EXCLUDE clause: `1 FOLLOWING EXCLUDE TIES` is
 /// `marker(1, 'FOLLOWING EXCLUDE TIES') FOLLOWING`.
 pub(crate) const EXCLUSION: &str = "__swath_frame_exclusion";
 /// The MATCH_CONDITION of the ASOF JOIN that stands for a POSITIONAL JOIN.
@@ -51,7 +51,7 @@ pub(crate) mod using_key {
     pub(crate) const MIN: &str = "__swath_min";
     /// Precedes the argument of `max`.
     pub(crate) const MAX: &str = "__swath_max";
-    /// Stands for any other item, which the binder rejects.
+    /// Represents any other item, which the binder rejects.
     pub(crate) const OTHER: &str = "__swath_other";
 }
 
@@ -123,8 +123,9 @@ impl NameFilter {
     /// The filter and the pattern that an EXCEPT carries.
     pub(crate) fn parse(except: &ExceptSelectItem) -> Option<(Self, &str)> {
         let [pattern] = &except.additional_elements[..] else { return None };
-        let filter =
-            Self::ALL.into_iter().find(|own| own.marker() == except.first_element.value)?;
+        let filter = Self::ALL
+            .into_iter()
+            .find(|candidate| candidate.marker() == except.first_element.value)?;
         Some((filter, pattern.value.as_str()))
     }
 
@@ -169,7 +170,7 @@ pub(crate) fn without_markers(printed: &str) -> String {
     ] {
         replace_calls(&mut text, &start, |arguments| format!("{words}{arguments}"));
     }
-    for start in [format!("SELECT * FROM {ANSWER_OF}("), format!("{UNPIVOTED}(")] {
+    for start in [format!("SELECT * FROM {NESTED_STATEMENT}("), format!("{UNPIVOTED}(")] {
         replace_calls(&mut text, &start, |literal| {
             let sql = literal.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
             sql.unwrap_or(literal).replace("''", "'")

@@ -34,13 +34,13 @@ use cursor::Cursor;
 use dialect::SwathDialect;
 pub(crate) use split::split_statements;
 
-/// Walking the deepest tree that is let through needs less stack than this.
+/// Walking the deepest accepted tree needs less stack than this.
 const STACK_LEN_BYTES: usize = 64 << 20;
 
-/// Reads all statements of a text; none runs if one cannot be parsed.
+/// Parses all statements of a text, so that none runs if one is invalid.
 ///
 /// # Errors
-/// When the text is not SQL; the place is the line and column of what was unexpected.
+/// When there is a syntax error. It has the line and column of the unexpected token.
 pub(crate) fn parse(sql: &str) -> Result<Vec<Statement>> {
     let dialect = SwathDialect::default();
     let translate = |error: DataFusionError| errors::translate(error, sql);
@@ -57,8 +57,8 @@ pub(crate) fn parse(sql: &str) -> Result<Vec<Statement>> {
     let parser =
         DFParserBuilder::new(tokens).with_dialect(&dialect).with_recursion_limit(DEPTH_MAX);
     let all = parser.build().and_then(|mut parser| parse_all(&mut parser, &dialect));
-    // Whatever the parser has made of the rest.
-    if let Some(location) = dialect.retries.borrow().given_up_at() {
+    // This takes precedence over whatever the parser returned after it was stopped.
+    if let Some(location) = dialect.retries.borrow().stopped_at() {
         return Err(errors::backtracking_limit(location));
     }
     let mut all = all.map_err(translate)?;
@@ -82,7 +82,7 @@ fn finish(statement: &mut Statement, has_arrows: bool) {
     with_stack(|| {
         build::make_printable(statement);
         super::statement::table_names::unqualify_functions(statement);
-        // `j -> 'a'` is a key of JSON wherever no function is expected.
+        // `j -> 'a'` is JSON extraction wherever no lambda is expected.
         if has_arrows {
             super::desugar::json_operators::unmark_operators(statement);
         }
@@ -107,7 +107,7 @@ fn parse_all(
     }
 }
 
-/// Runs work on a statement's tree with stack enough for it, whatever the caller's thread has.
+/// Runs work on a statement's tree with enough stack, whatever the caller's thread has.
 pub(crate) fn with_stack<T>(work: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(STACK_LEN_BYTES / 2, STACK_LEN_BYTES, work)
 }
@@ -128,10 +128,10 @@ pub(crate) fn is_complete(text: &str) -> bool {
     }
 }
 
-/// What may come behind the beginning of a statement.
+/// What may follow the beginning of a statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Following {
-    /// Nothing: no statement begins so.
+    /// Nothing, because no statement begins this way.
     Nothing,
     /// A value, such as a column.
     Value,
@@ -139,10 +139,10 @@ pub(crate) enum Following {
     Other,
 }
 
-/// What may come behind a text that is not yet a statement.
+/// What may follow an incomplete statement.
 pub(crate) fn following(text: &str) -> Following {
     match parse(text) {
-        // A comma may be the last thing of a list, but one more is likely. In FROM it is a table.
+        // A list may end with a comma, but another item is likely. In FROM, that is a table.
         Ok(_) if text.trim_end().ends_with(',') && parse(&format!("{text} 1")).is_ok() => {
             Following::Value
         }
@@ -153,7 +153,7 @@ pub(crate) fn following(text: &str) -> Following {
     }
 }
 
-/// Whether a name needs no quotes where a column stands.
+/// Whether a name needs no quotes as a column reference.
 pub(crate) fn is_plain_name(name: &str) -> bool {
     parse_with(&format!("SELECT {name} FROM a"), grammar::parse_query).is_ok_and(|query| {
         matches!(query.body.as_select().map(|select| &select.projection[..]),
@@ -172,7 +172,7 @@ pub(crate) fn written_headers(query: &Query) -> Option<Vec<Option<String>>> {
         .map(|item| match item {
             SelectItem::UnnamedExpr(expr) => {
                 match expr {
-                    // Many columns, named when they are known.
+                    // It expands to several columns, which the binder names.
                     expr if super::binder::has_columns(expr) => None,
                     // It may be the field of a struct, which has a name.
                     Expr::Function(call)
@@ -224,7 +224,7 @@ pub(crate) fn printed_name(expr: &Expr) -> String {
     named.to_string()
 }
 
-/// The SELECT that names the columns: of set operations the first one.
+/// The SELECT that names the columns, which is the first one of a set operation.
 fn naming_side(body: &SetExpr) -> Option<&Select> {
     use SetQuantifier::{AllByName, ByName, DistinctByName};
     match body {
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn statements_end_where_sql_says() {
+    fn statement_ends_respect_sql_syntax() {
         assert!(is_complete("SELECT 1;"));
         assert!(is_complete("SELECT 1; -- done; really"));
         assert!(!is_complete("SELECT 1"));
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn copy_takes_options_as_others_write_them() {
+    fn copy_accepts_the_options_of_other_dialects() {
         let copy = |sql: &str| {
             let Ok(mut parsed) = parse(sql) else { panic!("{sql}: {:?}", parse(sql)) };
             let Statement::CopyTo(copy) = parsed.remove(0) else { panic!("{sql}") };
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_has_a_place() {
+    fn a_syntax_error_has_a_position() {
         let error = parse("SELECT 1;\nSELEC 2").expect_err("not SQL");
         assert!(matches!(error.place(), Some(Place::Sql { line: 2, .. })), "{error}");
     }
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn depth_is_an_error_and_not_the_end() {
+    fn deep_nesting_is_an_error_not_a_crash() {
         let deep = format!("SELECT {}1{}", "(".repeat(10_000), ")".repeat(10_000));
         assert!(parse(&deep).is_err());
     }

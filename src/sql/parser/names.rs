@@ -11,7 +11,7 @@ use datafusion::sql::sqlparser::tokenizer::Token;
 use super::cursor::{is_any_keyword, is_word};
 
 /// Whether a character is outside ASCII and may be part of a name. Invisible characters,
-/// typographic quotes and full-width separators are typing mistakes, so they are syntax errors.
+/// typographic quotes and full-width separators are typos, so they are syntax errors.
 pub(super) fn is_extended_part(ch: char) -> bool {
     let is_invisible = ch.is_whitespace()
         || ch.is_control()
@@ -51,8 +51,8 @@ pub(super) fn continues_operand(token: &Token) -> bool {
         || OPERATORS.iter().any(|operator| is_word(token, operator))
 }
 
-/// Whether a keyword that the parser reserves is a name here, because its clause does not follow. The
-/// keyword has been consumed.
+/// Whether a keyword that the parser reserves is a name here, because its clause does not follow.
+/// The keyword has been consumed.
 pub(super) fn is_unreserved(keyword: Keyword, parser: &Parser<'_>) -> bool {
     let next = &parser.peek_token_ref().token;
     let is_last = matches!(next, Token::Comma | Token::RParen | Token::SemiColon | Token::EOF)

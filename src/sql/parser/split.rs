@@ -14,7 +14,7 @@ pub(crate) fn split_statements(sql: &str) -> Vec<&str> {
         let mut words = tokens.iter().filter(|found| !matches!(found.token, Token::Whitespace(_)));
         let first = words.next()?;
         let last = words.next_back().unwrap_or(first);
-        sql.get(offsets.of(first.span.start)..offsets.of(last.span.end))
+        sql.get(offsets.advance_to(first.span.start)..offsets.advance_to(last.span.end))
     });
     statements.collect()
 }

@@ -27,7 +27,8 @@ pub(crate) struct Alteration {
     /// Those of its columns.
     pub(crate) names: Vec<String>,
     pub(crate) declared: Declarations,
-    /// A select list for each operation that changes the columns, over the result of the one before.
+    /// A select list for each operation that changes the columns, over the result of the one
+    /// before.
     projections: Vec<Vec<SelectItem>>,
     /// Whether existing rows get other values than NULL in a new column, or values of another type.
     pub(crate) changes_values: bool,

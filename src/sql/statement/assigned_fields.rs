@@ -18,10 +18,10 @@ pub(crate) fn assemble(
     assigned: &[&FieldValue],
     old: Option<Expr>,
 ) -> Result<Option<Expr>> {
-    let is_own = |(path, _): &&FieldValue| is_same_name(&path[depth].value, field.name());
-    let own: Vec<&FieldValue> = assigned.iter().copied().filter(is_own).collect();
-    match (own.iter().find(|(path, _)| path.len() == depth + 1), field.data_type()) {
-        (Some((_, value)), _) if own.len() == 1 => {
+    let is_for_field = |(path, _): &&FieldValue| is_same_name(&path[depth].value, field.name());
+    let matching: Vec<&FieldValue> = assigned.iter().copied().filter(is_for_field).collect();
+    match (matching.iter().find(|(path, _)| path.len() == depth + 1), field.data_type()) {
+        (Some((_, value)), _) if matching.len() == 1 => {
             Ok(Some(value.clone().unwrap_or_else(build::null)))
         }
         (Some((path, _)), _) => {
@@ -29,10 +29,10 @@ pub(crate) fn assemble(
             Err(Error::sql(format!("field `{name}` is assigned more than once"))
                 .hint("remove one of the assignments"))
         }
-        (None, DataType::Struct(inner)) if !own.is_empty() => {
+        (None, DataType::Struct(inner)) if !matching.is_empty() => {
             let entry = |inner: &FieldRef| {
                 let old = old.clone().map(|old| build::get_field(old, inner.name()));
-                let value = assemble(inner, depth + 1, &own, old.clone())?.or(old);
+                let value = assemble(inner, depth + 1, &matching, old.clone())?.or(old);
                 let value = Box::new(value.unwrap_or_else(build::null));
                 Ok(DictionaryField { key: build::name(inner.name()), value })
             };

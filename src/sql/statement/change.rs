@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast::{
 use super::merge::Merge;
 use super::on_conflict::OnConflict;
 use crate::sql::ast::build;
-use crate::sql::ast::visit::change_own;
+use crate::sql::ast::visit::change_outside_subqueries;
 
 /// INSERT, UPDATE, DELETE, MERGE or TRUNCATE.
 #[derive(Debug, Clone, PartialEq)]
@@ -149,7 +149,7 @@ impl Change {
             if matches!(item, SelectItem::UnnamedExpr(expr) if is_action(expr)) {
                 *item = build::item(action.clone(), Ident::new(MERGE_ACTION));
             }
-            let Ok(()) = change_own::<Infallible>(item, |expr| {
+            let Ok(()) = change_outside_subqueries::<Infallible>(item, |expr| {
                 if is_action(expr) {
                     expr.clone_from(action);
                 }
@@ -173,8 +173,8 @@ impl Change {
         Query { with, ..build::select_query(select) }
     }
 
-    /// A query for the columns that an INSERT of VALUES or an UPDATE assigns, and the rows of values
-    /// for them.
+    /// A query for the columns that an INSERT of VALUES or an UPDATE assigns, and the rows of
+    /// values for them.
     pub(crate) fn assigned_values(&self) -> Option<(Query, Vec<Vec<&Expr>>)> {
         let (columns, rows): (Vec<Expr>, _) = match &self.kind {
             ChangeKind::Insert(insert) => {

@@ -45,7 +45,7 @@ pub(crate) enum CopyValue {
 
 impl WrittenOptions {
     pub(crate) fn has(&self, name: &str) -> bool {
-        self.values.iter().any(|(own, _)| own.trim_start_matches("format.") == name)
+        self.values.iter().any(|(written, _)| written.trim_start_matches("format.") == name)
     }
 }
 
@@ -59,10 +59,11 @@ impl CopyValue {
 }
 
 impl CreateTable {
-    /// `CREATE TABLE 'file.parquet' AS SELECT ...` or `CREATE TABLE 'directory/' (columns)` as a COPY.
+    /// `CREATE TABLE 'file.parquet' AS SELECT ...` or `CREATE TABLE 'directory/' (columns)` as a
+    /// COPY.
     ///
     /// # Errors
-    /// When the statement says more than a location can hold.
+    /// When the statement has clauses that a location cannot store.
     pub(crate) fn as_copy(&self) -> Result<Option<CopyTo>> {
         let Some(location) = as_location(&self.name).filter(|_| !self.is_select_into) else {
             return Ok(None);

@@ -111,8 +111,8 @@ impl Declarations {
         Ok(declared)
     }
 
-    /// A CREATE TABLE whose plan has the bound defaults. The planner does not know all stored types,
-    /// and does not need them for that.
+    /// A CREATE TABLE whose plan has the bound defaults. The planner does not know all stored
+    /// types, and does not need them for that.
     pub(crate) fn table_of_defaults(&self, schema: &Schema) -> Option<Statement> {
         let columns = self.columns.iter().zip(schema.fields()).filter_map(|(column, field)| {
             let option = ColumnOption::Default(column.default.clone()?);

@@ -1,4 +1,4 @@
-//! The statements that DataFusion plans or refuses: those for its own settings, functions and
+//! The statements that DataFusion plans or rejects: those for its own settings, functions and
 //! databases.
 
 use datafusion::sql::parser::{ResetStatement, Statement as DfStatement};

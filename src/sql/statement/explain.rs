@@ -24,10 +24,10 @@ pub(crate) struct Explain {
 /// How EXPLAIN shows a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum ExplainView {
-    /// As a tree of operators; measured, as stages.
+    /// As a tree of operators, or with ANALYZE as stages.
     #[default]
     Tree,
-    /// `EXPLAIN STAGES`: cut at its exchanges.
+    /// `EXPLAIN STAGES`: split at its exchanges.
     Stages,
     /// `EXPLAIN (FORMAT json)`: the stages as JSON.
     Json,

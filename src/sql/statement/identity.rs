@@ -10,7 +10,7 @@ use crate::common::error::{Error, Result};
 use crate::common::notes::{NoteKind, Notes};
 use crate::sql::ast::build;
 
-/// Tells whether the user has defined a type of this name, which then is not SERIAL.
+/// Whether the user has defined a type of this name, which then is not SERIAL.
 pub(crate) type IsDefined<'a> = &'a dyn Fn(&str) -> bool;
 
 fn serial_type(column: &ColumnDef, is_defined: IsDefined<'_>) -> Option<DataType> {

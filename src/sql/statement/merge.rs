@@ -188,7 +188,7 @@ fn lower_clause(
     Ok(clause)
 }
 
-/// Refuses to assign a column of the source to another than the one of its name.
+/// Rejects to assign a column of the source to another than the one of its name.
 fn check_positions(targets: &[&String], sources: &[String]) -> Result<()> {
     let is_misplaced = |(target, source): &(&&String, &String)| {
         !target.eq_ignore_ascii_case(source)

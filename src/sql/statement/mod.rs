@@ -1,6 +1,6 @@
 //! The syntax tree of statements. Their queries and expressions are sqlparser's nodes.
 //!
-//! Invariant: a node has only the clauses that swath honors. The grammar refuses the others, and
+//! Invariant: a node has only the clauses that swath honors. The grammar rejects the others, and
 //! destructures without `..` the nodes that sqlparser parses for it.
 
 pub(crate) mod alter;

@@ -15,7 +15,7 @@ pub(crate) struct OnConflict {
     pub key: ConflictKey,
     pub resolution: Resolution,
     /// Whether it was written as OR IGNORE or OR REPLACE.
-    pub is_short: bool,
+    pub is_shorthand: bool,
 }
 
 /// The key whose conflicts are resolved.

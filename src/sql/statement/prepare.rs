@@ -15,7 +15,7 @@ use crate::sql::ast::inspect::text_in;
 use crate::sql::ast::visit::visit_expressions_mut;
 use crate::sql::parser::location_parameters;
 
-/// A statement that waits for values.
+/// A prepared statement, whose parameters have no values yet.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Prepared {
     pub statement: Statement,
@@ -25,14 +25,14 @@ pub(crate) struct Prepared {
     pub text_len: usize,
 }
 
-/// What is to be done with prepared statements. Names are in lower case.
+/// A PREPARE, DEALLOCATE or EXECUTE. Names are in lower case.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum PreparedAction {
-    /// Keeps one under a name.
+    /// Stores a statement under a name.
     Keep(String, Box<Prepared>),
-    /// Forgets one, or all.
+    /// Removes one statement, or all.
     Forget(Option<String>),
-    /// Runs one with these values.
+    /// Runs a statement with these values.
     Run(String, Vec<Expr>),
 }
 
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_take_the_place_of_parameters() {
+    fn values_replace_parameters() {
         let parse = |sql: &str| crate::sql::parser::parse(sql).expect("parses").remove(0);
         let run = |prepare: &str, execute: &str| {
             let Statement::Prepared(PreparedAction::Keep(_, prepared)) = parse(prepare) else {

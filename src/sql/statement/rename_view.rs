@@ -17,7 +17,7 @@ pub(crate) fn replace_view_name(text: &str, name: &ObjectName) -> Result<String>
         parser.parse_object_name(false)?;
         Ok([start, parser.get_current_token().span.end])
     })?;
-    let [start, end] = bounds.map(|location| Offsets::new(text).of(location));
+    let [start, end] = bounds.map(|location| Offsets::new(text).advance_to(location));
     // A quoted name needs no spaces around it, but the new one may.
     let (before, after) =
         (text[..start].trim_end_matches(' '), text[end..].trim_start_matches(' '));

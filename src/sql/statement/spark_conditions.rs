@@ -1,7 +1,7 @@
 //! The CHECK constraints of a Delta table, which the log stores in Spark SQL.
 //!
-//! Invariant: a condition is stored or enforced only if it means the same here as in Spark, in every
-//! time zone. Unlike in standard SQL, a row for which it is NULL violates it.
+//! Invariant: a condition is stored or enforced only if it means the same here as in Spark, in
+//! every time zone. Unlike in standard SQL, a row for which it is NULL violates it.
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime};
 use datafusion::arrow::datatypes::{DataType, Schema};
@@ -163,8 +163,8 @@ fn are_comparable<'a>(
 ) -> Result<bool> {
     let kind = classify(value, schema)?;
     for other in others {
-        let own = classify(other, schema)?;
-        if own != kind && !is_literal_of(other, kind) && !is_literal_of(value, own) {
+        let other_kind = classify(other, schema)?;
+        if other_kind != kind && !is_literal_of(other, kind) && !is_literal_of(value, other_kind) {
             return Ok(false);
         }
     }

@@ -19,7 +19,7 @@ pub(crate) const MAIN_SCHEMA: &str = "main";
 
 /// Whether a name is that of the database, in swath, DataFusion or DuckDB.
 pub(crate) fn is_database_name(name: &Ident) -> bool {
-    ["swath", "datafusion", "memory"].iter().any(|own| name.value.eq_ignore_ascii_case(own))
+    ["swath", "datafusion", "memory"].iter().any(|known| name.value.eq_ignore_ascii_case(known))
 }
 
 pub(crate) fn undefined_schema(name: &[Ident]) -> Error {

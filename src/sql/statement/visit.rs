@@ -135,7 +135,7 @@ traverse! { visitor;
         match kind {
             ChangeKind::Insert(Insert { columns: _, source, on_conflict, is_copy: _ }) => {
                 part(source, visitor)?;
-                if let Some(OnConflict { key: _, resolution: Resolution::Update(clause), is_short: _ }) = on_conflict {
+                if let Some(OnConflict { key: _, resolution: Resolution::Update(clause), is_shorthand: _ }) = on_conflict {
                     part(clause, visitor)?;
                 }
             }

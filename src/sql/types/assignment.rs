@@ -45,13 +45,14 @@ impl TargetColumn {
             true => self.convert_losslessly(value, schema, state.config())?,
             false => assignment_cast(value, &self.field, schema, state.config())?,
         };
-        if let Some(own) = &self.logical_type {
-            value = cast(own.convert(value, false, state)?, self.field.data_type().clone());
+        if let Some(logical_type) = &self.logical_type {
+            value =
+                cast(logical_type.convert(value, false, state)?, self.field.data_type().clone());
         }
         Ok(value.alias(self.field.name()))
     }
 
-    /// Nothing is cut off a value for a type that nobody has declared.
+    /// A type that is only inferred must not truncate or round a value.
     fn convert_losslessly(
         &self,
         value: Expr,
@@ -96,7 +97,8 @@ impl TargetColumn {
         Ok(when(lossless::function().call(arguments), converted).end()?)
     }
 
-    /// Like [`TargetColumn::assign`] for a load, in which a cast must not change a number or a time.
+    /// Like [`TargetColumn::assign`] for a load, in which a cast must not change a number or a
+    /// time.
     pub(crate) fn assign_exactly(
         &self,
         value: Expr,

@@ -65,17 +65,17 @@ pub(crate) fn nearest_double(value: &Expr, target: &DataType) -> Option<Expr> {
 pub(crate) fn decode(value: &mut Expr, schema: &DFSchema) {
     // An operator returns no dictionary, and the type of a long chain is slow to find.
     if !matches!(value, Expr::BinaryExpr(_) | Expr::Literal(..))
-        && let Ok(own @ (DataType::Dictionary(..) | DataType::RunEndEncoded(..))) =
+        && let Ok(encoded @ (DataType::Dictionary(..) | DataType::RunEndEncoded(..))) =
             value.get_type(schema)
     {
-        let values = decoded(&own);
+        let values = decoded(&encoded);
         let target = if values.is_string() { DataType::Utf8View } else { values.clone() };
         *value = implicit::cast(std::mem::take(value), target);
     }
 }
 
-/// The functions of a program, and those that are about Arrow types, see the encoding. The arguments
-/// of `grouping` only name keys.
+/// The functions of a program, and those that are about Arrow types, see the encoding. The
+/// arguments of `grouping` only name keys.
 pub(crate) fn decode_arguments(function: &str, args: &mut [Expr], schema: &DFSchema) {
     if is_built_in(function) && !function.starts_with("arrow_") && function != "grouping" {
         args.iter_mut().for_each(|arg| decode(arg, schema));
@@ -83,9 +83,9 @@ pub(crate) fn decode_arguments(function: &str, args: &mut [Expr], schema: &DFSch
 }
 
 /// The types to which a value can be cast implicitly, the nearest first.
-fn targets(value: &Expr, own: &DataType, schema: &DFSchema) -> Vec<DataType> {
+fn targets(value: &Expr, value_type: &DataType, schema: &DFSchema) -> Vec<DataType> {
     use DataType::{Date32, Decimal128, Duration, Float64, Int64};
-    match (string_literal(value), own) {
+    match (string_literal(value), value_type) {
         (Some(text), _) if text.parse::<i64>().is_ok() => vec![Int64, Float64],
         (Some(text), _) if text.parse::<f64>().is_ok() => vec![Float64],
         (Some(text), _) if text.parse::<chrono::NaiveDate>().is_ok() => vec![Date32, TIMESTAMP],
@@ -103,8 +103,8 @@ fn targets(value: &Expr, own: &DataType, schema: &DFSchema) -> Vec<DataType> {
     }
 }
 
-/// A difference of dates, which counts days, as a difference of timestamps. A date plus an interval is
-/// a TIMESTAMP in other systems, so queries written for them expect this.
+/// A difference of dates, which counts days, as a difference of timestamps. A date plus an interval
+/// is a TIMESTAMP in other systems, so queries written for them expect this.
 pub(crate) fn elapsed_time(value: &Expr, schema: &DFSchema) -> Option<Expr> {
     let Expr::BinaryExpr(BinaryExpr { left, op: Operator::Minus, right }) = value else {
         return None;
@@ -162,7 +162,7 @@ pub(crate) fn match_aggregate(
     args: &mut [Expr],
     schema: &DFSchema,
 ) -> Result<()> {
-    if matches!(args, [only] if only.get_type(schema).is_ok_and(|own| own == DataType::Boolean))
+    if matches!(args, [only] if only.get_type(schema).is_ok_and(|it| it == DataType::Boolean))
         && !accepts(function, &[DataType::Boolean])
     {
         return cast_all(args, &[DataType::Int64], schema);
@@ -172,7 +172,7 @@ pub(crate) fn match_aggregate(
 
 fn accepts(function: &impl UDFCoercionExt, types: &[DataType]) -> bool {
     let fields: Vec<FieldRef> =
-        types.iter().map(|own| Arc::new(Field::new("", own.clone(), true))).collect();
+        types.iter().map(|arg_type| Arc::new(Field::new("", arg_type.clone(), true))).collect();
     fields_with_udf(&fields, function).is_ok()
 }
 
@@ -197,20 +197,23 @@ pub(crate) fn to_condition(value: Expr, schema: &DFSchema) -> Expr {
             value
         }
         literal if string_literal(literal).is_some() => cast(value, DataType::Boolean),
-        number if number.get_type(schema).is_ok_and(|own| own.is_numeric()) => {
+        number if number.get_type(schema).is_ok_and(|value_type| value_type.is_numeric()) => {
             value.not_eq(lit(0_i64))
         }
         _ => value,
     }
 }
 
-/// Gives a type to a string literal in arithmetic: an interval beside a time, a number beside a number.
+/// Gives a type to a string literal in arithmetic: an interval beside a time, a number beside a
+/// number.
 pub(crate) fn type_operand(literal: &mut Expr, other: &Expr, schema: &DFSchema) {
     let Some(text) = string_literal(literal) else { return };
     let target = match other.get_type(schema) {
-        Ok(own) if own.is_numeric() => number_type(text),
+        Ok(value_type) if value_type.is_numeric() => number_type(text),
         Ok(DataType::Date32) if text.parse::<chrono::NaiveDate>().is_ok() => Some(DataType::Date32),
-        Ok(own) if own.is_temporal() && text.ends_with(char::is_alphabetic) => Some(INTERVAL),
+        Ok(value_type) if value_type.is_temporal() && text.ends_with(char::is_alphabetic) => {
+            Some(INTERVAL)
+        }
         _ => None,
     };
     if let Some(value) = target.and_then(|target| ScalarValue::from(text).cast_to(&target).ok()) {

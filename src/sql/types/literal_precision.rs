@@ -24,7 +24,8 @@ pub(crate) fn narrow_literal(operation: &mut Expr, schema: &DFSchema) {
     }
 }
 
-/// The number as a decimal that fits beside another one. Sums want the same scale: then nothing is multiplied first.
+/// An integer as the narrowest decimal for an operation with `beside`. For a sum or a difference it
+/// gets the same scale, so that neither operand has to be rescaled.
 fn decimal(value: i64, op: Operator, beside: &DataType) -> Option<ScalarValue> {
     let DataType::Decimal128(_, scale) = beside else { return None };
     let scale = match op {
@@ -44,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn literals_take_the_scale_that_sums_want() {
+    fn literals_in_sums_take_the_other_scale() {
         let beside = DataType::Decimal128(15, 2);
         let decimal = |value, op| decimal(value, op, &beside);
         let expected =

@@ -46,8 +46,8 @@ impl LogicalType {
 
     /// The SQL name of this type, for values that have the given Arrow type.
     pub(crate) fn sql_name(&self, data_type: &DataType) -> String {
-        let inner = |own: Option<&Self>, data_type: &DataType| {
-            own.map_or_else(|| sql_type_name(data_type), |own| own.sql_name(data_type))
+        let inner = |nested: Option<&Self>, data_type: &DataType| {
+            nested.map_or_else(|| sql_type_name(data_type), |nested| nested.sql_name(data_type))
         };
         match (self, data_type) {
             (Self::Json, _) => "JSON".to_string(),
@@ -56,8 +56,8 @@ impl LogicalType {
                 let labels: Vec<String> = labels.iter().map(|label| quote_literal(label)).collect();
                 format!("ENUM({})", labels.join(", "))
             }
-            (Self::List(own), DataType::List(item)) => {
-                format!("{}[]", own.sql_name(item.data_type()))
+            (Self::List(nested), DataType::List(item)) => {
+                format!("{}[]", nested.sql_name(item.data_type()))
             }
             (Self::Struct(_), DataType::Struct(fields)) => {
                 let fields = fields.iter().map(|field| {
@@ -66,11 +66,11 @@ impl LogicalType {
                 });
                 format!("STRUCT({})", Vec::from_iter(fields).join(", "))
             }
-            (Self::Map(own), DataType::Map(entries, _))
+            (Self::Map(nested), DataType::Map(entries, _))
                 if let DataType::Struct(fields) = entries.data_type() =>
             {
-                let key = inner(own.field(KEY), fields[0].data_type());
-                format!("MAP({key}, {})", inner(own.field(VALUE), fields[1].data_type()))
+                let key = inner(nested.field(KEY), fields[0].data_type());
+                format!("MAP({key}, {})", inner(nested.field(VALUE), fields[1].data_type()))
             }
             _ => sql_type_name(data_type),
         }
@@ -89,10 +89,12 @@ impl LogicalType {
 
     fn intersect(&self, other: &Self) -> Option<Self> {
         match (self, other) {
-            (Self::List(own), Self::List(other)) => own.intersect(other).map(Self::into_list),
-            (Self::Map(own), Self::Map(other)) => own.intersect(other).map(Box::new).map(Self::Map),
-            (Self::Struct(fields), _) => Self::new_struct(fields.iter().map(|(name, own)| {
-                (name, other.field(name).and_then(|other| own.intersect(other)))
+            (Self::List(left), Self::List(other)) => left.intersect(other).map(Self::into_list),
+            (Self::Map(left), Self::Map(other)) => {
+                left.intersect(other).map(Box::new).map(Self::Map)
+            }
+            (Self::Struct(fields), _) => Self::new_struct(fields.iter().map(|(name, left)| {
+                (name, other.field(name).and_then(|other| left.intersect(other)))
             })),
             _ => (self == other).then(|| self.clone()),
         }
@@ -104,8 +106,8 @@ impl LogicalType {
             Self::List(item) | Self::Map(item) => item.leaves(),
             Self::Struct(fields) => {
                 let mut leaves = Vec::new();
-                for (name, own) in fields {
-                    for (mut path, leaf) in own.leaves() {
+                for (name, field_type) in fields {
+                    for (mut path, leaf) in field_type.leaves() {
                         path.insert(0, name);
                         leaves.push((path, leaf));
                     }
@@ -124,7 +126,8 @@ impl LogicalType {
         self.leaves().iter().any(|(_, leaf)| **leaf == Self::Json)
     }
 
-    /// Applies a conversion to each ENUM within a value of this type, or within lists of such values.
+    /// Applies a conversion to each ENUM within a value of this type, or within lists of such
+    /// values.
     pub(crate) fn convert_enums(&self, conversion: EnumConversion, value: Expr) -> Expr {
         self.leaves().into_iter().fold(value, |value, (path, leaf)| match leaf {
             Self::Enum(labels) => conversion.apply(value, &path, labels),
@@ -132,8 +135,8 @@ impl LogicalType {
         })
     }
 
-    /// Converts strings implicitly, as for an assignment. Only an ENUM rejects any; with `is_try` they
-    /// become NULL.
+    /// Converts strings implicitly, as for an assignment. Only an ENUM rejects any; with `is_try`
+    /// they become NULL.
     pub(crate) fn convert(&self, value: Expr, is_try: bool, state: &SessionState) -> Result<Expr> {
         self.convert_leaves(value, is_try, NORMALIZE_UUID, state)
     }
@@ -194,7 +197,9 @@ pub(crate) fn convert_columns(
     for (position, column) in plan.schema().columns().into_iter().enumerate() {
         let name = column.name.clone();
         columns.push(match types.get(position) {
-            Some(Some(own)) => own.convert(Expr::Column(column), false, state)?.alias(name),
+            Some(Some(logical_type)) => {
+                logical_type.convert(Expr::Column(column), false, state)?.alias(name)
+            }
             _ => Expr::Column(column),
         });
     }
@@ -204,7 +209,7 @@ pub(crate) fn convert_columns(
 /// Declares the logical type of a value, if it has one.
 pub(crate) fn with_logical_type(value: Expr, logical_type: Option<&LogicalType>) -> Expr {
     match logical_type {
-        Some(own) => own.annotate(value),
+        Some(declared) => declared.annotate(value),
         None => value,
     }
 }

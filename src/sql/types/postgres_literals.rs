@@ -36,7 +36,7 @@ pub(crate) fn names_bytea(sql_type: &ast::DataType) -> bool {
 }
 
 pub(crate) fn holds_strings(value: &Expr, schema: &DFSchema) -> bool {
-    value.get_type(schema).is_ok_and(|own| element(&own).0.is_string())
+    value.get_type(schema).is_ok_and(|value_type| element(&value_type).0.is_string())
 }
 
 /// Reads strings as `bytea` before their implicit cast to `target`, if the session does so.
@@ -60,7 +60,7 @@ pub(crate) fn with_dimensions(value: &Expr, target: DataType, schema: &DFSchema)
         Some(text) => array_dimensions(text).min(DIMENSIONS_MAX),
         // Inner lists can be cast to strings.
         None if item.is_string() => 0,
-        None => value.get_type(schema).map_or(0, |own| element(&own).1),
+        None => value.get_type(schema).map_or(0, |value_type| element(&value_type).1),
     };
     (depth..dimensions).fold(target, |inner, _| DataType::new_list(inner, true))
 }

@@ -21,24 +21,27 @@ pub(crate) struct ColumnTypes<'a> {
 }
 
 impl ColumnTypes<'_> {
-    pub(crate) fn of(&self, expr: &Expr) -> Option<LogicalType> {
+    pub(crate) fn derive_type(&self, expr: &Expr) -> Option<LogicalType> {
         let (name, args) = match expr {
             Expr::Column(column) | Expr::OuterReferenceColumn(_, column) => {
                 return (self.logical_type)(column);
             }
-            Expr::Alias(named) => return self.of(&named.expr),
-            // A cast that only changes the layout of strings, or the other elements of a nested value.
+            Expr::Alias(named) => return self.derive_type(&named.expr),
+            // A cast that only changes the layout of strings, or the other elements of a nested
+            // value.
             Expr::Cast(cast) if implicit::is_cast(expr) => {
                 let target = cast.field.data_type();
-                return self.of(&cast.expr).filter(|_| target.is_string() || target.is_nested());
+                return self
+                    .derive_type(&cast.expr)
+                    .filter(|_| target.is_string() || target.is_nested());
             }
-            Expr::Lambda(lambda) => return self.of(&lambda.body),
+            Expr::Lambda(lambda) => return self.derive_type(&lambda.body),
             Expr::Case(case) => {
                 let results =
                     case.when_then_expr.iter().map(|(_, result)| result).chain(&case.else_expr);
                 return self.unify(results.map(Box::as_ref));
             }
-            Expr::Unnest(unnest) => return self.of_item(&unnest.expr),
+            Expr::Unnest(unnest) => return self.derive_item_type(&unnest.expr),
             _ if let Some(declared) = LogicalType::from_annotation(expr) => return Some(declared),
             Expr::ScalarFunction(call) => (call.name(), &call.args),
             Expr::HigherOrderFunction(call) => (call.func.name(), &call.args),
@@ -55,9 +58,9 @@ impl ColumnTypes<'_> {
             // The third argument of `lag` is its default.
             self.unify(args.iter().step_by(2))
         } else if is(Property::PicksValue) || name == annotation::NAME {
-            self.of(args.first()?)
+            self.derive_type(args.first()?)
         } else if is(Property::PicksItem) {
-            self.of_item(args.first()?)
+            self.derive_item_type(args.first()?)
         } else if is(Property::ListsArguments) {
             // Beside JSON, a literal in a list remains a string.
             let item = self.unify(args.iter()).filter(|item| {
@@ -67,58 +70,65 @@ impl ColumnTypes<'_> {
         } else if is(Property::UnifiesArguments) || is(Property::CombinesLists) {
             self.unify(args.iter())
         } else {
-            self.of_nested_call(expr, name, args)
+            self.derive_nested_type(expr, name, args)
         }
     }
 
     /// The functions that build nested values or take them apart, each in its own way.
-    fn of_nested_call(&self, call: &Expr, name: &str, args: &[Expr]) -> Option<LogicalType> {
+    fn derive_nested_type(&self, call: &Expr, name: &str, args: &[Expr]) -> Option<LogicalType> {
         let list = LogicalType::into_list;
-        let of_entry = |map: &Expr, part: &str| self.of_item(map)?.field(part).cloned();
+        let of_entry = |map: &Expr, part: &str| self.derive_item_type(map)?.field(part).cloned();
         match (name, args) {
-            ("named_struct", _) => self
-                .with_field_names(call, args.iter().skip(1).step_by(2).map(|value| self.of(value))),
-            ("struct", _) => self.with_field_names(call, args.iter().map(|value| self.of(value))),
-            ("arrays_zip", _) => {
-                self.with_field_names(call, args.iter().map(|items| self.of_item(items))).map(list)
+            ("named_struct", _) => self.with_field_names(
+                call,
+                args.iter().skip(1).step_by(2).map(|value| self.derive_type(value)),
+            ),
+            ("struct", _) => {
+                self.with_field_names(call, args.iter().map(|value| self.derive_type(value)))
             }
-            ("struct_values", [row]) => {
-                self.with_field_names(call, self.of_fields(row, &self.of(row)?)?.into_iter())
-            }
+            ("arrays_zip", _) => self
+                .with_field_names(call, args.iter().map(|items| self.derive_item_type(items)))
+                .map(list),
+            ("struct_values", [row]) => self.with_field_names(
+                call,
+                self.field_types(row, &self.derive_type(row)?)?.into_iter(),
+            ),
             ("struct_insert" | "struct_update" | "struct_concat", _) => {
                 self.merge_structs(call, args)
             }
             ("get_field", [value, path @ ..]) => {
-                path.iter().try_fold(self.of(value)?, |own, name| match own {
+                path.iter().try_fold(self.derive_type(value)?, |parent, name| match parent {
                     LogicalType::Map(entry) => entry.field(VALUE).cloned(),
                     row => row.field(string_literal(name)?).cloned(),
                 })
             }
             ("map", [keys, values]) => {
-                LogicalType::new_map(self.of_item(keys), self.of_item(values))
+                LogicalType::new_map(self.derive_item_type(keys), self.derive_item_type(values))
             }
             ("map_from_entries", [entries]) => {
                 let [key, value] =
-                    self.of_fields(entries, &self.of_item(entries)?)?.try_into().ok()?;
+                    self.field_types(entries, &self.derive_item_type(entries)?)?.try_into().ok()?;
                 LogicalType::new_map(key, value)
             }
-            ("histogram", [value]) => LogicalType::new_map(self.of(value), None),
+            ("histogram", [value]) => LogicalType::new_map(self.derive_type(value), None),
             ("array_histogram" | "list_histogram", [items]) => {
-                LogicalType::new_map(self.of_item(items), None)
+                LogicalType::new_map(self.derive_item_type(items), None)
             }
             ("map_concat", _) => self.unify(args.iter()),
             ("map_keys", [map]) => of_entry(map, KEY).map(list),
             ("map_values", [map]) => of_entry(map, VALUE).map(list),
-            ("map_entries", [map]) => self.of_item(map).map(list),
+            ("map_entries", [map]) => self.derive_item_type(map).map(list),
             (lookup::NAME, [map, _]) => of_entry(map, VALUE),
             ("flatten", [lists]) => {
-                self.of_item(lists).filter(|item| matches!(item, LogicalType::List(_)))
+                self.derive_item_type(lists).filter(|item| matches!(item, LogicalType::List(_)))
             }
-            ("array_transform", [_, item]) | ("array_repeat", [item, _]) => self.of(item).map(list),
+            ("array_transform", [_, item]) | ("array_repeat", [item, _]) => {
+                self.derive_type(item).map(list)
+            }
             (NUMBERED, [items]) => {
-                self.with_field_names(call, [self.of_item(items)].into_iter()).map(list)
+                self.with_field_names(call, [self.derive_item_type(items)].into_iter()).map(list)
             }
-            (CAUGHT | NAMED, [.., lambda]) => self.of(lambda),
+            (CAUGHT | NAMED, [.., lambda]) => self.derive_type(lambda),
             (JSON_EACH | JSON_TREE, _) => {
                 LogicalType::new_struct(JSON_COLUMNS.map(|name| (name, Some(LogicalType::Json))))
                     .map(list)
@@ -135,8 +145,8 @@ impl ColumnTypes<'_> {
         }
     }
 
-    fn of_item(&self, list: &Expr) -> Option<LogicalType> {
-        self.of(list)?.into_item()
+    fn derive_item_type(&self, list: &Expr) -> Option<LogicalType> {
+        self.derive_type(list)?.into_item()
     }
 
     /// The fields of a struct, or of the structs in a list.
@@ -151,7 +161,7 @@ impl ColumnTypes<'_> {
     }
 
     /// The types that `row` gives to the fields of a value, in their order.
-    fn of_fields(&self, value: &Expr, row: &LogicalType) -> Option<Vec<Option<LogicalType>>> {
+    fn field_types(&self, value: &Expr, row: &LogicalType) -> Option<Vec<Option<LogicalType>>> {
         Some(self.fields(value)?.iter().map(|field| row.field(field.name()).cloned()).collect())
     }
 
@@ -169,16 +179,19 @@ impl ColumnTypes<'_> {
     fn merge_structs(&self, call: &Expr, rows: &[Expr]) -> Option<LogicalType> {
         let mut given = Vec::new();
         for row in rows {
-            let own = self.of(row);
+            let given_type = self.derive_type(row);
             for field in &self.fields(row)? {
                 given.push((
                     field.name().clone(),
-                    own.as_ref().and_then(|own| own.field(field.name()).cloned()),
+                    given_type
+                        .as_ref()
+                        .and_then(|given_type| given_type.field(field.name()).cloned()),
                 ));
             }
         }
-        let last =
-            |name: &str| given.iter().rfind(|(own, _)| own.eq_ignore_ascii_case(name))?.1.clone();
+        let last = |name: &str| {
+            given.iter().rfind(|(given_type, _)| given_type.eq_ignore_ascii_case(name))?.1.clone()
+        };
         LogicalType::new_struct(
             self.fields(call)?.iter().map(|field| (field.name(), last(field.name()))),
         )
@@ -186,7 +199,7 @@ impl ColumnTypes<'_> {
 
     /// The common type of the items of a list and some other values.
     fn unify_with_items(&self, list: &Expr, values: &[Expr]) -> Option<LogicalType> {
-        let item = self.of_item(list)?;
+        let item = self.derive_item_type(list)?;
         if item == LogicalType::Json && values.iter().any(|value| string_literal(value).is_some()) {
             return None;
         }
@@ -194,7 +207,7 @@ impl ColumnTypes<'_> {
     }
 
     fn unify<'e>(&self, values: impl Iterator<Item = &'e Expr> + Clone) -> Option<LogicalType> {
-        unify(values, &|value| self.of(value))
+        unify(values, &|value| self.derive_type(value))
     }
 }
 

@@ -1,5 +1,5 @@
-//! The type of a string literal beside values of another type. It takes that type, or a wider one if
-//! it would lose digits or its time of day.
+//! The type of a string literal beside values of another type. It takes that type, or a wider one
+//! if it would lose digits or its time of day.
 
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, TimeUnit};
 use datafusion::common::ScalarValue;
@@ -11,8 +11,8 @@ use crate::functions::cast::from_string::cast_constant;
 
 const TIMESTAMP: DataType = DataType::Timestamp(TimeUnit::Microsecond, None);
 
-/// `None` if the literal is a label among the branches, such as `'n/a'` or `'007'`, so that the other
-/// values become strings.
+/// `None` if the literal is a label among the branches, such as `'n/a'` or `'007'`, so that the
+/// other values become strings.
 pub(crate) fn literal_type(text: &str, other: &DataType, context: Context) -> Option<DataType> {
     let parse = |target: &DataType| cast_constant(&ScalarValue::from(text), target);
     let is_label = match context {

@@ -105,8 +105,8 @@ pub(crate) fn parse_type(name: &str, state: &SessionState) -> Option<DataType> {
 
 /// The argument of a type that is written as `name(argument)`.
 pub(crate) fn argument_of(sql_type: &SqlType, name: &str) -> Option<String> {
-    let SqlType::Custom(own, arguments) = sql_type else { return None };
-    (own.to_string() == name).then(|| arguments.concat())
+    let SqlType::Custom(written, arguments) = sql_type else { return None };
+    (written.to_string() == name).then(|| arguments.concat())
 }
 
 /// The syntax of a type. `expand` gets a statement that casts to it, to replace named types.
@@ -159,7 +159,7 @@ pub(crate) fn bind_time_zone(statement: &mut Statement, state: &SessionState) {
     });
 }
 
-/// The first type of texts in a statement that says how long they may be.
+/// The first string type in a statement that has a length limit.
 pub(crate) fn find_length_limited_type(statement: &mut Statement) -> Option<String> {
     let is_limited = |sql_type: &SqlType| {
         matches!(

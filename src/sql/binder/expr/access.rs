@@ -167,7 +167,8 @@ impl Binder<'_> {
         }
     }
 
-    /// A missing bound is the end of the list. With a negative step, a slice starts at the last element.
+    /// A missing bound is the end of the list. With a negative step, a slice starts at the last
+    /// element.
     fn bind_slice(
         &mut self,
         value: Expr,
@@ -210,7 +211,10 @@ impl Binder<'_> {
 
 /// A bound may have a fraction, as in `s[:len(s) / 2]`. It is rounded as a cast rounds it.
 pub(super) fn round_slice_bound(bound: &mut Expr, scope: &Scope<'_>) {
-    if scope.type_of(bound).is_ok_and(|own| own.is_floating() || own.is_decimal()) {
+    if scope
+        .type_of(bound)
+        .is_ok_and(|bound_type| bound_type.is_floating() || bound_type.is_decimal())
+    {
         *bound = cast(std::mem::take(bound), DataType::Int64);
     }
 }

@@ -64,7 +64,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Gives one type to the items of the lists of a call and to the arguments that stand for items.
+    /// Gives one type to the items of the lists of a call and to the arguments that stand for
+    /// items.
     pub(in crate::sql::binder) fn unify_with_items(
         &self,
         name: &str,
@@ -112,8 +113,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The functions that make an instant in a given zone. Like any TIMESTAMPTZ, their result is seen
-    /// in the session time zone.
+    /// The functions that make an instant in a given zone. Like any TIMESTAMPTZ, their result is
+    /// seen in the session time zone.
     fn in_session_zone(&self, call: ScalarFunction, scope: &Scope<'_>) -> Expr {
         let call = match (call.func.name(), &call.args[..]) {
             ("at_time_zone", [_, zone]) if zone.as_literal().is_none() => {
@@ -124,8 +125,8 @@ impl Binder<'_> {
         };
         let zone = self.time_zone();
         match scope.type_of(&call) {
-            Ok(DataType::Timestamp(unit, Some(own)))
-                if *own != *zone && !(is_utc(&own) && is_utc(zone)) =>
+            Ok(DataType::Timestamp(unit, Some(result_zone)))
+                if *result_zone != *zone && !(is_utc(&result_zone) && is_utc(zone)) =>
             {
                 cast(call, DataType::Timestamp(unit, Some(zone.into())))
             }
@@ -138,7 +139,8 @@ fn is_instant(value: &Expr, scope: &Scope<'_>) -> bool {
     matches!(scope.type_of(value), Ok(DataType::Timestamp(_, Some(_))))
 }
 
-/// The value of the marker [`ASSIGNED`](crate::sql::parser::markers::ASSIGNED), if its column accepts it.
+/// The value of the marker [`ASSIGNED`](crate::sql::parser::markers::ASSIGNED), if its column
+/// accepts it.
 pub(super) fn check_assigned(args: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr> {
     if let [value, column, name] = &args[..] {
         let name = implicit_casts::string_literal(name).unwrap_or_default();
@@ -147,17 +149,18 @@ pub(super) fn check_assigned(args: Vec<Expr>, scope: &Scope<'_>) -> Result<Expr>
     Ok(args.into_iter().next().unwrap_or_default())
 }
 
-/// Gives the fields of a list and of the lists in it Arrow's default name. In Parquet it is `element`.
+/// Gives the fields of a list and of the lists in it Arrow's default name. In Parquet it is
+/// `element`.
 fn rename_item_fields(list: &mut Expr, scope: &Scope<'_>) {
-    fn renamed(own: &DataType) -> DataType {
-        match own {
+    fn renamed(list_type: &DataType) -> DataType {
+        match list_type {
             DataType::List(item) => DataType::new_list(renamed(item.data_type()), true),
             other => other.clone(),
         }
     }
-    if let Ok(own) = scope.type_of(list)
-        && renamed(&own) != own
+    if let Ok(list_type) = scope.type_of(list)
+        && renamed(&list_type) != list_type
     {
-        *list = implicit_casts::cast_implicitly(std::mem::take(list), renamed(&own));
+        *list = implicit_casts::cast_implicitly(std::mem::take(list), renamed(&list_type));
     }
 }

@@ -189,7 +189,8 @@ impl Binder<'_> {
             BY_TYPE => self.bind_by_type(call, scope)?,
             "map" | "make_map" => {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
-                let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|own| own.is_list());
+                let is_list =
+                    |arg: &Expr| scope.type_of(arg).is_ok_and(|arg_type| arg_type.is_list());
                 match name == "map" && args.len() == 2 && args.iter().all(is_list) {
                     true => {
                         let lists = args.into_iter().map(|arg| as_plain_list(arg, scope));
@@ -211,7 +212,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         self.apply_regexp_options(function.name(), &mut args)?;
         let is_a = |arg: &Expr, is_wanted: fn(&DataType) -> bool| {
-            scope.type_of(arg).is_ok_and(|own| is_wanted(&own))
+            scope.type_of(arg).is_ok_and(|arg_type| is_wanted(&arg_type))
         };
         if let Some(overload) = self.list_overload(function.name(), &args, scope)? {
             return Ok(overload);
@@ -235,7 +236,9 @@ impl Binder<'_> {
             }
             ("concat", [first, ..])
                 if is_a(first, DataType::is_list)
-                    && args.iter().all(|arg| is_a(arg, |own| own.is_list() || own.is_null())) =>
+                    && args.iter().all(|arg| {
+                        is_a(arg, |arg_type| arg_type.is_list() || arg_type.is_null())
+                    }) =>
             {
                 return self.call_with_casts(self.state.udf("array_concat")?, args, scope);
             }
@@ -254,7 +257,8 @@ impl Binder<'_> {
         if !has_site || !is_volatile(&expr) {
             return Ok(expr);
         }
-        // All copies of one written call get one id, so that the analyzer evaluates it once per row.
+        // All copies of one written call get one id, so that the analyzer evaluates it once per
+        // row.
         let fresh = self.next_id();
         let id =
             call_site(call).map_or(fresh, |site| *self.call_sites.entry(site).or_insert(fresh));

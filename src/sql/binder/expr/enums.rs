@@ -1,4 +1,5 @@
-//! The order of ENUM values. They are strings, so whatever orders them gets their sort keys instead.
+//! The order of ENUM values. They are strings, so whatever orders them gets their sort keys
+//! instead.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::logical_expr::{Expr, cast, lit};
@@ -19,7 +20,7 @@ use crate::sql::types::logical::LogicalType;
 /// A value that sorts as this one should.
 pub(in crate::sql::binder) fn sortable(value: Expr, scope: &Scope<'_>) -> Expr {
     match scope.logical_type_of(&value) {
-        Some(own) => own.convert_enums(EnumConversion::ToKey, value),
+        Some(enum_type) => enum_type.convert_enums(EnumConversion::ToKey, value),
         None => value,
     }
 }
@@ -31,12 +32,15 @@ pub(super) fn comparable<const N: usize>(operands: [Expr; N], scope: &Scope<'_>)
         typed.map(|operand| Some(scope.logical_type_of(operand)?.innermost().clone())),
     );
     match common {
-        Some(own) => operands.map(|operand| own.convert_enums(EnumConversion::ToKey, operand)),
+        Some(enum_type) => {
+            operands.map(|operand| enum_type.convert_enums(EnumConversion::ToKey, operand))
+        }
         None => operands,
     }
 }
 
-/// Makes a call such as `max` work on sort keys. `finish` gets it before its result is converted back.
+/// Makes a call such as `max` work on sort keys. `finish` gets it before its result is converted
+/// back.
 pub(super) fn in_enum_order(
     mut call: Expr,
     scope: &Scope<'_>,
@@ -49,7 +53,8 @@ pub(super) fn in_enum_order(
         Expr::WindowFunction(call) => (call.fun.name(), &mut call.params.args),
         _ => return finish(call),
     };
-    let is_enum = |arg: &Expr| scope.logical_type_of(arg).is_some_and(|own| own.has_enum());
+    let is_enum =
+        |arg: &Expr| scope.logical_type_of(arg).is_some_and(|enum_type| enum_type.has_enum());
     if name.starts_with(general::PREFIX) && args.iter().any(is_enum) {
         return Err(Error::unsupported(
             "an ENUM in a window call with EXCLUDE, computed bounds or its own ORDER BY",
@@ -69,8 +74,8 @@ pub(super) fn in_enum_order(
 
     for arg in args.iter_mut().filter(|arg| !is_null_literal(arg)) {
         match (has_property(name, Property::UnifiesArguments), &result) {
-            (true, Some(own)) => {
-                *arg = own.convert_enums(EnumConversion::ToKey, std::mem::take(arg))
+            (true, Some(enum_type)) => {
+                *arg = enum_type.convert_enums(EnumConversion::ToKey, std::mem::take(arg))
             }
             (true, None) => {}
             (false, _) => *arg = sortable(std::mem::take(arg), scope),
@@ -78,7 +83,9 @@ pub(super) fn in_enum_order(
     }
     let call = finish(call)?;
     Ok(match result {
-        Some(own) => own.annotate(own.convert_enums(EnumConversion::FromKey, call)),
+        Some(enum_type) => {
+            enum_type.annotate(enum_type.convert_enums(EnumConversion::FromKey, call))
+        }
         None => call,
     })
 }

@@ -1,7 +1,8 @@
 //! Overload resolution for columns whose types were inferred from text, as in CSV and JSON.
 //!
-//! Such a column can be read with other types: `$1,200` as a string, or an empty column as a number.
-//! If an operation does not accept its operands but accepts one of those types, the binder asks for it.
+//! Such a column can be read with other types: `$1,200` as a string, or an empty column as a
+//! number. If an operation does not accept its operands but accepts one of those types, the binder
+//! asks for it.
 
 use std::collections::VecDeque;
 
@@ -58,8 +59,8 @@ pub(in crate::sql::binder) struct Requests {
     operands: Operands,
 }
 
-/// The operands of the operation that is being bound. The parts of its subqueries and lambdas are not
-/// among them.
+/// The operands of the operation that is being bound. The parts of its subqueries and lambdas are
+/// not among them.
 #[derive(Default)]
 struct Operands {
     /// The input and the number of lambda parameters of its scope.
@@ -73,7 +74,7 @@ struct Operands {
 /// An operand that could have another type.
 struct Candidate {
     position: usize,
-    own: DataType,
+    current_type: DataType,
     columns: Vec<usize>,
     alternatives: Vec<DataType>,
 }
@@ -112,7 +113,8 @@ impl Binder<'_> {
             operands.iter().enumerate().filter(|(_, operand)| operand.as_literal().is_none());
         let typed =
             typed.filter_map(|(position, operand)| Some((position, scope.type_of(operand).ok()?)));
-        let typed: Vec<_> = typed.filter(|(_, own)| inferred.has_type(item_type(own))).collect();
+        let typed: Vec<_> =
+            typed.filter(|(_, current_type)| inferred.has_type(item_type(current_type))).collect();
         let error: Error = match &bound {
             _ if has_failed || typed.is_empty() => return bound,
             Err(Interrupt::Invalid(error)) => error.clone(),
@@ -124,10 +126,18 @@ impl Binder<'_> {
             }
             _ => return bound,
         };
-        let candidate = |(position, own): (usize, DataType)| {
-            let (columns, alternatives) =
-                inferred.alternatives(&operands[position], item_type(&own), &self.context(scope));
-            (!alternatives.is_empty()).then_some(Candidate { position, own, columns, alternatives })
+        let candidate = |(position, current_type): (usize, DataType)| {
+            let (columns, alternatives) = inferred.alternatives(
+                &operands[position],
+                item_type(&current_type),
+                &self.context(scope),
+            );
+            (!alternatives.is_empty()).then_some(Candidate {
+                position,
+                current_type,
+                columns,
+                alternatives,
+            })
         };
         let candidates: Vec<Candidate> = typed.into_iter().filter_map(candidate).collect();
         for choice in choices(&candidates) {
@@ -137,7 +147,8 @@ impl Binder<'_> {
             for (candidate, data_type) in &choice {
                 self.request(&candidate.columns, data_type, &error);
             }
-            // A partition key can supply its strings to this operation alone, so the plan stays usable.
+            // A partition key can supply its strings to this operation alone, so the plan stays
+            // usable.
             if bound.is_ok() && choice.iter().all(|(_, data_type)| data_type.is_string()) {
                 break;
             }
@@ -156,13 +167,15 @@ impl Binder<'_> {
     ) -> Expr {
         if let Some(inferred) = self.environment.inferred
             && !matches!(value, Expr::BinaryExpr(_))
-            && let Some(own) = scope.type_of(&value).ok().filter(DataType::is_string)
+            && let Some(current_type) = scope.type_of(&value).ok().filter(DataType::is_string)
             && let (columns, alternatives) =
-                inferred.alternatives(&value, &own, &self.context(scope))
+                inferred.alternatives(&value, &current_type, &self.context(scope))
             && let Some(wanted) = alternatives
                 .iter()
-                .filter(|own| own.is_numeric() || **own == DataType::Boolean)
-                .min_by_key(|own| *own != preferred)
+                .filter(|current_type| {
+                    current_type.is_numeric() || **current_type == DataType::Boolean
+                })
+                .min_by_key(|current_type| *current_type != preferred)
         {
             let error =
                 Error::sql("the condition is not a BOOLEAN").with_code(ErrorCode::DatatypeMismatch);
@@ -180,9 +193,10 @@ impl Binder<'_> {
         position: usize,
     ) -> bool {
         let context = Context { inputs: vec![plan], anchors: &self.anchors };
-        let (value, own) = (column_at(plan, position), plan.schema().field(position).data_type());
+        let (value, current_type) =
+            (column_at(plan, position), plan.schema().field(position).data_type());
         self.environment.inferred.is_some_and(|inferred| {
-            inferred.alternatives(&value, own, &context).1.iter().any(DataType::is_string)
+            inferred.alternatives(&value, current_type, &context).1.iter().any(DataType::is_string)
         })
     }
 
@@ -193,12 +207,12 @@ impl Binder<'_> {
         given: Vec<Expr>,
         scope: &Scope<'_>,
     ) -> (Result<Expr>, Operands) {
-        let own = Operands {
+        let inner = Operands {
             scope: Some((scope.input, scope.parameters.len())),
             given: given.into(),
             ..Operands::default()
         };
-        let outer = std::mem::replace(&mut self.requests.operands, own);
+        let outer = std::mem::replace(&mut self.requests.operands, inner);
         let bound = self.bind_operation(syntax, scope);
         (bound, std::mem::replace(&mut self.requests.operands, outer))
     }
@@ -211,16 +225,17 @@ impl Binder<'_> {
         choice: &Choice<'_>,
         scope: &Scope<'_>,
     ) -> Option<Expr> {
-        for (Candidate { position, own, .. }, item) in choice {
+        for (Candidate { position, current_type, .. }, item) in choice {
             operands[*position] =
-                cast(std::mem::take(&mut operands[*position]), with_item_type(own, item));
+                cast(std::mem::take(&mut operands[*position]), with_item_type(current_type, item));
         }
         let environment = self.environment;
         (self.environment.inferred, self.environment.values) = (None, &[]);
         let (bound, _) = self.bind_over(syntax, operands.clone(), scope);
         self.environment = environment;
-        // Beside a BOOLEAN, a column is not read as an integer only because the BOOLEAN can become one.
-        let converts_boolean = |part: &Expr| matches!(part, Expr::Cast(converted) if converted.field.data_type().is_integer() && operands.contains(&converted.expr) && scope.type_of(&converted.expr).is_ok_and(|own| own == DataType::Boolean));
+        // Beside a BOOLEAN, a column is not read as an integer only because the BOOLEAN can become
+        // one.
+        let converts_boolean = |part: &Expr| matches!(part, Expr::Cast(converted) if converted.field.data_type().is_integer() && operands.contains(&converted.expr) && scope.type_of(&converted.expr).is_ok_and(|current_type| current_type == DataType::Boolean));
         bound.ok().filter(|expr| {
             check_operands(expr, scope.schema()).is_ok() && !contains(expr, converts_boolean)
         })
@@ -243,7 +258,8 @@ impl Binder<'_> {
     }
 }
 
-/// Checks that an operation accepts the types of its operands, after the casts that the analyzer adds.
+/// Checks that an operation accepts the types of its operands, after the casts that the analyzer
+/// adds.
 fn check_operands(operation: &Expr, schema: &DFSchema) -> datafusion::common::Result<()> {
     let mut rewriter = TypeCoercionRewriter::new(schema);
     let coerced = match operation {
@@ -263,9 +279,9 @@ type Choice<'c> = Vec<(&'c Candidate, &'c DataType)>;
 /// remaining combinations for the first two.
 fn choices(candidates: &[Candidate]) -> Vec<Choice<'_>> {
     let mut choices = Vec::new();
-    for rank in 0..candidates.iter().map(|own| own.alternatives.len()).max().unwrap_or(0) {
+    for rank in 0..candidates.iter().map(|it| it.alternatives.len()).max().unwrap_or(0) {
         let all: Choice<'_> =
-            candidates.iter().filter_map(|own| Some((own, own.alternatives.get(rank)?))).collect();
+            candidates.iter().filter_map(|it| Some((it, it.alternatives.get(rank)?))).collect();
         choices.extend(all.iter().map(|one| vec![*one]));
         choices.extend((all.len() > 1).then_some(all));
     }

@@ -84,11 +84,11 @@ impl Binder<'_> {
             return Ok(value);
         };
         let text = match scope.type_of(&value) {
-            Ok(own) if own.is_string() => value,
+            Ok(value_type) if value_type.is_string() => value,
             // A cast would print the items of a `JSON[]` as SQL does.
-            Ok(own)
+            Ok(value_type)
                 if mask[0].is_boolean()
-                    && list_item(&own).is_some_and(|item| {
+                    && list_item(&value_type).is_some_and(|item| {
                         item.data_type().is_nested() || item.data_type().is_temporal()
                     }) =>
             {
@@ -99,8 +99,8 @@ impl Binder<'_> {
         self.call_builtin(QUOTE_LEAVES, vec![text, lit(mask.to_string())])
     }
 
-    /// Converts the structs, lists and maps that a JSON function looks into. The function could do that
-    /// itself for the later arguments, but would quote the JSON within them.
+    /// Converts the structs, lists and maps that a JSON function looks into. The function could do
+    /// that itself for the later arguments, but would quote the JSON within them.
     pub(super) fn convert_json_source(
         &self,
         function: &str,
@@ -111,11 +111,13 @@ impl Binder<'_> {
             return Ok(());
         }
         for (position, arg) in args.iter_mut().enumerate() {
-            let is_nested = scope.type_of(arg).is_ok_and(|own| {
-                own.is_list() || matches!(own, DataType::Struct(_) | DataType::Map(..))
+            let is_nested = scope.type_of(arg).is_ok_and(|value_type| {
+                value_type.is_list()
+                    || matches!(value_type, DataType::Struct(_) | DataType::Map(..))
             });
             if is_nested
-                && (position == 0 || scope.logical_type_of(arg).is_some_and(|own| own.has_json()))
+                && (position == 0
+                    || scope.logical_type_of(arg).is_some_and(|value_type| value_type.has_json()))
             {
                 *arg = self.convert_to_json(std::mem::take(arg), scope)?;
             }
@@ -131,7 +133,8 @@ impl Binder<'_> {
         self.call_builtin("to_json", vec![value])
     }
 
-    /// A value of type JSON or JSON[] as one valid document. A table may hold any string in such a column.
+    /// A value of type JSON or JSON[] as one valid document. A table may hold any string in such a
+    /// column.
     fn as_document(&self, value: &Expr, scope: &Scope<'_>) -> Result<Option<Expr>> {
         let is_a = |property| matches!(value, Expr::ScalarFunction(call) if has_property(call.name(), property));
         let text = match scope.logical_type_of(value) {
@@ -165,7 +168,7 @@ impl Binder<'_> {
             Expr::ScalarFunction(call) if has_property(call.func.name(), Property::Constructor) => {
                 call.args.iter_mut().try_for_each(|part| self.embed_json(part, scope))
             }
-            _ if scope.logical_type_of(value).is_some_and(|own| own.has_json()) => {
+            _ if scope.logical_type_of(value).is_some_and(|value_type| value_type.has_json()) => {
                 *value = self.rebuild_with_json(value, scope)?;
                 Ok(())
             }
@@ -243,7 +246,7 @@ impl Binder<'_> {
             .and_then(|structure| structure_type(structure, self.state));
         let value = self.call_builtin(function, args)?;
         Ok(match logical_type {
-            Some(own) => own.cast(value, function == FROM_JSON, self.state)?,
+            Some(result_type) => result_type.cast(value, function == FROM_JSON, self.state)?,
             None => value,
         })
     }
@@ -279,7 +282,7 @@ fn structure_type(structure: &Value, state: &SessionState) -> Option<LogicalType
         }
         Value::Array(item) => structure_type(item.first()?, state).map(LogicalType::into_list),
         Value::Object(fields) => LogicalType::new_struct(
-            fields.iter().map(|(name, own)| (name, structure_type(own, state))),
+            fields.iter().map(|(name, nested)| (name, structure_type(nested, state))),
         ),
         _ => None,
     }

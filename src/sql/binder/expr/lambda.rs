@@ -98,7 +98,8 @@ impl Binder<'_> {
             .into());
         }
         let (mut parameters, mut params) = (scope.parameters.to_vec(), Vec::new());
-        // In the plan no parameter hides another, because an argument of a macro may need the outer one.
+        // In the plan no parameter hides another, because an argument of a macro may need the outer
+        // one.
         let mut taken: HashSet<String> =
             parameters.iter().map(|outer| outer.variable.name.clone()).collect();
         for (parameter, field) in syntax.params.iter().zip(fields) {
@@ -109,7 +110,7 @@ impl Binder<'_> {
                     &parameter.name,
                 ));
             }
-            if parameters[scope.parameters.len()..].iter().any(|own| own.name == name) {
+            if parameters[scope.parameters.len()..].iter().any(|earlier| earlier.name == name) {
                 return Err(error_at(
                     Error::sql(format!("lambda parameter `{name}` is specified more than once")),
                     &parameter.name,

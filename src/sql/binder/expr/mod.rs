@@ -1,8 +1,8 @@
 //! Expressions. Each kind of syntax is dispatched to the module for its topic.
 //!
-//! A bound expression contains aggregates, window calls and `unnest` in place; the SELECT moves them
-//! into plan nodes. It has its final type: only the casts that a signature or an arithmetic operator
-//! declares are left to DataFusion's analyzer.
+//! A bound expression contains aggregates, window calls and `unnest` in place; the SELECT moves
+//! them into plan nodes. It has its final type: only the casts that a signature or an arithmetic
+//! operator declares are left to DataFusion's analyzer.
 
 mod access;
 mod aggregate;
@@ -257,7 +257,8 @@ impl Binder<'_> {
         Ok(Expr::Case(Case::new(operand.map(Box::new), branches.collect(), otherwise)))
     }
 
-    /// Offers an expression to the session's planners, which choose functions for operators and syntax.
+    /// Offers an expression to the session's planners, which choose functions for operators and
+    /// syntax.
     fn ask_planners<T>(
         &self,
         mut raw: T,

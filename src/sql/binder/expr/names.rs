@@ -75,8 +75,8 @@ impl Binder<'_> {
     ) -> Result<Option<Resolved>> {
         let Some(mut found) = self.resolve_start(parts, scope)? else { return Ok(None) };
         for field in &parts[found.qualifier_len + 1..] {
-            let own = scope.type_of(&found.expr)?;
-            found.name = match &own {
+            let found_type = scope.type_of(&found.expr)?;
+            found.name = match &found_type {
                 DataType::Struct(fields) => find_field(fields, &normalize(field))
                     .map_or(&field.value, |at| fields[at].name())
                     .clone(),
@@ -84,7 +84,9 @@ impl Binder<'_> {
             };
             found.expr = self.bind_field(found.expr, &found.name, scope)?;
             // For compatibility, only the fields of datasets give their case to a result column.
-            if self.environment.virtual_columns.is_empty() || matches!(own, DataType::Map(..)) {
+            if self.environment.virtual_columns.is_empty()
+                || matches!(found_type, DataType::Map(..))
+            {
                 found.name = normalize(field);
             }
         }
@@ -95,15 +97,15 @@ impl Binder<'_> {
     fn resolve_start(&mut self, parts: &[Ident], scope: &Scope<'_>) -> Result<Option<Resolved>> {
         let first = &parts[0];
         let parameter = |is_in_macro: bool| {
-            let own = scope.parameters.iter().rfind(|own| {
-                own.is_in_macro == is_in_macro && is_same_name(&own.name, &first.value)
+            let matched = scope.parameters.iter().rfind(|matched| {
+                matched.is_in_macro == is_in_macro && is_same_name(&matched.name, &first.value)
             })?;
             Some(Resolved {
                 expr: with_logical_type(
-                    Expr::LambdaVariable(own.variable.clone()),
-                    own.logical_type.as_ref(),
+                    Expr::LambdaVariable(matched.variable.clone()),
+                    matched.logical_type.as_ref(),
                 ),
-                name: own.name.clone(),
+                name: matched.name.clone(),
                 qualifier_len: 0,
             })
         };
@@ -165,8 +167,8 @@ impl Binder<'_> {
         Ok(found)
     }
 
-    /// Whether the database and the schema of `[[database.]schema.]table` exist. A scope cannot tell,
-    /// because it has only the parts that FROM names.
+    /// Whether the database and the schema of `[[database.]schema.]table` exist. A scope cannot
+    /// tell, because it has only the parts that FROM names.
     fn is_known_qualifier(&self, qualifier: &[Ident]) -> bool {
         let databases = self.environment.state.catalog_list();
         let is_database =
@@ -184,7 +186,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Looks among the columns and aliases of one query. `a.b` is a column of the table `a` if it can be.
+    /// Looks among the columns and aliases of one query. `a.b` is a column of the table `a` if it
+    /// can be.
     fn resolve_in(&mut self, parts: &[Ident], owner: &Scope<'_>) -> Result<Option<Resolved>> {
         for qualifier_len in [1, 0, 2, 3].into_iter().filter(|len| *len < parts.len()) {
             let (qualifier, name) = (&parts[..qualifier_len], &parts[qualifier_len]);
@@ -230,11 +233,11 @@ impl Binder<'_> {
                 [] => {}
                 [column] => {
                     let mut expr = column.expr.clone();
-                    if let (Expr::Column(own), Some(span)) = (
+                    if let (Expr::Column(reference), Some(span)) = (
                         &mut expr,
                         datafusion::common::Span::try_from_sqlparser_span(parts[0].span),
                     ) {
-                        own.spans_mut().add_span(span);
+                        reference.spans_mut().add_span(span);
                     }
                     return Ok(Some(Resolved { expr, name: column.name.clone(), qualifier_len }));
                 }
@@ -327,7 +330,7 @@ fn resolve_position(name: &Ident, scope: &Scope<'_>) -> Option<Resolved> {
 }
 
 fn has_fields(value: &Expr, scope: &Scope<'_>) -> bool {
-    scope.type_of(value).is_ok_and(|own| own.is_nested() || own.is_null())
+    scope.type_of(value).is_ok_and(|value_type| value_type.is_nested() || value_type.is_null())
         || scope.logical_type_of(value) == Some(LogicalType::Json)
 }
 
@@ -346,7 +349,7 @@ fn unresolved(parts: &[Ident], scope: &Scope<'_>) -> Interrupt {
         ));
         if Scope::new(input, None)
             .type_of(&input.columns()[position].expr)
-            .is_ok_and(|own| own.is_string())
+            .is_ok_and(|value_type| value_type.is_string())
         {
             error = error.with_detail(Detail::StringOperand);
         }
@@ -382,7 +385,8 @@ pub(in crate::sql::binder) fn volatile_alias_error(alias: &str) -> Error {
     .hint("compute it in a subquery: WITH a AS (SELECT ...) SELECT ...")
 }
 
-/// Whether a name includes the schema of one of this query's tables, and that is not the default one.
+/// Whether a name includes the schema of one of this query's tables, and that is not the default
+/// one.
 fn names_other_schema(parts: &[Ident], owner: &Scope<'_>) -> bool {
     (2..parts.len().min(4)).flat_map(|len| owner.input.find(&parts[..len], &parts[len])).any(|at| {
         let table = owner.input.columns()[at].table.as_ref();

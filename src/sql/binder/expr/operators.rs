@@ -43,7 +43,9 @@ impl Binder<'_> {
             left = self.cast_beside(left, &right, reads_arrays, scope)?;
             right = self.cast_beside(right, &left, reads_arrays, scope)?;
         }
-        let is_list = |operand: &Expr| scope.type_of(operand).is_ok_and(|own| own.is_list());
+        let is_list = |operand: &Expr| {
+            scope.type_of(operand).is_ok_and(|operand_type| operand_type.is_list())
+        };
         if *op == ast::BinaryOperator::Plus && is_list(&right) && is_list(&left) {
             return self.with_casts(self.call_builtin("array_concat", vec![left, right])?, scope);
         }
@@ -69,8 +71,8 @@ impl Binder<'_> {
         }
     }
 
-    /// The operations whose operands have one type: those of a decimal and a floating-point number or of
-    /// a UBIGINT and a signed integer, and the difference of two points in time.
+    /// The operations whose operands have one type: those of a decimal and a floating-point number
+    /// or of a UBIGINT and a signed integer, and the difference of two points in time.
     fn unify_arithmetic(
         &self,
         [left, right]: [&mut Expr; 2],
@@ -87,8 +89,10 @@ impl Binder<'_> {
             Some(Decimal) => class(left) == Some(Float),
             Some(Float) => class(left) == Some(Decimal),
             Some(Integer) if *op != ast::BinaryOperator::Divide => match scope.type_of(right)? {
-                DataType::UInt64 => scope.type_of(left).is_ok_and(|own| own.is_signed_integer()),
-                own => own.is_signed_integer() && is_ubigint(left, scope),
+                DataType::UInt64 => {
+                    scope.type_of(left).is_ok_and(|operand_type| operand_type.is_signed_integer())
+                }
+                operand_type => operand_type.is_signed_integer() && is_ubigint(left, scope),
             },
             _ if *op != ast::BinaryOperator::Minus => false,
             Some(Date) => matches!(class(left), Some(Timestamp | TimestampTz)),
@@ -115,30 +119,33 @@ impl Binder<'_> {
         } else {
             self.bind_decoded(operand, scope)?
         };
-        let own = scope.type_of(&operand)?;
-        let has_sign = own.is_numeric()
+        let operand_type = scope.type_of(&operand)?;
+        let has_sign = operand_type.is_numeric()
             || matches!(
-                own,
+                operand_type,
                 DataType::Null
                     | DataType::Interval(_)
                     | DataType::Duration(_)
                     | DataType::Timestamp(..)
             );
         match op {
-            Not if matches!(own, DataType::Boolean | DataType::Null) => {
+            Not if matches!(operand_type, DataType::Boolean | DataType::Null) => {
                 Ok(Expr::Not(Box::new(operand)))
             }
-            Not => Err(wrong_argument_type("NOT", "a BOOLEAN", &own)
+            Not => Err(wrong_argument_type("NOT", "a BOOLEAN", &operand_type)
                 .hint("add a comparison, such as x > 0 or x <> ''")
                 .into()),
             // These types have no negation of their own.
-            Minus if own.is_unsigned_integer() || matches!(own, DataType::Duration(_)) => {
+            Minus
+                if operand_type.is_unsigned_integer()
+                    || matches!(operand_type, DataType::Duration(_)) =>
+            {
                 self.apply_operator(operand, &ast::BinaryOperator::Multiply, lit(-1_i64), scope)
             }
             Minus if has_sign => Ok(Expr::Negative(Box::new(operand))),
             Plus if has_sign => Ok(operand),
             Minus | Plus => {
-                Err(wrong_argument_type(&op.to_string(), "a number or an interval", &own)
+                Err(wrong_argument_type(&op.to_string(), "a number or an interval", &operand_type)
                     .hint(format!("add a cast: {op}x::BIGINT"))
                     .into())
             }
@@ -210,9 +217,11 @@ impl Binder<'_> {
 
 /// A chain of operations can have this type only if its last operand is unsigned.
 fn is_ubigint(value: &Expr, scope: &Scope<'_>) -> bool {
-    let is_signed = |last: &Expr| scope.type_of(last).is_ok_and(|own| own.is_signed_integer());
+    let is_signed = |last: &Expr| {
+        scope.type_of(last).is_ok_and(|operand_type| operand_type.is_signed_integer())
+    };
     !matches!(value, Expr::BinaryExpr(chain) if chain.op.is_numerical_operators() && is_signed(&chain.right))
-        && scope.type_of(value).is_ok_and(|own| own == DataType::UInt64)
+        && scope.type_of(value).is_ok_and(|operand_type| operand_type == DataType::UInt64)
 }
 
 /// DataFusion's operator for one that neither desugaring nor a planner has replaced.

@@ -26,20 +26,21 @@ impl Binder<'_> {
             return Err(unsupported_syntax(call));
         };
         let value = self.bind_expr(value, scope)?;
-        let own = decoded(&scope.type_of(&value)?).clone();
-        let is_interval = matches!(own, DataType::Interval(_) | DataType::Duration(_));
+        let arg_type = decoded(&scope.type_of(&value)?).clone();
+        let is_interval = matches!(arg_type, DataType::Interval(_) | DataType::Duration(_));
         let has_kind = match text_in(kind) {
-            Some("list") => own.is_list(),
-            Some("string") => own.is_string(),
+            Some("list") => arg_type.is_list(),
+            Some("string") => arg_type.is_string(),
             Some("interval") => is_interval,
-            Some("timestamptz") => matches!(own, DataType::Timestamp(_, Some(_))),
-            Some("datetime") => own.is_temporal() && !is_interval,
+            Some("timestamptz") => matches!(arg_type, DataType::Timestamp(_, Some(_))),
+            Some("datetime") => arg_type.is_temporal() && !is_interval,
             _ => return Err(unsupported_syntax(call)),
         };
         self.bind_expr(if has_kind { then } else { otherwise }, scope)
     }
 
-    /// Moves the options of a regular expression into its pattern, unless the function takes them itself.
+    /// Moves the options of a regular expression into its pattern, unless the function takes them
+    /// itself.
     pub(super) fn apply_regexp_options(&self, function: &str, args: &mut Vec<Expr>) -> Result<()> {
         let has_foreign_option = |options: &Expr| {
             string_literal(options).is_some_and(|it| it.contains(regexp_options::NOT_FLAGS))
@@ -69,7 +70,7 @@ impl Binder<'_> {
         args: &[Expr],
         scope: &Scope<'_>,
     ) -> Result<Option<Expr>> {
-        let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|own| own.is_list());
+        let is_list = |arg: &Expr| scope.type_of(arg).is_ok_and(|arg_type| arg_type.is_list());
         Ok(Some(match (function, args) {
             (COMPUTED_JSON, [_, paths]) if is_list(paths) => {
                 self.call_builtin(JSON_MATCHES, args.to_vec())?
@@ -110,6 +111,7 @@ impl Binder<'_> {
 
 /// Whether a value is a list of structs or maps, which DataFusion cannot join.
 fn has_records(list: &Expr, scope: &Scope<'_>) -> bool {
-    let is_record = |own: &DataType| matches!(own, DataType::Struct(_) | DataType::Map(..));
-    scope.type_of(list).is_ok_and(|own| element_of(&own).is_some_and(is_record))
+    let is_record =
+        |arg_type: &DataType| matches!(arg_type, DataType::Struct(_) | DataType::Map(..));
+    scope.type_of(list).is_ok_and(|arg_type| element_of(&arg_type).is_some_and(is_record))
 }

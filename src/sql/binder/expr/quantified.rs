@@ -1,5 +1,5 @@
-//! `value op ANY (subquery)` and `value op ALL (subquery)`, decided by the least and the greatest row
-//! of the subquery. They are taken after the rows have the type in which they are compared.
+//! `value op ANY (subquery)` and `value op ALL (subquery)`, decided by the least and the greatest
+//! row of the subquery. They are taken after the rows have the type in which they are compared.
 
 use std::sync::Arc;
 
@@ -81,8 +81,8 @@ fn scalar_subquery(one_row: LogicalPlan, result: Expr) -> Result<Expr> {
     Ok(Expr::ScalarSubquery(as_subquery(plan)))
 }
 
-/// `summary` has the least and the greatest member, the number of members that are not NULL, and the
-/// number of all.
+/// `summary` has the least and the greatest member, the number of members that are not NULL, and
+/// the number of all.
 fn decide(value: Expr, op: Operator, is_all: bool, summary: &[Expr]) -> Expr {
     let [least, greatest, known_count, count] = [0, 1, 2, 3].map(|at| summary[at].clone());
     let compare = |extreme: Expr| binary_expr(value.clone(), op, extreme);

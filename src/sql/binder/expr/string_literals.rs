@@ -22,8 +22,10 @@ impl Binder<'_> {
         let text = string_literal(&value).unwrap_or_default();
         let (is_array, has_escapes) = (reads_arrays && text.starts_with('{'), text.contains('\\'));
         Ok(match (is_array || has_escapes).then(|| scope.type_of(other)) {
-            Some(Ok(own)) if is_array && own.is_list() || has_escapes && own.is_binary() => {
-                cast(read_bytea(value, &own, scope.schema(), self.state.config())?, own)
+            Some(Ok(target))
+                if is_array && target.is_list() || has_escapes && target.is_binary() =>
+            {
+                cast(read_bytea(value, &target, scope.schema(), self.state.config())?, target)
             }
             _ => value,
         })

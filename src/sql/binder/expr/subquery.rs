@@ -33,8 +33,8 @@ impl Binder<'_> {
         Ok(rows)
     }
 
-    /// The value of IN, ANY or ALL and the rows of its subquery, with one type. If `op` orders values
-    /// of an ENUM, they are replaced by their sort keys.
+    /// The value of IN, ANY or ALL and the rows of its subquery, with one type. If `op` orders
+    /// values of an ENUM, they are replaced by their sort keys.
     pub(super) fn bind_members(
         &mut self,
         value: &ast::Expr,
@@ -45,16 +45,16 @@ impl Binder<'_> {
         let value = self.bind_expr(value, scope)?;
         let rows = self.bind_column_subquery(query, scope)?;
         let logical_type = rows.columns[0].logical_type.clone();
-        let ordered = logical_type.clone().filter(|own| {
+        let ordered = logical_type.clone().filter(|member_type| {
             !matches!(op, Operator::Eq | Operator::NotEq)
                 && (string_literal(&value).is_some()
-                    || scope.logical_type_of(&value).as_ref() == Some(own))
+                    || scope.logical_type_of(&value).as_ref() == Some(member_type))
         });
         let rows = rows.into_rows()?;
         let mut operands = [Operand::new(value, scope), Operand::column(&rows, 0, logical_type)];
         self.unify_operands(&mut operands, Context::Comparison, "")?;
         let [value, member] = operands.map(|operand| match &ordered {
-            Some(own) => own.convert_enums(EnumConversion::ToKey, operand.value),
+            Some(member_type) => member_type.convert_enums(EnumConversion::ToKey, operand.value),
             None => operand.value,
         });
         let names = field_names(&rows);

@@ -149,7 +149,7 @@ impl Binder<'_> {
         // DataFusion compares strings of any layouts, and the unions that `json_get` returns.
         if operands.windows(2).all(|pair| pair[0].data_type == pair[1].data_type)
             || is_compared && operands.iter().all(Operand::is_string)
-            || operands.iter().any(|own| matches!(own.data_type, DataType::Union(..)))
+            || operands.iter().any(|it| matches!(it.data_type, DataType::Union(..)))
         {
             return Ok(());
         }
@@ -180,14 +180,15 @@ impl Binder<'_> {
         self.state.config_options().execution.time_zone.as_deref().unwrap_or(UTC)
     }
 
-    /// Other types become JSON beside JSON. A comparison with a scalar reads the JSON value instead.
+    /// Other types become JSON beside JSON. A comparison with a scalar reads the JSON value
+    /// instead.
     fn convert_beside_json(&self, operands: &mut [Operand], context: Context) -> Result<()> {
         let is_json = |operand: &Operand| operand.logical_type == Some(LogicalType::Json);
         if !operands.iter().any(is_json) {
             return Ok(());
         }
         let is_compared = context == Context::Comparison;
-        let has_time = operands.iter().any(|own| own.class().is_some_and(TypeClass::is_temporal));
+        let has_time = operands.iter().any(|it| it.class().is_some_and(TypeClass::is_temporal));
         for operand in operands.iter_mut().filter(|operand| operand.list_type.is_none()) {
             let (function, logical_type) = match operand.class() {
                 _ if is_json(operand) && is_compared && has_time => ("json_as_text", None),
@@ -204,19 +205,21 @@ impl Binder<'_> {
 
     /// Normalizes a literal beside a UUID, and the strings that are compared with UUIDs.
     fn normalize_beside_uuids(&self, operands: &mut [Operand], context: Context) -> Result<()> {
-        let mut types = Vec::from_iter(operands.iter().filter_map(|own| own.logical_type.clone()));
+        let mut types =
+            Vec::from_iter(operands.iter().filter_map(|member| member.logical_type.clone()));
         types.dedup();
-        for own in &types {
-            for operand in operands.iter_mut().filter(|it| it.logical_type.as_ref() != Some(own)) {
+        for member in &types {
+            for operand in operands.iter_mut().filter(|it| it.logical_type.as_ref() != Some(member))
+            {
                 let has_strings = operand.is_string() || operand.data_type.is_nested();
                 match string_literal(&operand.value).map(|text| Uuid::try_parse(text.trim())) {
-                    Some(Ok(uuid)) if *own == LogicalType::Uuid => {
+                    Some(Ok(uuid)) if *member == LogicalType::Uuid => {
                         let text = ScalarValue::from(uuid.to_string());
                         operand.value = lit(text.cast_to(&operand.data_type)?);
                     }
                     None if context == Context::Comparison && has_strings => {
                         let value = std::mem::take(&mut operand.value);
-                        operand.value = own.normalize_uuids(value, self.state)?;
+                        operand.value = member.normalize_uuids(value, self.state)?;
                     }
                     _ => {}
                 }
@@ -275,8 +278,8 @@ fn with_items(list: &DataType, items: &DataType) -> Option<DataType> {
     })
 }
 
-/// Resolves the operands that have two readings. A parameter whose type was guessed is its text beside
-/// a string, and a difference of dates is an interval beside one.
+/// Resolves the operands that have two readings. A parameter whose type was guessed is its text
+/// beside a string, and a difference of dates is an interval beside one.
 fn choose_readings(operands: &mut [Operand], scope: &Scope<'_>) {
     for position in 0..operands.len() {
         let Some(other) = operands.get(usize::from(position == 0)) else { return };
@@ -322,8 +325,8 @@ fn find_common_type(
     operands: &[Operand],
     context: Context,
 ) -> std::result::Result<DataType, [DataType; 2]> {
-    let merge = |common: DataType, own: &DataType| {
-        common_type(&common, own, context).ok_or_else(|| [common, own.clone()])
+    let merge = |common: DataType, next_type: &DataType| {
+        common_type(&common, next_type, context).ok_or_else(|| [common, next_type.clone()])
     };
     // Strings come last, because their type depends on all the others.
     let others = operands.iter().filter(|operand| !operand.is_string());
@@ -334,7 +337,7 @@ fn find_common_type(
         common = match string_literal(operand.source()) {
             Some(text) if !typed.is_null() && !common.is_string() => {
                 match literal_type(text, decoded(&typed), context) {
-                    Some(own) => merge(common, &own)?,
+                    Some(next_type) => merge(common, &next_type)?,
                     None => return Ok(DataType::Utf8View),
                 }
             }
@@ -347,9 +350,10 @@ fn find_common_type(
 }
 
 /// Whether dates are compared with constant instants, in a zone in which every day has a midnight.
-/// Converting the constants to local times then gives the same result, and lets scans prune by date.
+/// Converting the constants to local times then gives the same result, and lets scans prune by
+/// date.
 fn can_compare_local_times(operands: &[Operand], zone: &str) -> bool {
-    let mut columns = operands.iter().filter(|own| own.value.any_column_refs()).peekable();
+    let mut columns = operands.iter().filter(|it| it.value.any_column_refs()).peekable();
     columns.peek().is_some()
         && columns.all(|operand| operand.class() == Some(TypeClass::Date))
         && !operands.iter().any(Operand::is_string)

@@ -47,7 +47,7 @@ impl Binder<'_> {
             .state
             .aggregate_functions()
             .get(name)
-            .filter(|own| Positional::from_name(own.name()).is_none());
+            .filter(|found| Positional::from_name(found.name()).is_none());
         let mut bound = match (aggregate, self.state.window_functions().get(name)) {
             (Some(function), _) => {
                 let mut args = self.bind_aggregate_arguments(function, call, scope)?;
@@ -59,10 +59,10 @@ impl Binder<'_> {
                 if let ("lag" | "lead" | non_reversible::LAG, [value, _, default]) =
                     (name, &mut args[..])
                 {
-                    let (own, target) = (scope.type_of(default)?, scope.type_of(value)?);
-                    check_assignment(&own, &Field::new(name, target.clone(), true))?;
+                    let (found, target) = (scope.type_of(default)?, scope.type_of(value)?);
+                    check_assignment(&found, &Field::new(name, target.clone(), true))?;
                     // DataFusion would truncate a fraction, and ignore the time zone.
-                    if own != target && !own.is_null() && !target.is_null() {
+                    if found != target && !found.is_null() && !target.is_null() {
                         *default = cast(default.clone(), target);
                     }
                 }

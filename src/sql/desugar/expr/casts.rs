@@ -4,7 +4,7 @@ use datafusion::sql::sqlparser::ast::{DataType, Expr};
 
 use crate::sql::ast::build;
 
-/// A cast to a type that the planner has under another name, or checks too little.
+/// Rewrites a cast to a type that the planner knows by another name, or does not validate.
 pub(super) fn rewrite_cast(data_type: &DataType, value: &Expr, is_try: bool) -> Option<Expr> {
     let attempt = if is_try { "try_" } else { "" };
     match data_type {

@@ -20,7 +20,7 @@ use crate::sql::ast::visit::has;
 use crate::sql::desugar::Functions;
 use crate::sql::parser::markers::{EXCLUSION, is_marker};
 
-/// Stands around the wildcard of a general `count`, with its DISTINCT.
+/// Wraps the wildcard of a general `count`, with its DISTINCT.
 pub(crate) const COUNTED_ROW: &str = "__swath_counted_row";
 
 /// Rewrites a window call if it needs general evaluation.
@@ -207,7 +207,8 @@ fn may_be_inverted(frame: &WindowFrame) -> bool {
     near.into_iter().zip(far).any(|(near, far)| near > far)
 }
 
-/// The months, days and nanoseconds of a literal offset. A number counts days, as it does for dates.
+/// The months, days and nanoseconds of a literal offset. A number counts days, as it does for
+/// dates.
 fn offset_parts(offset: &Expr) -> Option<[f64; 3]> {
     let text = match offset {
         Expr::Interval(interval) => match &interval.leading_field {

@@ -1,4 +1,5 @@
-//! Operators that DataFusion lacks or defines differently: `^`, `~`, `&&`, `^@`, `<->`, and forms of IN.
+//! Operators that DataFusion lacks or defines differently: `^`, `~`, `&&`, `^@`, `<->`, and forms
+//! of IN.
 
 use std::ops::ControlFlow;
 
@@ -39,12 +40,12 @@ pub(crate) fn negate_base(expr: &mut Expr) {
     while let Expr::BinaryOp { left, op: BinaryOperator::BitwiseXor, .. } = base {
         base = left;
     }
-    let own = std::mem::replace(base, Expr::Identifier(Ident::new("")));
-    *base = Expr::Nested(Box::new(Expr::UnaryOp { op, expr: Box::new(own) }));
+    let unsigned = std::mem::replace(base, Expr::Identifier(Ident::new("")));
+    *base = Expr::Nested(Box::new(Expr::UnaryOp { op, expr: Box::new(unsigned) }));
     *expr = power;
 }
 
-/// `x IN (VALUES (1), (2))` as `x IN (1, 2)`, which may also stand beside an OR.
+/// `x IN (VALUES (1), (2))` as `x IN (1, 2)`, which is also valid as an operand of OR.
 pub(super) fn rewrite_in_values(expr: &Expr) -> Option<Expr> {
     let Expr::InSubquery { expr, subquery, negated } = expr else { return None };
     let SetExpr::Values(values) = subquery.body.as_ref() else { return None };

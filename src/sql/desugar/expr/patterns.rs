@@ -10,8 +10,9 @@ use crate::functions::string::{glob, similar_to};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::text_in;
 
-/// A pattern of LIKE whose escape is a backslash, the only one that the planner takes, if it is none as
-/// it stands. Without ESCAPE a backslash is a character like others.
+/// Rewrites a LIKE pattern to use a backslash as its escape character, the only one that the
+/// planner accepts. `None` if it needs no change. Without ESCAPE, a backslash is an ordinary
+/// character.
 pub(super) fn escape_like_pattern(
     pattern: &Expr,
     escape: Option<&ValueWithSpan>,
@@ -53,7 +54,8 @@ fn double_backslashes(pattern: &Expr) -> Expr {
     build::case([(has_backslash, doubled)], Some(pattern.clone()))
 }
 
-/// A computed pattern with a backslash in place of each escape character, and before each backslash.
+/// A computed pattern with a backslash in place of each escape character, and before each
+/// backslash.
 fn replace_escapes(pattern: &Expr, escape: &str) -> Expr {
     let escaped = format!(r"(?s){}(.)|(\\)", regex::escape(escape));
     let arguments = [escaped.as_str(), r"\${1}${2}", "g"].map(build::text);
@@ -96,7 +98,8 @@ pub(super) fn rewrite_replacement(replacement: &Expr) -> Expr {
     }
 }
 
-/// What stands for matches of a pattern, as the engine writes it: `\\` is a backslash, `\&` the whole match, `$` a letter.
+/// Translates a replacement string in which `\\` is a backslash, `\&` the whole match, and `$` an
+/// ordinary character.
 fn replacement_of(text: &str) -> String {
     let (mut written, mut rest) = (String::with_capacity(text.len()), text.chars().peekable());
     while let Some(c) = rest.next() {

@@ -10,24 +10,23 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, Expr};
 use crate::functions::list::higher_order;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::is_called;
-use crate::sql::ast::visit::{has_own, visit_expressions_mut};
+use crate::sql::ast::visit::{has_outside_subqueries, visit_expressions_mut};
 use crate::sql::desugar::Functions;
 
-/// `TRY(x)`: NULL where x fails. For casts and the like there are functions that do not fail, which are faster than
-/// catching what does.
+/// Rewrites `TRY(expr)`, with the variants that do not fail where they exist.
 pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
-    let is_elsewhere = |part: &Expr| {
+    let is_evaluated_separately = |part: &Expr| {
         matches!(part, Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. })
-            || functions.is_aggregate_call(part) && has_own(part, can_fail)
+            || functions.is_aggregate_call(part) && has_outside_subqueries(part, can_fail)
     };
-    if has_own(expr, is_elsewhere) {
+    if has_outside_subqueries(expr, is_evaluated_separately) {
         return None;
     }
     let mut tried = expr.clone();
     let (mut passes_null_on, mut may_fail) = (true, false);
     let _ = visit_expressions_mut(&mut tried, |part| {
         match part {
-            // One that tries has an answer for what cannot be.
+            // TRY_CAST returns NULL for an invalid value.
             Expr::Cast { kind, .. } => *kind = CastKind::TryCast,
             Expr::BinaryOp {
                 op: BinaryOperator::Modulo | BinaryOperator::DuckIntegerDivide,
@@ -39,7 +38,7 @@ pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr>
             Expr::Function(function) if is_called(function, "strptime") => {
                 function.name = build::object_name("try_strptime");
             }
-            // Of `/` there is always an answer: infinity.
+            // `/` never fails: division by zero gives infinity.
             Expr::Identifier(_)
             | Expr::CompoundIdentifier(_)
             | Expr::Value(_)
@@ -50,7 +49,7 @@ pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr>
                 op: BinaryOperator::Plus | BinaryOperator::Minus | BinaryOperator::Multiply,
                 ..
             } => may_fail = true,
-            // Another one may have an answer for NULL.
+            // Any other expression may turn a NULL into a value.
             _ => passes_null_on = false,
         }
         ControlFlow::<()>::Continue(())

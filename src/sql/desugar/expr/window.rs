@@ -10,7 +10,8 @@ use super::workarounds::{ignore_nulls_as_lag, ignores_nulls};
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::only_arg;
 
-/// `lag(x, 1, y)` where y is no literal: where there is no such row, `lag(true, 1)` is NULL.
+/// Rewrites `lag(x, 1, y)` where `y` is not a literal. `lag(true, 1)` is NULL exactly where the
+/// default applies.
 pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
     let FunctionArguments::List(list) = &function.args else { return None };
     let [value, count, FunctionArg::Unnamed(FunctionArgExpr::Expr(default))] = &list.args[..]
@@ -48,7 +49,7 @@ pub(super) fn rewrite_computed_default(function: &Function) -> Option<Expr> {
     Some(build::case([(is_outside, default.clone())], Some(shifted(value.clone()))))
 }
 
-/// `bool_or` and `bool_and` over frames whose start moves, by the greatest or the least of 1 and 0.
+/// Rewrites `bool_or` and `bool_and` over a sliding frame to the maximum or minimum of 1 and 0.
 pub(super) fn rewrite_sliding_bool_aggregate(function: &Function) -> Option<Expr> {
     let bound = match function.name.to_string().to_lowercase().as_str() {
         "bool_or" => "max",

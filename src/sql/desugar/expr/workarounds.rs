@@ -14,10 +14,11 @@ use crate::sql::ast::build::{self, nested};
 use crate::sql::ast::inspect::is_called;
 use crate::sql::desugar::Functions;
 
-/// Refuses clauses of aggregates on what is none: the planner drops them without a word.
+/// Rejects aggregate clauses on a function that is not an aggregate, because the planner silently
+/// drops them.
 ///
 /// # Errors
-/// When there are some.
+/// When a call has such a clause.
 pub(in crate::sql::desugar) fn check_clauses(expr: &Expr, functions: Functions<'_>) -> Result<()> {
     let Expr::Function(function) = expr else { return Ok(()) };
     let in_list = match &function.args {
@@ -124,7 +125,7 @@ pub(super) fn ignores_nulls(function: &Function) -> bool {
         || matches!(&function.args, FunctionArguments::List(list) if list.clauses.contains(&clause))
 }
 
-/// `5 IN (x, 7)` as `5 = x OR 5 = 7`: DataFusion (55) asks of a literal only the first row.
+/// `5 IN (x, 7)` as `5 = x OR 5 = 7`: DataFusion (55) compares a literal only with the first row.
 pub(super) fn literal_in_list_as_or(expr: &Expr) -> Option<Expr> {
     let Expr::InList { expr, list, negated } = expr else { return None };
     let is_literal = |expr: &Expr| matches!(expr, Expr::Value(_));
@@ -135,8 +136,8 @@ pub(super) fn literal_in_list_as_or(expr: &Expr) -> Option<Expr> {
     Some(nested(build::not_if(*negated, nested(build::disjunction(same)))))
 }
 
-/// `array_agg(DISTINCT x ORDER BY x)` and `string_agg` of the kind, sorted when they are there: the planner gives two
-/// of them with different orders the same one.
+/// Rewrites `array_agg(DISTINCT x ORDER BY x)` and the same form of `string_agg` to sort after
+/// aggregating. The planner gives two such calls with different orders the same order.
 pub(super) fn sort_distinct_aggregate(function: &Function) -> Option<Expr> {
     let FunctionArguments::List(list) = &function.args else { return None };
     let [FunctionArgumentClause::OrderBy(keys)] = &list.clauses[..] else { return None };

@@ -23,7 +23,7 @@ pub(super) fn parse_attach(parser: &mut Parser<'_>) -> Checked<Statement> {
     let mut options =
         if parser.consume_token(&Token::LParen) { parse_options(parser)? } else { vec![] };
     let mut take = |name: &str| {
-        let taken = options.extract_if(.., |(own, _)| own == name).last();
+        let taken = options.extract_if(.., |(key, _)| key == name).last();
         taken.map(|(_, value)| value.to_lowercase())
     };
     if take("type").as_deref() != Some("iceberg") {

@@ -222,7 +222,7 @@ fn parse_identity(parser: &mut Parser<'_>) -> Parse<ColumnOption> {
     })
 }
 
-/// Refuses the options of a column that would have no effect.
+/// Rejects the options of a column that would have no effect.
 pub(super) fn check_column(column: &ColumnDef) -> Result<()> {
     let unsupported = |feature: &str, hint: &str| Error::unsupported(feature).hint(hint);
     let refusal = |option: &ColumnOption| match option {

@@ -20,7 +20,8 @@ pub(super) const VIEW_STARTS: [Keyword; 6] = {
     [ALGORITHM, DEFINER, MATERIALIZED, SECURE, SQL, VIEW]
 };
 
-/// `[MATERIALIZED] VIEW [IF NOT EXISTS] name [(columns)] [WITH (options)] [COMMENT = text] AS query`
+/// `[MATERIALIZED] VIEW [IF NOT EXISTS] name [(columns)] [WITH (options)] [COMMENT = text] AS
+/// query`
 pub(super) fn parse_create_view(parser: &mut Parser<'_>, modifiers: Modifiers) -> Parse<Statement> {
     use Keyword::{
         AS, BINDING, BY, CLUSTER, COMMENT, COPY, EXISTS, GRANTS, IF, MATERIALIZED, NO, NOT, SCHEMA,

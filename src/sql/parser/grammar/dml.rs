@@ -98,7 +98,7 @@ fn parse_insert(parser: &mut Parser<'_>, is_replace: bool) -> Checked<Change> {
     let mut on_conflict = short.map(|resolution| OnConflict {
         key: ConflictKey::Unstated,
         resolution,
-        is_short: true,
+        is_shorthand: true,
     });
     let _ = (parser.parse_keyword(INTO), parser.parse_keyword(TABLE));
     let table = from::parse_table_name(parser)?;
@@ -149,11 +149,11 @@ fn parse_on_conflict(parser: &mut Parser<'_>) -> Checked<OnConflict> {
         let (rows, action) = (Rows::Matched, Action::Update);
         Resolution::Update(Box::new(Clause { rows, condition, action, assignments }))
     };
-    Ok(OnConflict { key, resolution, is_short: false })
+    Ok(OnConflict { key, resolution, is_shorthand: false })
 }
 
-/// What follows UPDATE: `table SET assignments [FROM tables] [WHERE condition]`, with FROM before or
-/// after SET.
+/// What follows UPDATE: `table SET assignments [FROM tables] [WHERE condition]`, with FROM before
+/// or after SET.
 fn parse_update(parser: &mut Parser<'_>) -> Checked<Change> {
     let target =
         parse_target(parser, "UPDATE", |parser| Ok(vec![join::parse_joined_table(parser)?]))?;

@@ -41,8 +41,8 @@ fn parse_options(outer: &mut DFParser<'_>) -> Checked<ExplainStatementOptions> {
     Ok(ExplainStatementOptions { analyze, verbose, format, ..Default::default() })
 }
 
-/// Consumes EXPLAIN and its options, in any order, if they choose a view or are in parentheses. Returns
-/// the view, and whether to run the statement.
+/// Consumes EXPLAIN and its options, in any order, if they choose a view or are in parentheses.
+/// Returns the view, and whether to run the statement.
 fn parse_view(parser: &mut Parser<'_>) -> Option<(ExplainView, bool)> {
     let word_at = |at: usize| match parser.peek_nth_token(at).token {
         Token::Word(word) if word.quote_style.is_none() => word.value.to_lowercase(),
@@ -52,7 +52,7 @@ fn parse_view(parser: &mut Parser<'_>) -> Option<(ExplainView, bool)> {
         _ => String::new(),
     };
     let (mut view, mut analyze) = (None, false);
-    // Behind the last option; within brackets it is not known yet whether they hold options.
+    // `len` ends after the last option. Parentheses count only once they are known to hold options.
     let (mut len, mut at, mut in_brackets) = (1, 1, false);
     loop {
         let (word, next) = (word_at(at), word_at(at + 1));
@@ -95,7 +95,7 @@ fn parse_view(parser: &mut Parser<'_>) -> Option<(ExplainView, bool)> {
         }
     }
     if in_brackets && len != at + 1 {
-        // A query in brackets.
+        // A query in parentheses.
         return None;
     }
     let view = view?;

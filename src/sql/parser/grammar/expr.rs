@@ -1,5 +1,6 @@
 //! The expressions that contain a query or a type, and those that sqlparser lacks: lists with
-//! comprehensions, IN with a list, and `*COLUMNS(..)`. The dialect calls these before sqlparser's rules.
+//! comprehensions, IN with a list, and `*COLUMNS(..)`. The dialect calls these before sqlparser's
+//! rules.
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, CastKind, DataType, Expr, Function, FunctionArguments, Ident, LambdaFunction,
@@ -155,8 +156,8 @@ pub(in crate::sql::parser) fn parse_infix(
     }))
 }
 
-/// `value [NOT] IN list`. A NULL in a list matches nothing, while one in parentheses makes the result
-/// unknown. So only a list of constants can become the latter form, by which scans prune.
+/// `value [NOT] IN list`. A NULL in a list matches nothing, while one in parentheses makes the
+/// result unknown. So only a list of constants can become the latter form, by which scans prune.
 fn search(value: Box<Expr>, searched: Expr, negated: bool) -> Expr {
     if let Expr::Array(array) = &searched
         && !array.named
@@ -195,7 +196,8 @@ pub(super) fn is_unpack(parser: &Parser<'_>) -> bool {
         && *parser.ahead(2) == Token::LParen
 }
 
-/// Whether a query follows `ANY (`. sqlparser consumes that parenthesis unless SELECT or WITH follows.
+/// Whether a query follows `ANY (`. sqlparser consumes that parenthesis unless SELECT or WITH
+/// follows.
 fn starts_quantified_query(parser: &Parser<'_>) -> bool {
     use Keyword::{ALL, ANY, SOME};
     let mut before = parser.consumed();

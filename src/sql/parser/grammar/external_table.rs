@@ -14,8 +14,8 @@ use crate::sql::parser::dialect::SwathDialect;
 use crate::sql::statement::Statement;
 use crate::sql::statement::create::IfExists;
 
-/// Parses a CREATE EXTERNAL TABLE with a list of columns, or consumes nothing. The columns need swath's
-/// grammar for their types. DataFusion parses the tokens around them.
+/// Parses a CREATE EXTERNAL TABLE with a list of columns, or consumes nothing. The columns need
+/// swath's grammar for their types. DataFusion parses the tokens around them.
 pub(super) fn parse_with_columns(parser: &mut Parser<'_>) -> Checked<Option<CreateExternalTable>> {
     use Keyword::{CREATE, EXISTS, EXTERNAL, IF, NOT, OR, REPLACE, TABLE, UNBOUNDED};
     let start = parser.index();

@@ -113,7 +113,8 @@ pub(super) fn parse_table_name(parser: &mut Parser<'_>) -> Parse<ObjectName> {
     Ok(name.into())
 }
 
-/// `name [(arguments)] [WITH ORDINALITY] [alias]`, or a version of a table before or after its alias.
+/// `name [(arguments)] [WITH ORDINALITY] [alias]`, or a version of a table before or after its
+/// alias.
 fn parse_named_table(parser: &mut Parser<'_>) -> Parse<TableFactor> {
     let name = parse_table_name(parser)?;
     let args = (*parser.ahead(0) == Token::LParen).then(|| parse_arguments(parser)).transpose()?;
@@ -177,8 +178,8 @@ fn parse_version(parser: &mut Parser<'_>) -> Parse<Option<FunctionArg>> {
     Ok(Some(FunctionArg::Named { name, arg, operator: FunctionArgOperator::RightArrow }))
 }
 
-/// A table as the argument of a function. A name becomes a subquery, so that it is resolved like any
-/// other name of a view.
+/// A table as the argument of a function. A name becomes a subquery, so that it is resolved like
+/// any other name of a view.
 pub(super) fn table_argument(name: ObjectName) -> Expr {
     match name.0.first().and_then(|part| part.as_ident()) {
         Some(Ident { value, quote_style: Some('\''), span }) if name.0.len() == 1 => {

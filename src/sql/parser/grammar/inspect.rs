@@ -11,18 +11,20 @@ use super::query::{parse_query_or_tables, parse_rest, starts_query, starts_table
 use super::select::parse_select_all;
 use crate::sql::ast::build;
 use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, is_word};
-use crate::sql::parser::markers::{ANSWER_OF, TABLE_OR_LOCATION};
+use crate::sql::parser::markers::{NESTED_STATEMENT, TABLE_OR_LOCATION};
 use crate::sql::statement::Statement;
 use crate::sql::statement::delegated::{Delegated, DelegatedKind};
 
-/// The settings that DuckDB has without the prefix `swath.`: their names there, here, and their defaults.
+/// The settings that DuckDB has without the prefix `swath.`: their names there, here, and their
+/// defaults.
 const SETTINGS: [(&str, &str, &str); 3] = [
     ("default_order", "default_order", "asc"),
     ("default_null_order", "default_null_order", "nulls_last"),
     ("null_order", "default_null_order", "nulls_last"),
 ];
 
-/// Whether tokens start a DESCRIBE, SHOW or SUMMARIZE, and not an expression with a column of that name.
+/// Whether tokens start a DESCRIBE, SHOW or SUMMARIZE, and not an expression with a column of that
+/// name.
 pub(super) fn starts_inspection<'t>(mut tokens: impl Iterator<Item = &'t Token> + Clone) -> bool {
     use Keyword::{DESC, DESCRIBE, SHOW};
     let is_verb = |it| is_any_keyword(it, &[DESC, DESCRIBE, SHOW]) || is_word(it, "summarize");
@@ -42,7 +44,7 @@ pub(super) fn parse_as_query(parser: &mut Parser<'_>) -> Parse<Box<Query>> {
         depth -= usize::from(*parser.ahead(0) == Token::RParen);
         parser.advance_token();
     }
-    Ok(Box::new(select_from_call(ANSWER_OF, build::text(parser.text_since(start)))))
+    Ok(Box::new(select_from_call(NESTED_STATEMENT, build::text(parser.text_since(start)))))
 }
 
 fn select_from_call(function: &str, argument: Expr) -> Query {

@@ -133,8 +133,8 @@ fn parse_operator(parser: &mut Parser<'_>) -> Parse<Operator> {
     Ok(operator)
 }
 
-/// `POSITIONAL JOIN table`, or `ASOF [LEFT] JOIN table [MATCH_CONDITION (..)] [condition]`. Without a
-/// MATCH_CONDITION, the node has a marker for the kind in its place.
+/// `POSITIONAL JOIN table`, or `ASOF [LEFT] JOIN table [MATCH_CONDITION (..)] [condition]`. Without
+/// a MATCH_CONDITION, the node has a marker for the kind in its place.
 fn parse_asof_join(parser: &mut Parser<'_>, global: bool) -> Parse<Join> {
     use Keyword::{INNER, JOIN, LEFT, MATCH_CONDITION, OUTER};
     let is_positional = starts_positional_join(parser);

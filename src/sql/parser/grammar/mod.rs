@@ -2,8 +2,8 @@
 //! table, a type or a window. sqlparser parses the operators between them, and calls back through
 //! the dialect.
 //!
-//! A statement becomes swath's own node. A query becomes sqlparser's: a shorthand gives the nodes of
-//! its long form, and syntax without a node gives a [marker](super::markers). Lookahead decides
+//! A statement becomes swath's own node. A query becomes sqlparser's: a shorthand gives the nodes
+//! of its long form, and syntax without a node gives a [marker](super::markers). Lookahead decides
 //! between alternatives, so a syntax error is reported where it is.
 
 mod alter;

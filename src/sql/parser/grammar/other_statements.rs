@@ -1,5 +1,5 @@
-//! The statements that DataFusion and sqlparser parse. Their nodes are destructured without `..`, so
-//! a clause that a new version adds does not compile until it is honored or refused.
+//! The statements that DataFusion and sqlparser parse. Their nodes are destructured without `..`,
+//! so a clause that a new version adds does not compile until it is honored or rejected.
 
 use datafusion::sql::parser::{DFParser, ResetStatement, Statement as DfStatement};
 use datafusion::sql::sqlparser::ast::{self, Expr, MacroDefinition, ObjectType};

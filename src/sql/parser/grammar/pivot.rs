@@ -1,5 +1,5 @@
-//! PIVOT and UNPIVOT: the table operators of the standard, and DuckDB's statements, which give the same
-//! nodes. `sql/binder/pivot.rs` expands them.
+//! PIVOT and UNPIVOT: the table operators of the standard, and DuckDB's statements, which give the
+//! same nodes. `sql/binder/pivot.rs` expands them.
 
 use datafusion::sql::sqlparser::ast::{
     Expr, ExprWithAlias, GroupByExpr, Ident, NullInclusion, PivotValueSource, Select, SelectItem,
@@ -56,7 +56,8 @@ fn parse_pivot_operator(parser: &mut Parser<'_>, table: TableFactor) -> Parse<Ta
     Ok(pivot)
 }
 
-/// What follows the word PIVOT: `tables [ON keys [IN (..)], ...] [USING values] [GROUP BY columns]`.
+/// What follows the word PIVOT: `tables [ON keys [IN (..)], ...] [USING values] [GROUP BY
+/// columns]`.
 pub(super) fn parse_pivot_statement(parser: &mut Parser<'_>) -> Parse<Box<Select>> {
     use Keyword::{BY, GROUP, IN, ON, USING};
     let mut rows = parse_source(parser)?;
@@ -154,12 +155,12 @@ fn parse_more_key_values(
 ) -> Parse<PivotValueSource> {
     const COMBINATIONS_MAX: usize = 10_000;
     let start = parser.peek_token();
-    let (earlier, own) = match (earlier, parse_key_values(parser)?) {
-        (None, own) => return Ok(own),
-        (Some(PivotValueSource::List(earlier)), PivotValueSource::List(own))
-            if earlier.len() * own.len() <= COMBINATIONS_MAX =>
+    let (earlier, added) = match (earlier, parse_key_values(parser)?) {
+        (None, added) => return Ok(added),
+        (Some(PivotValueSource::List(earlier)), PivotValueSource::List(added))
+            if earlier.len() * added.len() <= COMBINATIONS_MAX =>
         {
-            (earlier, own)
+            (earlier, added)
         }
         _ => {
             let expected = format!("lists of values with at most {COMBINATIONS_MAX} combinations");
@@ -172,7 +173,7 @@ fn parse_more_key_values(
         let alias = has_alias.then(|| build::name(pair.map(pivot_value_name).join("_")));
         ExprWithAlias { expr: Expr::Tuple(fields), alias }
     };
-    let rows = earlier.iter().flat_map(|first| own.iter().map(move |second| [first, second]));
+    let rows = earlier.iter().flat_map(|first| added.iter().map(move |second| [first, second]));
     Ok(PivotValueSource::List(rows.map(combine).collect()))
 }
 
@@ -236,7 +237,8 @@ pub(super) fn parse_unpivot_statement(parser: &mut Parser<'_>) -> Parse<Box<Sele
     Ok(Box::new(build::select([build::wildcard()], [unpivot])))
 }
 
-/// The columns of an UNPIVOT statement. Unless all are names or lists of names, a marker holds their text.
+/// The columns of an UNPIVOT statement. Unless all are names or lists of names, a marker holds
+/// their text.
 fn parse_unpivoted(parser: &mut Parser<'_>) -> Parse<Vec<ExprWithAlias>> {
     let start = parser.index();
     let plain = select::parse_items(parser)?.into_iter().map(|item| match item {

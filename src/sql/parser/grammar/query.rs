@@ -16,7 +16,8 @@ use crate::sql::parser::cursor::{Cursor, Parse, is_any_keyword, skip_to_closing}
 use crate::sql::parser::markers::using_key;
 use crate::sql::parser::names::{continues_operand, is_keyword};
 
-/// Whether tokens start a query other than by a parenthesis. Some of the first words are also names.
+/// Whether tokens start a query other than by a parenthesis. Some of the first words are also
+/// names.
 pub(super) fn starts_query<'t>(mut tokens: impl Iterator<Item = &'t Token>) -> bool {
     use Keyword::{FROM, PIVOT, ROW, SELECT, TABLE, UNPIVOT, VALUES, WITH};
     let Some(Token::Word(first)) = tokens.next() else { return false };
@@ -44,7 +45,8 @@ pub(super) enum Enclosed {
     Other,
 }
 
-/// Tells a query such as `((SELECT 1) UNION ..)` from `((SELECT 1) + 2)` and `((SELECT 1) a JOIN ..)`.
+/// Distinguishes a query such as `((SELECT 1) UNION ..)` from `((SELECT 1) + 2)` and
+/// `((SELECT 1) a JOIN ..)`.
 pub(super) fn enclosed<'t>(tokens: impl Iterator<Item = &'t Token> + Clone) -> Enclosed {
     use Keyword::{EXCEPT, FETCH, INTERSECT, LIMIT, MINUS, OFFSET, ORDER, UNION};
     let mut tokens = tokens.peekable();

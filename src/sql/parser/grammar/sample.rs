@@ -110,8 +110,8 @@ fn parse_using(parser: &mut Parser<'_>) -> Parse<Box<TableSample>> {
     parse_sample(parser, TableSampleModifier::TableSample)
 }
 
-/// `10`, `10%`, `10 ROWS`, `BERNOULLI (10)`, `reservoir(10 ROWS)` or `10 PERCENT (bernoulli, seed)`, and
-/// an optional `REPEATABLE (seed)`.
+/// `10`, `10%`, `10 ROWS`, `BERNOULLI (10)`, `reservoir(10 ROWS)` or
+/// `10 PERCENT (bernoulli, seed)`, and an optional `REPEATABLE (seed)`.
 fn parse_sample(parser: &mut Parser<'_>, modifier: TableSampleModifier) -> Parse<Box<TableSample>> {
     let method = method_of(parser.ahead(0));
     if method.is_some() {
@@ -132,10 +132,10 @@ fn parse_sample(parser: &mut Parser<'_>, modifier: TableSampleModifier) -> Parse
     {
         seed = Some(parser.in_parens(Parser::parse_number_value)?);
     }
-    // An exact share of the rows is not known before all are read, so the binder refuses it.
+    // An exact share of the rows is not known before all are read, so the binder rejects it.
     let is_block = method == Some(Method::Block)
         || method == Some(Method::Reservoir) && unit == Some(TableSampleUnit::Percent);
-    let is_number = !matches!(&value, Expr::Value(own) if own.to_string().starts_with('$'));
+    let is_number = !matches!(&value, Expr::Value(literal) if literal.to_string().starts_with('$'));
     if modifier == TableSampleModifier::TableSample && is_number {
         let by_row = matches!(method, Some(Method::ByRow | Method::Block));
         unit.get_or_insert(if by_row { TableSampleUnit::Percent } else { TableSampleUnit::Rows });

@@ -177,7 +177,8 @@ pub(super) fn parse_wildcard_options(
     Ok(options)
 }
 
-/// Whether the parentheses after the next word enclose items, unlike those of `REPLACE (a) + 1 AS a`.
+/// Whether the parentheses after the next word enclose items, unlike those of
+/// `REPLACE (a) + 1 AS a`.
 fn is_replace_list(parser: &Parser<'_>) -> bool {
     let mut tokens = parser.remaining().skip(2);
     skip_to_closing(&mut tokens);

@@ -114,7 +114,7 @@ fn parse_prepare(outer: &mut DFParser<'_>) -> Checked<Statement> {
     )))
 }
 
-/// Refuses CREATE SECRET and DROP SECRET by their first words, so that no message quotes a key.
+/// Rejects CREATE SECRET and DROP SECRET by their first words, so that no message quotes a key.
 fn reject_secret(parser: &Parser<'_>) -> Result<()> {
     use Keyword::{CREATE, DROP, OR, PERSISTENT, REPLACE, SECRET, TEMP, TEMPORARY};
     let is_any = |at: usize, keywords: &[Keyword]| is_any_keyword(parser.ahead(at), keywords);

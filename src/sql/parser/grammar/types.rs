@@ -1,4 +1,5 @@
-//! Types. sqlparser parses the scalar ones, and has the node `Tuple` for `STRUCT(..)` and `ROW(..)`.
+//! Types. sqlparser parses the scalar ones, and has the node `Tuple` for `STRUCT(..)` and
+//! `ROW(..)`.
 
 use datafusion::sql::sqlparser::ast::{ArrayElemTypeDef, DataType, StructField, TimezoneInfo};
 use datafusion::sql::sqlparser::keywords::Keyword;
