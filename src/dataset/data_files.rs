@@ -140,11 +140,11 @@ impl DataFileOpener {
             FileLocation::Object(url) => objects.find(&url)?.map(SourceFile::object),
         };
         Ok(source.map(Arc::new).map(|source| DatasetFile {
-            layout: layouts.of(&source, Depth::Head, false),
+            layout: layouts.get_or_inspect(&source, Depth::Head, false),
             source,
             is_seen: true,
             partition_values: Vec::new(),
-            learned: None,
+            zone_map: None,
             statistics: OnceLock::new(),
         }))
     }
@@ -204,8 +204,8 @@ impl DataFileOpener {
 }
 
 impl DatasetFile {
-    /// The file as its table sees it. Consecutive calls share their converted schema, so they should
-    /// not run in parallel.
+    /// The file as its table sees it. Consecutive calls share their converted schema, so they
+    /// should not run in parallel.
     pub(super) fn with_view(mut self, view: TableView) -> Self {
         let apply = |stored: Arc<_>| Arc::new(view).apply(&stored, &self.source.name).map(Arc::new);
         self.layout = self.layout.and_then(apply);

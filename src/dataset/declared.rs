@@ -33,14 +33,14 @@ impl Dataset {
         let known = Layouts::load(layouts, None, "", sources, &options.format);
         let mut files = Vec::with_capacity(sources.len());
         for source in sources {
-            let layout = known.of(source, Depth::Head, false)?;
+            let layout = known.get_or_inspect(source, Depth::Head, false)?;
             check_columns(&layout, schema).map_err(|error| error.at(Place::file(&source.name)))?;
             files.push(DatasetFile {
                 source: Arc::clone(source),
                 layout: Ok(layout),
                 is_seen: true,
                 partition_values: Vec::new(),
-                learned: None,
+                zone_map: None,
                 statistics: OnceLock::new(),
             });
         }

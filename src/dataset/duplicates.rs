@@ -14,12 +14,13 @@ use crate::common::notes::{NoteKind, Notes};
 use crate::common::units::format_counted;
 use crate::formats::source_file::SourceFile;
 
-/// Files up to this size are compared byte by byte when they look alike.
+/// Files up to this size are compared byte by byte if their fingerprints are equal.
 const COMPARED_LEN_MAX_BYTES: u64 = 64 * 1024 * 1024;
 
-/// Says which files of one location have the same content, so their rows are counted twice.
+/// Reports files of one location that have the same content, so their rows are counted twice.
 ///
-/// Equal files in different partitions are different rows. Gives the fingerprints that it took.
+/// Equal files in different partitions have different rows. Returns the fingerprints of the local
+/// files that it compared.
 pub(super) fn report_duplicates(
     files: &[Arc<SourceFile>],
     seen: &[bool],
@@ -40,7 +41,7 @@ pub(super) fn report_duplicates(
         for &idx in alike {
             let file = &files[idx];
             let print = match file.as_object() {
-                // A store tells without being read.
+                // The metadata of an object identifies its content, so nothing is read.
                 Some(object) => object.content_print(),
                 None => {
                     let print = known.fingerprint(file).or_else(|| fingerprint(file).ok());
@@ -50,8 +51,10 @@ pub(super) fn report_duplicates(
             };
             let Some(print) = print else { continue };
             let earlier = seen.entry(print).or_default();
-            if let Some(twin) = earlier.iter().find(|twin| known.are_twins(twin, file)) {
-                pairs.push((&twin.name, &file.name));
+            if let Some(duplicate) =
+                earlier.iter().find(|duplicate| known.are_duplicates(duplicate, file))
+            {
+                pairs.push((&duplicate.name, &file.name));
             } else {
                 earlier.push(file);
             }
@@ -75,7 +78,7 @@ pub(super) fn report_duplicates(
     fingerprints
 }
 
-/// A checksum of the head and the end of a file.
+/// A checksum of the first and last bytes of a file.
 pub(super) fn fingerprint(file: &Arc<SourceFile>) -> Result<u32> {
     const PART_LEN_BYTES: u64 = 4096;
     let len = file.identity.len.min(PART_LEN_BYTES);
@@ -89,7 +92,7 @@ pub(super) fn fingerprint(file: &Arc<SourceFile>) -> Result<u32> {
     Ok(crc.sum())
 }
 
-/// Compares two files of the same length byte by byte; very large ones are taken as different.
+/// Compares two files of the same length byte by byte; very large ones are assumed to differ.
 pub(super) fn same_content(a: &Arc<SourceFile>, b: &Arc<SourceFile>) -> bool {
     const BLOCK_LEN_BYTES: u64 = 1 << 20;
     let len = a.identity.len;

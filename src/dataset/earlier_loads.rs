@@ -101,12 +101,12 @@ fn conflict_error(column: &str, conflict: &NotationConflict) -> Error {
     const POINT: &str = "FROM read_csv(..., thousands => ',')";
     let error = match conflict {
         NotationConflict::OtherDecimal(decimal) => {
-            let (own, other, call) = match decimal {
+            let (found, other, call) = match decimal {
                 b',' => ("comma", "point", COMMA),
                 _ => ("point", "comma", POINT),
             };
             Error::data(format!(
-                "the file has a decimal {own}, but earlier loads assumed a decimal {other} for `{column}`"
+                "the file has a decimal {found}, but earlier loads assumed a decimal {other} for `{column}`"
             ))
             .hint(format!("check the loaded values, and then specify the notation: {call}"))
         }

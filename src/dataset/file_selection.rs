@@ -25,7 +25,8 @@ use crate::formats::json::{Confirmation, unconfirmed};
 use crate::formats::source_file::SourceFile;
 use crate::storage::object_store::{Scope, is_url};
 
-/// Locations of so many files are looked at whole: it takes no time, and shows every column.
+/// Locations with up to this many files are inspected completely, which is fast and finds every
+/// column.
 pub(super) const INSPECTED_FILES_MAX: usize = 256;
 
 /// What the syntax of a statement suggests about its scans. Hints decide only where inspection
@@ -60,9 +61,9 @@ struct Inner {
     has_requests: bool,
     /// Whether some location of the current plan was only sampled.
     is_partial: bool,
-    /// Whether a sample would not do.
+    /// Whether all files must be inspected instead of a sample.
     all: bool,
-    /// Whether the heads of a few files will do: only names are asked for.
+    /// Whether only column names are needed, so that the heads of a few files are enough.
     is_quick_sample: bool,
     /// The large listings of the current plan, by their locations.
     listings: HashMap<Vec<String>, Listing>,
@@ -199,7 +200,8 @@ impl FileSelection {
         read_key(request).is_some_and(|key| self.0.lock().listed_reads.contains(&key))
     }
 
-    /// Starts the inspection of a dataset. Nothing is deferred unless [`Self::list`] found its files.
+    /// Starts the inspection of a dataset. Nothing is deferred unless [`Self::list`] found its
+    /// files.
     pub(super) fn take_deferred(&self, dataset: u64) -> Deferred {
         let mut inner = self.0.lock();
         inner.row_counts.remove(&dataset);
@@ -291,7 +293,7 @@ impl FileSelection {
         self.0.lock().has_requests
     }
 
-    /// Whether a sample stands for files of this attempt that a statement to be run may need.
+    /// Whether only a sample was inspected, and the statement may need other files to run.
     pub(crate) fn is_partial(&self) -> bool {
         self.0.lock().is_partial
     }
@@ -341,10 +343,11 @@ fn choose_deferral(request: &OpenRequest<'_>) -> Option<Deferral> {
     }
 }
 
-/// As many files as are looked at between two keystrokes, evenly apart, the first and the last among them.
+/// Evenly spaced files, including the first and the last, that are few enough to inspect between
+/// two keystrokes.
 pub(super) fn sample_files(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
     const LEN_MAX_BYTES: u64 = 384 * 1024;
-    // A file costs as much as its head, and something in any case.
+    // The cost of a file is the length of its head, with a minimum for opening it.
     let len: u64 = files.iter().map(|file| file.identity.len.clamp(12 * 1024, 64 * 1024)).sum();
     let stride = len.div_ceil(LEN_MAX_BYTES) as usize;
     let chosen =
@@ -352,7 +355,7 @@ pub(super) fn sample_files(files: &[Arc<SourceFile>]) -> Vec<Arc<SourceFile>> {
     chosen.map(|idx| Arc::clone(&files[idx])).collect()
 }
 
-/// What stands for the layout of a file that was not looked at.
+/// The error that takes the place of the layout of a file that was not inspected.
 pub(super) fn not_inspected() -> Error {
     Error::internal("a scan would read a file that was not inspected")
 }

@@ -32,8 +32,8 @@ pub(crate) struct Partitions {
     pub count: usize,
     /// The keys for which [`Partitions::is_converted`] holds.
     pub converted: Vec<String>,
-    /// The keys that the files record as VARCHAR although their values spell integers or dates, each
-    /// with that type. An operation that rejects strings can have it.
+    /// The keys that the files record as VARCHAR although their values look like integers or dates,
+    /// each with that type. An operation that rejects strings can have it.
     pub alternatives: Vec<Field>,
 }
 
@@ -166,7 +166,8 @@ fn invalid_value(key: &str, value: &str, data_type: &DataType, paths: &[&str]) -
 /// [`Partitions::assign_types`] is called.
 pub(crate) fn find(paths: &[&str], notes: &Notes) -> Partitions {
     let mut keys: Vec<String> = Vec::new();
-    // Names repeat across paths, so each is decoded once: to the index of its key, and of its value.
+    // Names repeat across paths, so each is decoded once: to the index of its key, and of its
+    // value.
     let mut decoded: HashMap<&str, Option<(usize, usize)>> = HashMap::new();
     let mut strings: Vec<Option<String>> = vec![None];
     let mut string_ids: HashMap<Option<String>, usize> = HashMap::from([(None, 0)]);

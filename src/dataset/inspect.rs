@@ -83,8 +83,8 @@ impl Dataset {
         });
         // A file that is pruned by its path is not read, so no scan would confirm its layout.
         let may_sample = request.selection.may_sample() && !chooses_by_path;
-        let look = |idx: usize| known.of(&files[idx], depth(idx), may_sample);
-        let layouts = inspect_files(files, &seen, look, request.thread_count);
+        let inspect_at = |idx: usize| known.get_or_inspect(&files[idx], depth(idx), may_sample);
+        let layouts = inspect_files(files, &seen, inspect_at, request.thread_count);
         let provisional = layouts.iter().flatten().filter_map(|layout| layout.confirmation());
         request.selection.add_provisional_layouts(request.id, provisional.cloned().collect());
         let readable: Vec<(&str, &FileLayout)> = names
@@ -95,8 +95,8 @@ impl Dataset {
             })
             .collect();
         if readable.is_empty() {
-            let mut looked_at = layouts.into_iter().zip(&seen).filter(|(_, seen)| **seen);
-            let first = looked_at.next().and_then(|(layout, _)| layout.err());
+            let mut inspected = layouts.into_iter().zip(&seen).filter(|(_, seen)| **seen);
+            let first = inspected.next().and_then(|(layout, _)| layout.err());
             return Err(first.unwrap_or_else(|| {
                 Error::data("no files to read").with_code(ErrorCode::UndefinedFile)
             }));
@@ -133,11 +133,11 @@ impl Dataset {
             true => Vec::new(),
             false => report_duplicates(files, &seen, &known, &partitions.values, notes),
         };
-        let looked_at = files.iter().zip(&layouts).zip(fingerprints).enumerate();
-        known.keep(
+        let inspected = files.iter().zip(&layouts).zip(fingerprints).enumerate();
+        known.store(
             request.cache,
             &location_key,
-            looked_at.map(|(idx, ((file, layout), fingerprint))| {
+            inspected.map(|(idx, ((file, layout), fingerprint))| {
                 (file, layout, depth(idx), fingerprint)
             }),
         );
@@ -148,7 +148,7 @@ impl Dataset {
             .selection
             .name_columns(request.id, columns.iter().map(|column| column.name.clone()));
         let has = |name: &str| columns.iter().any(|column| column.name.eq_ignore_ascii_case(name));
-        // A column of that name in the files comes first.
+        // A column of that name in the files takes precedence.
         options.filename &= !has(provider::FILENAME);
         options.file_row_number &= !has(provider::FILE_ROW_NUMBER);
         let schema = provider::table_schema(&columns, &partitions, &options);
@@ -168,9 +168,9 @@ impl Dataset {
                 is_seen,
                 partition_values: values.clone(),
                 statistics: OnceLock::new(),
-                learned: entry
-                    .map(|entry| entry.learned)
-                    .filter(|learned| !learned.ranges.is_empty())
+                zone_map: entry
+                    .map(|entry| entry.zone_map)
+                    .filter(|zone_map| !zone_map.ranges.is_empty())
                     .map(Arc::new),
             })
             .collect();
@@ -217,16 +217,16 @@ fn merge_columns(
     options: &ReadOptions,
     request: &OpenRequest<'_>,
 ) -> Result<Vec<ColumnSpec>> {
-    let mut misfits = request.mismatches.clone();
-    for (column, strings) in entries.iter().flatten().flat_map(|entry| &entry.misfits) {
-        misfits.entry(column.clone()).or_default().extend(strings.iter().cloned());
+    let mut mismatches = request.mismatches.clone();
+    for (column, strings) in entries.iter().flatten().flat_map(|entry| &entry.mismatches) {
+        mismatches.entry(column.clone()).or_default().extend(strings.iter().cloned());
     }
     let layouts = untype_null_columns(readable);
     let files = readable.iter().zip(&layouts).map(|((name, _), layout)| (*name, layout.as_ref()));
     let mut columns = schema_merge::merge_schemas(
         &files.collect::<Vec<_>>(),
         options,
-        &misfits,
+        &mismatches,
         request.spelling,
         &partitions.fields,
         request.notes,
@@ -260,7 +260,7 @@ fn no_columns_error(readable: &[(&str, &FileLayout)]) -> Error {
     )
 }
 
-/// What is remembered of each file.
+/// Loads the metadata cache entry of each file.
 fn load_cache_entries(
     files: &[Arc<SourceFile>],
     layouts: &[Result<Arc<FileLayout>>],
@@ -278,7 +278,8 @@ fn load_cache_entries(
     in_parallel(files.len(), thread_count, load).into_iter().map(Option::flatten).collect()
 }
 
-/// Refuses files outside the partition folders that have values of their own for a key: the folders' column hides that of files.
+/// Rejects files outside the partition directories that store values for a partition key, because
+/// the key would hide their column.
 fn check_unpartitioned_files(
     files: &[(&str, &FileLayout)],
     columns: &[ColumnSpec],
@@ -286,7 +287,7 @@ fn check_unpartitioned_files(
 ) -> Result<()> {
     for key in partitions.fields.iter().map(Field::name) {
         let is_key = |name: &String| name.eq_ignore_ascii_case(key);
-        // Most folders have no such column: their files are not looked at one by one.
+        // Most datasets have no such column, so their files need no check.
         if !columns.iter().any(|column| is_key(&column.name)) {
             continue;
         }
@@ -339,8 +340,8 @@ fn check_types_option(
     Ok(())
 }
 
-/// How thoroughly the file at a position is looked at: a sample of files in the middle and at the
-/// end as well.
+/// How thoroughly to inspect the file at a position. A sample of the files is inspected in the
+/// middle and at the end as well.
 fn depth_of(idx: usize, file_count: usize) -> Depth {
     let stride = file_count.div_ceil(DEEP_FILES_MAX).max(1);
     if idx.is_multiple_of(stride) || idx + 1 == file_count { Depth::Deep } else { Depth::Head }
@@ -352,7 +353,7 @@ fn is_in_small_sample(idx: usize, file_count: usize) -> bool {
     idx.is_multiple_of(stride) || idx + 1 == file_count
 }
 
-/// Says of how many files the columns and types are, if not of all.
+/// Reports how many files the schema was inferred from, if not from all.
 fn report_sampling(seen: &[bool], listed_count: usize, notes: &Notes) {
     let count = seen.iter().filter(|seen| **seen).count();
     if count == seen.len() {
@@ -372,7 +373,7 @@ fn report_sampling(seen: &[bool], listed_count: usize, notes: &Notes) {
     notes.add(NoteKind::Layout, message);
 }
 
-/// Looks at the files that are to be seen, in parallel.
+/// Inspects the files for which `seen` is set, in parallel.
 fn inspect_files(
     files: &[Arc<SourceFile>],
     seen: &[bool],
@@ -381,11 +382,11 @@ fn inspect_files(
 ) -> Vec<Result<Arc<FileLayout>>> {
     let is_remote = files.first().is_some_and(|file| file.outermost().as_object().is_some());
     let thread_count = match is_remote {
-        // Threads wait there, and do not work.
+        // These threads mostly wait for the network.
         true => REQUESTS_MAX,
         false => thread_count.min(files.len() / 4),
     };
-    let look = |idx: usize| match seen[idx] {
+    let inspect_at = |idx: usize| match seen[idx] {
         true => inspect(idx),
         false => Err(file_selection::not_inspected()),
     };
@@ -394,8 +395,8 @@ fn inspect_files(
             .with_code(ErrorCode::BadFileFormat)
             .at(Place::file(&files[idx].name))
     };
-    let looked = in_parallel(files.len(), thread_count, look);
-    looked
+    let results = in_parallel(files.len(), thread_count, inspect_at);
+    results
         .into_iter()
         .enumerate()
         .map(|(idx, layout)| layout.unwrap_or_else(|| Err(died(idx))))

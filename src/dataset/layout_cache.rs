@@ -1,5 +1,5 @@
-//! Layout cache: the results of file inspection, kept per file within a session and per location on
-//! disk.
+//! Layout cache: the results of file inspection, cached per file within a session and per location
+//! on disk.
 //!
 //! Invariant: a cached layout belongs to one version of its file, inspected with the same options
 //! and depth, so results do not depend on the contents of the cache. A provisional layout is
@@ -19,49 +19,50 @@ use crate::formats::csv::Depth;
 use crate::formats::source_file::{Identity, SourceFile};
 use crate::formats::{FileLayout, FormatOptions};
 
-/// Fewer files are looked at faster than what is known of them is found.
+/// Inspecting fewer files is faster than loading their layouts from disk.
 const FILES_MIN: usize = 8;
-/// The layout of a JSON file of this length is kept even if it is alone, because inspection reads
+/// The layout of a JSON file of this length is stored even if it is alone, because inspection reads
 /// the whole file.
 const LARGE_LEN_MIN_BYTES: u64 = 8 * 1024 * 1024;
-/// Layouts remembered within a session.
-const REMEMBERED_MAX: usize = 200_000;
+/// The maximum number of entries in each map of a session's cache.
+const ENTRIES_MAX: usize = 200_000;
 
-/// Layouts of files seen before, by identity and options; and which files were found to be the same.
+/// The layouts that a session has inspected, by file identity and options, and the results of its
+/// comparisons of files.
 #[derive(Debug, Default)]
 pub(crate) struct LayoutCache {
     layouts: Mutex<HashMap<LayoutKey, Arc<FileLayout>>>,
     /// The files that had a provisional layout. A file that is used again is worth inspecting.
     sampled: Mutex<HashSet<LayoutKey>>,
-    twins: Mutex<HashMap<[FileState; 2], bool>>,
+    comparisons: Mutex<HashMap<[FileState; 2], bool>>,
 }
 
 type FileState = (String, (Identity, i128));
 type LayoutKey = (String, (Identity, i128), u64, Depth);
 
-/// What was known of the files of one location, and what is known of them now.
+/// The layouts of the files of one location, from the session cache, the disk cache or inspection.
 #[derive(Debug)]
 pub(super) struct Layouts<'a> {
     session: &'a LayoutCache,
     options: &'a FormatOptions,
     options_hash: u64,
-    /// Of an earlier process, by the state of the file.
-    kept: HashMap<String, LayoutEntry>,
+    /// The entries from the disk cache, by [`SourceFile::state_key`].
+    stored: HashMap<String, LayoutEntry>,
 }
 
-/// What is kept of one file.
+/// The layout of one file in the disk cache.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct LayoutEntry {
     /// [`SourceFile::state_key`].
     state: String,
     depth: Depth,
     layout: FileLayout,
-    /// Checksum of its head and its end, if some other file was as long.
+    /// A checksum of its first and last bytes, if another file had the same length.
     fingerprint: Option<u32>,
 }
 
 impl<'a> Layouts<'a> {
-    /// What is known of files before they are looked at.
+    /// Loads the layouts of a location from the disk cache, if that is faster than inspection.
     pub(super) fn load(
         session: &'a LayoutCache,
         cache: Option<&MetadataCache>,
@@ -70,44 +71,45 @@ impl<'a> Layouts<'a> {
         options: &'a FormatOptions,
     ) -> Self {
         let has_large_file = || files.iter().any(|file| file.identity.len >= LARGE_LEN_MIN_BYTES);
-        let kept = match cache {
+        let stored = match cache {
             Some(cache) if files.len() >= FILES_MIN || has_large_file() => {
                 cache.load_layouts(location_key)
             }
             _ => Vec::new(),
         };
-        let kept: HashMap<_, _> = kept.into_iter().map(|kept| (kept.state.clone(), kept)).collect();
+        let stored: HashMap<_, _> =
+            stored.into_iter().map(|stored| (stored.state.clone(), stored)).collect();
         let mut hasher = DefaultHasher::new();
         format!("{options:?}").hash(&mut hasher);
-        Layouts { session, options, options_hash: hasher.finish(), kept }
+        Layouts { session, options, options_hash: hasher.finish(), stored }
     }
 
-    /// The layout of a file, which is looked at if nothing is known. With `may_sample`, the layout
+    /// The layout of a file, which is inspected unless it is cached. With `may_sample`, the layout
     /// may be provisional.
     ///
     /// # Errors
-    /// When it cannot be read or is of no known format.
-    pub(super) fn of(
+    /// When the file cannot be read or its format is unknown.
+    pub(super) fn get_or_inspect(
         &self,
         file: &Arc<SourceFile>,
         depth: Depth,
         may_sample: bool,
     ) -> Result<Arc<FileLayout>> {
-        let look =
+        let inspect_file =
             |options: &FormatOptions| crate::formats::inspect(file, options, depth).map(Arc::new);
         if !file.has_state() {
-            return look(self.options);
+            return inspect_file(self.options);
         }
         let key = (file.name.clone(), file.state(), self.options_hash, depth);
         if let Some(known) = self.session.get(&key) {
             return Ok(known);
         }
-        let layout = match self.kept(file).filter(|kept| kept.depth == depth) {
-            Some(kept) => Arc::new(kept.layout.clone()),
+        let layout = match self.stored(file).filter(|stored| stored.depth == depth) {
+            Some(stored) => Arc::new(stored.layout.clone()),
             None if may_sample && !self.session.sampled.lock().contains(&key) => {
-                look(&FormatOptions { may_sample, ..self.options.clone() })?
+                inspect_file(&FormatOptions { may_sample, ..self.options.clone() })?
             }
-            None => look(self.options)?,
+            None => inspect_file(self.options)?,
         };
         if layout.confirmation().is_some() || !file.has_just_changed() {
             self.session.put(key, &layout);
@@ -115,62 +117,64 @@ impl<'a> Layouts<'a> {
         Ok(layout)
     }
 
-    /// The checksum of a file's head and end, if it is known.
+    /// The cached checksum of the first and last bytes of a file.
     pub(super) fn fingerprint(&self, file: &SourceFile) -> Option<u32> {
-        self.kept(file)?.fingerprint
+        self.stored(file)?.fingerprint
     }
 
-    /// Whether two files of the same length hold the same; they are read once for each state of theirs.
-    pub(super) fn are_twins(&self, one: &Arc<SourceFile>, other: &Arc<SourceFile>) -> bool {
+    /// Whether two files of the same length have the same content. The result is cached until one
+    /// of them changes.
+    pub(super) fn are_duplicates(&self, one: &Arc<SourceFile>, other: &Arc<SourceFile>) -> bool {
         if [one, other].iter().any(|file| !file.has_state() || file.has_just_changed()) {
             return same_content(one, other);
         }
         let key = [one, other].map(|file| (file.name.clone(), file.state()));
-        let twins = || self.session.twins.lock();
-        if let Some(known) = twins().get(&key) {
+        let comparisons = || self.session.comparisons.lock();
+        if let Some(known) = comparisons().get(&key) {
             return *known;
         }
-        let are_twins = same_content(one, other);
-        let mut known = twins();
-        if known.len() >= REMEMBERED_MAX {
+        let are_duplicates = same_content(one, other);
+        let mut known = comparisons();
+        if known.len() >= ENTRIES_MAX {
             known.clear();
         }
-        known.insert(key, are_twins);
-        are_twins
+        known.insert(key, are_duplicates);
+        are_duplicates
     }
 
-    fn kept(&self, file: &SourceFile) -> Option<&LayoutEntry> {
-        if self.kept.is_empty() {
+    fn stored(&self, file: &SourceFile) -> Option<&LayoutEntry> {
+        if self.stored.is_empty() {
             return None;
         }
-        self.kept.get(&file.state_key()?)
+        self.stored.get(&file.state_key()?)
     }
 
-    /// Keeps what is known now, unless that is what was known before.
+    /// Writes the layouts to the disk cache if any of them is new.
     ///
-    /// Only CSV and JSON layouts are kept. Other formats declare their schema, which is quick to read.
-    pub(super) fn keep<'f>(
+    /// Only CSV and JSON layouts are stored. Other formats declare their schema, which is quick to
+    /// read.
+    pub(super) fn store<'f>(
         self,
         cache: Option<&MetadataCache>,
         location_key: &str,
-        looked_at: impl Iterator<
+        inspected: impl Iterator<
             Item = (&'f Arc<SourceFile>, &'f Result<Arc<FileLayout>>, Depth, Option<u32>),
         >,
     ) {
         let Some(cache) = cache else { return };
         let (mut is_new, mut has_large_json) = (false, false);
         let mut now = Vec::new();
-        for (file, layout, depth, fingerprint) in looked_at {
+        for (file, layout, depth, fingerprint) in inspected {
             let Ok(layout) = layout else {
-                // It may be that nobody looked at it now.
-                now.extend(self.kept(file).cloned());
+                // This statement may not have inspected the file.
+                now.extend(self.stored(file).cloned());
                 continue;
             };
             let is_inferred = layout.csv().is_some()
                 || layout.json().is_some() && layout.confirmation().is_none();
             let Some(state) = is_inferred.then(|| file.state_key()).flatten() else { continue };
             has_large_json |= layout.json().is_some() && file.identity.len >= LARGE_LEN_MIN_BYTES;
-            let known = self.kept.get(&state).filter(|known| known.depth == depth);
+            let known = self.stored.get(&state).filter(|known| known.depth == depth);
             if known.is_none_or(|known| known.fingerprint != fingerprint) {
                 if !file.is_settled() {
                     continue;
@@ -180,7 +184,7 @@ impl<'a> Layouts<'a> {
             now.push(LayoutEntry { state, depth, layout: layout.as_ref().clone(), fingerprint });
         }
         if is_new && (now.len() >= FILES_MIN || has_large_json) {
-            cache.keep_layouts(location_key, &now);
+            cache.store_layouts(location_key, &now);
         }
     }
 }
@@ -193,14 +197,14 @@ impl LayoutCache {
     fn put(&self, key: LayoutKey, layout: &Arc<FileLayout>) {
         if layout.confirmation().is_some() {
             let mut sampled = self.sampled.lock();
-            if sampled.len() >= REMEMBERED_MAX {
+            if sampled.len() >= ENTRIES_MAX {
                 sampled.clear();
             }
             sampled.insert(key);
             return;
         }
         let mut known = self.layouts.lock();
-        if known.len() >= REMEMBERED_MAX {
+        if known.len() >= ENTRIES_MAX {
             known.clear();
         }
         known.insert(key, Arc::clone(layout));
@@ -229,20 +233,21 @@ mod tests {
         (0..FILES_MIN).map(file).collect()
     }
 
-    /// Looks at all files in a new session and keeps what is known.
-    fn look(
+    /// Inspects all files in a new session and stores their layouts.
+    fn inspect_all(
         cache: &MetadataCache,
         files: &[Arc<SourceFile>],
         depth: Depth,
     ) -> Vec<Arc<FileLayout>> {
         let (session, options) = (LayoutCache::default(), FormatOptions::default());
         let known = Layouts::load(&session, Some(cache), "location", files, &options);
-        let layouts: Vec<_> = files.iter().map(|file| known.of(file, depth, false)).collect();
-        let looked_at = files.iter().zip(&layouts);
-        known.keep(
+        let layouts: Vec<_> =
+            files.iter().map(|file| known.get_or_inspect(file, depth, false)).collect();
+        let inspected = files.iter().zip(&layouts);
+        known.store(
             Some(cache),
             "location",
-            looked_at.map(|(file, layout)| (file, layout, depth, None)),
+            inspected.map(|(file, layout)| (file, layout, depth, None)),
         );
         layouts.into_iter().map(|layout| layout.expect("readable")).collect()
     }
@@ -257,7 +262,7 @@ mod tests {
             let source = Arc::new(SourceFile::local("a.csv", file.path().into(), &metadata));
             let (session, options) = (LayoutCache::default(), FormatOptions::default());
             let known = Layouts::load(&session, None, "location", &[], &options);
-            known.of(&source, Depth::Head, false).expect("readable");
+            known.get_or_inspect(&source, Depth::Head, false).expect("readable");
             assert_eq!(
                 session.layouts.lock().is_empty(),
                 pause_ms == 0 && source.has_just_changed()
@@ -273,23 +278,24 @@ mod tests {
             write(&dir.path().join(format!("{idx}.csv")), "a,b\n1,2\n", Duration::from_secs(60));
         }
         std::thread::sleep(Duration::from_millis(60));
-        look(&cache, &listed(dir.path()), Depth::Head);
-        // Marked, so that it can be told from what a look would find.
-        let mut kept = cache.load_layouts("location");
-        assert_eq!(kept.len(), FILES_MIN);
-        for kept in &mut kept {
-            kept.layout
+        inspect_all(&cache, &listed(dir.path()), Depth::Head);
+        // A note distinguishes a cached layout from a newly inspected one.
+        let mut stored = cache.load_layouts("location");
+        assert_eq!(stored.len(), FILES_MIN);
+        for stored in &mut stored {
+            stored
+                .layout
                 .notes
                 .push(crate::common::notes::FileNote::new(NoteKind::Dialect, "kept".into()));
         }
-        cache.keep_layouts("location", &kept);
-        let kept_count = |depth| {
-            let layouts = look(&cache, &listed(dir.path()), depth);
+        cache.store_layouts("location", &stored);
+        let stored_count = |depth| {
+            let layouts = inspect_all(&cache, &listed(dir.path()), depth);
             layouts.iter().filter(|layout| !layout.notes.is_empty()).count()
         };
-        assert_eq!(kept_count(Depth::Head), FILES_MIN);
+        assert_eq!(stored_count(Depth::Head), FILES_MIN);
         write(&dir.path().join("3.csv"), "a;b\n1;2\n", Duration::from_secs(60));
-        assert_eq!(kept_count(Depth::Head), FILES_MIN - 1);
-        assert_eq!(kept_count(Depth::Deep), 0);
+        assert_eq!(stored_count(Depth::Head), FILES_MIN - 1);
+        assert_eq!(stored_count(Depth::Deep), 0);
     }
 }

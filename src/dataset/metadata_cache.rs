@@ -16,41 +16,43 @@ use crate::storage::disk_cache::DiskCache;
 /// must also be increased when type inference or the wording of a cached note changes, because an
 /// entry holds the inferred types and the finished notes.
 const LAYOUTS_VERSION: u32 = 11;
-/// All entries together are not longer than this.
+/// The size limit of all entries together.
 const LEN_MAX_BYTES: u64 = 256 * 1024 * 1024;
 
-/// A store of entries.
+/// The disk cache of zone maps, type mismatches and layouts.
 #[derive(Debug, Clone)]
 pub(crate) struct MetadataCache {
     store: DiskCache,
 }
 
-/// All that is remembered of one file.
+/// The cached metadata of one file.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Entry {
-    /// What a full pass showed; no ranges if there was none.
-    pub learned: ZoneMap,
-    /// Texts that did not fit the type guessed for their column, by lower-case name.
-    pub misfits: BTreeMap<String, Vec<String>>,
+    /// The zone map from a full scan. It has no ranges if there was no such scan.
+    #[serde(rename = "learned")]
+    pub zone_map: ZoneMap,
+    /// Values that did not fit the inferred type of their column, by lower-case column name.
+    #[serde(rename = "misfits")]
+    pub mismatches: BTreeMap<String, Vec<String>>,
 }
 
 impl MetadataCache {
-    /// A cache in a folder, which is made when there is something to keep.
+    /// A cache in a directory, which is created when the first entry is stored.
     pub(crate) fn new(directory: impl Into<PathBuf>) -> Self {
         MetadataCache { store: DiskCache::new(directory.into().join("learned"), LEN_MAX_BYTES) }
     }
 
-    /// The files of the cache.
+    /// The underlying disk cache.
     pub(crate) fn store(&self) -> &DiskCache {
         &self.store
     }
 
-    /// What is known of this state of a file, read with these options.
+    /// The entry for this version of a file, read with these options.
     pub(crate) fn load(&self, file: &SourceFile, options: &str) -> Option<Entry> {
         serde_json::from_slice(&self.store.load(&key(file, options)?)?).ok()
     }
 
-    /// Keeps what is known of a file.
+    /// Stores the entry of a file, unless the file has changed too recently.
     pub(crate) fn keep(&self, file: &SourceFile, options: &str, entry: &Entry) {
         if let (true, Some(key), Ok(body)) =
             (file.is_settled(), key(file, options), serde_json::to_vec(entry))
@@ -59,20 +61,20 @@ impl MetadataCache {
         }
     }
 
-    /// What is known of the files of a location.
+    /// The cached layouts of the files of a location.
     pub(super) fn load_layouts(&self, location: &str) -> Vec<LayoutEntry> {
         let body = layouts_key(location).and_then(|key| self.store.load(&key));
         body.and_then(|body| postcard::from_bytes(&body).ok()).unwrap_or_default()
     }
 
-    /// Keeps what is known of the files of a location.
-    pub(super) fn keep_layouts(&self, location: &str, files: &[LayoutEntry]) {
+    /// Stores the layouts of the files of a location.
+    pub(super) fn store_layouts(&self, location: &str, files: &[LayoutEntry]) {
         if let (Some(key), Ok(body)) = (layouts_key(location), postcard::to_stdvec(files)) {
             self.store.keep(&key, body);
         }
     }
 
-    /// Adds a text that did not fit to what is known of a file.
+    /// Adds a value that did not fit its column to the entry of a file.
     pub(crate) fn store_mismatch(
         &self,
         file: &SourceFile,
@@ -81,7 +83,7 @@ impl MetadataCache {
         text: &str,
     ) {
         let mut entry = self.load(file, options).unwrap_or_default();
-        entry.misfits.entry(column.to_lowercase()).or_default().push(text.to_string());
+        entry.mismatches.entry(column.to_lowercase()).or_default().push(text.to_string());
         self.keep(file, options, &entry);
     }
 }
@@ -91,7 +93,7 @@ fn key(file: &SourceFile, options: &str) -> Option<String> {
     Some(format!("{LAYOUTS_VERSION}\n{}\n{options}", file.state_key()?))
 }
 
-/// A location may be relative to the folder that the process works in.
+/// A location may be relative to the working directory.
 fn layouts_key(location: &str) -> Option<String> {
     let directory = std::env::current_dir().ok()?;
     Some(format!("layouts {LAYOUTS_VERSION}\n{}\n{location}", directory.to_str()?))
@@ -112,25 +114,25 @@ mod tests {
         std::fs::write(path, text).expect("written");
         let open = std::fs::File::options().write(true).open(path).expect("opens");
         open.set_modified(SystemTime::now() - age).expect("dated");
-        // The clock of changes goes on.
+        // Lets the clock of the file system advance.
         std::thread::sleep(Duration::from_millis(60));
     }
 
     #[test]
-    fn an_entry_is_of_one_state_of_a_file() {
+    fn an_entry_belongs_to_one_file_version() {
         let dir = tempfile::tempdir().expect("dir");
         let path = dir.path().join("f.csv");
         let cache = MetadataCache::new(dir.path().join("cache"));
         let mut entry = Entry::default();
-        entry.misfits.insert("a".into(), vec!["x".into()]);
+        entry.mismatches.insert("a".into(), vec!["x".into()]);
         write(&path, "a\n1\n", Duration::from_secs(60));
         cache.keep(&file(&path), "options", &entry);
         assert_eq!(cache.load(&file(&path), "options"), Some(entry.clone()));
         assert_eq!(cache.load(&file(&path), "others"), None);
-        // The same length, another time.
+        // The same length, but another modification time.
         write(&path, "a\n2\n", Duration::from_secs(30));
         assert_eq!(cache.load(&file(&path), "options"), None);
-        // Too young to be sure of.
+        // A file that has just changed is not cached.
         write(&path, "a\n3\n", Duration::ZERO);
         cache.keep(&file(&path), "options", &entry);
         assert_eq!(cache.load(&file(&path), "options"), None);

@@ -68,10 +68,10 @@ use crate::formats::source_file::SourceFile;
 pub(crate) use layout_cache::LayoutCache;
 pub(crate) use partition_types::infer_key_type;
 
-/// How many objects are looked at at once.
+/// How many objects are inspected concurrently.
 pub(crate) const REQUESTS_MAX: usize = 32;
-/// Smaller files are read faster than what is known of them.
-const REMEMBERED_LEN_MIN_BYTES: u64 = 256 * 1024;
+/// Smaller files are faster to read than their cache entries.
+const CACHED_LEN_MIN_BYTES: u64 = 256 * 1024;
 
 /// Many files seen as one table.
 #[derive(Debug, Clone)]
@@ -88,17 +88,17 @@ pub(crate) struct Dataset {
     pub partitions: Partitions,
     /// `columns`, then partition columns, then those asked for by option.
     pub schema: SchemaRef,
-    /// What the user said.
+    /// The read options that the user gave.
     pub options: ReadOptions,
-    /// Where notes go.
+    /// Receives the notes about the dataset.
     pub notes: Notes,
     /// Parquet files that are being read.
     pub in_flight: InFlight,
-    /// Where what is learned of files goes.
+    /// Stores the zone maps that scans build.
     pub cache: Option<MetadataCache>,
-    /// Where columns are kept that are read more than once.
+    /// Caches columns that are read more than once.
     pub column_cache: Option<ColumnCache>,
-    /// Where scans ask for files that were not looked at.
+    /// Receives the requests of scans for files that were not inspected.
     pub selection: FileSelection,
 }
 
@@ -107,15 +107,15 @@ pub(crate) struct Dataset {
 pub(crate) struct DatasetFile {
     /// The file.
     pub source: Arc<SourceFile>,
-    /// What was found in it; an error is raised only if the file is read.
+    /// The result of inspection. An error is raised only if the file is read.
     pub layout: Result<Arc<FileLayout>>,
-    /// Whether it was looked at; if not, the layout is an error.
+    /// Whether it was inspected. If not, the layout is an error.
     pub is_seen: bool,
     /// The values of the partition columns.
     pub partition_values: Vec<ScalarValue>,
-    /// What an earlier pass learned of it.
-    pub learned: Option<Arc<ZoneMap>>,
-    /// The same as statistics over the columns of the table, once they are asked for.
+    /// The zone map from an earlier scan.
+    pub zone_map: Option<Arc<ZoneMap>>,
+    /// The zone map as statistics over the columns of the table, computed on first use.
     statistics: OnceLock<Arc<Statistics>>,
 }
 
@@ -126,7 +126,7 @@ pub(crate) struct OpenRequest<'a> {
     pub id: u64,
     /// The locations.
     pub locations: &'a [String],
-    /// What the user said.
+    /// The read options that the user gave.
     pub options: ReadOptions,
     /// Where locations are looked up.
     pub storage: &'a StorageContext,
@@ -134,38 +134,38 @@ pub(crate) struct OpenRequest<'a> {
     pub mismatches: &'a TypeMismatches,
     /// Spellings of column names that the statement uses elsewhere, by lower-case name.
     pub spelling: &'a HashMap<String, String>,
-    /// What the statement mentions, in lower case; columns among it.
+    /// The lower-case names in the statement, some of which are columns.
     pub mentioned: &'a HashSet<String>,
     /// Whether the statement may need only some of the files.
     pub hints: file_selection::ScanHints,
     /// The files that the statement must inspect.
     pub selection: &'a FileSelection,
-    /// Layouts seen before.
+    /// The layout cache of the session.
     pub layouts: &'a Arc<LayoutCache>,
-    /// The zone in which instants are shown, if it is not UTC.
+    /// The session time zone, unless it is UTC.
     pub zone: Option<Arc<str>>,
-    /// What was learned of files before.
+    /// The disk cache of file metadata.
     pub cache: Option<&'a MetadataCache>,
     /// Whether the zone maps of CSV files are loaded from `cache` and stored there.
     pub uses_zone_maps: bool,
-    /// Columns that are in memory.
+    /// The cache of decoded columns.
     pub column_cache: Option<ColumnCache>,
-    /// How many threads may look at files.
+    /// How many threads may inspect files.
     pub thread_count: usize,
-    /// Where notes go.
+    /// Receives the notes about the dataset.
     pub notes: &'a Notes,
-    /// Where Parquet files that are being read are kept in sight.
+    /// Tracks the Parquet files that are being read.
     pub in_flight: &'a InFlight,
 }
 
 impl Dataset {
-    /// Lists the files, looks at them and unifies their columns. Blocks on the disk.
+    /// Lists the files, inspects them and merges their schemas. Blocks on I/O.
     ///
-    /// Of many files among which the statement chooses by their paths, those that it reads and a
-    /// sample of the others are looked at; [`FileSelection`] learns from its scans which ones it reads.
+    /// If the statement selects among many files by their paths, only those that it reads and a
+    /// sample of the others are inspected. [`FileSelection`] collects the requests of its scans.
     ///
     /// # Errors
-    /// When nothing matches, no file can be read, or columns cannot be unified.
+    /// When nothing matches, no file can be read, or the schemas cannot be merged.
     pub(crate) fn open(mut request: OpenRequest<'_>) -> Result<Self> {
         if request.selection.is_quick_sample() || request.options.subset.is_some() {
             // Loading the cache entries of all files takes longer than inspecting a few.
@@ -183,16 +183,16 @@ impl Dataset {
     }
 }
 
-/// Whether it pays to remember what a pass over a file shows, and whether passes show all.
+/// Whether a file is worth a zone map: it is a large CSV file, and its scans skip no invalid rows.
 fn is_worth_caching(file: &SourceFile, layout: &FileLayout) -> bool {
     !file.is_stream()
-        && file.identity.len >= REMEMBERED_LEN_MIN_BYTES
+        && file.identity.len >= CACHED_LEN_MIN_BYTES
         && layout
             .csv()
             .is_some_and(|csv| csv.on_error == OnError::Error && csv.ragged != Ragged::Reject)
 }
 
-/// What tells entries of the cache apart besides the file: how it was read.
+/// The part of a cache key that identifies how a file is read.
 pub(crate) fn options_key(options: &ReadOptions) -> String {
     format!("{:?}", options.format)
 }

@@ -23,7 +23,7 @@ pub(super) fn untype_null_columns<'a>(
     let schemas = || files.iter().map(|(_, layout)| layout.parquet().map(|footer| &footer.schema));
     let Some(first) = schemas().flatten().next() else { return layouts };
     if schemas().all(|schema| {
-        schema.is_some_and(|own| Arc::ptr_eq(own, first) || own.fields() == first.fields())
+        schema.is_some_and(|item| Arc::ptr_eq(item, first) || item.fields() == first.fields())
     }) {
         return layouts;
     }
@@ -45,14 +45,14 @@ pub(super) fn untype_null_columns<'a>(
             continue;
         }
         let (nulls, filled): (Vec<&Occurrence>, Vec<&Occurrence>) =
-            column.iter().partition(|own| {
-                let layout = files[own.file].1;
-                let name = &layout.columns[own.position].name;
+            column.iter().partition(|item| {
+                let layout = files[item.file].1;
+                let name = &layout.columns[item.position].name;
                 layout.parquet().is_some_and(|footer| footer.is_all_null(name))
             });
-        for own in nulls {
-            if !filled.iter().all(|other| is_same_kind(&own.data_type, &other.data_type)) {
-                let found = &mut layouts[own.file].to_mut().columns[own.position].found;
+        for item in nulls {
+            if !filled.iter().all(|other| is_same_kind(&item.data_type, &other.data_type)) {
+                let found = &mut layouts[item.file].to_mut().columns[item.position].found;
                 *found = Found::Sniffed(Evidence::default());
             }
         }

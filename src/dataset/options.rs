@@ -24,7 +24,7 @@ use crate::storage::table_format::TableFormat;
 /// No record can be longer: offsets within one have 32 bits.
 const RECORD_LEN_LIMIT: i64 = i32::MAX as i64;
 
-/// Reads the name of a type as SQL does.
+/// Parses the name of a SQL type.
 pub(crate) type ParseType<'a> = &'a dyn Fn(&str) -> Result<(DataType, Option<LogicalType>)>;
 
 /// The value of one option.
@@ -45,10 +45,10 @@ pub(crate) enum OptionValue {
 }
 
 impl OptionValue {
-    /// Reads the value of a flag: `;`, `true`, `a,b`, `id=BIGINT,day=DATE`.
+    /// Parses the value of a command-line flag: `;`, `true`, `a,b`, `id=BIGINT,day=DATE`.
     ///
     /// # Errors
-    /// When the option wants something else.
+    /// When the option expects another kind of value.
     pub(crate) fn parse(option: &OptionDoc, text: &str) -> Result<Self> {
         let wanted = match option.value {
             "BOOL" => "true or false",
@@ -89,7 +89,7 @@ impl OptionValue {
     }
 }
 
-/// Cuts `a=INT,b=DECIMAL(10,2)` at the commas between types.
+/// Splits `a=INT,b=DECIMAL(10,2)` at the commas between types.
 fn split_types(text: &str) -> Vec<String> {
     let mut open_count = 0;
     let parts = text.split(|byte| {
@@ -99,7 +99,8 @@ fn split_types(text: &str) -> Vec<String> {
     parts.map(str::to_string).collect()
 }
 
-/// A column of a table that a field of a text file must lose no digits to unnoticed.
+/// A table column that a field of a text file is assigned to or compared with. The field must not
+/// silently lose digits because of it.
 #[derive(Debug, Clone)]
 pub(crate) struct Counterpart {
     pub data_type: DataType,
@@ -107,10 +108,10 @@ pub(crate) struct Counterpart {
     pub is_assigned: bool,
 }
 
-/// Options of reading, whatever the format.
+/// The read options of all formats.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReadOptions {
-    /// What formats look at.
+    /// The options that are passed to the file formats.
     pub format: FormatOptions,
     /// Types that the user gave to columns, by lower-case name.
     pub types: BTreeMap<String, DataType>,
@@ -124,8 +125,8 @@ pub(crate) struct ReadOptions {
     pub type_candidates: Option<Vec<DataType>>,
     /// Whether `types` may name columns that the files lack.
     pub allows_unused_types: bool,
-    /// The columns that the statement assigns fields to or compares them with, by the lower-case name
-    /// of the field.
+    /// The columns that the statement assigns fields to or compares them with, by the lower-case
+    /// name of the field.
     pub counterparts: BTreeMap<String, Counterpart>,
     /// The files to read instead of all that the location has.
     pub subset: Option<Arc<FileSubset>>,
@@ -184,12 +185,12 @@ impl OptionDoc {
         self.is_universal || format.reader().takes_option(self.name)
     }
 
-    /// The option of that name, or of another word for it.
+    /// The option with this name or synonym.
     ///
     /// # Errors
     /// When there is none.
     pub(crate) fn find(name: &str) -> Result<&'static Self> {
-        let name_used = own_name(&name.to_lowercase()).to_string();
+        let name_used = canonical_name(&name.to_lowercase()).to_string();
         OPTIONS.iter().find(|option| option.name == name_used).ok_or_else(|| unknown(name))
     }
 }
@@ -206,7 +207,7 @@ const fn some(name: &'static str, value: &'static str, help: &'static str) -> Op
     OptionDoc { name, value, help, csv: false, is_universal: false }
 }
 
-/// Other words for options, most of them DuckDB's.
+/// Other names for options, most of them DuckDB's.
 const SYNONYMS: [(&str, &str); 15] = [
     ("sep", "delim"),
     ("delimiter", "delim"),
@@ -228,7 +229,7 @@ const SYNONYMS: [(&str, &str); 15] = [
 /// The options that are an error for a format that cannot skip invalid rows.
 const REJECT_OPTIONS: [&str; 3] = ["on_error", "max_rejects", "ignore_errors"];
 
-fn own_name(lower: &str) -> &str {
+fn canonical_name(lower: &str) -> &str {
     SYNONYMS.iter().find(|(synonym, _)| *synonym == lower).map_or(lower, |(_, name)| name)
 }
 
@@ -392,8 +393,8 @@ impl ReadOptions {
         parse_type: ParseType<'_>,
     ) -> Result<()> {
         let lower = name.to_lowercase();
-        let own = own_name(&lower);
-        if REJECT_OPTIONS.contains(&own)
+        let canonical = canonical_name(&lower);
+        if REJECT_OPTIONS.contains(&canonical)
             && let Some(format) = self.format.format
             && !format.capabilities().can_reject_rows
         {
@@ -401,10 +402,11 @@ impl ReadOptions {
                 .with_code(ErrorCode::FeatureNotSupported)
                 .hint("to find invalid data: FROM check('path')"));
         }
-        let specific = OPTIONS.iter().find(|option| option.name == own && !option.is_universal);
+        let specific =
+            OPTIONS.iter().find(|option| option.name == canonical && !option.is_universal);
         self.format_specific.extend(specific.map(|option| option.name));
         let csv = &mut self.format.csv;
-        match own {
+        match canonical {
             "delim" => csv.set_delimiter(name, text(name, value)?)?,
             "quote" => csv.quote = Some(one_byte(name, text(name, value)?)?),
             "escape" => csv.escape = Some(one_byte(name, text(name, value)?)?),
@@ -496,7 +498,7 @@ impl ReadOptions {
                 let OptionValue::Map(pairs) = value else {
                     return Err(wrong(name, "{'column': 'TYPE'}", value));
                 };
-                if own == "columns" {
+                if canonical == "columns" {
                     let names = pairs.iter().map(|(column, _)| column.clone());
                     csv.names_without_header = Some(names.collect());
                 }
@@ -566,7 +568,7 @@ impl ReadOptions {
             }
             "fill_merged" => self.format.excel.fills_merged = flag(name, value)?,
             "hive_partitioning" => self.no_partitions = !flag(name, value)?,
-            // This is how swath always reads; the word is for those who come from DuckDB.
+            // swath always reads this way. The option is accepted for compatibility with DuckDB.
             "union_by_name" => {
                 if !flag(name, value)? {
                     return Err(Error::sql(
@@ -595,7 +597,7 @@ impl ReadOptions {
         }
     }
 
-    /// Gives the types that are named in order to the columns of a file.
+    /// Assigns the positional types to the columns of a file.
     ///
     /// # Errors
     /// When there are more types than columns.
@@ -621,7 +623,7 @@ impl ReadOptions {
     fn declare_type(&mut self, name: &str, data_type: DataType, logical_type: Option<LogicalType>) {
         let name = name.to_lowercase();
         match logical_type {
-            Some(own) => self.logical_types.insert(name.clone(), own),
+            Some(declared) => self.logical_types.insert(name.clone(), declared),
             None => self.logical_types.remove(&name),
         };
         self.types.insert(name, data_type);
@@ -636,7 +638,7 @@ fn text<'a>(name: &str, value: &'a OptionValue) -> Result<&'a str> {
     }
 }
 
-/// How dates or times are written: `%d/%m/%Y`.
+/// Parses a date or timestamp format such as `%d/%m/%Y`.
 fn time_format<'a>(name: &str, value: &'a OptionValue) -> Result<&'a str> {
     let format = text(name, value)?;
     if !is_time_format(format) {
@@ -645,7 +647,7 @@ fn time_format<'a>(name: &str, value: &'a OptionValue) -> Result<&'a str> {
     Ok(format)
 }
 
-/// Whether a text has `%` specifiers, and all of them are known.
+/// Whether a string has `%` specifiers, and all of them are known.
 pub(crate) fn is_time_format(text: &str) -> bool {
     text.contains('%') && StrftimeItems::new(text).all(|item| item != Item::Error)
 }

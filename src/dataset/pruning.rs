@@ -24,7 +24,7 @@ use crate::formats::csv::zone_map::{ColumnBounds, Zone, ZoneMap};
 use crate::formats::parquet::ParquetLayout;
 use crate::plan::inspect::contains_subquery;
 
-/// Rules out ranges in which a filter holds for no row.
+/// Finds the files, row groups and byte ranges in which no row can match a filter.
 pub(crate) struct FilePruner {
     predicate: Arc<PruningPredicate>,
     schema: SchemaRef,
@@ -32,8 +32,9 @@ pub(crate) struct FilePruner {
 }
 
 impl FilePruner {
-    /// A skipper for a filter over the columns of `schema`; None if it says nothing of bounds. `names` are those
-    /// under which columns of files are remembered; what has none there, such as a partition key, has no bounds.
+    /// A pruner for filters over the columns of `schema`, or `None` if min/max statistics cannot
+    /// decide them. `names` maps columns to their names in zone maps. A column without one, such as
+    /// a partition key, has no statistics there.
     pub(crate) fn from_filters(
         state: &dyn Session,
         filters: &[Expr],
@@ -51,7 +52,7 @@ impl FilePruner {
         Ok(predicate.map(|predicate| FilePruner { predicate, schema: Arc::clone(schema), names }))
     }
 
-    /// Which files may have rows of the answer, by what is known of each over the columns of the table.
+    /// Which files may have matching rows, given their statistics over the columns of the table.
     pub(crate) fn surviving_files(&self, mut statistics: Vec<Arc<Statistics>>) -> Vec<bool> {
         for column in collect_columns(self.predicate.orig_expr()) {
             if let Ok(idx) = self.schema.index_of(column.name()) {
@@ -72,8 +73,8 @@ impl FilePruner {
     }
 
     /// Which ranges must be read.
-    pub(crate) fn survivors(&self, learned: &ZoneMap) -> Vec<bool> {
-        self.prune(&RangeStatistics { ranges: &learned.ranges, skipper: self })
+    pub(crate) fn survivors(&self, zone_map: &ZoneMap) -> Vec<bool> {
+        self.prune(&RangeStatistics { ranges: &zone_map.ranges, pruner: self })
     }
 }
 
@@ -86,11 +87,14 @@ fn type_unknown_bounds(files: &mut [Arc<Statistics>], column: usize) {
     };
     let is_unknown = |bound: &Precision<ScalarValue>| bound.is_exact() != Some(true);
     for file in files {
-        let own = file.column_statistics.get(column);
-        if own.is_some_and(|own| is_unknown(&own.min_value) || is_unknown(&own.max_value)) {
-            let own = &mut Arc::make_mut(file).column_statistics[column];
-            for bound in
-                [&mut own.min_value, &mut own.max_value].into_iter().filter(|it| is_unknown(it))
+        let bounds = file.column_statistics.get(column);
+        if bounds
+            .is_some_and(|bounds| is_unknown(&bounds.min_value) || is_unknown(&bounds.max_value))
+        {
+            let bounds = &mut Arc::make_mut(file).column_statistics[column];
+            for bound in [&mut bounds.min_value, &mut bounds.max_value]
+                .into_iter()
+                .filter(|it| is_unknown(it))
             {
                 *bound = Precision::Exact(null.clone());
             }
@@ -100,7 +104,7 @@ fn type_unknown_bounds(files: &mut [Arc<Statistics>], column: usize) {
 
 struct RangeStatistics<'a> {
     ranges: &'a [Zone],
-    skipper: &'a FilePruner,
+    pruner: &'a FilePruner,
 }
 
 impl RangeStatistics<'_> {
@@ -109,8 +113,8 @@ impl RangeStatistics<'_> {
         column: &Column,
         pick: impl Fn((ScalarValue, ScalarValue)) -> ScalarValue,
     ) -> Option<ArrayRef> {
-        let data_type = self.skipper.schema.field_with_name(&column.name).ok()?.data_type();
-        let name = self.skipper.names.get(&column.name)?;
+        let data_type = self.pruner.schema.field_with_name(&column.name).ok()?.data_type();
+        let name = self.pruner.names.get(&column.name)?;
         let unknown = ScalarValue::try_from(data_type).ok()?;
         let values = self.ranges.iter().map(|range| {
             let bounds = range.columns.get(name);
@@ -134,8 +138,8 @@ impl PruningStatistics for RangeStatistics<'_> {
     }
 
     fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
-        let data_type = self.skipper.schema.field_with_name(&column.name).ok()?.data_type();
-        let name = self.skipper.names.get(&column.name)?;
+        let data_type = self.pruner.schema.field_with_name(&column.name).ok()?.data_type();
+        let name = self.pruner.names.get(&column.name)?;
         let counts = self.ranges.iter().map(|range| {
             let bounds = range.columns.get(name)?;
             bounds.scalars(data_type).map(|_| bounds.null_count)
@@ -155,14 +159,14 @@ impl PruningStatistics for RangeStatistics<'_> {
 
 /// Exact statistics of a file, one for each of the columns.
 pub(crate) fn statistics<'a>(
-    learned: &ZoneMap,
+    zone_map: &ZoneMap,
     columns: impl Iterator<Item = &'a ColumnSpec>,
 ) -> Statistics {
     let column_statistics = columns
-        .map(|column| column_statistics(&learned.ranges, column).unwrap_or_default())
+        .map(|column| column_statistics(&zone_map.ranges, column).unwrap_or_default())
         .collect();
     Statistics {
-        num_rows: Precision::Exact(learned.row_count() as usize),
+        num_rows: Precision::Exact(zone_map.row_count() as usize),
         total_byte_size: Precision::Absent,
         column_statistics,
     }
@@ -174,7 +178,7 @@ fn column_statistics(ranges: &[Zone], column: &ColumnSpec) -> Option<ColumnStati
         let bounds = range.columns.get(&name)?.clone();
         bounds.scalars(data_type).map(|_| bounds)
     };
-    // A range without rows says nothing, and spoils nothing.
+    // An empty range has no bounds, and does not make those of the file unknown.
     let mut filled = ranges.iter().filter(|range| range.row_count > 0);
     let first = of(filled.next()?)?;
     let all = filled.try_fold(first, |joined, range| Some(joined.merge(of(range)?)))?;

@@ -47,7 +47,8 @@ pub(crate) fn add_row_ids(table: Arc<dyn TableProvider>) -> crate::Result<Arc<dy
     Ok(Arc::new(RowIdTable { table, schema, has_filename: false }))
 }
 
-/// Adds the virtual column `filename` to a table of files with row IDs. Other tables stay as they are.
+/// Adds the virtual column `filename` to a table of files with row IDs. Other tables stay as they
+/// are.
 pub(crate) fn add_filename(rows: &Arc<dyn TableProvider>) -> Arc<dyn TableProvider> {
     match rows.downcast_ref::<RowIdTable>() {
         Some(RowIdTable { table, schema, .. })

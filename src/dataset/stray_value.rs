@@ -68,8 +68,9 @@ impl Dataset {
         })
     }
 
-    /// The first value of a column that `is_wanted` and is not a `data_type` in the notation of SQL.
-    /// A string type stands for an ENUM without labels. Streams are not searched. Blocks on I/O.
+    /// The first value of a column that `is_wanted` and is not a `data_type` in the notation of
+    /// SQL. A string type stands for an ENUM without labels. Streams are not searched. Blocks on
+    /// I/O.
     pub(crate) fn find_invalid_value(
         &self,
         column: &ColumnSpec,
@@ -87,8 +88,8 @@ impl Dataset {
         })
     }
 
-    /// A file, other than a stream, that has a string in a VARCHAR column. The line is known if
-    /// the string is the first stray value of that file. Blocks on I/O until `commit_point` is closed.
+    /// A file, other than a stream, that has a string in a VARCHAR column. The line is known if the
+    /// string is the first stray value of that file. Blocks on I/O until `commit_point` is closed.
     pub(crate) fn find_string(
         &self,
         column: &ColumnSpec,

@@ -4,6 +4,6 @@ use std::sync::Arc;
 
 use crate::formats::source_file::SourceFile;
 
-/// The files that stand for a location, which is then not listed. They are in path order, and there
-/// is at least one.
+/// The files that are read in place of a location, which is then not listed. They are in path
+/// order, and there is at least one.
 pub(crate) type FileSubset = [Arc<SourceFile>];

@@ -1,4 +1,4 @@
-//! Tables with a log: which format a location has, and the calls that all formats answer.
+//! Tables with a log: which format a location has, and the operations that all formats share.
 
 use std::hash::Hasher;
 use std::sync::Arc;

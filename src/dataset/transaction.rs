@@ -1,4 +1,5 @@
-//! What a transaction has read of directories and tables with a log, and what it has written to them.
+//! What a transaction has read of directories and tables with a log, and what it has written to
+//! them.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -47,8 +47,8 @@ pub(super) fn add_placeholders(
 }
 
 impl Listed {
-    /// Whether the keys and their types are the same without the placeholders. If they are not, they
-    /// depend on whether the unlisted directories hold any data files.
+    /// Whether the keys and their types are the same without the placeholders. If they are not,
+    /// they depend on whether the unlisted directories hold any data files.
     pub(super) fn agrees_with(mut self, all: &Partitions, typing: &KeyTyping<'_>) -> bool {
         let names: Vec<&str> = self.names.iter().map(String::as_str).collect();
         self.partitions.assign_types(&names, typing, &Notes::default()).is_ok()

@@ -62,12 +62,12 @@ impl Session {
         self.catalog.default_schema().logical_types.set(table, types.collect());
     }
 
-    /// Declares the logical types of a table's columns, whose values must be valid for them. Each is
-    /// JSON text: `"Json"`, `"Uuid"`, `{"Enum": [labels]}`, or an item of
+    /// Declares the logical types of a table's columns, whose values must be valid for them. Each
+    /// is JSON text: `"Json"`, `"Uuid"`, `{"Enum": [labels]}`, or an item of
     /// [`AnswerStream::logical_types`](crate::AnswerStream::logical_types).
     ///
     /// # Errors
-    /// When a text is not such a type.
+    /// When a string is not such a type.
     pub fn declare_logical_types(
         &self,
         table: &Arc<dyn TableProvider>,

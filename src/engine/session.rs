@@ -189,10 +189,10 @@ impl Session {
         let mut statements = self.parse(sql)?;
         match (statements.pop(), statements.is_empty()) {
             (Some(statement), true) => {
-                let is_by_time = self.resolver().sources(&statement, params)?.is_empty();
+                let reads_no_files = self.resolver().sources(&statement, params)?.is_empty();
                 let session = self.clone();
                 let (params, handle) = (params.clone(), handle.clone());
-                Ok(Watch::new(session, statement, params, every, handle, is_by_time))
+                Ok(Watch::new(session, statement, params, every, handle, reads_no_files))
             }
             _ => Err(Error::sql("only one statement can be watched")
                 .hint("combine them into one with subqueries or WITH")),
@@ -331,7 +331,7 @@ impl Session {
 }
 
 impl Session {
-    /// Refuses writes and `nextval` in the statements that start while this is on. Switching it off
+    /// Rejects writes and `nextval` in the statements that start while this is on. Switching it off
     /// does not lift [`crate::SessionOptions::read_only`].
     pub fn set_read_only(&self, is_on: bool) {
         self.runtime.set_read_only(is_on);
@@ -342,14 +342,14 @@ impl Session {
         *self.runtime.lock_timeout.lock() = timeout;
     }
 
-    /// Whether `BEGIN` has started a transaction. The clones of a session share it, and it is rolled
-    /// back when the last of them is dropped.
+    /// Whether `BEGIN` has started a transaction. The clones of a session share it, and it is
+    /// rolled back when the last of them is dropped.
     pub fn transaction_status(&self) -> TransactionStatus {
         self.catalog.transaction_status()
     }
 
-    /// A read-only session with the settings and objects of this one, but without the changes of its
-    /// open transaction. Tables in memory keep the rows that they have now.
+    /// A read-only session with the settings and objects of this one, but without the changes of
+    /// its open transaction. Tables in memory keep the rows that they have now.
     ///
     /// # Errors
     /// When a registered table cannot be opened.

@@ -1,4 +1,5 @@
-//! The methods of a session that register and compact tables, open a catalog, and list tables and functions.
+//! The methods of a session that register and compact tables, open a catalog, and list tables and
+//! functions.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -93,15 +94,15 @@ impl Session {
         let failure = |cause: String| Error::data(format!("cannot register `{name}`: {cause}"));
         let schema = reader.schema();
         let batches = reader.collect::<Result<Vec<_>, _>>().map_err(|error| {
-            let own = match &error {
+            let original = match &error {
                 ArrowError::ExternalError(cause) => cause.downcast_ref::<Error>().cloned(),
                 _ => None,
             };
-            own.unwrap_or_else(|| failure(error.to_string()))
+            original.unwrap_or_else(|| failure(error.to_string()))
         })?;
         let table = memory_table(schema, &batches)
             .map_err(|_| failure("a batch does not have the schema of the reader".into()))?;
-        self.catalog.drop_own_relation(&name.to_lowercase())?;
+        self.catalog.drop_session_relation(&name.to_lowercase())?;
         self.register_table(name, Arc::new(table))
     }
 

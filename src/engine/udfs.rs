@@ -74,9 +74,9 @@ impl Session {
         Ok(())
     }
 
-    /// Registers an aggregate function of one argument. Each task starts a state for each group with
-    /// `init` and adds values with `update`. `merge` combines the states of tasks, in any order,
-    /// and `finish` gives the result. NULLs are skipped unless `update` takes an `Option`.
+    /// Registers an aggregate function of one argument. Each task starts a state for each group
+    /// with `init` and adds values with `update`. `merge` combines the states of tasks, in any
+    /// order, and `finish` gives the result. NULLs are skipped unless `update` takes an `Option`.
     ///
     /// # Errors
     /// When a built-in function has that name.

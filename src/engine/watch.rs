@@ -12,8 +12,8 @@ use crate::dataset::listing;
 use crate::dataset::table_log::TableLog;
 use crate::sql::params::Params;
 
-/// How long a stop may go unnoticed.
-const PATIENCE: Duration = Duration::from_millis(50);
+/// How often cancellation is checked, which is also the shortest polling interval.
+const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The results of a statement: one now, and one after each change of its files. A statement that
 /// reads no files gives one after each interval.
@@ -29,12 +29,12 @@ pub struct Watch {
     params: Params,
     every: Duration,
     handle: Handle,
-    /// What the files were when the last answer was begun.
+    /// The hash of the files when the last run started.
     seen: Option<u64>,
-    has_answered: bool,
+    has_succeeded: bool,
     failed: bool,
-    /// Whether it reads no files, and answers again by time alone.
-    is_by_time: bool,
+    /// Whether the statement reads no files, and so runs again after each interval.
+    reads_no_files: bool,
 }
 
 impl Watch {
@@ -44,7 +44,7 @@ impl Watch {
         params: Params,
         every: Duration,
         handle: Handle,
-        is_by_time: bool,
+        reads_no_files: bool,
     ) -> Self {
         Watch {
             session,
@@ -53,9 +53,9 @@ impl Watch {
             every,
             handle,
             seen: None,
-            has_answered: false,
+            has_succeeded: false,
             failed: false,
-            is_by_time,
+            reads_no_files,
         }
     }
 
@@ -66,14 +66,14 @@ impl Watch {
             }
             let now = self.state()?;
             if self.seen != Some(now) {
-                // Only new files are to be read.
+                // With cached partial aggregates, only new and changed files are read.
                 let runner = self.session.runner().with_aggregate_reuse();
                 let started =
                     runner.start(self.statement.clone(), self.params.clone(), self.handle.clone());
                 let answer = pollster::block_on(started).and_then(super::AnswerStream::collect_all);
                 match answer {
                     Err(error) if error.kind() == ErrorKind::Interrupted => return Ok(None),
-                    // A file that is still being written will be whole one day.
+                    // The files changed during the run, so one may have been half written.
                     Err(error) if error.kind() == ErrorKind::Data && self.state()? != now => {}
                     Err(error) => {
                         self.seen = Some(now);
@@ -85,26 +85,26 @@ impl Watch {
                     }
                 }
             }
-            self.rest();
-            if self.is_by_time {
+            self.wait_interval();
+            if self.reads_no_files {
                 self.seen = None;
             }
         }
     }
 
-    /// Waits until the next look, unless someone asks for a stop.
-    fn rest(&self) {
-        let until = Instant::now() + self.every.max(PATIENCE);
+    /// Waits for one interval, or until the handle is canceled.
+    fn wait_interval(&self) {
+        let until = Instant::now() + self.every.max(CANCEL_CHECK_INTERVAL);
         while !self.handle.is_cancelled() {
             let left = until.saturating_duration_since(Instant::now());
             if left.is_zero() {
                 return;
             }
-            std::thread::sleep(left.min(PATIENCE));
+            std::thread::sleep(left.min(CANCEL_CHECK_INTERVAL));
         }
     }
 
-    /// Which files there are, and in which state.
+    /// A hash of the names and versions of the statement's files.
     fn state(&self) -> Result<u64> {
         let (mut hasher, storage) = (DefaultHasher::new(), self.session.runtime.storage());
         for source in self.session.resolver().sources(&self.statement, &self.params)? {
@@ -114,7 +114,7 @@ impl Watch {
             {
                 continue;
             }
-            // That nothing is there is a state too.
+            // A failed listing counts as one without files.
             let listing = listing::list(&source.locations, storage);
             for file in listing.iter().flat_map(|listing| &listing.files) {
                 (&file.name, file.state()).hash(&mut hasher);
@@ -132,11 +132,12 @@ impl Iterator for Watch {
             return None;
         }
         let answer = self.next_answer().transpose();
-        self.has_answered |= matches!(answer, Some(Ok(_)));
-        // A statement that has had an answer is right: what is wrong has come with a file, and may go with it.
-        let may_pass =
-            |kind| kind == ErrorKind::Data || self.has_answered && kind == ErrorKind::Sql;
-        self.failed = matches!(&answer, Some(Err(error)) if !may_pass(error.kind()));
+        self.has_succeeded |= matches!(answer, Some(Ok(_)));
+        // A statement that has succeeded once is valid. A later SQL error comes from a file, and
+        // may disappear with it.
+        let is_transient =
+            |kind| kind == ErrorKind::Data || self.has_succeeded && kind == ErrorKind::Sql;
+        self.failed = matches!(&answer, Some(Err(error)) if !is_transient(error.kind()));
         answer
     }
 }

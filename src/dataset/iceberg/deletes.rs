@@ -1,7 +1,8 @@
-//! Finds the deleted rows of data files, so that their scan is that of a file with a deletion vector.
+//! Finds the deleted rows of data files, so that their scan is that of a file with a deletion
+//! vector.
 //!
-//! A position delete applies to the data files that are not newer than it. A deletion vector replaces
-//! all position deletes of its file.
+//! A position delete applies to the data files that are not newer than it. A deletion vector
+//! replaces all position deletes of its file.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -54,7 +55,8 @@ pub(super) fn partition_of(file: &ContentFile) -> Partition<'_> {
     (file.spec_id, &file.partition)
 }
 
-/// The deleted positions of each of the files `data`, ascending. `stored` has their footers. Blocks.
+/// The deleted positions of each of the files `data`, ascending. `stored` has their footers.
+/// Blocks.
 pub(super) fn find_deleted_rows(
     table: &IcebergTable,
     data: &[Arc<ContentFile>],
@@ -90,8 +92,8 @@ pub(super) fn find_deleted_rows(
     deleted.collect()
 }
 
-/// Applies position delete files and deletion vectors. `oldest` has the lowest sequence number of the
-/// data files in each partition.
+/// Applies position delete files and deletion vectors. `oldest` has the lowest sequence number of
+/// the data files in each partition.
 fn find_deleted_positions(
     table: &IcebergTable,
     data: &[Arc<ContentFile>],

@@ -77,9 +77,11 @@ pub(super) fn find_deleted_keys(
         })?;
         let (scopes, files) = (scopes.into_inner(), Vec::from_iter(data.iter().zip(stored)));
         let found = opener.read_each(&files, state.files.is_remote, |(entry, file)| {
-            let own = [None, Some(partition_of(entry))].map(|scope| scopes.get(&scope));
-            let newer =
-                own.into_iter().flatten().filter(|(newest, _)| *newest > entry.sequence_number);
+            let applicable = [None, Some(partition_of(entry))].map(|scope| scopes.get(&scope));
+            let newer = applicable
+                .into_iter()
+                .flatten()
+                .filter(|(newest, _)| *newest > entry.sequence_number);
             let newer = Vec::from_iter(newer.map(|(_, keys)| keys));
             let (mut positions, mut next) = (RoaringTreemap::new(), 0_u64);
             if !newer.is_empty() {
@@ -96,7 +98,7 @@ pub(super) fn find_deleted_keys(
             }
             Ok(positions)
         })?;
-        deleted.iter_mut().zip(found).for_each(|(all, own)| *all |= own);
+        deleted.iter_mut().zip(found).for_each(|(all, applicable)| *all |= applicable);
     }
     Ok(deleted)
 }

@@ -204,7 +204,8 @@ impl IcebergTable {
         self.data_manifests().try_fold(0_u64, |sum, it| Some(sum.saturating_add(count(it)?)))
     }
 
-    /// The data files, oldest first, and the delete files of the manifests at some positions. Blocks.
+    /// The data files, oldest first, and the delete files of the manifests at some positions.
+    /// Blocks.
     fn read_manifests(&self, positions: &[usize]) -> Result<(Files, Files)> {
         let Inner { state, manifests, files, opener, .. } = self.0.as_ref();
         let unread = Vec::from_iter(positions.iter().filter(|idx| files[**idx].get().is_none()));
@@ -281,7 +282,7 @@ impl IcebergTable {
         Ok(groups.into_iter().map(build).collect())
     }
 
-    /// Refuses a file whose only value of a struct field is its partition value.
+    /// Rejects a file whose only value of a struct field is its partition value.
     fn check_nested_partitions(
         &self,
         entry: &ContentFile,
@@ -321,8 +322,8 @@ impl IcebergTable {
     fn common_partition_columns(&self) -> Vec<usize> {
         let specs = HashSet::<i32>::from_iter(self.data_manifests().map(|it| it.spec_id));
         let common = specs.into_iter().map(|spec_id| self.partition_columns(spec_id)).reduce(
-            |mut all, own| {
-                all.retain(|column| own.contains(column));
+            |mut all, next| {
+                all.retain(|column| next.contains(column));
                 all
             },
         );
@@ -376,7 +377,11 @@ fn name_columns(columns: &[Field], request: &OpenRequest<'_>) -> Vec<Field> {
                 format!("column `{}` is read as `{name}`: another has the same name", column.name);
             request.notes.add_file_note(&FileNote::new(NoteKind::Renamed, message).about([&*name]));
         }
-        if column.field_type.logical_type().is_some_and(|own| own != LogicalType::Uuid) {
+        if column
+            .field_type
+            .logical_type()
+            .is_some_and(|logical_type| logical_type != LogicalType::Uuid)
+        {
             request.notes.add_file_note(&variant::json_note(&name));
         }
         Field { name, ..column.clone() }

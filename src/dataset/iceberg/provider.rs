@@ -64,8 +64,8 @@ impl IcebergTable {
             if deciding.peek().is_none() {
                 continue;
             }
-            let own = files.iter().filter(|file| file.spec_id == spec_id);
-            let values = own.map(|file| self.find_constants(file, &columns));
+            let of_spec = files.iter().filter(|file| file.spec_id == spec_id);
+            let values = of_spec.map(|file| self.find_constants(file, &columns));
             let values = values.collect::<crate::Result<Vec<_>>>()?;
             let fields = columns.iter().map(|idx| self.0.opener.schema.field(*idx).clone());
             // Its notes suggest partitions, of which it sees only some.

@@ -220,7 +220,7 @@ fn leaf_name(leaf: &Leaf) -> String {
 fn find_field<'a>(table: &'a IcebergTable, expr: &Expr) -> Option<(&'a Field, &'a DataType)> {
     match expr {
         Expr::Column(column) => {
-            let idx = table.0.columns.iter().position(|own| own.name == column.name)?;
+            let idx = table.0.columns.iter().position(|candidate| candidate.name == column.name)?;
             Some((&table.0.columns[idx], table.0.opener.schema.field(idx).data_type()))
         }
         Expr::ScalarFunction(call) if [STRUCT_FIELD, "get_field"].contains(&call.name()) => {

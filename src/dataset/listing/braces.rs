@@ -8,9 +8,9 @@ use crate::storage::object_store;
 
 const BRACES_MAX: usize = 100_000;
 const WALKS_MAX: usize = 5000;
-/// Of all the paths that braces stand for.
+/// The limit on the total length of the expanded paths.
 const BRACES_LEN_MAX_BYTES: usize = 64 << 20;
-/// Four times what a path on Linux can have.
+/// Four times the maximum length of a path on Linux.
 const LOCATION_LEN_MAX_BYTES: usize = 16 << 10;
 
 /// Expands `{a,b}` and `{1..9}` (with leading zeros kept), also nested.
@@ -34,7 +34,7 @@ pub(super) fn expand_braces(text: &str) -> Result<Vec<String>> {
             continue;
         };
         made_bytes += parts.len() * (text.len() + query.len());
-        // Behind a star, each of them is another walk through the same folders.
+        // After a wildcard, each alternative is another walk through the same directories.
         let count_max = if text[..start].contains(['*', '?']) { WALKS_MAX } else { BRACES_MAX };
         if open.len() + done.len() + parts.len() > count_max || made_bytes > BRACES_LEN_MAX_BYTES {
             return Err(Error::sql(format!("the braces in {shown:?} expand to too many paths"))

@@ -1,7 +1,7 @@
 //! Describes a listed file for the load record, as far as that is possible without reading it.
 //!
-//! Invariant: `address` and `relative` depend neither on the working directory nor on how the source
-//! is spelled.
+//! Invariant: `address` and `relative` depend neither on the working directory nor on how the
+//! source is spelled.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -87,8 +87,11 @@ fn find_stamp(file: &SourceFile) -> u64 {
 /// different stores.
 fn relative_to(directory: &Path, base: Option<&Path>) -> String {
     let base: Vec<Component<'_>> = base.into_iter().flat_map(Path::components).collect();
-    let shared_count =
-        directory.components().zip(&base).take_while(|(own, other)| own == *other).count();
+    let shared_count = directory
+        .components()
+        .zip(&base)
+        .take_while(|(component, other)| component == *other)
+        .count();
     let up = "../".repeat(if shared_count == 0 { 0 } else { base.len() - shared_count });
     let down = directory.iter().skip(shared_count);
     down.fold(up, |path, name| path + &name.to_string_lossy() + "/")

@@ -24,7 +24,7 @@ const LOGGED_TABLE: &str = "a table with a log, such as Delta Lake";
 
 pub(crate) struct LoadableFile {
     pub(crate) file: Arc<SourceFile>,
-    /// The one spelling of its path or URL.
+    /// Its canonical path or URL.
     pub(crate) address: PathBuf,
     /// It has no fingerprint until the file is read.
     pub(crate) entry: FileEntry,
@@ -147,7 +147,7 @@ fn not_loadable(what: &str) -> Error {
         .hint("to add all its rows: COPY (FROM ...) TO 'target' (APPEND)")
 }
 
-/// One spelling of a path or URL. `None` for a path that does not exist.
+/// The canonical form of a path or URL. `None` for a path that does not exist.
 pub(crate) fn canonical_address(path: &Path) -> Option<PathBuf> {
     let Some((scheme, rest)) = path.to_str().and_then(|url| url.split_once("://")) else {
         return canonicalize(path).ok();

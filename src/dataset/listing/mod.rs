@@ -62,7 +62,7 @@ use crate::storage::table_format::TableFormat;
 /// More files than this in one location are most likely a mistake.
 pub(crate) const FILES_MAX: usize = 2_000_000;
 
-/// How often a folder is listed again because it changed meanwhile.
+/// The maximum number of attempts at a listing whose directories keep changing.
 const LISTINGS_MAX: usize = 100;
 
 /// How many skipped entries a message names.
@@ -201,12 +201,12 @@ impl Listing {
     }
 }
 
-/// The folders that were listed, as they were before.
+/// The state of the listed directories before they were read, to detect concurrent commits.
 #[derive(Debug, Default)]
 struct DirectoryStates {
     inodes: Vec<(PathBuf, (u64, u64))>,
     journals: BTreeMap<PathBuf, State>,
-    /// DirectoryStates without a journal, whose files may belong to one further up.
+    /// The parent directories that have been checked for a journal.
     above: HashSet<PathBuf>,
 }
 
@@ -219,8 +219,8 @@ impl DirectoryStates {
         Ok(())
     }
 
-    /// Looks at the folders above one.
-    fn look_above(&mut self, path: &Path, sandbox: &Sandbox) -> std::io::Result<()> {
+    /// Records the journals of the parent directories, to which the files at a path may belong.
+    fn read_parent_journals(&mut self, path: &Path, sandbox: &Sandbox) -> std::io::Result<()> {
         let Ok(path) = canonicalize(path) else { return Ok(()) };
         for directory in path.ancestors().skip(1) {
             if !sandbox.holds(directory) || !self.above.insert(directory.to_path_buf()) {
@@ -231,7 +231,7 @@ impl DirectoryStates {
         Ok(())
     }
 
-    /// Whether all folders are as they were, so that what was found belongs together.
+    /// Whether no directory has changed, so that the listing is consistent.
     fn are_unchanged(&self) -> bool {
         let is_same = |(directory, inode): &(PathBuf, (u64, u64))| {
             fs::metadata(directory).is_ok_and(|now| Identity::of(directory, &now).inode == *inode)
@@ -251,7 +251,7 @@ impl DirectoryStates {
             })
     }
 
-    /// Files that are not yet part of their folder, or no more.
+    /// The files that an unfinished commit is adding, or that a commit has removed.
     fn left_out(&self) -> HashSet<PathBuf> {
         let mut paths = HashSet::new();
         for (directory, state) in &self.journals {
@@ -265,13 +265,13 @@ impl DirectoryStates {
 /// Where locations are looked up.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StorageContext {
-    /// What `~` stands for.
+    /// The directory that `~` expands to.
     pub home: Option<PathBuf>,
-    /// What `stdin` stands for.
+    /// The stream that `stdin` reads.
     pub stdin: Option<Arc<StreamSource>>,
-    /// Where locations may lie.
+    /// The allowed directories.
     pub sandbox: Sandbox,
-    /// What URLs stand for.
+    /// The object stores for URLs.
     pub objects: Objects,
     /// The transaction of the statement, if it has one.
     pub transaction: Option<Arc<FileTransaction>>,
@@ -281,7 +281,7 @@ pub(crate) struct StorageContext {
 }
 
 impl StorageContext {
-    /// The same, with stores that know the roots.
+    /// The same context, with object stores that enforce the sandbox.
     #[must_use]
     pub(crate) fn confined(self) -> Self {
         StorageContext { objects: self.objects.within(&self.sandbox), ..self }
@@ -390,10 +390,10 @@ fn list_once(locations: &[String], storage: &StorageContext, listing: &mut Listi
     Ok(())
 }
 
-/// The path on disk that a location's text means, as far as it has no globs.
+/// The local path of a location, with `~` and `file:` resolved. Globs are not expanded.
 ///
 /// # Errors
-/// When it lies where swath cannot look.
+/// When it is a URL, or a path that the sandbox does not allow.
 pub(crate) fn resolve(text: &str, storage: &StorageContext) -> Result<String> {
     if object_store::is_url(text) {
         return Err(Error::sql("a local path is required here")
@@ -472,10 +472,9 @@ mod tests {
         }
     }
 
-    /// What a writer has begun is not there yet, and what one has replaced is there no more, from
-    /// wherever the folder is looked at.
+    /// Uncommitted and replaced files are not listed, wherever the listing starts.
     #[test]
-    fn commits_are_seen_as_a_whole() {
+    fn commits_are_listed_atomically() {
         let begun = r#"{"add":["k=1/new.csv","k=2/new.csv"],"remove":["k=1/a.csv"],"batch":null}"#;
         let committed = r#"{"add":["k=1/b.csv"],"remove":["k=1/old.csv"],"batch":null}"#;
         let dir = tree(&[

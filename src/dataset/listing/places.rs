@@ -13,18 +13,18 @@ use crate::storage::sandbox::Sandbox;
 /// Where locations are looked up.
 #[derive(Debug, Clone, Default)]
 pub struct Places {
-    /// What `~` stands for.
+    /// The directory that `~` expands to.
     pub home: Option<PathBuf>,
-    /// What `stdin` stands for.
+    /// The stream that `stdin` reads.
     pub stdin: Option<Arc<StreamSource>>,
-    /// Where locations may lie.
+    /// The allowed directories.
     pub roots: Sandbox,
-    /// What URLs stand for.
+    /// The object stores for URLs.
     pub objects: Objects,
 }
 
 impl Places {
-    /// The same, with stores that know the roots.
+    /// The same context, with object stores that enforce the allowed directories.
     #[must_use]
     pub fn confined(self) -> Self {
         Places { objects: self.objects.within(&self.roots), ..self }

@@ -138,13 +138,13 @@ fn enter_archive(pattern: &str, storage: &StorageContext, listing: &mut Listing)
     Ok(false)
 }
 
-/// An error for a URL that stands for nothing, with the nearest thing that exists.
+/// Adds the nearest existing path to the error for a URL that matches nothing.
 pub(super) fn with_nearest(error: Error, location: &str, storage: &StorageContext) -> Error {
     let url = location.trim_end_matches('/');
     if is_web(location) || storage.sandbox.is_confined() {
         return error;
     }
-    // Up the path to a folder that holds anything.
+    // Finds the deepest parent directory that is not empty.
     let mut at = url;
     while let Some((directory, component)) = at.rsplit_once('/') {
         let found = storage.objects.look_into(directory).unwrap_or_default();
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_there_is_told_with_what_is() {
+    fn a_missing_path_suggests_an_existing_one() {
         let error = names("t/yaer=2024").remove(0);
         assert!(error.contains("did you mean 's3://b/t/year=2024'?"), "{error}");
         let error = names("one.cvs").remove(0);

@@ -1,4 +1,4 @@
-//! What one statement has learned from object stores, so that it makes no request twice.
+//! The object store listings and lookups of one statement, cached so that no request is repeated.
 //!
 //! A statement is planned several times, and the alternatives of braces share directories.
 //! Directories are identified by their URLs, without a trailing `/`.
@@ -55,7 +55,7 @@ impl RemoteCache {
         Ok(table)
     }
 
-    /// Has the next walk list the directory that a placeholder stands for.
+    /// Makes the next walk list the directory of a placeholder.
     pub(in crate::dataset) fn request(&mut self, placeholder: &SourceFile, scope: Scope) {
         self.requested.insert(url_of(placeholder).trim_end_matches('/').to_string(), scope);
     }

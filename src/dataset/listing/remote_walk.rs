@@ -209,10 +209,11 @@ impl<'a> Walk<'a> {
         }
         let mut keys: HashSet<String> = HashSet::new();
         for file in found.files.iter().filter_map(|files| files.first()) {
-            let own = keys_in(&file.name);
-            let distinct: HashSet<String> = own.iter().map(|(key, _)| key.to_lowercase()).collect();
+            let path_keys = keys_in(&file.name);
+            let distinct: HashSet<String> =
+                path_keys.iter().map(|(key, _)| key.to_lowercase()).collect();
             // The innermost directory of a key counts, so the outer one decides nothing.
-            if distinct.len() < own.len() {
+            if distinct.len() < path_keys.len() {
                 return false;
             }
             keys.extend(distinct);

@@ -1,7 +1,7 @@
 //! Repeatable reads of local directories in a transaction.
 //!
 //! A directory keeps no old versions. If a location is listed again after another writer's commit,
-//! files that were added since are left out. If files are gone, or the first listing was of another
+//! files that were added since are skipped. If files are gone, or the first listing was of another
 //! location in the same directory, the statement fails.
 //!
 //! Only commits of swath count. Files that other programs write are read as they are.
@@ -125,7 +125,8 @@ impl FirstListings {
         Ok(())
     }
 
-    /// Fails if a directory has had a commit since it was read: any, or one at or below `directory`.
+    /// Fails if a directory has had a commit since it was read: any, or one at or below
+    /// `directory`.
     pub(crate) fn check_unchanged(&self, directory: Option<&Path>) -> Result<()> {
         let is_relevant = |path: &Path| directory.is_none_or(|it| path.starts_with(it));
         for first in self.0.lock().iter() {

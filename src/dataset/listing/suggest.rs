@@ -69,7 +69,7 @@ pub(super) fn no_match_error(
     with_nearest(error, &path)
 }
 
-/// The error of a path that is not there, with what stands where it stops to exist.
+/// The error for a path that does not exist, with a suggestion for its first missing component.
 pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
     let path = with_slashes(path);
     let (root, below) = split_root(&path);
@@ -89,7 +89,7 @@ pub(crate) fn with_nearest(error: Error, path: &str) -> Error {
     error
 }
 
-/// What stands in a folder instead of a component that does not.
+/// A hint for a component that is not among the `names` in a directory.
 pub(super) fn suggest_entry(component: &str, directory: &str, names: &[String]) -> String {
     let visible = || names.iter().filter(|name| !is_hidden(name)).map(String::as_str);
     match nearest(component, visible()) {

@@ -2,7 +2,8 @@
 //!
 //! Such a table keeps the files of deleted and updated rows, so reading them as plain files gives
 //! wrong results. A table in the listed directories is found by the listing itself. Parent
-//! directories are checked afterwards, and only for Parquet files, so that other formats pay nothing.
+//! directories are checked afterwards, and only for Parquet files, so that other formats pay
+//! nothing.
 
 use std::collections::HashSet;
 use std::path::Path;

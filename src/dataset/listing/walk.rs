@@ -48,7 +48,7 @@ pub(super) fn walk_pattern(
     let (plain, patterns) = components.split_at(plain_count);
     let mut start = PathBuf::from(root);
     start.extend(plain);
-    listing.directories.look_above(&start, &storage.sandbox).map_err(|error| {
+    listing.directories.read_parent_journals(&start, &storage.sandbox).map_err(|error| {
         Error::io("read the commit journal of a parent directory", pattern, &error)
     })?;
     let archive = archive_prefixes(&path).find(|up| is_archive(Path::new(up), listing));
@@ -65,10 +65,10 @@ pub(super) fn walk_pattern(
         return walk_named(Path::new(&path), &mut Vec::new(), listing);
     }
     let steps = compile(&patterns.join("/"), pattern, listing)?;
-    listing.sandbox.check(or_here(&start))?;
+    listing.sandbox.check(or_working_directory(&start))?;
     listing.starts.insert(path_text(&start));
-    record_pattern(or_here(&start), patterns, storage, listing);
-    if listing.metadata(or_here(&start)).is_ok() {
+    record_pattern(or_working_directory(&start), patterns, storage, listing);
+    if listing.metadata(or_working_directory(&start)).is_ok() {
         follow(&start, &steps, &mut Vec::new(), listing)?;
     }
     Ok(())
@@ -85,8 +85,8 @@ fn record_pattern(start: &Path, rest: &[&str], storage: &StorageContext, listing
     }
 }
 
-/// The folder that a path means; an empty one is where the process works.
-fn or_here(path: &Path) -> &Path {
+/// The path itself, or the working directory if the path is empty.
+fn or_working_directory(path: &Path) -> &Path {
     if path.as_os_str().is_empty() { Path::new(".") } else { path }
 }
 
@@ -215,7 +215,8 @@ fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
     }
 }
 
-/// Records an entry that cannot be read. That is reported unless its name shows that it is not data.
+/// Records an entry that cannot be read. That is reported unless its name shows that it is not
+/// data.
 fn skip_unreadable(at: &Path, reason: SkipReason, listing: &mut Listing) {
     let name = at.file_name().unwrap_or_default().to_string_lossy();
     let is_data = classify(&name) != Verdict::Skip(SkipReason::NotData);
@@ -233,12 +234,12 @@ fn leads_out(at: &Path, listing: &mut Listing) -> bool {
 
 fn directory_identity(at: &Path, listing: &Listing) -> Result<Identity> {
     let metadata = listing
-        .metadata(or_here(at))
+        .metadata(or_working_directory(at))
         .map_err(|error| Error::io("read directory", &path_text(at), &error))?;
-    Ok(Identity::of(or_here(at), &metadata))
+    Ok(Identity::of(or_working_directory(at), &metadata))
 }
 
-/// Notes that a directory is being walked; `None` if it is its own ancestor (a symlink loop).
+/// Records that a directory is being walked; `None` if it is its own ancestor (a symlink loop).
 fn enter(
     at: &Path,
     identity: Identity,
@@ -255,14 +256,14 @@ fn enter(
 
 /// The names in a directory, sorted.
 pub(super) fn entry_names(at: &Path, listing: &mut Listing) -> Result<Vec<String>> {
-    listing.sandbox.check(or_here(at))?;
+    listing.sandbox.check(or_working_directory(at))?;
     let entries = entries(at, &directory_identity(at, listing)?, listing)?;
     Ok(entries.into_iter().map(|entry| entry.name).collect())
 }
 
 /// The entries of a directory, sorted by name. `identity` is what it had before this call.
 fn entries(at: &Path, identity: &Identity, listing: &mut Listing) -> Result<Vec<Entry>> {
-    let path = or_here(at);
+    let path = or_working_directory(at);
     let fail = |error| Error::io("read directory", &path_text(at), &error);
     listing.sandbox.check(path)?;
     let staged = read_staged_entries(path, &listing.staged).map_err(fail)?;
@@ -341,17 +342,17 @@ fn walk_all(
         if leads_out(&at, listing) {
             return Ok(());
         }
-        walk_looked_at(&at, entry.metadata(), named, ancestors, listing)
+        walk_with_metadata(&at, entry.metadata(), named, ancestors, listing)
     })
 }
 
 /// Walks a path that the user named.
 fn walk_named(at: &Path, ancestors: &mut Vec<Identity>, listing: &mut Listing) -> Result<()> {
     listing.sandbox.check(at)?;
-    walk_looked_at(at, listing.metadata(at), Named::Explicitly, ancestors, listing)
+    walk_with_metadata(at, listing.metadata(at), Named::Explicitly, ancestors, listing)
 }
 
-fn walk_looked_at(
+fn walk_with_metadata(
     at: &Path,
     metadata: std::io::Result<fs::Metadata>,
     named: Named<'_>,

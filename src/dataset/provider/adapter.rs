@@ -127,8 +127,8 @@ impl PhysicalExprAdapter for CaselessAdapter {
     }
 }
 
-/// Reads optional fields with DataFusion's `get_field`, for which a scan decodes no other field of the
-/// struct. In Parquet they are NULL wherever their struct is.
+/// Reads optional fields with DataFusion's `get_field`, for which a scan decodes no other field of
+/// the struct. In Parquet they are NULL wherever their struct is.
 fn use_leaf_columns(expr: Arc<dyn PhysicalExpr>, file: &Schema) -> Result<Arc<dyn PhysicalExpr>> {
     expr.transform_down(|expr| {
         Ok(match field_path(&expr, file) {

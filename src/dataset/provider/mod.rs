@@ -52,9 +52,9 @@ pub(super) use partition_filter::{depends_only_on, matching_partitions};
 pub(crate) const FILENAME: &str = "filename";
 /// The column that `file_row_number => true` adds.
 pub(crate) const FILE_ROW_NUMBER: &str = "file_row_number";
-/// Objects that are shorter on average are read by more tasks than there are cores.
+/// If objects are smaller than this on average, more tasks read them than there are cores.
 const SMALL_OBJECT_LEN_MAX_BYTES: u64 = 8 * 1024 * 1024;
-/// So many, if there are several tasks at all.
+/// The minimum number of tasks for such objects, unless the plan has a single partition.
 const SMALL_OBJECT_TASKS: usize = 16;
 
 /// File columns, partition columns, `filename`, `file_row_number`.
@@ -87,18 +87,19 @@ fn partition_fields(partitions: &Partitions, options: &ReadOptions) -> Vec<Field
     fields
 }
 
-/// A dataset as a table of DataFusion.
+/// A dataset as a DataFusion table.
 #[derive(Debug)]
 pub(crate) struct DatasetTable {
     dataset: Arc<Dataset>,
-    /// What is known of all files together, once someone has asked.
+    /// The statistics of all files together, computed on first use.
     known: OnceLock<Statistics>,
-    /// Files that may be Parquet, and those that may be read as rows: each kind has a scan of its own.
+    /// The numbers of files that may be Parquet and that may be in another format. Each group has
+    /// its own scan.
     file_counts: (usize, usize),
 }
 
 impl DatasetTable {
-    /// Makes a table of a dataset.
+    /// Creates a table of all files of a dataset.
     pub(crate) fn new(dataset: Arc<Dataset>) -> Self {
         let known = dataset.files.iter().filter(|file| file.layout.is_ok());
         let parquet_count = known.clone().filter(|file| is_parquet(file)).count();
@@ -159,7 +160,7 @@ impl DatasetTable {
         values
     }
 
-    /// Whether a filter can be decided by looking at a file's path alone.
+    /// Whether a filter can be decided from a file's path alone.
     fn decides_by_path(&self, filter: &Expr) -> bool {
         let constants = self.file_constants();
         depends_only_on(filter, |name| constants.iter().any(|field| field.name() == name))
@@ -179,11 +180,11 @@ impl DatasetTable {
         Ok(files.into_iter().zip(keep).filter(|(_, keep)| *keep).map(|(file, _)| file).collect())
     }
 
-    /// What the filters rule out by bounds of columns.
+    /// The pruner that applies the filters to min/max statistics.
     fn build_pruner(&self, state: &dyn Session, filters: &[Expr]) -> Result<Option<FilePruner>> {
         let has_bounds = |file: &DatasetFile| {
             let format = file.layout.as_ref().map(|layout| layout.format);
-            file.learned.is_some()
+            file.zone_map.is_some()
                 || format.is_ok_and(|format| format.capabilities().has_statistics)
         };
         if filters.is_empty() || !self.dataset.files.iter().any(has_bounds) {
@@ -279,7 +280,7 @@ fn is_parquet(file: &DatasetFile) -> bool {
     file.layout.as_ref().is_ok_and(|layout| layout.parquet().is_some())
 }
 
-/// Deals files into tasks of about the same size, in order.
+/// Distributes files in order over groups of about the same size, one for each task.
 fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileGroup> {
     let total: u64 = files.iter().map(PartitionedFile::effective_size).sum();
     let task_count = task_count.clamp(1, files.len().max(1)) as u64;
@@ -289,7 +290,8 @@ fn distribute_files(files: Vec<PartitionedFile>, task_count: usize) -> Vec<FileG
     let mut before: u64 = 0;
     for (idx, file) in files.into_iter().enumerate() {
         let len = file.effective_size();
-        // By the middle of the file; files without a known size go round.
+        // A file goes to the group that contains its midpoint. If no size is known, files are
+        // assigned round-robin.
         let group = (u128::from(before + len / 2) * u128::from(task_count))
             .checked_div(u128::from(total))
             .unwrap_or((idx as u64 % task_count).into());
@@ -324,7 +326,7 @@ impl TableProvider for DatasetTable {
             .collect())
     }
 
-    /// What is known without reading: for choosing between plans, not for answers.
+    /// Statistics that need no scan. They are for choosing between plans, not for results.
     fn statistics(&self) -> Option<Statistics> {
         Some(self.known.get_or_init(|| self.table_statistics()).clone())
     }
@@ -351,7 +353,7 @@ impl DatasetTable {
         }
         let all: Vec<usize> = (0..self.dataset.schema.fields().len()).collect();
         let projection = projection.unwrap_or(&all);
-        // A file that was not understood is an error now that it would be read.
+        // A file whose inspection failed is an error now that it would be read.
         for file in &files {
             if let Err(error) = &file.layout {
                 return Err(DataFusionError::from(error.clone()));
@@ -361,10 +363,10 @@ impl DatasetTable {
         let (count, len) = objects.fold((0_u64, 0_u64), |(count, len), object| {
             (count + 1, len.saturating_add(object.len_bytes()))
         });
-        // Of long ones each task has several requests under way anyway.
+        // For a large object, each task already has several requests in flight.
         let are_small_objects = count > 0 && len / count < SMALL_OBJECT_LEN_MAX_BYTES;
         let task_count = match state.config().target_partitions() {
-            // Who waits for a store leaves the core to others.
+            // A task that waits for the store does not occupy a core.
             count @ 2.. if are_small_objects => count.max(SMALL_OBJECT_TASKS),
             count => count,
         };
@@ -379,7 +381,7 @@ impl DatasetTable {
         }
         if !rows.is_empty() {
             let scan = self.row_scan(&rows, projection, limit, task_count, pruner.as_ref())?;
-            // The scan whose files come first stands first, as far as two scans can keep the order.
+            // Keeps the order of the files, as far as two scans can.
             let rows_first =
                 parquet.first().is_none_or(|first| rows[0].source.name < first.source.name);
             if let Some(scan) = scan {

@@ -1,8 +1,8 @@
 //! Parquet scan planning: file and row group pruning by footer statistics.
 //!
-//! The scan is planned with DataFusion's `ParquetSource`, which `exec::parquet_scan` may replace. If
-//! most of the projected columns were read before and fit into the column cache, it reads whole row
-//! groups through the cache instead.
+//! The scan is planned with DataFusion's `ParquetSource`, which `exec::parquet_scan` may replace.
+//! If most of the projected columns were read before and fit into the column cache, it reads whole
+//! row groups through the cache instead.
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ use crate::formats::{InputFormat, Wanted};
 use crate::values::canonical_nan;
 
 impl DatasetTable {
-    /// A scan over Parquet files; None if no row of them can be in the answer.
+    /// A scan over Parquet files, or `None` if all of them are pruned.
     pub(super) fn parquet_scan(
         &self,
         state: &dyn Session,
@@ -104,7 +104,7 @@ impl DatasetTable {
         canonicalize_nan(scan).map(Some)
     }
 
-    /// What opens the Parquet files of a scan.
+    /// The reader factory for the Parquet files of a scan.
     pub(super) fn parquet_readers(&self, state: &dyn Session) -> Arc<ParquetReaderFactory> {
         Arc::new(ParquetReaderFactory {
             notes: self.dataset.notes.clone(),
@@ -118,7 +118,7 @@ impl DatasetTable {
         })
     }
 
-    /// What must be read of Parquet files, given the bounds in their footers.
+    /// The files and row groups that remain after pruning by footer statistics.
     fn parquet_parts<'a>(
         &self,
         files: &[&'a DatasetFile],
@@ -140,7 +140,7 @@ impl DatasetTable {
         parts.retain(|_| keep.next().unwrap_or(true));
         for part in &mut parts {
             let layout = part.file.layout.as_ref().ok().and_then(|layout| layout.parquet());
-            // Bounds of columns that are read as other types say nothing.
+            // The bounds of a column that is read as another type cannot be used.
             if let (Some(layout), Some(_)) = (layout, &part.statistics)
                 && layout.metadata.num_row_groups() > 1
             {
@@ -153,8 +153,8 @@ impl DatasetTable {
         parts
     }
 
-    /// Whether these columns of Parquet files are kept in memory, or should be from now on: most of them was
-    /// read before, and there is room.
+    /// Whether to read these columns through the column cache: most of their bytes were read
+    /// before, and the cache has room.
     fn is_in_memory(&self, parts: &[ParquetPart<'_>], projection: &[usize]) -> bool {
         let Some(cache) = &self.dataset.column_cache else { return false };
         let columns: Vec<&ColumnSpec> =
@@ -168,7 +168,7 @@ impl DatasetTable {
             let Some(parquet) = layout.parquet() else { return false };
             let mut chunks = Vec::new();
             for column in &columns {
-                // Where a file does not have it, there is nothing to read.
+                // A file that lacks the column has nothing to read.
                 let Some(idx) = layout.position_of(&column.name) else { continue };
                 let Some(of_column) = parquet.chunks(idx, &column.data_type) else { return false };
                 chunks.extend(surviving(of_column, survivors.as_deref()));
@@ -178,12 +178,12 @@ impl DatasetTable {
             len_bytes = len_bytes.saturating_add(lens.sum());
             read += cache.len_read(&file.source, chunks.into_iter());
         }
-        // Where less was read, filters spare more than memory would.
+        // If less was read before, filter pushdown saves more than the cache would.
         read > total / 2
             && cache.has_room_for(parts.iter().map(|part| part.file.source.as_ref()), len_bytes)
     }
 
-    /// The row groups of Parquet files that are read, each by itself.
+    /// One `PartitionedFile` for each row group that is read.
     fn row_groups(
         &self,
         parts: &[ParquetPart<'_>],
@@ -212,24 +212,25 @@ impl DatasetTable {
     }
 }
 
-/// A Parquet file of which something must be read.
+/// A Parquet file that was not pruned entirely.
 struct ParquetPart<'a> {
     file: &'a DatasetFile,
-    /// What is known of all of it.
+    /// The statistics of the whole file.
     statistics: Option<Arc<Statistics>>,
-    /// Which of its row groups may have rows of the answer; None if that was not looked at.
+    /// Which row groups may have matching rows, or `None` if they were not checked.
     survivors: Option<Vec<bool>>,
 }
 
 impl ParquetPart<'_> {
-    /// Row groups that are left out.
+    /// The number of pruned row groups.
     fn skipped(&self) -> SkippedRanges {
         let survivors = self.survivors.as_deref().unwrap_or_default();
         let count = survivors.iter().filter(|survives| !**survives).count();
         SkippedRanges { count, total: survivors.len() }
     }
 
-    /// Where the row groups lie that are read, if that is not the whole file: tasks share them by length.
+    /// The byte range of the remaining row groups, if some are pruned. Work is distributed over
+    /// tasks by its length.
     fn range(&self) -> Option<FileRange> {
         let layout = self.file.layout.as_ref().ok()?.parquet()?;
         if self.skipped().count == 0 {
@@ -244,7 +245,7 @@ impl ParquetPart<'_> {
         Some(FileRange { start: i64::try_from(start).ok()?, end: i64::try_from(end).ok()? })
     }
 
-    /// What is known of that which is read.
+    /// The statistics of the remaining row groups.
     fn known(&self) -> Option<Arc<Statistics>> {
         let statistics = self.statistics.clone()?;
         if self.skipped().count == 0 {
@@ -259,7 +260,7 @@ impl ParquetPart<'_> {
     }
 }
 
-/// Those of a file's row groups that are read.
+/// The row groups that were not pruned.
 fn surviving<T>(
     groups: impl IntoIterator<Item = T>,
     survivors: Option<&[bool]>,
@@ -273,7 +274,7 @@ pub(super) fn row_number_field(name: &str) -> FieldRef {
     Arc::new(Field::new(name, DataType::Int64, false).with_extension_type(RowNumber))
 }
 
-/// A scan that gives one NaN, whatever bits its files have.
+/// Makes a scan return the canonical NaN, whatever bit patterns its files have.
 pub(super) fn canonicalize_nan(scan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let schema = scan.schema();
     if !schema.fields().iter().any(|field| canonical_nan::has_nan(field.data_type())) {

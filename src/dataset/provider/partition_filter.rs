@@ -69,7 +69,7 @@ pub(in crate::dataset) fn matching_partitions<'a>(
     Ok(keep)
 }
 
-/// The column and the text of `column = 'text'`.
+/// The column and the string of `column = 'text'`.
 fn equal_text(filter: &Expr) -> Option<(&str, &str)> {
     let Expr::BinaryExpr(both) = filter else { return None };
     match (both.op, both.left.as_ref(), both.right.as_ref()) {

@@ -1,7 +1,7 @@
 //! Scan planning for all formats but Parquet: file splitting and pruning by zone maps.
 //!
-//! A large CSV or JSON file is split into byte ranges that tasks read in parallel. If an earlier scan
-//! built a zone map of the file, the ranges in which no row can match the filter are skipped.
+//! A large CSV or JSON file is split into byte ranges that tasks read in parallel. If an earlier
+//! scan built a zone map of the file, the ranges in which no row can match the filter are skipped.
 
 use std::sync::Arc;
 
@@ -23,13 +23,14 @@ use crate::formats::csv::zone_map::{RANGE_LEN_BYTES, ZoneMap, ZoneMapBuilder, ra
 use crate::formats::file_source::{FilePlan, MIXED_LABEL, SkippedRanges};
 use crate::formats::{FileLayout, Wanted};
 
-/// Pieces for each task, about: enough to even out.
-const PIECES_FOR_TASK: u64 = 4;
-/// Up to this limit, one task reads objects: each further one would fetch as many rows in vain.
+/// The approximate number of splits for each task, enough to balance the load.
+const SPLITS_PER_TASK: u64 = 4;
+/// Up to this limit, one task reads the objects. Each further task would fetch as many rows, only
+/// to discard them.
 const ONE_TASK_LIMIT_MAX: usize = 100_000;
 
 impl DatasetTable {
-    /// A scan over files that are read as rows; None if nothing of them need be read.
+    /// A scan over files that are not Parquet, or `None` if all of them are pruned.
     pub(super) fn row_scan(
         &self,
         files: &[&DatasetFile],
@@ -52,30 +53,30 @@ impl DatasetTable {
             && files.iter().all(|file| file.source.as_object().is_some());
         let task_count = if needs_one_task { 1 } else { task_count };
         let total: u64 = files.iter().map(|file| file.source.identity.len).sum();
-        let piece_len = match task_count {
+        let split_len = match task_count {
             1 => u64::MAX,
-            _ => total.div_ceil(task_count as u64 * PIECES_FOR_TASK).max(RANGE_LEN_BYTES),
+            _ => total.div_ceil(task_count as u64 * SPLITS_PER_TASK).max(RANGE_LEN_BYTES),
         };
         let mut planned = Vec::with_capacity(files.len());
         let mut statistics = Vec::new();
         for file in files {
-            let reading = Reading::of(file, pruner, &self.dataset.options)?;
-            statistics.extend(match &reading {
-                Reading::Ranges { learned, survivors } if survivors.contains(&false) => {
-                    Some(self.learned_statistics(file, &learned.only(survivors)))
+            let extent = ScanExtent::from_zone_map(file, pruner, &self.dataset.options)?;
+            statistics.extend(match &extent {
+                ScanExtent::Ranges { zone_map, survivors } if survivors.contains(&false) => {
+                    Some(self.zone_map_statistics(file, &zone_map.only(survivors)))
                 }
-                Reading::Nothing => Some(self.learned_statistics(file, &ZoneMap::default())),
-                all => {
-                    all.whole().map(|whole| Statistics::clone(&self.whole_statistics(file, whole)))
-                }
+                ScanExtent::Nothing => Some(self.zone_map_statistics(file, &ZoneMap::default())),
+                all => all
+                    .whole()
+                    .map(|whole| Statistics::clone(&self.whole_file_statistics(file, whole))),
             });
-            planned.extend(self.plan_rows(file, &reading, projection, piece_len)?);
+            planned.extend(self.plan_rows(file, &extent, projection, split_len)?);
         }
         if planned.is_empty() {
             return Ok(None);
         }
         let statistics = self.merge_statistics(&statistics, files.len(), schema.table_schema());
-        // Sides of joins are chosen by guesses, where nothing better is known.
+        // An estimate still helps to choose the build side of a join.
         let statistics =
             statistics.or_else(|| self.estimate_statistics(files, schema.table_schema()));
         let source = self.row_source(schema, wanted, scan_label(files));
@@ -83,31 +84,31 @@ impl DatasetTable {
         self.build_scan(Arc::new(source), groups, projection, limit, statistics).map(Some)
     }
 
-    /// Plans what is read of a file, a large one as several pieces.
+    /// Plans the scan of one file, a large one as several splits.
     fn plan_rows(
         &self,
         file: &DatasetFile,
-        reading: &Reading,
+        extent: &ScanExtent,
         projection: &[usize],
-        piece_len: u64,
+        split_len: u64,
     ) -> Result<Vec<PartitionedFile>> {
         let layout = file.layout.clone()?;
-        let learner = self.learner(file, reading, projection);
-        // A piece of an object stays in memory between the two passes over it; see `Splits`.
-        let is_long = file.source.identity.len >= piece_len.saturating_add(piece_len / 2);
-        let piece_len = match file.source.as_object() {
+        let learner = self.zone_map_builder(file, extent, projection);
+        // A split of an object stays in memory between the two passes over it; see `Splits`.
+        let is_long = file.source.identity.len >= split_len.saturating_add(split_len / 2);
+        let split_len = match file.source.as_object() {
             Some(_) if is_long => RANGE_LEN_BYTES,
-            _ => piece_len,
+            _ => split_len,
         };
-        let splits = match (layout.csv(), reading) {
-            (_, Reading::Nothing) => return Ok(Vec::new()),
-            (Some(csv), Reading::Ranges { learned, survivors }) => {
+        let splits = match (layout.csv(), extent) {
+            (_, ScanExtent::Nothing) => return Ok(Vec::new()),
+            (Some(csv), ScanExtent::Ranges { zone_map, survivors }) => {
                 let len = file.source.identity.len;
-                let pieces = known_pieces(learned, survivors, piece_len, len);
+                let pieces = merge_surviving_ranges(zone_map, survivors, split_len, len);
                 Some(Splits::known(Arc::clone(&file.source), csv.dialect.clone(), pieces))
             }
             (Some(csv), _) if self.is_split(file, &layout) => {
-                let wanted = (file.source.identity.len + piece_len / 2) / piece_len;
+                let wanted = (file.source.identity.len + split_len / 2) / split_len;
                 let splits = Splits::new(
                     Arc::clone(&file.source),
                     csv.dialect.clone(),
@@ -118,14 +119,14 @@ impl DatasetTable {
                 Some(splits).filter(|splits| splits.piece_count() > 1)
             }
             (None, _) if self.is_split(file, &layout) => {
-                layout.json().and_then(|json| json.splits(&file.source, piece_len))
+                layout.json().and_then(|json| json.splits(&file.source, split_len))
             }
             _ => None,
         };
         let plan = FilePlan {
             learner,
-            skipped_ranges: reading.skipped(),
-            statistics: reading.whole().map(|whole| self.whole_statistics(file, whole)),
+            skipped_ranges: extent.skipped(),
+            statistics: extent.whole().map(|whole| self.whole_file_statistics(file, whole)),
             ..self.plan_of(file)?
         };
         let Some(splits) = splits.map(Arc::new) else {
@@ -138,20 +139,20 @@ impl DatasetTable {
         Ok(pieces.collect())
     }
 
-    /// Whether tasks may share a file.
+    /// Whether several tasks may read parts of a file.
     fn is_split(&self, file: &DatasetFile, layout: &FileLayout) -> bool {
         layout.is_splittable()
-            // Where quotes do not pair, only reading from the front tells records apart.
+            // With unbalanced quotes, only a sequential read finds the record boundaries.
             && self.dataset.options.format.csv.on_error != OnError::Reject
             && !file.source.is_stream()
             && !self.dataset.options.file_row_number
     }
 
-    /// Where goes what this pass learns of a file, if there is anything to learn.
-    fn learner(
+    /// The builder for the zone map of a file, if this scan would add to the cached one.
+    fn zone_map_builder(
         &self,
         file: &DatasetFile,
-        reading: &Reading,
+        extent: &ScanExtent,
         projection: &[usize],
     ) -> Option<Arc<ZoneMapBuilder>> {
         let layout = file.layout.as_ref().ok()?;
@@ -160,73 +161,77 @@ impl DatasetTable {
             return None;
         }
         let len = layout.is_splittable().then_some(file.source.identity.len);
-        let range_count = match reading {
-            Reading::Ranges { survivors, .. } => survivors.iter().filter(|keep| **keep).count(),
+        let range_count = match extent {
+            ScanExtent::Ranges { survivors, .. } => survivors.iter().filter(|keep| **keep).count(),
             _ => len.map_or(1, range_count),
         };
         let (source, options) = (Arc::clone(&file.source), options_key(&self.dataset.options));
-        let keep = move |learned: &ZoneMap| {
+        let keep = move |zone_map: &ZoneMap| {
             let mut entry = cache.load(&source, &options).unwrap_or_default();
-            entry.learned = learned.clone();
+            entry.zone_map = zone_map.clone();
             cache.keep(&source, &options, &entry);
         };
-        let learner = ZoneMapBuilder::new(file.learned.clone(), len, range_count, Box::new(keep));
+        let builder = ZoneMapBuilder::new(file.zone_map.clone(), len, range_count, Box::new(keep));
         let columns = &self.dataset.columns;
-        let is_of_use = file.learned.is_none()
+        let is_useful = file.zone_map.is_none()
             || projection
                 .iter()
                 .filter_map(|&idx| columns.get(idx))
-                .any(|column| learner.wants(column));
-        is_of_use.then(|| Arc::new(learner))
+                .any(|column| builder.wants(column));
+        is_useful.then(|| Arc::new(builder))
     }
 }
 
-/// What must be read of a file, given what was learned of it.
-enum Reading {
-    /// All of it; with what is known of it.
+/// The parts of a file that remain after pruning by its zone map.
+enum ScanExtent {
+    /// The whole file, with its zone map if it has one.
     All(Option<Arc<ZoneMap>>),
     /// Some of its ranges.
-    Ranges { learned: Arc<ZoneMap>, survivors: Vec<bool> },
+    Ranges { zone_map: Arc<ZoneMap>, survivors: Vec<bool> },
     /// Nothing: the filter holds for no row.
     Nothing,
 }
 
-impl Reading {
-    fn of(file: &DatasetFile, pruner: Option<&FilePruner>, options: &ReadOptions) -> Result<Self> {
+impl ScanExtent {
+    fn from_zone_map(
+        file: &DatasetFile,
+        pruner: Option<&FilePruner>,
+        options: &ReadOptions,
+    ) -> Result<Self> {
         let layout = file.layout.clone()?;
-        let Some(learned) = &file.learned else { return Ok(Reading::All(None)) };
+        let Some(zone_map) = &file.zone_map else { return Ok(ScanExtent::All(None)) };
         let is_split = layout.is_splittable();
         let expected = if is_split { range_count(file.source.identity.len) } else { 1 };
-        if learned.ranges.len() != expected || options.file_row_number {
-            return Ok(Reading::All(None));
+        if zone_map.ranges.len() != expected || options.file_row_number {
+            return Ok(ScanExtent::All(None));
         }
         let mut survivors = match pruner {
-            Some(pruner) => pruner.survivors(learned),
+            Some(pruner) => pruner.survivors(zone_map),
             None => vec![true; expected],
         };
-        for (keep, range) in survivors.iter_mut().zip(&learned.ranges) {
+        for (keep, range) in survivors.iter_mut().zip(&zone_map.ranges) {
             *keep &= range.row_count > 0;
         }
-        let learned = Arc::clone(learned);
+        let zone_map = Arc::clone(zone_map);
         Ok(match survivors.contains(&true) {
-            false => Reading::Nothing,
-            true if is_split => Reading::Ranges { learned, survivors },
-            true => Reading::All(Some(learned)),
+            false => ScanExtent::Nothing,
+            true if is_split => ScanExtent::Ranges { zone_map, survivors },
+            true => ScanExtent::All(Some(zone_map)),
         })
     }
 
-    /// What is known of all of the file.
+    /// The zone map of the whole file.
     fn whole(&self) -> Option<&ZoneMap> {
         match self {
-            Reading::All(learned) => learned.as_deref(),
-            Reading::Ranges { learned, .. } => Some(learned),
-            Reading::Nothing => None,
+            ScanExtent::All(zone_map) => zone_map.as_deref(),
+            ScanExtent::Ranges { zone_map, .. } => Some(zone_map),
+            ScanExtent::Nothing => None,
         }
     }
 
     fn skipped(&self) -> SkippedRanges {
         match self {
-            Reading::Ranges { survivors, .. } => SkippedRanges {
+            ScanExtent::Ranges { survivors, .. } => SkippedRanges {
                 count: survivors.iter().filter(|keep| !**keep).count(),
                 total: survivors.len(),
             },
@@ -235,17 +240,17 @@ impl Reading {
     }
 }
 
-/// Surviving ranges that follow each other, as pieces of about this length.
-fn known_pieces(
-    learned: &ZoneMap,
+/// Merges adjacent surviving ranges into splits of about `split_len` bytes.
+fn merge_surviving_ranges(
+    zone_map: &ZoneMap,
     survivors: &[bool],
-    piece_len: u64,
+    split_len: u64,
     file_len: u64,
 ) -> Vec<(u64, u64)> {
-    let len_max = piece_len.div_ceil(RANGE_LEN_BYTES);
+    let len_max = split_len.div_ceil(RANGE_LEN_BYTES);
     let mut pieces: Vec<(u64, u64)> = Vec::new();
     let mut len = 0;
-    for (idx, range) in learned.ranges.iter().enumerate() {
+    for (idx, range) in zone_map.ranges.iter().enumerate() {
         if !survivors[idx] {
             len = 0;
             continue;

@@ -15,7 +15,7 @@ use crate::dataset::DatasetFile;
 use crate::dataset::pruning;
 use crate::formats::csv::zone_map::ZoneMap;
 
-/// What a value in text is taken to be long, delimiter included, where rows were never counted.
+/// The assumed length of a value in a text file, with its delimiter, if there is no row count.
 const VALUE_LEN_BYTES: usize = 8;
 /// The usual length of the header of a dictionary page.
 const PAGE_HEADER_LEN_BYTES: usize = 16;
@@ -23,8 +23,8 @@ const PAGE_HEADER_LEN_BYTES: usize = 16;
 const SMALL_DICTIONARY_LEN_BYTES: usize = 4096;
 
 impl DatasetTable {
-    /// Row count of a Parquet file with its partition values, minima and maxima of some of the table's columns:
-    /// files may have hundreds.
+    /// The row count and partition values of a Parquet file, with the min/max values of only some
+    /// columns, because files may have hundreds.
     pub(super) fn file_statistics(
         &self,
         file: &DatasetFile,
@@ -54,8 +54,10 @@ impl DatasetTable {
         let mut row_count = 0;
         let mut known = Vec::with_capacity(self.dataset.files.len());
         for file in &self.dataset.files {
-            let statistics = match &file.learned {
-                Some(learned) => Some(Statistics::clone(&self.whole_statistics(file, learned))),
+            let statistics = match &file.zone_map {
+                Some(zone_map) => {
+                    Some(Statistics::clone(&self.whole_file_statistics(file, zone_map)))
+                }
                 None => self.file_statistics(file, &all),
             };
             row_count += match statistics.as_ref().and_then(|known| known.num_rows.get_value()) {
@@ -108,7 +110,7 @@ impl DatasetTable {
         (page_len <= SMALL_DICTIONARY_LEN_BYTES).then_some(count.max(1))
     }
 
-    /// Statistics of files together; what is known of some of them says nothing of all.
+    /// The combined statistics of the files, if each of them has statistics.
     pub(super) fn merge_statistics(
         &self,
         known: &[Statistics],
@@ -120,7 +122,7 @@ impl DatasetTable {
             .flatten()
     }
 
-    /// About how many rows there are, by length; None where that says nothing.
+    /// Estimates the row count from the file sizes. `None` if a file is a stream.
     pub(super) fn estimate_statistics(
         &self,
         files: &[&DatasetFile],
@@ -139,17 +141,21 @@ impl DatasetTable {
         file.source.identity.len as usize / row_len
     }
 
-    /// Exact statistics of what is read of a file, with its partition values.
-    pub(super) fn learned_statistics(&self, file: &DatasetFile, learned: &ZoneMap) -> Statistics {
-        self.with_constants(file, pruning::statistics(learned, self.dataset.columns.iter()))
+    /// Exact statistics of the ranges in a zone map, with its partition values.
+    pub(super) fn zone_map_statistics(&self, file: &DatasetFile, zone_map: &ZoneMap) -> Statistics {
+        self.with_constants(file, pruning::statistics(zone_map, self.dataset.columns.iter()))
     }
 
-    /// The same of all of it.
-    pub(super) fn whole_statistics(&self, file: &DatasetFile, whole: &ZoneMap) -> Arc<Statistics> {
-        Arc::clone(file.statistics.get_or_init(|| Arc::new(self.learned_statistics(file, whole))))
+    /// The same for the whole file, computed once.
+    pub(super) fn whole_file_statistics(
+        &self,
+        file: &DatasetFile,
+        whole: &ZoneMap,
+    ) -> Arc<Statistics> {
+        Arc::clone(file.statistics.get_or_init(|| Arc::new(self.zone_map_statistics(file, whole))))
     }
 
-    /// Statistics of a file's own columns, and of those whose value is the same throughout it.
+    /// Appends the statistics of the columns that are constant within a file.
     fn with_constants(&self, file: &DatasetFile, mut statistics: Statistics) -> Statistics {
         let row_count = statistics.num_rows;
         let constants = self.constants_of(file).into_iter();
@@ -173,7 +179,7 @@ fn value_range(min: &Precision<ScalarValue>, max: &Precision<ScalarValue>) -> Op
 /// The statistics of a column that has one value throughout.
 fn constant(value: ScalarValue, row_count: Precision<usize>) -> ColumnStatistics {
     if row_count == Precision::Exact(0) {
-        // No row has it.
+        // An empty file has no minimum or maximum.
         return ColumnStatistics { null_count: row_count, ..ColumnStatistics::default() };
     }
     ColumnStatistics {

@@ -18,14 +18,14 @@ use crate::formats::text::type_inference::{Decision, Evidence};
 use crate::values::parse::{DateOrder, SpellingRule};
 use crate::values::rounding::{exceeds_double, may_round};
 
-/// What all files together say of one column.
+/// The type information about one column, collected from all files.
 pub(super) struct Column {
     pub(super) name: String,
     pub(super) evidence: Evidence,
     typed: Option<DataType>,
-    /// Each type that some file has by itself, with the first such file.
+    /// Each type that a file declares, with the first such file.
     seen: Vec<(DataType, String)>,
-    /// The same for files whose values say it.
+    /// The same for types that are inferred from values.
     sniffed: Vec<(DataType, String)>,
     pub(super) file_count: usize,
     /// Whether a scan has found values beyond the sample that changed the type.
@@ -47,7 +47,7 @@ impl Column {
 
     pub(super) fn add(&mut self, file: &str, found: &Found) -> Result<()> {
         self.file_count += 1;
-        let (own_type, seen) = match found {
+        let (file_type, seen) = match found {
             Found::Typed(data_type) => {
                 self.typed = Some(match self.typed.take() {
                     None => data_type.clone(),
@@ -65,8 +65,8 @@ impl Column {
                 (evidence.decide().data_type, &mut self.sniffed)
             }
         };
-        if !seen.iter().any(|(seen, _)| *seen == own_type) {
-            seen.push((own_type, file.to_string()));
+        if !seen.iter().any(|(seen, _)| *seen == file_type) {
+            seen.push((file_type, file.to_string()));
         }
         Ok(())
     }
@@ -88,7 +88,7 @@ impl Column {
     pub(super) fn decide(
         &mut self,
         options: &ReadOptions,
-        misfits: &TypeMismatches,
+        type_mismatches: &TypeMismatches,
         notes: &Notes,
     ) -> Result<ColumnSpec> {
         let csv = &options.format.csv;
@@ -106,7 +106,7 @@ impl Column {
                 spec
             }
             None => {
-                let mismatches = misfits.get(&lower).map_or(&[][..], Vec::as_slice);
+                let mismatches = type_mismatches.get(&lower).map_or(&[][..], Vec::as_slice);
                 self.observe_mismatches(mismatches, csv, notes);
                 match self.typed {
                     Some(_) => self.evidence.ignore_spellings(),
@@ -240,7 +240,7 @@ impl Column {
             }
         }
         self.report_widening(&spec, &column_notes);
-        // Set after the notes, which would otherwise say it twice.
+        // Set after the notes, which would otherwise report it twice.
         spec.conversion.assumes_utc |= self.mixes_zones(&spec.data_type);
         Ok(spec)
     }
@@ -258,7 +258,7 @@ impl Column {
                 .any(|(seen, _)| matches!(seen, DataType::Date32 | DataType::Timestamp(_, None)))
     }
 
-    /// What files say by themselves, joined with what values say.
+    /// The common type of the declared types and the inferred one.
     fn combined(&mut self, decision: &Decision) -> Result<DataType> {
         let Some(typed) = self.typed.clone() else { return Ok(decision.data_type.clone()) };
         let typed = &typed;
@@ -268,7 +268,7 @@ impl Column {
         if let DataType::Decimal128(precision, scale) = typed
             && let Some(exact) = self.evidence.decimal_with(*precision, *scale)
         {
-            // Text that fits the type that other files name is read as that type, not widened.
+            // Text that fits the type that other files declare is read as that type, not widened.
             self.sniffed.clear();
             return Ok(exact);
         }
@@ -338,7 +338,7 @@ fn substitute(inferred: &DataType, candidates: &[DataType]) -> Option<DataType> 
     }
     let fits = |candidate: &&DataType| match (inferred, candidate) {
         (Date32, Timestamp(..)) | (Time32(_) | Time64(_), Time32(_) | Time64(_)) => true,
-        (Timestamp(_, own), Timestamp(_, other)) => own.is_none() || other.is_some(),
+        (Timestamp(_, zone), Timestamp(_, other)) => zone.is_none() || other.is_some(),
         _ if inferred.is_integer() => candidate.is_numeric(),
         _ => inferred.is_numeric() && candidate.is_floating(),
     };

@@ -39,7 +39,7 @@ impl ColumnNotes<'_> {
         }
     }
 
-    /// Says what had to be assumed to read dates and timestamps.
+    /// Reports what had to be assumed to read dates and timestamps.
     pub(super) fn report_date_assumptions(&self, spec: &ColumnSpec) {
         if let Some(first) = spec.order.first() {
             let reason = match self.evidence.date_separator() {
@@ -89,7 +89,7 @@ impl ColumnNotes<'_> {
         }
     }
 
-    /// Says what reading quoted values as numbers loses, or would lose.
+    /// Reports what reading quoted values as numbers loses, or would lose.
     pub(super) fn report_spellings(&self, spec: &ColumnSpec) {
         let cause = match self.evidence.spelling_risk() {
             None => return,
@@ -118,7 +118,7 @@ impl ColumnNotes<'_> {
         self.add(NoteKind::Dialect, Some(NoteTag::ReadAsString), &message);
     }
 
-    /// Says that quoted values become equal in the numeric type that the statement needs.
+    /// Reports that quoted values become equal in the numeric type that the statement needs.
     pub(super) fn report_merged_spellings(&self, data_type: &DataType) {
         let effect = match self.evidence.spelling_risk() {
             Some(SpellingRisk::Collision(first, second)) => {
@@ -133,7 +133,7 @@ impl ColumnNotes<'_> {
         self.add(NoteKind::Dialect, Some(NoteTag::Routine), &message);
     }
 
-    /// Says that values such as `="007"` keep their equals sign and their quotes.
+    /// Reports that values such as `="007"` keep their equals sign and their quotes.
     pub(super) fn report_text_formulas(&self, spec: &ColumnSpec) {
         if let Some(example) = self.evidence.text_formula().filter(|_| spec.data_type.is_string()) {
             let message = format!(

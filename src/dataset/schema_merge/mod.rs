@@ -30,10 +30,10 @@ use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::{FileLayout, Found};
 use crate::values::parse::DateOrder;
 
-/// Texts that did not fit a guessed type, by lower-case column name.
+/// Values that did not fit an inferred type, by lower-case column name.
 pub(crate) type TypeMismatches = BTreeMap<String, Vec<String>>;
 
-/// What is said of a column whose type had to give way to a text.
+/// The note for a column whose type was widened because of one value.
 pub(crate) fn format_widening_note(column: &str, text: &str) -> String {
     format!("widened the type of `{column}`: found {text:?}")
 }
@@ -46,7 +46,7 @@ pub(crate) fn format_widening_note(column: &str, text: &str) -> String {
 pub(crate) fn merge_schemas(
     files: &[(&str, &FileLayout)],
     options: &ReadOptions,
-    misfits: &TypeMismatches,
+    type_mismatches: &TypeMismatches,
     spelling: &HashMap<String, String>,
     partitions: &[Field],
     notes: &Notes,
@@ -57,22 +57,22 @@ pub(crate) fn merge_schemas(
         notes.add(NoteKind::MissingColumn, message.clone());
     }
     let explain = |error: Error| unrelated.iter().fold(error, Error::hint);
-    let mut misfits = misfits.clone();
+    let mut type_mismatches = type_mismatches.clone();
     let mut columns: Vec<Column> = Vec::with_capacity(matched.len());
     let mut has_json_shape = Vec::with_capacity(matched.len());
     for matched in &matched {
-        let shape_type = nested_json::merged_type(matched, files, options, &mut misfits);
+        let shape_type = nested_json::merged_type(matched, files, options, &mut type_mismatches);
         columns.push(merge_column(matched, files, shape_type.as_ref()).map_err(explain)?);
         has_json_shape.push(shape_type.is_some());
     }
-    let misfits = &misfits;
+    let type_mismatches = &type_mismatches;
     let is_partition =
         |name: &str| partitions.iter().any(|field| field.name().eq_ignore_ascii_case(name));
     let in_files: Vec<&Column> =
         columns.iter().filter(|column| !is_partition(&column.name)).collect();
     report_missing(&in_files, files, options.earlier_loads.is_some(), notes);
     let decide = |(column, matched): (&mut Column, &MatchedColumn)| {
-        let spec = column.decide(options, misfits, notes);
+        let spec = column.decide(options, type_mismatches, notes);
         spec.map_err(|error| explain(locate_in_files(error, matched, files, options)))
     };
     let mut specs: Vec<ColumnSpec> =

@@ -76,7 +76,7 @@ pub(super) fn match_columns(
     let mut columns = Vec::with_capacity(groups.len());
     for (lower, sources) in groups {
         let name = spelling.get(&lower).unwrap_or(&sources[0].column(files).name).clone();
-        if has_case_twins(&sources, files) {
+        if has_case_collision(&sources, files) {
             columns.extend(split_by_spelling(name, &sources, files, &mut taken, notes)?);
         } else {
             report_spellings(&name, &sources, files, notes);
@@ -102,9 +102,12 @@ pub(super) fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
 }
 
 /// Whether some row has two of these columns, whose names are equal apart from case.
-fn has_case_twins(sources: &[Source], files: &Files<'_>) -> bool {
-    let is_twin = |source: Source| source.json_member(files).is_none_or(|key| key.has_case_twin);
-    sources.windows(2).any(|pair| pair[0].file == pair[1].file && pair.iter().copied().any(is_twin))
+fn has_case_collision(sources: &[Source], files: &Files<'_>) -> bool {
+    let is_collision =
+        |source: Source| source.json_member(files).is_none_or(|key| key.has_collision);
+    sources
+        .windows(2)
+        .any(|pair| pair[0].file == pair[1].file && pair.iter().copied().any(is_collision))
 }
 
 /// One column for each spelling. The first is called `name`.

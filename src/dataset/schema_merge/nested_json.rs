@@ -11,12 +11,12 @@ use crate::dataset::options::ReadOptions;
 use crate::formats::json::{Shape, shape_of};
 
 /// The type that fits the column in all files whose types are inferred, if some JSON file has
-/// objects or arrays in it. It also fits the values in `misfits`, which are removed from there.
+/// objects or arrays in it. It also fits the values in `type_mismatches`, and removes them.
 pub(super) fn merged_type(
     column: &MatchedColumn,
     files: &Files<'_>,
     options: &ReadOptions,
-    misfits: &mut TypeMismatches,
+    type_mismatches: &mut TypeMismatches,
 ) -> Option<DataType> {
     let is_nested =
         |source: &Source| source.json_member(files).is_some_and(|key| key.shape.is_nested());
@@ -31,7 +31,7 @@ pub(super) fn merged_type(
             (None, None) => {}
         }
     }
-    for json in misfits.remove(&column.name.to_lowercase()).unwrap_or_default() {
+    for json in type_mismatches.remove(&column.name.to_lowercase()).unwrap_or_default() {
         shape.merge(&shape_of(&json, &options.format.csv));
     }
     Some(shape.data_type())

@@ -64,7 +64,7 @@ impl<'a> NullWordNotes<'a> {
         Some(format!("types => {{{}}}", entries.collect::<Option<Vec<_>>>()?.join(", ")))
     }
 
-    /// Says which VARCHAR columns keep words such as `NA`, if other columns read them as NULL.
+    /// Reports which VARCHAR columns keep words such as `NA`, if other columns read them as NULL.
     pub(super) fn report_kept_words(&self) {
         if self.options.format.csv.null_words.is_some() {
             return;
@@ -95,7 +95,7 @@ impl<'a> NullWordNotes<'a> {
         self.notes.add_file_note(&FileNote::new(NoteKind::NullWord, message).about(names));
     }
 
-    /// Says which few words keep columns of numbers or dates from having their type.
+    /// Reports the few words that keep columns of numbers or dates from having their type.
     pub(super) fn report_stray_words(&self) {
         const WORDS_SHOWN_MAX: usize = 3;
         let (mut names, mut words) = (Vec::new(), Vec::new());

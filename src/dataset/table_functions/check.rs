@@ -24,7 +24,7 @@ use crate::formats::{ReadRequest, Wanted};
 
 const BATCH_ROWS: usize = 8192;
 
-/// Reads all files and returns what could not be read, in the order of files and lines.
+/// Reads all files and returns the errors, in the order of files and lines.
 ///
 /// The dataset must have been opened with `on_error => 'reject'`.
 pub(crate) fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
@@ -50,7 +50,7 @@ pub(crate) fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
     rejects.sorted()
 }
 
-/// Reads one file to its end; returns what stopped it.
+/// Reads one file to its end, and returns the error that stopped it, if any.
 fn read_through(file: &DatasetFile, request: &Arc<ReadRequest>) -> Option<Error> {
     let layout = match &file.layout {
         Ok(layout) => layout,
@@ -110,8 +110,9 @@ pub(crate) fn findings_table(
     let notes = dataset.notes.scoped().into_iter().filter(is_finding);
     let mut findings: Vec<(&str, Reject)> =
         notes.map(|scoped| (scoped.note.kind.name(), as_finding(scoped))).collect();
-    let twins = twins_across_partitions(dataset);
-    findings.extend(twins.into_iter().map(|twin| (NoteKind::Duplicate.name(), twin)));
+    let duplicates = find_duplicates_across_partitions(dataset);
+    findings
+        .extend(duplicates.into_iter().map(|duplicate| (NoteKind::Duplicate.name(), duplicate)));
     findings.extend(strays.iter().chain(&rejects).map(|reject| {
         let kind = match (&reject.column, reject.line) {
             (Some(_), _) => "value",
@@ -122,7 +123,7 @@ pub(crate) fn findings_table(
     }));
     RecordBatch::try_from_iter_with_nullable([
         ("kind", strings(&findings, |(kind, _)| Some((*kind).to_string())), true),
-        // What is about all files names none.
+        // A finding about all files has no file name.
         (
             "file",
             strings(&findings, |(_, at)| Some(at.file.clone()).filter(|f| !f.is_empty())),
@@ -168,26 +169,27 @@ fn is_without_rows(file: &DatasetFile) -> bool {
     }
 }
 
-/// Files of the same content in different partitions: their rows differ, and may still be a mistake.
-fn twins_across_partitions(dataset: &Dataset) -> Vec<Reject> {
+/// Files with the same content in different partitions. Their rows differ, but the copy may still
+/// be a mistake.
+fn find_duplicates_across_partitions(dataset: &Dataset) -> Vec<Reject> {
     let mut by_print: HashMap<(u64, u32), Vec<&DatasetFile>> = HashMap::new();
-    let mut twins = Vec::new();
+    let mut duplicates = Vec::new();
     let in_partitions = dataset.files.iter().filter(|file| !file.partition_values.is_empty());
     for file in in_partitions.filter(|file| !is_without_rows(file)) {
         let Ok(print) = fingerprint(&file.source) else { continue };
         let alike = by_print.entry((file.source.identity.len, print)).or_default();
-        let twin = alike.iter().find(|other| {
+        let duplicate = alike.iter().find(|other| {
             other.partition_values != file.partition_values
                 && same_content(&other.source, &file.source)
         });
-        match twin {
-            Some(twin) => twins.push(Reject {
+        match duplicate {
+            Some(duplicate) => duplicates.push(Reject {
                 file: file.source.name.clone(),
-                reason: format!("same content as {}, in another partition", twin.source.name),
+                reason: format!("same content as {}, in another partition", duplicate.source.name),
                 ..Reject::default()
             }),
             None => alike.push(file),
         }
     }
-    twins
+    duplicates
 }

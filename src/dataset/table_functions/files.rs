@@ -67,10 +67,10 @@ pub(crate) fn files_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> 
     ])
 }
 
-/// Rows in a file, where its footer or an earlier pass over all of it says.
+/// The row count of a file, from its footer or its zone map.
 fn known_rows(file: &DatasetFile) -> Option<u64> {
     let footer = file.layout.as_ref().ok()?.parquet();
-    footer.map(ParquetLayout::row_count).or_else(|| Some(file.learned.as_ref()?.row_count()))
+    footer.map(ParquetLayout::row_count).or_else(|| Some(file.zone_map.as_ref()?.row_count()))
 }
 
 /// `year=2024/month=1`, or None outside of partitions.
@@ -83,7 +83,7 @@ fn partition_of(dataset: &Dataset, file: &DatasetFile) -> Option<String> {
     (!pairs.is_empty()).then(|| pairs.join("/"))
 }
 
-/// One row for each partition: its keys, and how much lies in it.
+/// One row for each partition, with its keys and its size.
 ///
 /// # Errors
 /// When the location has no partitions.
@@ -211,7 +211,7 @@ fn bound(statistics: &Statistics, is_max: bool) -> Option<String> {
     }
 }
 
-/// A column of texts.
+/// A VARCHAR column.
 pub(crate) fn strings<T>(rows: &[T], of: impl Fn(&T) -> Option<String>) -> ArrayRef {
     Arc::new(rows.iter().map(of).collect::<StringArray>())
 }

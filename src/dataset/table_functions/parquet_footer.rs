@@ -132,8 +132,8 @@ fn schema_nodes(metadata: &FileMetaData) -> Vec<Node> {
         for child in children.iter().rev() {
             // The repeated group of a list or map has no type of its own.
             let inherits = is_collection && child.is_group();
-            let own = if inherits { Option::clone(&sql_type) } else { sql_type_of(child) };
-            pending.push((Arc::clone(child), own));
+            let child_type = if inherits { Option::clone(&sql_type) } else { sql_type_of(child) };
+            pending.push((Arc::clone(child), child_type));
         }
         nodes.push(Node { id: nodes.len() as i64, element, sql_type });
     }

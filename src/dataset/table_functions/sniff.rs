@@ -74,7 +74,7 @@ pub(crate) fn sniff_table(dataset: &Dataset) -> Result<RecordBatch, ArrowError> 
     )
 }
 
-/// What has decided each phase of sniffing.
+/// The reason for the result of each phase of detection.
 fn why(layout: &FileLayout, csv: &CsvLayout, dataset: &Dataset) -> String {
     let given = &dataset.options.format.csv;
     let columns = layout.columns.iter().filter_map(|column| match &column.found {
@@ -135,7 +135,7 @@ fn notes_of(layout: Result<&FileLayout, &crate::common::error::Error>) -> String
     }
 }
 
-/// Names and types by the file's own values: `a BIGINT, b VARCHAR`.
+/// The names and types that are inferred from this file alone: `a BIGINT, b VARCHAR`.
 fn columns_of(layout: &FileLayout) -> String {
     let columns = layout.columns.iter().enumerate().map(|(idx, column)| {
         format!("{} {}", column.name, sql_type_name(&layout.column_type(idx)))

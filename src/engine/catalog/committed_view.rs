@@ -15,13 +15,15 @@ impl SessionCatalog {
             Some(saved) => saved,
             None => Arc::new(from.save_objects().await?),
         };
-        let (own, other) = (self.default_schema(), from.default_schema());
+        let (target, other) = (self.default_schema(), from.default_schema());
         let add = |schema: &str, name: &str, old: &Arc<dyn TableProvider>, new| {
-            own.logical_types.set(&new, other.logical_types.get(old));
-            self.add_schema(schema, own.sibling(schema)).own.register_table(name.to_string(), new)
+            target.logical_types.set(&new, other.logical_types.get(old));
+            self.add_schema(schema, target.sibling(schema))
+                .session_tables
+                .register_table(name.to_string(), new)
         };
         for (schema_name, (schema, tables)) in &saved.schemas {
-            self.add_schema(schema_name, own.sibling(schema_name));
+            self.add_schema(schema_name, target.sibling(schema_name));
             for saved in tables.iter().filter(|it| it.table.is::<MemTable>()) {
                 let empty = vec![Vec::new(); saved.partitions.len()];
                 let table = MemTable::try_new(saved.table.schema(), empty)?;
@@ -29,20 +31,20 @@ impl SessionCatalog {
                     partition.write().await.clone_from(batches);
                 }
                 let table: Arc<dyn TableProvider> = Arc::new(table);
-                own.details.set(&table, saved.details.clone());
+                target.details.set(&table, saved.details.clone());
                 add(schema_name, &saved.name, &saved.table, table)?;
             }
             // A program registers its tables outside the transaction.
-            for name in schema.own.table_names() {
+            for name in schema.session_tables.table_names() {
                 if let Some(table) =
-                    schema.own.table(&name).await?.filter(|it| !it.is::<MemTable>())
+                    schema.session_tables.table(&name).await?.filter(|it| !it.is::<MemTable>())
                 {
                     add(schema_name, &name, &table, Arc::clone(&table))?;
                 }
             }
         }
-        own.share_hidden_tables(other);
-        own.sequences.lock().temporary.clone_from(&saved.sequences);
+        target.share_hidden_tables(other);
+        target.sequences.lock().temporary.clone_from(&saved.sequences);
         self.views.lock().clone_from(&saved.views);
         let variables = from.temporary_macros().into_iter().filter(|(key, _)| is_variable(&key.0));
         for (key, definition) in saved.macros.clone().into_iter().chain(variables) {

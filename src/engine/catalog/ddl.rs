@@ -80,7 +80,7 @@ impl Definitions {
     }
 }
 
-/// Writes a definition in the place of the old ones.
+/// Writes a definition in place of the old ones.
 fn replace<'a>(
     old: impl Iterator<Item = &'a FileId>,
     kind: Kind,

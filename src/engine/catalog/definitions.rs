@@ -145,8 +145,8 @@ impl Definitions {
 }
 
 impl Entry {
-    /// Whether its file is named `main.name`. A catalog may hold such a macro beside one without the
-    /// schema, which takes precedence.
+    /// Whether its file is named `main.name`. A catalog may hold such a macro beside one without
+    /// the schema, which takes precedence.
     fn has_qualified_file(&self) -> bool {
         self.file.likely_name().split_once('.').is_some_and(|(schema, _)| schema == MAIN_SCHEMA)
     }
@@ -256,13 +256,13 @@ fn base_directory(text: &str, catalog: &Path) -> PathBuf {
 
 /// The line that leads from the catalog to the working directory.
 pub(in crate::engine) fn base_line(catalog: &Path) -> Result<String> {
-    let here = std::env::current_dir()
+    let working_directory = std::env::current_dir()
         .and_then(canonicalize)
         .map_err(|error| Error::io("find the working directory", ".", &error))?;
-    let pairs = catalog.components().zip(here.components());
+    let pairs = catalog.components().zip(working_directory.components());
     let shared_count = pairs.take_while(|(one, other)| one == other).count();
     let up = catalog.components().skip(shared_count).map(|_| Component::ParentDir);
-    let relative: PathBuf = up.chain(here.components().skip(shared_count)).collect();
+    let relative: PathBuf = up.chain(working_directory.components().skip(shared_count)).collect();
     match portable_path(relative).to_str().filter(|text| !text.contains(char::is_control)) {
         Some("") => Ok(String::new()),
         Some(text) => Ok(format!("{BASE_LINE}{text}\n")),

@@ -26,7 +26,8 @@ impl SessionCatalog {
         entries.filter(|(_, path)| self.is_readable_data(path)).map(|(name, _)| name).collect()
     }
 
-    /// The entries with data in the current directory whose table names pass a test, as SQL literals.
+    /// The entries with data in the current directory whose table names pass a test, as SQL
+    /// literals.
     pub(in crate::engine) fn data_paths(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
         let entries = self.entries_in(Path::new(".")).into_iter();
         entries
@@ -46,7 +47,7 @@ impl SessionCatalog {
         Some(View { query, is_materialized: false, source: None, unexpanded: None })
     }
 
-    /// Refuses to drop an entry of the directory.
+    /// Rejects to drop an entry of the directory.
     pub(in crate::engine) fn check_directory_table(&self, names: &[ObjectName]) -> Result<()> {
         let mut entries = names.iter().filter_map(|name| self.directory_entry(&view_key(name)));
         let Some(path) = entries.next() else { return Ok(()) };

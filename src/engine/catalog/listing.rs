@@ -1,4 +1,5 @@
-//! The lists of the tables and functions of a session, and the hints that they give for unknown names.
+//! The lists of the tables and functions of a session, and the hints that they give for unknown
+//! names.
 
 use std::collections::BTreeMap;
 

@@ -46,9 +46,10 @@ pub(in crate::engine) fn convert_rows(
 ) -> Result<()> {
     let Some(first) = rows.first() else { return Ok(()) };
     let schema = DFSchema::try_from(first.schema())?;
-    for (position, own) in types.iter().enumerate() {
-        let Some(own) = own else { continue };
-        let converted = own.convert(Expr::from(schema.qualified_field(position)), false, state)?;
+    for (position, logical_type) in types.iter().enumerate() {
+        let Some(logical_type) = logical_type else { continue };
+        let converted =
+            logical_type.convert(Expr::from(schema.qualified_field(position)), false, state)?;
         let converted = state.create_physical_expr(converted, &schema)?;
         for batch in rows.iter_mut() {
             let values = converted.evaluate(batch)?.into_array(batch.num_rows())?;

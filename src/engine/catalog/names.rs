@@ -203,8 +203,8 @@ impl SessionCatalog {
         self.check_stored_key(name)
     }
 
-    /// A renamed table or view stays in its schema. For compatibility, a table in memory moves to the
-    /// default schema if the session has no search path.
+    /// A renamed table or view stays in its schema. For compatibility, a table in memory moves to
+    /// the default schema if the session has no search path.
     fn resolve_rename(&self, rename: &mut Rename) -> Result<()> {
         let old = table_reference(&rename.old)?;
         let stays = self.is_stored(&old)
@@ -244,13 +244,13 @@ impl SessionCatalog {
         };
         match qualifier {
             [only] => by_name(only)
-                .or_else(|| self.is_own_database(only).then(|| DEFAULT_SCHEMA.to_string())),
-            [database, schema] if self.is_own_database(database) => by_name(schema),
+                .or_else(|| self.is_session_database(only).then(|| DEFAULT_SCHEMA.to_string())),
+            [database, schema] if self.is_session_database(database) => by_name(schema),
             _ => None,
         }
     }
 
-    pub(in crate::engine) fn is_own_database(&self, name: &Ident) -> bool {
+    pub(in crate::engine) fn is_session_database(&self, name: &Ident) -> bool {
         is_database_name(name) && !self.is_other_database(name)
     }
 
@@ -304,6 +304,6 @@ impl SessionCatalog {
         if self.has_temporary_view(key) {
             return Some(Kind::View);
         }
-        self.own_table(key).map(|_| Kind::Table).or_else(|| self.stored_kind(key))
+        self.find_session_table(key).map(|_| Kind::Table).or_else(|| self.stored_kind(key))
     }
 }

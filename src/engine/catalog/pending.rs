@@ -3,8 +3,8 @@
 //! The statements of a transaction use a [`Catalog`] that reads one committed version, and applies
 //! their changes to a copy of it in memory. Data files are staged as usual, and stay so.
 //!
-//! Invariant: a commit fails if another one has changed what it changes, apart from other data files
-//! of a table without keys.
+//! Invariant: a commit fails if another one has changed what it changes, apart from other data
+//! files of a table without keys.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -64,9 +64,9 @@ impl Pending {
 
     /// Whether the transaction has created or replaced the sequence with this key.
     pub(super) fn has_sequence(&self, key: &str) -> Result<bool> {
-        let own = self.version()?.definitions;
-        let file = own.sequences.get(key).map(|entry| &entry.file);
-        Ok(file.is_some_and(|file| own.files.get(file) != self.base.files.get(file)))
+        let pending = self.version()?.definitions;
+        let file = pending.sequences.get(key).map(|entry| &entry.file);
+        Ok(file.is_some_and(|file| pending.files.get(file) != self.base.files.get(file)))
     }
 
     /// Makes the changes that `decide` derives from the definitions of the transaction.
@@ -90,7 +90,7 @@ impl Pending {
         let Version { definitions, staged, .. } =
             self.version.lock().take().ok_or_else(transaction_ended)?;
         let (committed, base) = (Arc::clone(&self.committed), Arc::clone(&self.base));
-        Ok(Prepared { committed, base, own: definitions, staged })
+        Ok(Prepared { committed, base, pending: definitions, staged })
     }
 }
 
@@ -98,19 +98,19 @@ impl Pending {
 pub(in crate::engine) struct Prepared {
     pub(in crate::engine) committed: Arc<Catalog>,
     base: Arc<Definitions>,
-    own: Arc<Definitions>,
+    pending: Arc<Definitions>,
     staged: Vec<Arc<StagedFile>>,
 }
 
 impl Prepared {
     pub(in crate::engine) fn is_empty(&self) -> bool {
-        changed_files(&self.base, &self.own).is_empty()
+        changed_files(&self.base, &self.pending).is_empty()
     }
 
     /// The lower-case names of the tables that it creates, changes or drops.
     pub(in crate::engine) fn table_keys(&self) -> BTreeSet<String> {
-        let changed = changed_files(&self.base, &self.own);
-        let relations = self.base.relations.iter().chain(&self.own.relations);
+        let changed = changed_files(&self.base, &self.pending);
+        let relations = self.base.relations.iter().chain(&self.pending.relations);
         let tables = relations.filter(|(_, entry)| entry.file.kind == Kind::Table);
         tables.filter(|(_, entry)| changed.contains(&entry.file)).map(|it| it.0.clone()).collect()
     }
@@ -122,8 +122,8 @@ impl Prepared {
         executor: &Executor,
         is_serializable: bool,
     ) -> Result<()> {
-        let Prepared { committed, base, own, staged } = self;
-        let changed = changed_files(&base, &own);
+        let Prepared { committed, base, pending, staged } = self;
+        let changed = changed_files(&base, &pending);
         committed.commit_files(staged, executor, |now| {
             let mut others = changed_files(&base, now);
             // Drawing values changes the file of a sequence.
@@ -132,16 +132,18 @@ impl Prepared {
                 changed.contains(file)
                     && now.relations.get(*key).is_some_and(|it| !changed.contains(&it.file))
             };
-            let taken = own.relations.iter().map(|(key, it)| (key, &it.file)).find(is_taken);
+            let taken = pending.relations.iter().map(|(key, it)| (key, &it.file)).find(is_taken);
             let read = others.first().copied().filter(|_| is_serializable);
             if let Some(file) = taken.map(|(_, file)| file).or(read) {
                 return Err(conflict(file));
             }
             let change = |file: &&FileId| {
                 let text = match others.contains(file) {
-                    true => Some(merge([&base, &own, now], file).ok_or_else(|| conflict(file))?),
+                    true => {
+                        Some(merge([&base, &pending, now], file).ok_or_else(|| conflict(file))?)
+                    }
                     false => {
-                        own.files.get(file).and_then(|it| it.as_deref().ok()).map(String::from)
+                        pending.files.get(file).and_then(|it| it.as_deref().ok()).map(String::from)
                     }
                 };
                 Ok(Change { file: FileId::clone(file), text })
@@ -167,14 +169,14 @@ fn merge(versions: [&Definitions; 3], file: &FileId) -> Option<String> {
         Ok(Object::Table(table)) => Some(Arc::<StoredTable>::clone(table)),
         _ => None,
     };
-    let [Some(base), Some(own), Some(now)] = versions.map(table) else { return None };
-    let is_removed = |name: &String| base.files.contains(name) && !own.files.contains(name);
-    let is_independent = own.definition == base.definition
+    let [Some(base), Some(pending), Some(now)] = versions.map(table) else { return None };
+    let is_removed = |name: &String| base.files.contains(name) && !pending.files.contains(name);
+    let is_independent = pending.definition == base.definition
         && now.definition == base.definition
         && base.declared.keys.is_empty()
         && base.files.iter().all(|name| !is_removed(name) || now.files.contains(name));
     let kept = now.files.iter().filter(|name| !is_removed(name));
-    let added = own.files.iter().filter(|name| !base.files.contains(name));
+    let added = pending.files.iter().filter(|name| !base.files.contains(name));
     let files = Vec::from_iter(kept.chain(added).cloned());
     is_independent.then(|| with_data_files(&base.definition, &files))
 }

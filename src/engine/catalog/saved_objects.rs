@@ -35,8 +35,8 @@ impl SessionCatalog {
         for schema_name in self.schema_names() {
             let Some(schema) = self.schema_provider(&schema_name) else { continue };
             let mut tables = Vec::new();
-            for name in schema.own.table_names() {
-                let Some(table) = schema.own.table(&name).await? else { continue };
+            for name in schema.session_tables.table_names() {
+                let Some(table) = schema.session_tables.table(&name).await? else { continue };
                 let mut partitions = Vec::new();
                 for partition in table.downcast_ref::<MemTable>().iter().flat_map(|it| &it.batches)
                 {
@@ -52,7 +52,8 @@ impl SessionCatalog {
         Ok(SavedObjects { schemas, views, macros: self.temporary_macros(), sequences })
     }
 
-    /// Variables, the positions of sequences, and the tables that a program has added or removed stay so.
+    /// Variables, the positions of sequences, and the tables that a program has added or removed
+    /// stay so.
     pub(super) async fn restore_objects(&self, saved: &SavedObjects) -> Result<()> {
         for name in self.schema_names() {
             self.remove_schema(&name);
@@ -81,23 +82,23 @@ impl SessionCatalog {
     }
 
     async fn restore_tables(&self, schema: &SessionSchema, tables: &[SavedTable]) -> Result<()> {
-        for name in schema.own.table_names() {
-            if schema.own.table(&name).await?.is_some_and(|it| it.is::<MemTable>()) {
-                schema.own.deregister_table(&name)?;
+        for name in schema.session_tables.table_names() {
+            if schema.session_tables.table(&name).await?.is_some_and(|it| it.is::<MemTable>()) {
+                schema.session_tables.deregister_table(&name)?;
             }
         }
         for SavedTable { name, table, details, partitions } in tables {
             if self.default_schema().details.get(table).is_deregistered {
                 continue;
             }
-            if let Some(own) = table.downcast_ref::<MemTable>() {
-                for (partition, batches) in own.batches.iter().zip(partitions) {
+            if let Some(memory_table) = table.downcast_ref::<MemTable>() {
+                for (partition, batches) in memory_table.batches.iter().zip(partitions) {
                     partition.write().await.clone_from(batches);
                 }
             }
             self.default_schema().details.set(table, details.clone());
-            if !schema.own.table_exist(name) {
-                schema.own.register_table(name.clone(), Arc::clone(table))?;
+            if !schema.session_tables.table_exist(name) {
+                schema.session_tables.register_table(name.clone(), Arc::clone(table))?;
             }
         }
         Ok(())

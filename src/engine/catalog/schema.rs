@@ -29,7 +29,7 @@ pub(in crate::engine) struct SessionSchema {
     /// `None` for the default schema.
     name: Option<String>,
     /// The tables in memory, and those that the program has registered.
-    pub(in crate::engine) own: MemorySchemaProvider,
+    pub(in crate::engine) session_tables: MemorySchemaProvider,
     /// Unlisted tables, which exist for as long as their statement holds them.
     hidden: Mutex<HashMap<String, Weak<dyn TableProvider>>>,
     hidden_count: AtomicU64,
@@ -103,7 +103,7 @@ impl SessionSchema {
     fn listed_name<'a>(&self, entry: &'a Entry) -> Option<&'a str> {
         match (&self.name, entry.schema().filter(|_| entry.file.kind == Kind::Table)) {
             (None, None) => Some(entry.name.as_str()),
-            (Some(own), Some(schema)) if is_same_name(own, schema) => {
+            (Some(schema_name), Some(schema)) if is_same_name(schema_name, schema) => {
                 entry.name.get(schema.len() + 1..)
             }
             _ => None,
@@ -132,8 +132,8 @@ impl SessionSchema {
         self.snapshot.lock().clone()
     }
 
-    /// Returns the previous snapshot. Unless it `may_switch`, it does nothing and returns `None` if the
-    /// session now uses another catalog.
+    /// Returns the previous snapshot. Unless it `may_switch`, it does nothing and returns `None` if
+    /// the session now uses another catalog.
     pub(super) fn set_snapshot(
         &self,
         catalog: &Arc<Catalog>,
@@ -165,8 +165,8 @@ impl SessionSchema {
     }
 
     /// The name of the session's own table that has this lower-case name.
-    pub(super) fn own_name(&self, key: &str) -> Option<String> {
-        self.own.table_names().into_iter().find(|name| name.to_lowercase() == key)
+    pub(super) fn find_table_name(&self, key: &str) -> Option<String> {
+        self.session_tables.table_names().into_iter().find(|name| name.to_lowercase() == key)
     }
 }
 
@@ -176,7 +176,7 @@ impl SessionSchema {
     fn open_table<'a>(&'a self, name: &'a str) -> TableFuture<'a> {
         Box::pin(async move {
             let hidden = self.hidden.lock().get(name).and_then(Weak::upgrade);
-            if let Some(table) = hidden.or(self.own.table(name).await?) {
+            if let Some(table) = hidden.or(self.session_tables.table(name).await?) {
                 return ZonedTable::wrap(name, table, &self.time_zone()).map(Some);
             }
             let Some(snapshot) = self.snapshot() else { return Ok(None) };
@@ -190,12 +190,14 @@ impl SessionSchema {
 impl SchemaProvider for SessionSchema {
     /// The default schema includes all views of the catalog, by key.
     fn table_names(&self) -> Vec<String> {
-        let mut names = self.own.table_names();
+        let mut names = self.session_tables.table_names();
         if let Some(snapshot) = self.snapshot() {
-            let own: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
+            let session_keys: Vec<String> = names.iter().map(|name| name.to_lowercase()).collect();
             let stored =
                 snapshot.definitions.relations.values().filter_map(|it| self.listed_name(it));
-            names.extend(stored.filter(|it| !own.contains(&it.to_lowercase())).map(String::from));
+            names.extend(
+                stored.filter(|it| !session_keys.contains(&it.to_lowercase())).map(String::from),
+            );
         }
         names
     }
@@ -213,18 +215,18 @@ impl SchemaProvider for SessionSchema {
         name: String,
         table: Arc<dyn TableProvider>,
     ) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
-        self.own.register_table(name, table)
+        self.session_tables.register_table(name, table)
     }
 
     fn deregister_table(
         &self,
         name: &str,
     ) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
-        self.own.deregister_table(name)
+        self.session_tables.deregister_table(name)
     }
 
     fn table_exist(&self, name: &str) -> bool {
-        self.own.table_exist(name)
+        self.session_tables.table_exist(name)
             || self
                 .snapshot()
                 .is_some_and(|snapshot| snapshot.entry(self.name.as_deref(), name).is_some())

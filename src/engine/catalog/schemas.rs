@@ -40,14 +40,17 @@ impl SessionCatalog {
     }
 
     /// The schema and the name of the session's own table with this key.
-    pub(in crate::engine) fn own_table(&self, key: &str) -> Option<(Arc<SessionSchema>, String)> {
-        if let Some(name) = self.default_schema().own_name(key) {
+    pub(in crate::engine) fn find_session_table(
+        &self,
+        key: &str,
+    ) -> Option<(Arc<SessionSchema>, String)> {
+        if let Some(name) = self.default_schema().find_table_name(key) {
             return Some((Arc::clone(self.default_schema()), name));
         }
         let (schema, table) = key.split_once('.').filter(|(it, _)| *it != DEFAULT_SCHEMA)?;
         let schema = self.schema_names().into_iter().find(|name| is_same_name(name, schema))?;
         let schema = self.schema_provider(&schema)?;
-        let name = schema.own_name(table)?;
+        let name = schema.find_table_name(table)?;
         Some((schema, name))
     }
 
@@ -67,7 +70,9 @@ impl SessionCatalog {
             entry.file.kind == Kind::Table && entry.schema().is_some() != is_qualified
         });
         if is_other
-            || self.own_table(&key).is_some_and(|(_, own)| !is_same_name(&own, &table.value))
+            || self
+                .find_session_table(&key)
+                .is_some_and(|(_, existing)| !is_same_name(&existing, &table.value))
         {
             return Err(Error::sql(format!("{name} conflicts with another table named `{key}`"))
                 .with_code(ErrorCode::DuplicateObject)

@@ -223,7 +223,7 @@ impl SessionCatalog {
         Ok(None)
     }
 
-    pub(in crate::engine) fn has_own_macro(&self, name: &str) -> bool {
+    pub(in crate::engine) fn has_temporary_macro(&self, name: &str) -> bool {
         self.macros.lock().keys().any(|(known, _)| known == name)
     }
 
@@ -265,11 +265,11 @@ impl SessionCatalog {
 
     #[cfg(feature = "shell")]
     pub(in crate::engine) fn temporary_names(&self) -> Vec<String> {
-        let mut names = self.schema.own.table_names();
+        let mut names = self.schema.session_tables.table_names();
         names.extend(self.hiding_table_names());
         names.extend(self.views.lock().keys().cloned());
-        let own = self.macros.lock();
-        names.extend(crate::sql::macros::signatures(&own).map(|(name, _)| format!("{name}()")));
+        let macros = self.macros.lock();
+        names.extend(crate::sql::macros::signatures(&macros).map(|(name, _)| format!("{name}()")));
         names.sort();
         names
     }

@@ -146,7 +146,8 @@ impl Catalog {
         })
     }
 
-    /// Commits the position of a sequence, also in a transaction, unless only that has the sequence.
+    /// Commits the position of a sequence, also in a transaction, unless only that has the
+    /// sequence.
     pub(super) fn commit_position(
         &self,
         key: &str,
@@ -207,14 +208,14 @@ impl SessionCatalog {
     }
 
     /// Whether the session has its own table or view with this lower-case name.
-    pub(in crate::engine) fn has_own_relation(&self, key: &str) -> bool {
-        self.has_temporary_view(key) || self.own_table(key).is_some()
+    pub(in crate::engine) fn has_session_relation(&self, key: &str) -> bool {
+        self.has_temporary_view(key) || self.find_session_table(key).is_some()
     }
 
     /// What this lower-case name refers to in the catalog, even if its definition is invalid.
     pub(in crate::engine) fn stored_kind(&self, key: &str) -> Option<Kind> {
         let kind = self.snapshot()?.definitions.relations.get(key)?.file.kind;
-        (!self.has_own_relation(key)).then_some(kind)
+        (!self.has_session_relation(key)).then_some(kind)
     }
 
     /// Whether a name refers to an object of the catalog.
@@ -229,7 +230,7 @@ impl SessionCatalog {
     ) -> Result<Option<Arc<StoredTable>>> {
         let key = relation_key(name);
         let Some(snapshot) = self.snapshot() else { return Ok(None) };
-        if self.has_own_relation(&key) {
+        if self.has_session_relation(&key) {
             return Ok(None);
         }
         let entry = snapshot.definitions.relations.get(&key);
@@ -241,7 +242,7 @@ impl SessionCatalog {
 
     pub(in crate::engine) fn is_relation(&self, name: &str) -> bool {
         let key = name.to_lowercase();
-        self.has_own_relation(&key) || self.stored_kind(&key).is_some()
+        self.has_session_relation(&key) || self.stored_kind(&key).is_some()
     }
 
     /// The macros and variables of the session, and the macros of its catalog.
@@ -265,10 +266,10 @@ impl SessionCatalog {
     }
 
     /// Removes the session's own table or view, which another one replaces.
-    pub(in crate::engine) fn drop_own_relation(&self, key: &str) -> Result<()> {
+    pub(in crate::engine) fn drop_session_relation(&self, key: &str) -> Result<()> {
         self.remove_view(key);
-        if let Some((schema, name)) = self.own_table(key) {
-            schema.own.deregister_table(&name)?;
+        if let Some((schema, name)) = self.find_session_table(key) {
+            schema.session_tables.deregister_table(&name)?;
         }
         Ok(())
     }

@@ -138,8 +138,10 @@ pub(super) fn format_table(
     declared: &Declarations,
 ) -> Result<String> {
     let column = |(idx, field): (usize, &FieldRef)| -> Result<String> {
-        let logical =
-            types.get(idx).and_then(Option::as_ref).map(|own| own.sql_name(field.data_type()));
+        let logical = types
+            .get(idx)
+            .and_then(Option::as_ref)
+            .map(|logical_type| logical_type.sql_name(field.data_type()));
         let logical = logical.filter(|name| {
             type_names::parse_type(name, &PLANNER).as_ref().and_then(stored_type).as_ref()
                 == Some(field.data_type())

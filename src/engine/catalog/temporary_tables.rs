@@ -27,28 +27,33 @@ pub(in crate::engine) fn shown_name(name: &ObjectName) -> String {
 
 impl SessionCatalog {
     pub(super) fn hiding_table_names(&self) -> Vec<String> {
-        self.schema_provider(HIDING_SCHEMA).map(|it| it.own.table_names()).unwrap_or_default()
+        self.schema_provider(HIDING_SCHEMA)
+            .map(|it| it.session_tables.table_names())
+            .unwrap_or_default()
     }
 
     /// The resolved name of the temporary table that hides others of this name.
     pub(super) fn find_hiding_table(&self, table: &Ident) -> Option<ObjectName> {
-        let name = self.schema_provider(HIDING_SCHEMA)?.own_name(&table.value.to_lowercase())?;
+        let name =
+            self.schema_provider(HIDING_SCHEMA)?.find_table_name(&table.value.to_lowercase())?;
         (table.quote_style != Some('\'')).then(|| qualified_name(HIDING_SCHEMA, build::name(name)))
     }
 
-    /// Keeps a new temporary table from replacing a permanent one, and from being in the way of a new
-    /// one without OR REPLACE. Its name must be resolved, and its query not yet.
+    /// Keeps a new temporary table from replacing a permanent one, and from being in the way of a
+    /// new one without OR REPLACE. Its name must be resolved, and its query not yet.
     pub(super) async fn separate_temporary_table(&self, new: &mut CreateTable) -> Result<()> {
         let (key, reference) = (view_key(&new.name), table_reference(&new.name)?);
         let Some(table) = name_parts(&new.name).pop() else { return Ok(()) };
-        let own = match self.own_table(&key) {
-            Some((schema, name)) => schema.own.table(&name).await?.map(|it| (schema, name, it)),
+        let existing = match self.find_session_table(&key) {
+            Some((schema, name)) => {
+                schema.session_tables.table(&name).await?.map(|it| (schema, name, it))
+            }
             None => None,
         };
         let details = &self.default_schema().details;
-        let is_temporary = own.as_ref().is_some_and(|(.., it)| details.get(it).is_temporary);
+        let is_temporary = existing.as_ref().is_some_and(|(.., it)| details.get(it).is_temporary);
         let is_in_default = reference.schema().is_none_or(|schema| schema == DEFAULT_SCHEMA);
-        match own {
+        match existing {
             Some(_) if !is_in_default && new.is_temporary && !is_temporary => {
                 return Err(Error::sql(format!(
                     "table `{key}` already exists, and is not temporary"
@@ -60,8 +65,8 @@ impl SessionCatalog {
             Some((schema, name, provider))
                 if is_temporary && !new.is_temporary && new.if_exists != IfExists::Replace =>
             {
-                self.hiding_schema().own.register_table(name.clone(), provider)?;
-                schema.own.deregister_table(&name)?;
+                self.hiding_schema().session_tables.register_table(name.clone(), provider)?;
+                schema.session_tables.deregister_table(&name)?;
             }
             _ if !new.is_temporary => {}
             _ if let Some(hiding) = self.find_hiding_table(&table) => new.name = hiding,
@@ -77,9 +82,9 @@ impl SessionCatalog {
     /// Drops the temporary table that would hide the new table or view with this key.
     pub(in crate::engine) fn drop_hiding_table(&self, key: &str) -> Result<()> {
         if let Some(schema) = self.schema_provider(HIDING_SCHEMA)
-            && let Some(name) = schema.own_name(key)
+            && let Some(name) = schema.find_table_name(key)
         {
-            schema.own.deregister_table(&name)?;
+            schema.session_tables.deregister_table(&name)?;
         }
         Ok(())
     }

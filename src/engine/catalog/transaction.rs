@@ -1,7 +1,7 @@
 //! The transaction of a session, and its savepoints.
 //!
-//! Changes to a catalog wait in [`super::pending`], and those to files in a [`FileTransaction`]. The
-//! objects in memory belong to one session, so statements change them in place, and a rollback
+//! Changes to a catalog wait in [`super::pending`], and those to files in a [`FileTransaction`].
+//! The objects in memory belong to one session, so statements change them in place, and a rollback
 //! restores a copy.
 
 use std::sync::Arc;

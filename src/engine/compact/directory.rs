@@ -143,8 +143,8 @@ pub(super) fn compact(
     Ok(())
 }
 
-/// The directory whose journal orders the commits to `directory`: writers share a journal only along
-/// `key=value` directories.
+/// The directory whose journal orders the commits to `directory`: writers share a journal only
+/// along `key=value` directories.
 fn dataset_root<'a>(directory: &'a Path, top: &'a Path) -> &'a Path {
     let is_partition =
         |path: &Path| path.file_name().and_then(|name| key_and_value(name.to_str()?)).is_some();

@@ -193,7 +193,7 @@ pub(super) fn compact(
             })
             .await;
         if !has_ended {
-            // It stops at its next look at the gate, and deletes its staged files.
+            // It stops when it next checks the commit point, and deletes its staged files.
             let _ = task.await;
         }
         result

@@ -35,8 +35,8 @@ impl BoundInputs {
         }
         let error = self.casts.locate(error);
         if let Some(inputs) = self.inferred.clone().filter(|inputs| inputs.may_explain(&error)) {
-            let own = error.clone();
-            let explained = spawn_blocking(move || inputs.explain_cast_error(own));
+            let copy = error.clone();
+            let explained = spawn_blocking(move || inputs.explain_cast_error(copy));
             return explained.await.unwrap_or(error);
         }
         if !error.is_nameless() {

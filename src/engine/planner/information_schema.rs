@@ -160,15 +160,16 @@ pub(super) async fn columns_of(
     let query = build::select_all(build::table(name, None, None));
     let statement = Statement::nested(query);
     let request = Request { statement: &statement, params: &Params::new() };
-    let mut own = planner.detached();
-    own.executor.cancellation = planner.executor.cancellation.clone();
-    own.lists_columns_only = true;
-    own.executor.files.select_all();
+    let mut detached = planner.detached();
+    detached.executor.cancellation = planner.executor.cancellation.clone();
+    detached.lists_columns_only = true;
+    detached.executor.files.select_all();
     let _paused = planner.executor.timer.pause();
-    own.plan_with(&statement.parsed, request, async |planner, bound| {
-        Ok(Arc::clone(planner.logical(&bound.statement).await?.schema().inner()))
-    })
-    .await
+    detached
+        .plan_with(&statement.parsed, request, async |planner, bound| {
+            Ok(Arc::clone(planner.logical(&bound.statement).await?.schema().inner()))
+        })
+        .await
 }
 
 fn replaced_table(name: &ObjectName) -> Option<&'static str> {

@@ -27,8 +27,8 @@ impl LoadSource {
         error: &Error,
         columns: &[Field],
     ) -> Option<String> {
-        let ((own, sql_type), table) = (error.wider_type()?, &self.target);
-        let mut name = own.to_string();
+        let ((source_name, sql_type), table) = (error.wider_type()?, &self.target);
+        let mut name = source_name.to_string();
         // A reader knows a column by its name in the file.
         if error.has_detail(&Detail::RejectableRow) {
             for (old, new) in self.selection.lock().renamed.iter().rev() {
@@ -53,7 +53,10 @@ impl LoadSource {
                 format!("ALTER TABLE {table} ALTER COLUMN {quoted} TYPE {sql_type}")
             }
             Widening::Append => {
-                format!("FROM read_csv(..., types => {{{}: '{sql_type}'}})", quote_literal(own))
+                format!(
+                    "FROM read_csv(..., types => {{{}: '{sql_type}'}})",
+                    quote_literal(source_name)
+                )
             }
         };
         Some(format!("to widen the column: {statement}"))
@@ -65,7 +68,7 @@ impl Selection {
         self.files().filter_map(|it| Some((it.source.name.as_str(), it.layout.as_deref().ok()?)))
     }
 
-    /// Refuses a CSV file whose first line has none of the names of the target, if the query passes
+    /// Rejects a CSV file whose first line has none of the names of the target, if the query passes
     /// on its columns under the names `given`.
     pub(in crate::engine) fn check_headers(
         &self,

@@ -48,8 +48,8 @@ pub(super) fn plan_selection(plan: &LogicalPlan) -> Result<Option<Vec<LogicalPla
     Ok(Some(queries).filter(|queries| !queries.is_empty()))
 }
 
-/// A reduced plan for each scan of the source outside subqueries. `above` has conditions that will be
-/// applied to the rows of this node, which may link the inputs of a join.
+/// A reduced plan for each scan of the source outside subqueries. `above` has conditions that will
+/// be applied to the rows of this node, which may link the inputs of a join.
 fn reduce(plan: &LogicalPlan, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
     match plan {
         LogicalPlan::TableScan(scan) => {
@@ -84,8 +84,8 @@ fn reduce(plan: &LogicalPlan, above: &[&Expr]) -> Result<Vec<LogicalPlan>> {
     }
 }
 
-/// For the first columns of a node, their values in terms of `input`, where a condition on them could
-/// as well be applied to that input.
+/// For the first columns of a node, their values in terms of `input`, where a condition on them
+/// could as well be applied to that input.
 fn row_values(node: &LogicalPlan, input: &LogicalPlan) -> Vec<Option<Expr>> {
     let columns = || input.schema().columns().into_iter().map(Expr::Column);
     match node {
@@ -119,8 +119,8 @@ fn row_values(node: &LogicalPlan, input: &LogicalPlan) -> Vec<Option<Expr>> {
             let is_kept = |column: &Column| {
                 input.schema().has_column(column) && !unnest.exec_columns.contains(column)
             };
-            let own = node.schema().columns().into_iter();
-            own.map(|column| is_kept(&column).then_some(Expr::Column(column))).collect()
+            let node_columns = node.schema().columns().into_iter();
+            node_columns.map(|column| is_kept(&column).then_some(Expr::Column(column))).collect()
         }
         _ => Vec::new(),
     }
@@ -149,8 +149,8 @@ fn reduce_join(plan: &LogicalPlan, join: &Join, above: &[&Expr]) -> Result<Vec<L
     };
     let keys =
         join.on.iter().map(|(left, right)| binary_expr(left.clone(), operator, right.clone()));
-    let own: Vec<Expr> = keys.chain(join.filter.clone()).collect();
-    let mut conditions: Vec<&Expr> = own.iter().flat_map(split_conjunction).collect();
+    let join_conditions: Vec<Expr> = keys.chain(join.filter.clone()).collect();
+    let mut conditions: Vec<&Expr> = join_conditions.iter().flat_map(split_conjunction).collect();
     let is_inner = join.join_type == JoinType::Inner;
     conditions.extend(above.iter().filter(|_| is_inner));
     let passed = if is_inner { conditions.as_slice() } else { &[] };

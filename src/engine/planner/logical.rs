@@ -26,7 +26,8 @@ use crate::sql::types::type_names;
 use crate::sql::{desugar, unsupported};
 
 impl Planner<'_> {
-    /// The logical plan of a statement whose tables are open, checked for what swath does not support.
+    /// The logical plan of a statement whose tables are open, checked for what swath does not
+    /// support.
     pub(in crate::engine) async fn logical(
         &self,
         statement: &SqlStatement,
@@ -84,7 +85,7 @@ impl Planner<'_> {
         let bound = Box::pin(self.bind_statement(query, request)).await?;
         self.inputs.inferred.clone_from(&inner.inputs.inferred);
         let BoundPlan { plan, string_requests, .. } = self.bind_plan(&bound.statement).await?;
-        match self.inputs.inferred.as_ref().and_then(|it| it.answer_requests(&string_requests)) {
+        match self.inputs.inferred.as_ref().and_then(|it| it.resolve_requests(&string_requests)) {
             Some(unplanned) => Err(unplanned),
             None => Ok(plan),
         }
@@ -133,7 +134,7 @@ impl Planner<'_> {
                 Binding::NeedsValues(query) => query,
                 Binding::NeedsTypes(requests) => {
                     let answer =
-                        self.inputs.inferred.as_ref().and_then(|it| it.answer_requests(&requests));
+                        self.inputs.inferred.as_ref().and_then(|it| it.resolve_requests(&requests));
                     return Err(answer.unwrap_or_else(|| {
                         Error::internal("the binder requested no type").into()
                     }));

@@ -117,7 +117,7 @@ fn list_databases(catalog: &SessionCatalog, runtime: &SessionRuntime) -> Columns
     names.sort();
     names.insert(0, DATABASE.to_string());
     let options = runtime.options();
-    // The clients of a server are not told where its files are.
+    // The clients of a server must not learn the paths of its files.
     let directory = catalog.catalog_directory().filter(|_| !options.is_restricted);
     let mut paths = vec![directory.map(|path| path.display().to_string())];
     paths.resize(names.len(), None);
@@ -190,7 +190,8 @@ async fn describe_relations(planner: &Planner<'_>, function: &str) -> Vec<Relati
             COLUMNS => None,
             _ => create_statement(planner.resolver(), &key).await.ok().flatten(),
         };
-        let is_temporary = planner.catalog.has_catalog() && planner.catalog.has_own_relation(&key);
+        let is_temporary =
+            planner.catalog.has_catalog() && planner.catalog.has_session_relation(&key);
         let declared =
             table_declarations(planner.catalog, &name.reference()).await.unwrap_or_default();
         relations.push(Relation { name, is_temporary, fields, sql, declared });
@@ -250,7 +251,7 @@ fn list_indexes(tables: &[(RelationName, Declarations)]) -> Columns {
 }
 
 fn list_sequences(catalog: &SessionCatalog) -> Columns {
-    let (rows, are_own): (Vec<Sequence>, Vec<bool>) = catalog.sequences().into_iter().unzip();
+    let (rows, are_temporary): (Vec<Sequence>, Vec<bool>) = catalog.sequences().into_iter().unzip();
     let numbers = |value: fn(&Sequence) -> Option<i64>| -> ArrayRef {
         Arc::new(rows.iter().map(value).collect::<Int64Array>())
     };
@@ -259,7 +260,12 @@ fn list_sequences(catalog: &SessionCatalog) -> Columns {
         ("schema_name", strings(rows.iter().map(|it| it.name.schema().unwrap_or(DEFAULT_SCHEMA)))),
         ("sequence_name", strings(rows.iter().map(|it| it.name.table()))),
         ("comment", no_comments(rows.len())),
-        ("temporary", booleans(are_own.iter().map(|is_own| *is_own && catalog.has_catalog()))),
+        (
+            "temporary",
+            booleans(
+                are_temporary.iter().map(|is_temporary| *is_temporary && catalog.has_catalog()),
+            ),
+        ),
         ("start_value", numbers(|it| Some(it.start))),
         ("min_value", numbers(|it| Some(it.min))),
         ("max_value", numbers(|it| Some(it.max))),

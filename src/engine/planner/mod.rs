@@ -76,7 +76,8 @@ pub(super) struct Request<'a> {
     pub(super) params: &'a Params,
 }
 
-/// A desugared statement whose datasets are open. They stay registered as tables until it is dropped.
+/// A desugared statement whose datasets are open. They stay registered as tables until it is
+/// dropped.
 pub(super) struct Bound<'a> {
     pub(super) statement: SqlStatement,
     /// The column names as the user wrote them, if the statement is a query.
@@ -164,8 +165,8 @@ pub(super) struct Planner<'a> {
     pub(super) copied_columns: Option<CopiedColumns>,
     /// Whether the handler assigns the result of a query to the columns of a table.
     pub(super) has_target: bool,
-    /// Columns of the target. A field of a text file with the name of one can get its type before any
-    /// assignment is known, if an operation needs that.
+    /// Columns of the target. A field of a text file with the name of one can get its type before
+    /// any assignment is known, if an operation needs that.
     pub(super) expected_columns: Vec<Field>,
     pipes: OpenPipes,
     /// Set if the statement is a COPY INTO.
@@ -232,7 +233,7 @@ impl<'a> Planner<'a> {
     }
 
     /// A planner for another query of the statement, which chooses the types of its own sources.
-    pub(super) fn with_own_types(&self) -> Self {
+    pub(super) fn with_independent_types(&self) -> Self {
         let overrides = Some(TypeOverrides::default());
         Planner {
             overrides,

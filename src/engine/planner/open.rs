@@ -27,8 +27,8 @@ use crate::sql::locations::sources::{Purpose, Source};
 use crate::sql::params::Params;
 use crate::sql::statement::Statement as SqlStatement;
 
-/// The named pipes that an attempt has opened, by location. Opening one again, to bind the statement
-/// with other types, would lose what was read of it.
+/// The named pipes that an attempt has opened, by location. Opening one again, to bind the
+/// statement with other types, would lose what was read of it.
 pub(super) type OpenPipes = Arc<Mutex<HashMap<Vec<String>, Arc<FileSubset>>>>;
 
 /// A table that is open for one statement.

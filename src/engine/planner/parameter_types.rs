@@ -26,11 +26,11 @@ pub(in crate::engine) async fn infer_parameter_types(
     let open = Statement { mode: Mode::KeepPlaceholders, ..statement.clone() };
     let request = Request { statement: &open, params };
     let mut types = ParameterTypes::new();
-    let own = match &statement.parsed {
+    let inner = match &statement.parsed {
         SqlStatement::Explain(explain) => &explain.statement,
         other => other,
     };
-    if let SqlStatement::Change(change) = own
+    if let SqlStatement::Change(change) = inner
         && let Some((columns, rows)) = change.assigned_values()
         && let Ok(plan) = plan_for_types(planner, columns.into(), request).await
     {

@@ -12,7 +12,7 @@ use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::ExecutionPlan;
 
 use super::materialized_view::MaterializedViews;
-use super::preserve_order::{comes_in_order, is_expensive_scan};
+use super::preserve_order::{is_expensive_scan, preserves_file_order};
 use super::rebind::{Need, Planning, Unplanned};
 use super::{Planned, Planner};
 use crate::common::error::{Error, Result};
@@ -42,7 +42,8 @@ impl Planner<'_> {
         Ok(Planned::from_plan(self.runnable(&logical, keeps_order).await?, None))
     }
 
-    /// Gives a result its logical types, and marks its JSON for the JSON writer if the session asks for that.
+    /// Gives a result its logical types, and marks its JSON for the JSON writer if the session asks
+    /// for that.
     pub(in crate::engine) fn with_types(
         &self,
         planned: Planned,
@@ -69,7 +70,7 @@ impl Planner<'_> {
         }
         let state = self.catalog.context().state();
         // A single partition reads the files in order.
-        let in_order = keeps_order || comes_in_order(logical, self.ties);
+        let in_order = keeps_order || preserves_file_order(logical, self.ties);
         if in_order
             && !keeps_order
             && self.may_rewrite_inputs()

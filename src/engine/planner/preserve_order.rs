@@ -14,23 +14,24 @@ use crate::optimizer::logical::tie_break::{Ties, needs_single_task};
 use crate::plan::cte_marker::Marker;
 use crate::plan::inspect::contains_subquery;
 
-/// Up to so much is read by one task where that keeps the rows in their order ...
+/// Up to this many bytes are read by one task if that preserves the row order ...
 const IN_ORDER_LEN_MAX_BYTES: u64 = 32 * 1024 * 1024;
-/// ... and up to so many rows of a table in memory.
+/// ... and up to this many rows of a table in memory.
 const IN_ORDER_ROWS_MAX: usize = 1_000_000;
 /// Smaller files are read by one task, whatever is computed for their rows.
 const EXPENSIVE_LEN_MIN_BYTES: u64 = 1024 * 1024;
 
-/// Whether rows are to come as they lie in files: those of a head whatever there is, for others it must cost
-/// no time that anyone notices, unless the user has asked for it.
-pub(in crate::engine) fn comes_in_order(plan: &LogicalPlan, ties: Ties) -> bool {
+/// Whether a query returns its rows in the order of their files. An unfiltered LIMIT always does.
+/// Other queries do if their input is small enough to read with one task, or if the user has asked
+/// for a deterministic order.
+pub(in crate::engine) fn preserves_file_order(plan: &LogicalPlan, ties: Ties) -> bool {
     let share = share_in_order(plan, false, false);
     share.or_else(|| share_if_ordered(plan)).is_some_and(|share| share <= 1.0)
         || needs_single_task(plan, ties)
 }
 
-/// Whether a plan only filters and projects the rows of files, and takes long enough for that to use
-/// several tasks although their rows must then wait for their turn.
+/// Whether a plan only filters and projects the rows of files, and is expensive enough to use
+/// several tasks although their output must then be put back in order.
 pub(super) fn is_expensive_scan(mut plan: &LogicalPlan) -> bool {
     let (mut is_expensive, mut is_plain) = (false, true);
     loop {
@@ -56,7 +57,8 @@ pub(super) fn is_expensive_scan(mut plan: &LogicalPlan) -> bool {
     }
 }
 
-/// The share of all that a plan reads, if a function asks for rows in an order that the statement does not give.
+/// The size of all inputs as a fraction of the single-task limit, if the plan has an
+/// order-sensitive call without an ORDER BY.
 fn share_if_ordered(plan: &LogicalPlan) -> Option<f64> {
     let (mut asks, mut share) = (false, Some(0.0));
     let seen = plan.apply_deep(|node| {
@@ -83,7 +85,8 @@ fn share_if_ordered(plan: &LogicalPlan) -> Option<f64> {
     share.filter(|_| asks && seen.is_ok())
 }
 
-/// How much of what may be read by one task a plan reads so; None where its rows have no order.
+/// The size of the input as a fraction of the single-task limit, or `None` if the plan does not
+/// preserve the row order.
 fn share_in_order(plan: &LogicalPlan, is_head: bool, is_filtered: bool) -> Option<f64> {
     let input = match plan {
         LogicalPlan::Projection(projection) => &projection.input,

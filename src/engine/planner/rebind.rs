@@ -1,4 +1,5 @@
-//! The planning loop: binds a statement again until it has the files and column types that it needs.
+//! The planning loop: binds a statement again until it has the files and column types that it
+//! needs.
 //!
 //! Invariant: an incomplete plan never runs. [`Unplanned`] does not convert to an [`Error`], so a
 //! need cannot leave the planner, and scans can request files only inside this loop.
@@ -46,8 +47,8 @@ impl From<DataFusionError> for Unplanned {
 }
 
 impl Planner<'_> {
-    /// Binds a statement and plans it with `make_plan`. That may be called several times, so it must
-    /// have no effect: the caller executes what it returns.
+    /// Binds a statement and plans it with `make_plan`. That may be called several times, so it
+    /// must have no effect: the caller executes what it returns.
     pub(in crate::engine) async fn plan_with<T>(
         &mut self,
         statement: &SqlStatement,
@@ -95,7 +96,8 @@ impl Planner<'_> {
         }
     }
 
-    /// The same for a statement that the engine has built from stored definitions. It has no parameters.
+    /// The same for a statement that the engine has built from stored definitions. It has no
+    /// parameters.
     pub(in crate::engine) async fn plan_part<T>(
         &mut self,
         statement: SqlStatement,

@@ -53,9 +53,10 @@ impl Resolver<'_> {
     }
 
     fn find_view(&self, name: &str) -> Result<Option<View>> {
-        let own = self.catalog.temporary_view(name);
-        let Some(mut view) =
-            own.or_else(|| self.stored_view(name)).or_else(|| self.catalog.directory_table(name))
+        let temporary = self.catalog.temporary_view(name);
+        let Some(mut view) = temporary
+            .or_else(|| self.stored_view(name))
+            .or_else(|| self.catalog.directory_table(name))
         else {
             return Ok(None);
         };
@@ -76,7 +77,7 @@ impl Resolver<'_> {
         let Ok(Object::View(stored)) = &snapshot.definitions.relations.get(key)?.object else {
             return None;
         };
-        if self.catalog.has_own_relation(key) {
+        if self.catalog.has_session_relation(key) {
             return None;
         }
         let mut statement = stored.statement.clone();
@@ -275,7 +276,7 @@ impl Planner<'_> {
             statement,
             self.executor.runtime.settings().planning_limit,
         )?;
-        self.inputs.casts = StatementCasts::of(statement, &request.statement.text, |name| {
+        self.inputs.casts = StatementCasts::collect(statement, &request.statement.text, |name| {
             Ok(self.resolver().parse_type(name, &Macros::default())?.0)
         });
         Ok(())

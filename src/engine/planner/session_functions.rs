@@ -1,5 +1,5 @@
-//! `current_setting`, `current_schema`, `current_database`, and `getvariable` of a variable that was
-//! not set when macros were expanded.
+//! `current_setting`, `current_schema`, `current_database`, and `getvariable` of a variable that
+//! was not set when macros were expanded.
 //!
 //! Their calls become constants after views are inlined. So a view follows the session that reads
 //! it, and caches and clusters see only values.

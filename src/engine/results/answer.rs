@@ -114,7 +114,10 @@ impl AnswerStream {
     /// [`Session::declare_logical_types`](crate::Session::declare_logical_types). Trailing columns
     /// of other types may be missing.
     pub fn logical_types(&self) -> Vec<Option<String>> {
-        self.types.iter().map(|own| serde_json::to_string(own.as_ref()?).ok()).collect()
+        self.types
+            .iter()
+            .map(|logical_type| serde_json::to_string(logical_type.as_ref()?).ok())
+            .collect()
     }
 
     /// What the result consists of.

@@ -11,8 +11,8 @@ use crate::engine::runtime::batches::{Batches, Message, catch_panic};
 use crate::engine::runtime::executor::Executor;
 use crate::engine::runtime::workers::Lease;
 
-/// Forwards batches until the stream ends, its reader is gone, or it has to stop. `running` is dropped
-/// when the work has ended.
+/// Forwards batches until the stream ends, its reader is gone, or it has to stop. `running` is
+/// dropped when the work has ended.
 pub(in crate::engine) async fn forward_batches(
     first: Option<RecordBatch>,
     mut batches: Batches,

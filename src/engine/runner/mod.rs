@@ -136,17 +136,18 @@ impl Runner {
             runner.until_first_rows(statement, &params, &bounds.0, &bounds.1).await
         });
         let engine = Arc::clone(self.session.runtime.engine());
-        // The statement may not notice a cancellation for a while; its caller does not wait for that.
+        // The statement may not notice a cancellation for a while; its caller does not wait for
+        // that.
         let work = async move {
             let error = tokio::select! {
                 biased;
                 started = done(Some(lease.spawn(catch_panic(work)))) => {
                     return Ok(started??.map_err(|error| lease.explain(error)));
                 }
-                error = cancellation.after(timer.given_up()) => error,
+                error = cancellation.after(timer.wait_for_timeout()) => error,
                 error = cancellation.ignored() => error,
                 error = cancellation.after(memory_exceeded(&engine, &lease)) => {
-                    cancellation.ask().await;
+                    cancellation.request_stop().await;
                     error
                 }
             };

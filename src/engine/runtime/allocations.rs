@@ -17,8 +17,8 @@ use tokio::task::JoinHandle;
 
 use crate::common::platform::usage::machine_bytes;
 
-/// Set by an allocator that keeps freed memory. It is called when the process exceeds its limit, and
-/// when the engine is idle.
+/// Set by an allocator that keeps freed memory. It is called when the process exceeds its limit,
+/// and when the engine is idle.
 pub(crate) static RELEASE_FREE_MEMORY: OnceLock<fn()> = OnceLock::new();
 
 thread_local! {
@@ -65,11 +65,11 @@ impl Account {
 }
 
 /// For the allocator of a program: calls `allocate` to make a block, or to grow one of
-/// `old_len_bytes`. If the machine cannot supply it, the statement of this thread fails instead, and
-/// the call never returns.
+/// `old_len_bytes`. If the machine cannot supply it, the statement of this thread fails instead,
+/// and the call never returns.
 ///
-/// This is the last resort. Rust ends the process when an allocation fails, and an allocator may not
-/// panic. So the thread sleeps forever, and keeps what it holds.
+/// This is the last resort. Rust ends the process when an allocation fails, and an allocator may
+/// not panic. So the thread sleeps forever, and keeps what it holds.
 #[inline]
 pub fn granted(
     len_bytes: usize,

@@ -31,7 +31,7 @@ pub(in crate::engine) async fn catch_panic<T>(work: impl Future<Output = T>) -> 
     })
 }
 
-/// The same columns under the answer's schema.
+/// The same columns under the schema of the result.
 pub(in crate::engine) fn relabel(batch: &RecordBatch, schema: &SchemaRef) -> Result<RecordBatch> {
     if batch.schema_ref() == schema {
         return Ok(batch.clone());

@@ -1,4 +1,4 @@
-//! A copy of the session's state that statements use in turn.
+//! A copy of the session's state that consecutive statements reuse.
 //!
 //! DataFusion copies the names of all functions with each state, which takes longer than a small
 //! statement does. The last copy is therefore kept for as long as the functions stay the same.

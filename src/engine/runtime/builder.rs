@@ -74,8 +74,9 @@ impl EngineBuilder {
     }
 
     /// Runs concurrent statements on up to this many thread pools, each with the number of threads
-    /// given by [`EngineBuilder::threads`]. A statement that keeps its threads busy then cannot stall
-    /// another. Pools are started when they are needed, and end when idle. The default is one.
+    /// given by [`EngineBuilder::threads`]. A statement that keeps its threads busy then cannot
+    /// stall another. Pools are started when they are needed, and end when idle. The default is
+    /// one.
     #[must_use]
     pub fn thread_pools(mut self, count: usize) -> Self {
         self.thread_pools = Some(count.max(1));
@@ -245,7 +246,7 @@ impl EngineBuilder {
     pub fn csv_option(mut self, name: &str, value: &str) -> Result<Self> {
         let doc = OptionDoc::find(name)?;
         let value = OptionValue::parse(doc, value)?;
-        // Types are read when there is a session that knows them.
+        // Types are parsed later, by a session that knows their names.
         ReadOptions::default().set(name, &value, &|_| Ok((DataType::Null, None)))?;
         self.csv_options.push((name.to_string(), value));
         Ok(self)
@@ -280,9 +281,9 @@ impl EngineBuilder {
         self
     }
 
-    /// Makes each data file and each subdirectory with data files in this directory a table. Its name
-    /// is the file name in lower case, without the extension unless two names would then be equal.
-    /// Other tables and views of the same name hide it.
+    /// Makes each data file and each subdirectory with data files in this directory a table. Its
+    /// name is the file name in lower case, without the extension unless two names would then be
+    /// equal. Other tables and views of the same name hide it.
     #[must_use]
     pub fn table_directory(mut self, directory: impl Into<PathBuf>) -> Self {
         self.table_directory = Some(directory.into());
@@ -316,7 +317,7 @@ impl EngineBuilder {
         self.memory_bytes.unwrap_or_else(crate::exec::resources::default_memory_bytes)
     }
 
-    /// The memory limit, if it is one for all of the process.
+    /// The memory limit, if it applies to the whole process.
     pub(in crate::engine) fn process_bytes(&self) -> Option<usize> {
         self.is_whole_process.then(|| self.memory_bytes())
     }

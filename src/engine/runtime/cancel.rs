@@ -13,10 +13,10 @@ use crate::common::commit_point::{CommitPoint, interrupted};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::functions::bounds::Bounds;
 
-/// How long a stop waits for a disk or a store to say whether it has taken a commit.
+/// How long cancellation waits for the outcome of a commit that is in progress.
 const COMMIT_WAIT: Duration = Duration::from_secs(5);
 
-/// What stops one statement. Cheap to clone.
+/// The cancellation handle, deadline and commit point of one statement. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(in crate::engine) struct Cancellation {
     pub(in crate::engine) handle: Handle,
@@ -38,12 +38,12 @@ impl Cancellation {
         }
     }
 
-    /// Makes kernels stop with the statement. Every reason to give it up closes the gate.
+    /// Makes kernels stop with the statement. Every kind of cancellation closes the commit point.
     pub(in crate::engine) fn attach(&self, bounds: Bounds) -> Bounds {
         bounds.until(self.commit_point.clone(), &self.alive)
     }
 
-    /// Runs work until it ends, or is stopped.
+    /// Runs work until it completes, or the statement is canceled or times out.
     pub(in crate::engine) async fn bounded<T>(
         &self,
         work: impl Future<Output = Result<T>>,
@@ -51,24 +51,25 @@ impl Cancellation {
         tokio::select! {
             biased;
             error = self.after(self.cause()) => Err(error),
-            result = work => result.map_err(|error| self.worded(error)),
+            result = work => result.map_err(|error| self.explain_interruption(error)),
         }
     }
 
-    /// Asks the statement to stop, and gives it time to delete what it has on disk.
-    pub(in crate::engine) async fn ask(&self) {
+    /// Cancels the statement, and gives it time to delete its temporary files.
+    pub(in crate::engine) async fn request_stop(&self) {
         self.handle.cancel();
         tokio::time::sleep(GRACE).await;
     }
 
-    /// Waits until it should have stopped and has not: it computes on one batch, and looks at no clock.
+    /// Waits until the statement should have stopped, and for [`GRACE`] more. One that still runs
+    /// then is busy with a single batch, and does not check for cancellation.
     pub(in crate::engine) async fn ignored(&self) -> Error {
         let error = self.after(self.cause()).await;
         tokio::time::sleep(GRACE).await;
         error
     }
 
-    /// Waits for a reason to give the statement up, and then until it can no longer take effect.
+    /// Waits for `cause`, and then until the statement can no longer commit.
     pub(in crate::engine) async fn after(&self, cause: impl Future<Output = Error>) -> Error {
         let error = cause.await;
         match tokio::time::timeout(COMMIT_WAIT, self.commit_point.close()).await {
@@ -87,18 +88,19 @@ impl Cancellation {
         tokio::select! {
             biased;
             () = self.handle.cancelled() => interrupted(),
-            () = time_is_up => too_late(),
+            () = time_is_up => timeout_error(),
         }
     }
 
-    /// Whoever finds the gate closed does not know why it is.
-    fn worded(&self, error: Error) -> Error {
+    /// Reports an interruption after the deadline as a timeout. Code that finds the commit point
+    /// closed does not know the reason.
+    fn explain_interruption(&self, error: Error) -> Error {
         let is_late = self.deadline.is_some_and(|deadline| deadline <= Instant::now());
-        if is_late && error.kind() == ErrorKind::Interrupted { too_late() } else { error }
+        if is_late && error.kind() == ErrorKind::Interrupted { timeout_error() } else { error }
     }
 }
 
-fn too_late() -> Error {
+fn timeout_error() -> Error {
     Error::new(ErrorKind::Limit, "statement timed out")
         .with_code(ErrorCode::QueryCanceled)
         .hint("raise the limit with --timeout 5m")

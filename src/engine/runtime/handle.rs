@@ -26,7 +26,7 @@ struct HandleState {
     accounts: Mutex<Vec<watch::Receiver<Option<usize>>>>,
 }
 
-/// What progress is read from.
+/// The source of a statement's progress.
 pub(in crate::engine) struct Running {
     pub(in crate::engine) plan: Arc<dyn ExecutionPlan>,
     pub(in crate::engine) notes: Notes,
@@ -120,12 +120,12 @@ impl Handle {
         Some(progress)
     }
 
-    /// Says from what progress is to be read from now on.
+    /// Sets the source of progress from now on.
     pub(in crate::engine) fn watch(&self, running: Option<Running>) {
         *self.0.running.lock() = running;
     }
 
-    /// Waits until someone asks for a stop.
+    /// Waits until the statement is canceled.
     pub(in crate::engine) async fn cancelled(&self) {
         let mut receiver = self.0.stop.subscribe();
         if receiver.wait_for(|cancelled| *cancelled).await.is_err() {
@@ -134,7 +134,8 @@ impl Handle {
     }
 }
 
-/// Whether an account still has tasks. The thread of a refused allocation sleeps forever, so it does not count.
+/// Whether an account still has tasks. The thread of a refused allocation sleeps forever, so it
+/// does not count.
 fn is_running(refused_bytes: &watch::Receiver<Option<usize>>) -> bool {
     let is_open = refused_bytes.has_changed().is_ok();
     is_open && refused_bytes.borrow().is_none()

@@ -2,7 +2,7 @@
 //!
 //! Planning never yields: a statement with thousands of joins can hold a thread for minutes. It
 //! therefore runs outside the async workers, and rules inserted between those of the optimizer stop
-//! it after the timeout or a cancellation. The caller is told immediately.
+//! it after the timeout or a cancellation. The caller gets the error immediately.
 //!
 //! There is no timeout unless the session sets one, because machine load must not decide whether a
 //! statement succeeds. The timer counts CPU time where the operating system reports it.
@@ -31,75 +31,77 @@ use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::platform::usage::cpu_time;
 use crate::common::units::show_seconds;
 
-/// What is asked to stop and can, does so in this time.
+/// The time that a canceled statement gets to stop by itself.
 pub(in crate::engine) const GRACE: Duration = Duration::from_millis(100);
 
-/// So many times longer than its limit may planning take in all, however little a processor has worked.
-const PATIENCE: u32 = 8;
+/// The elapsed time may be at most this multiple of the limit, however little CPU time was used.
+const ELAPSED_FACTOR_MAX: u32 = 8;
 
-/// Runs while a statement is planned, and stands still while files are opened.
+/// Runs while a statement is planned, and is paused while files are opened.
 #[derive(Clone)]
 pub(in crate::engine) struct PlanningTimer(Arc<State>);
 
 struct State {
     state: watch::Sender<TimerState>,
     limit: Option<Duration>,
-    /// What parsing has left of it.
+    /// The part of `limit` that remains after parsing.
     for_planning: Option<Duration>,
     cancel: Handle,
 }
 
-/// What the clock does.
+/// Whether the timer is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TimerState {
-    Still,
+    Stopped,
     Since(Start),
-    /// The statement was given up: it must not do anything any more, however late it is planned.
-    GivenUp,
+    /// Planning has timed out. This is final, so that a late plan cannot take effect.
+    TimedOut,
 }
 
-/// When planning began.
+/// The time and the CPU time at which planning began.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Start {
     at: Instant,
-    worked: Option<Duration>,
+    cpu_used: Option<Duration>,
 }
 
 impl Start {
     fn now() -> Self {
-        Start { at: Instant::now(), worked: recently_worked() }
+        Start { at: Instant::now(), cpu_used: cached_cpu_time() }
     }
 
-    /// Later by the time that has passed since a pause began.
-    fn without(self, pause: Start) -> Self {
-        let later = || Some(self.worked? + recently_worked()?.saturating_sub(pause.worked?));
-        Start { at: self.at + pause.at.elapsed(), worked: later() }
+    /// Moves the start forward by the length of a pause that ends now.
+    fn skip_pause(self, pause: Start) -> Self {
+        let later = || Some(self.cpu_used? + cached_cpu_time()?.saturating_sub(pause.cpu_used?));
+        Start { at: self.at + pause.at.elapsed(), cpu_used: later() }
     }
 
-    /// How much is left of a limit, at least; zero if it is over.
-    fn left(self, limit: Duration) -> Duration {
+    /// A lower bound of the time that remains of a limit; zero if it is exceeded.
+    fn remaining(self, limit: Duration) -> Duration {
         let passed = self.at.elapsed();
         if passed < limit {
             return limit - passed;
         }
-        let spent = match cpu_time().zip(self.worked) {
-            Some((now, then)) => now.saturating_sub(then).clamp(passed / PATIENCE, passed),
+        let spent = match cpu_time().zip(self.cpu_used) {
+            Some((now, then)) => {
+                now.saturating_sub(then).clamp(passed / ELAPSED_FACTOR_MAX, passed)
+            }
             None => passed,
         };
         limit.saturating_sub(spent)
     }
 }
 
-/// As [`cpu_time`], but a reading is reused for one tick of that clock: the timer is paused for every
-/// table, and each reading opens a file.
-fn recently_worked() -> Option<Duration> {
+/// As [`cpu_time`], but a reading is reused for one tick of that clock: the timer is paused for
+/// every table, and each reading opens a file.
+fn cached_cpu_time() -> Option<Duration> {
     const TICK: Duration = Duration::from_millis(10);
     static LAST: Mutex<Option<(std::time::Instant, Duration)>> = Mutex::new(None);
     let mut last = LAST.lock();
     if last.is_none_or(|(at, _)| at.elapsed() >= TICK) {
         *last = Some((std::time::Instant::now(), cpu_time()?));
     }
-    last.map(|(_, worked)| worked)
+    last.map(|(_, cpu_used)| cpu_used)
 }
 
 impl fmt::Debug for PlanningTimer {
@@ -113,7 +115,8 @@ impl PlanningTimer {
         PlanningTimer::after_parsing(Duration::ZERO, limit, cancel)
     }
 
-    /// For a statement whose text took so long to parse. Half the limit is left in any case: it may have waited for a processor.
+    /// For a statement that took `parsed_in` to parse. At least half the limit remains, because the
+    /// parser may have been waiting for a CPU.
     pub(in crate::engine) fn after_parsing(
         parsed_in: Duration,
         limit: Option<Duration>,
@@ -121,27 +124,27 @@ impl PlanningTimer {
     ) -> Self {
         let for_planning = limit.map(|limit| limit - parsed_in.min(limit / 2));
         PlanningTimer(Arc::new(State {
-            state: watch::Sender::new(TimerState::Still),
+            state: watch::Sender::new(TimerState::Stopped),
             limit,
             for_planning,
             cancel,
         }))
     }
 
-    /// Lets it run until the guard is dropped.
+    /// Runs the timer until the guard is dropped.
     pub(in crate::engine) fn run(&self) -> Running {
         if self.0.limit.is_some() {
-            self.turn(TimerState::Since(Start::now()));
+            self.set_state(TimerState::Since(Start::now()));
         }
         Running(self.clone())
     }
 
-    /// Moves the hand, unless the statement was given up; says where it stood.
-    fn turn(&self, to: TimerState) -> TimerState {
-        let mut before = TimerState::GivenUp;
+    /// Sets the state unless planning has timed out, and returns the previous state.
+    fn set_state(&self, to: TimerState) -> TimerState {
+        let mut before = TimerState::TimedOut;
         self.0.state.send_if_modified(|state| {
             before = *state;
-            let moves = before != TimerState::GivenUp;
+            let moves = before != TimerState::TimedOut;
             if moves {
                 *state = to;
             }
@@ -150,31 +153,33 @@ impl PlanningTimer {
         before
     }
 
-    /// Lets it stand still until the guard is dropped, if it runs.
+    /// Pauses a running timer until the guard is dropped.
     pub(in crate::engine) fn pause(&self) -> Paused<'_> {
-        let TimerState::Since(start) = self.turn(TimerState::Still) else {
+        let TimerState::Since(start) = self.set_state(TimerState::Stopped) else {
             return Paused(self, None);
         };
         Paused(self, Some((start, Start::now())))
     }
 
-    /// Fails when the time is up, the statement was given up, or the user wants no more.
+    /// Fails if planning has timed out or the statement is canceled.
     pub(in crate::engine) fn check(&self) -> Result<()> {
         if self.0.cancel.is_cancelled() {
             return Err(interrupted());
         }
         match *self.0.state.borrow() {
-            TimerState::GivenUp => Err(self.overdue()),
-            TimerState::Since(start) if self.left(start).is_zero() => Err(self.overdue()),
+            TimerState::TimedOut => Err(self.timeout_error()),
+            TimerState::Since(start) if self.remaining(start).is_zero() => {
+                Err(self.timeout_error())
+            }
             _ => Ok(()),
         }
     }
 
-    fn left(&self, start: Start) -> Duration {
-        self.0.for_planning.map_or(Duration::MAX, |limit| start.left(limit))
+    fn remaining(&self, start: Start) -> Duration {
+        self.0.for_planning.map_or(Duration::MAX, |limit| start.remaining(limit))
     }
 
-    fn overdue(&self) -> Error {
+    fn timeout_error(&self) -> Error {
         let limit = self.0.limit.unwrap_or_default();
         let minutes = match limit.as_secs() / 60 {
             0 => 1,
@@ -187,20 +192,20 @@ impl PlanningTimer {
             ))
     }
 
-    /// Waits until planning has taken too long.
-    pub(in crate::engine) async fn given_up(&self) -> Error {
+    /// Waits until planning times out.
+    pub(in crate::engine) async fn wait_for_timeout(&self) -> Error {
         let mut state = self.0.state.subscribe();
         loop {
             let seen = *state.borrow_and_update();
             let TimerState::Since(start) = seen else {
-                // This clock holds the sender: it is never closed.
+                // The timer holds the sender, so the channel is never closed.
                 let _ = state.changed().await;
                 continue;
             };
-            let left = self.left(start);
-            if !left.is_zero() {
+            let remaining = self.remaining(start);
+            if !remaining.is_zero() {
                 tokio::select! {
-                    () = tokio::time::sleep(left) => {}
+                    () = tokio::time::sleep(remaining) => {}
                     _ = state.changed() => {}
                 }
                 continue;
@@ -208,38 +213,38 @@ impl PlanningTimer {
             let is_late = self.0.state.send_if_modified(|state| {
                 let is_late = *state == seen;
                 if is_late {
-                    *state = TimerState::GivenUp;
+                    *state = TimerState::TimedOut;
                 }
                 is_late
             });
             if is_late {
-                return self.overdue();
+                return self.timeout_error();
             }
         }
     }
 
     /// Makes the [`TimerCheck`] rules of a state check this timer.
     pub(in crate::engine) fn watch(&self, state: &mut SessionState) {
-        state.config_mut().options_mut().extensions.insert(Watched(Arc::downgrade(&self.0)));
+        state.config_mut().options_mut().extensions.insert(TimerExtension(Arc::downgrade(&self.0)));
     }
 }
 
-/// Stops a clock when dropped.
+/// Stops the timer when dropped.
 pub(in crate::engine) struct Running(PlanningTimer);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        self.0.turn(TimerState::Still);
+        self.0.set_state(TimerState::Stopped);
     }
 }
 
-/// Lets a clock go on when dropped.
+/// Resumes the timer when dropped.
 pub(in crate::engine) struct Paused<'a>(&'a PlanningTimer, Option<(Start, Start)>);
 
 impl Drop for Paused<'_> {
     fn drop(&mut self) {
         if let Some((start, pause)) = self.1 {
-            self.0.turn(TimerState::Since(start.without(pause)));
+            self.0.set_state(TimerState::Since(start.skip_pause(pause)));
         }
     }
 }
@@ -247,13 +252,13 @@ impl Drop for Paused<'_> {
 /// The timer in the options of a statement. A running plan may keep the options, and the timer
 /// refers to that plan.
 #[derive(Debug, Clone)]
-struct Watched(Weak<State>);
+struct TimerExtension(Weak<State>);
 
-impl ConfigExtension for Watched {
+impl ConfigExtension for TimerExtension {
     const PREFIX: &'static str = "swath_timer";
 }
 
-impl ExtensionOptions for Watched {
+impl ExtensionOptions for TimerExtension {
     fn as_any(&self) -> &dyn Any {
         self
     }
@@ -286,7 +291,8 @@ impl TimerCheck {
     }
 
     fn check(options: &ConfigOptions) -> DataFusionResult<()> {
-        let state = options.extensions.get::<Watched>().and_then(|watched| watched.0.upgrade());
+        let state =
+            options.extensions.get::<TimerExtension>().and_then(|extension| extension.0.upgrade());
         state.map_or(Ok(()), |state| PlanningTimer(state).check().map_err(DataFusionError::from))
     }
 }
@@ -342,12 +348,12 @@ mod tests {
         runtime.expect("a runtime").block_on(work)
     }
 
-    /// Whoever was told that a statement is too large must not find its file later.
+    /// A statement that has reported a timeout must not write a file later.
     #[test]
-    fn what_was_given_up_does_nothing_any_more() {
+    fn a_timeout_is_final() {
         let timer = PlanningTimer::new(Some(Duration::ZERO), Handle::default());
         let running = timer.run();
-        assert_eq!(wait(timer.given_up()).kind(), ErrorKind::Limit);
+        assert_eq!(wait(timer.wait_for_timeout()).kind(), ErrorKind::Limit);
         drop(running);
         assert_eq!(timer.check().expect_err("given up").kind(), ErrorKind::Limit);
         drop(timer.run());
@@ -358,7 +364,7 @@ mod tests {
     fn without_a_limit_the_timer_never_runs() {
         let timer = PlanningTimer::new(None, Handle::default());
         let _running = timer.run();
-        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        assert_eq!(*timer.0.state.borrow(), TimerState::Stopped);
         assert!(timer.check().is_ok());
     }
 
@@ -367,12 +373,12 @@ mod tests {
         let timer = PlanningTimer::new(Some(Duration::from_secs(3600)), Handle::default());
         let running = timer.run();
         let paused = timer.pause();
-        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        assert_eq!(*timer.0.state.borrow(), TimerState::Stopped);
         drop(paused);
         assert!(matches!(*timer.0.state.borrow(), TimerState::Since(_)));
         drop(running);
         drop(timer.pause());
-        assert_eq!(*timer.0.state.borrow(), TimerState::Still);
+        assert_eq!(*timer.0.state.borrow(), TimerState::Stopped);
         assert!(timer.check().is_ok());
     }
 }

@@ -16,7 +16,7 @@ use crate::exec::stage_graph::StageGraph;
 pub(in crate::engine) struct Remote {
     #[cfg(feature = "cluster")]
     pub(in crate::engine) cluster: Option<crate::cluster::Cluster>,
-    /// What its processes ask for.
+    /// The key that authenticates this process to the cluster.
     #[cfg(feature = "cluster")]
     pub(in crate::engine) key: crate::cluster::Key,
 }
@@ -42,7 +42,7 @@ impl Remote {
                 .with_code(crate::common::error::ErrorCode::ConnectionFailure)
                 .hint(format!("start one: swath executor --scheduler {address}")));
         }
-        // One task keeps rows in their order; that is not to be lost.
+        // A single task preserves the row order, so it must stay a single one.
         let task_count = match state.config().target_partitions() {
             1 => 1,
             _ => cores as usize,
@@ -67,7 +67,7 @@ impl Remote {
         Ok(if self.is_set() { crate::optimizer::apply_executor_rules(plan)? } else { plan })
     }
 
-    /// The stages that the cluster will make of a plan; None if it would run here.
+    /// The stages into which the cluster will split a plan, or `None` if it would run locally.
     pub(in crate::engine) fn stages(
         &self,
         plan: &Arc<dyn ExecutionPlan>,
@@ -79,16 +79,16 @@ impl Remote {
         }
     }
 
-    /// The plan as it is to be run.
+    /// The plan to execute: one that runs `plan` on the cluster, if there is one.
     pub(in crate::engine) async fn submit(
         &self,
         plan: Arc<dyn ExecutionPlan>,
         options: &ConfigOptions,
         notes: &Notes,
-        elsewhere: &RemoteProgress,
+        progress: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match &self.cluster {
-            Some(cluster) => crate::cluster::submit(plan, options, cluster, notes, elsewhere).await,
+            Some(cluster) => crate::cluster::submit(plan, options, cluster, notes, progress).await,
             None => Ok(plan),
         }
     }
@@ -124,7 +124,7 @@ impl Remote {
         plan: Arc<dyn ExecutionPlan>,
         _options: &ConfigOptions,
         _notes: &Notes,
-        _elsewhere: &RemoteProgress,
+        _progress: &RemoteProgress,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         Ok(plan)
     }

@@ -16,14 +16,14 @@ pub struct SessionOptions {
 }
 
 impl SessionOptions {
-    /// Refuses every statement whose effect is [`crate::Effect::Write`].
+    /// Rejects every statement whose effect is [`crate::Effect::Write`].
     #[must_use]
     pub fn read_only(mut self, is_on: bool) -> Self {
         self.is_read_only = is_on;
         self
     }
 
-    /// Refuses what would affect the process or lift a limit: writing to stdout, and changing
+    /// Rejects what would affect the process or lift a limit: writing to stdout, and changing
     /// `swath.planning_limit` or any `datafusion.` setting other than the time zone. It also limits
     /// temporary views, macros, variables and prepared statements to 1,000 and 8 MB in all.
     #[must_use]

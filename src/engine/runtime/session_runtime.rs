@@ -34,7 +34,8 @@ pub(in crate::engine) struct SessionRuntime {
     options: SessionOptions,
     /// Those of the engine, with the attached databases of this session.
     storage: StorageContext,
-    /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces it.
+    /// The limit that `SET memory_limit` has lowered, in bytes, and the environment that enforces
+    /// it.
     lowered_memory: Mutex<Option<(usize, Arc<RuntimeEnv>)>>,
     /// Those that `SET temp_directory` has chosen. Running statements may still use earlier ones.
     spill_directories: Mutex<Vec<Option<SpillLocation>>>,
@@ -133,8 +134,8 @@ impl SessionRuntime {
         lowered.unwrap_or_else(|| self.options.memory_within(&self.engine))
     }
 
-    /// So many tasks, or as many as the memory limit has room for. Each needs some batches and
-    /// buffers that it cannot spill.
+    /// The requested number of tasks, or as many as the memory limit has room for. Each needs some
+    /// batches and buffers that it cannot spill.
     pub(in crate::engine) fn fit_task_count(&self, count: usize) -> usize {
         const TASK_BYTES_MIN: usize = 32 << 20;
         count.min((self.memory_limit_bytes() / TASK_BYTES_MIN).max(2))
@@ -188,8 +189,9 @@ impl SessionRuntime {
 
     /// The directory below which statements spill.
     pub(in crate::engine) fn temp_directory(&self) -> PathBuf {
-        let own = self.spill_location();
-        let path = own.as_ref().map_or(self.engine.spill_directory.path(), |(own, _)| own.path());
+        let chosen = self.spill_location();
+        let path =
+            chosen.as_ref().map_or(self.engine.spill_directory.path(), |(chosen, _)| chosen.path());
         path.parent().unwrap_or(path).to_path_buf()
     }
 

@@ -14,17 +14,18 @@ use crate::sql::macros::{DefaultOrder, NullOrder};
 /// The settings whose names begin with `swath.`.
 #[derive(Debug, Clone)]
 pub(in crate::engine) struct Settings {
-    /// Whether partial aggregates of files are kept and used again.
+    /// Whether partial aggregates of files are cached and reused.
     pub(in crate::engine) reuse: bool,
     /// Whether columns that are read more than once stay in memory.
     pub(in crate::engine) column_cache: bool,
     /// Whether operators spill without waiting for memory to run out.
     pub(in crate::engine) low_memory: bool,
-    /// Whether a statement gives the same rows in the same order whatever the tasks, at the price of time.
+    /// Whether the rows of a statement and their order are independent of the number of tasks, at
+    /// some cost in speed.
     pub(in crate::engine) repeatable: bool,
     /// How long planning a statement may take.
     pub(in crate::engine) planning_limit: Option<Duration>,
-    /// What a statement may read from files.
+    /// How many bytes a statement may read from files.
     pub(in crate::engine) max_scan_bytes: Option<u64>,
     /// The limit of the engine, which a session can lower but not raise.
     engine_scan_bytes: Option<u64>,
@@ -229,7 +230,8 @@ pub(in crate::engine) fn invalid_value(key: &str, value: &str, valid: &str) -> E
         .with_code(ErrorCode::InvalidParameterValue)
 }
 
-/// Refuses a value of a setting by which DataFusion makes room at once, more than a process may survive.
+/// Rejects too large a value for a setting by which DataFusion sizes allocations up front, which
+/// could end the process.
 pub(in crate::engine) fn check_size(name: &str, value: &str) -> Result<(), Error> {
     let most: u64 = match name {
         "datafusion.execution.target_partitions" => 1 << 10,

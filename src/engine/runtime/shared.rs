@@ -73,7 +73,7 @@ pub(in crate::engine) async fn done<T>(task: Option<JoinHandle<T>>) -> Result<T>
     }
 }
 
-/// Runs work that blocks, without holding up other tasks.
+/// Runs work that blocks, without stalling other tasks.
 pub(in crate::engine) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {

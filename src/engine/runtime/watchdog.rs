@@ -18,7 +18,7 @@ use crate::common::units::format_bytes;
 /// How often the memory of the process is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How many checks memory that was just freed has to leave the process, before another statement fails.
+/// How many checks to wait for freed memory to leave the process, before another statement fails.
 const RELEASE_POLLS: usize = 10;
 /// After this many checks, growth that no account explains is blamed on a statement that computes.
 const UNCOUNTED_POLLS: usize = 100;
@@ -38,7 +38,7 @@ pub(in crate::engine) async fn run_watchdog(
         _ = ended => return,
         error = cancellation.ignored() => lease.fail(error),
         error = cancellation.after(memory_exceeded(&engine, &lease)) => {
-            cancellation.ask().await;
+            cancellation.request_stop().await;
             error
         }
     };
@@ -63,20 +63,20 @@ pub(in crate::engine) async fn memory_exceeded(engine: &Inner, lease: &Lease) ->
 }
 
 /// Waits until the process holds far more than its limit, and this statement is the cause.
-async fn resident_memory_exceeded(engine: &Inner, own: &Arc<Account>) -> String {
-    // Most statements end before that, and need not know.
+async fn resident_memory_exceeded(engine: &Inner, account: &Arc<Account>) -> String {
+    // Most statements end before the first check.
     tokio::time::sleep(POLL_INTERVAL).await;
     let Some(limit) = engine.options.process_bytes() else { return std::future::pending().await };
     let is_alone = engine.workers.pool_count_max == 1;
     // How many checks in a row have blamed it, and what the process held at the first.
     let mut blamed = None;
     loop {
-        if let Some(held) = blamed_bytes(engine, own, limit) {
+        if let Some(held) = blamed_bytes(engine, account, limit) {
             let (polls, first) = blamed.unwrap_or((0, held));
             blamed = Some((polls + 1, first));
             // Small blocks are not counted, and another allocator counts nothing.
             let has_grown = held > first + SMALL_BYTES;
-            let is_cause = match own.held_bytes() {
+            let is_cause = match account.held_bytes() {
                 ..SMALL_BYTES => has_grown && (is_alone || polls >= UNCOUNTED_POLLS),
                 bytes => is_alone || bytes > limit || polls >= RELEASE_POLLS,
             };
@@ -92,31 +92,32 @@ async fn resident_memory_exceeded(engine: &Inner, own: &Arc<Account>) -> String 
 }
 
 /// What the process holds, if that is too much and no other statement holds more than this one.
-fn blamed_bytes(engine: &Inner, own: &Arc<Account>, limit: usize) -> Option<usize> {
+fn blamed_bytes(engine: &Inner, suspect: &Arc<Account>, limit: usize) -> Option<usize> {
     let is_candidate = |account: &Account| {
         account.is_computing() || !account.has_ended() && account.held_bytes() >= SMALL_BYTES
     };
-    if !is_candidate(own) || resident_bytes()? <= limit {
+    if !is_candidate(suspect) || resident_bytes()? <= limit {
         return None;
     }
     if let Some(release) = RELEASE_FREE_MEMORY.get() {
         release();
     }
     let mut held = resident_bytes()?;
-    // One that exceeds the limit by itself need not wait for its turn.
-    let is_rival = |other: &&Arc<Account>| !Arc::ptr_eq(other, own) && own.held_bytes() <= limit;
+    // A statement that exceeds the limit by itself fails even if another one holds more.
+    let is_rival =
+        |other: &&Arc<Account>| !Arc::ptr_eq(other, suspect) && suspect.held_bytes() <= limit;
     for other in engine.workers.accounts().iter().filter(is_rival) {
         if other.has_ended() {
-            // Nobody else fails for what a failed statement has yet to free.
+            // No other statement fails because of memory that a failed one has yet to free.
             held = held.saturating_sub(other.held_bytes());
-        } else if is_candidate(other) && other.held_bytes() > own.held_bytes() {
+        } else if is_candidate(other) && other.held_bytes() > suspect.held_bytes() {
             return None;
         }
     }
     (held > held_max_bytes(limit)).then_some(held)
 }
 
-/// A memory limit with what the program itself takes, and what operators count too late.
+/// A memory limit plus a margin for the program itself, and for what operators count too late.
 pub(in crate::engine) fn held_max_bytes(limit: usize) -> usize {
     limit.saturating_add(limit / 3 + (150 << 20))
 }

@@ -17,7 +17,7 @@ use super::allocations::{Account, RELEASE_FREE_MEMORY, charge_task, follow_tasks
 use super::planning_timeout::GRACE;
 use crate::common::error::{Error, ErrorKind, Result};
 
-/// Threads get this much stack: planning recurses.
+/// The stack size of each thread. Planning is recursive.
 const STACK_LEN_BYTES: usize = 64 << 20;
 const SHUTDOWN_WAIT: Duration = Duration::from_millis(500);
 /// How long unused pools and freed memory are kept at least.
@@ -183,8 +183,8 @@ impl Lease {
         self.account.allocated_bytes.load(Relaxed)
     }
 
-    /// Waits for the reader of a result. The reader frees batches on a thread that is not counted, so
-    /// the estimate is set back to at most `kept_bytes`.
+    /// Waits for the reader of a result. The reader frees batches on a thread that is not counted,
+    /// so the estimate is set back to at most `kept_bytes`.
     pub(in crate::engine) async fn pause<T>(
         &self,
         kept_bytes: isize,

@@ -60,7 +60,7 @@ pub(super) async fn show_attached_tables(
     Planned::from_strings([("schema", schemas), ("name", names)]).map(Some)
 }
 
-/// Refuses a statement that creates, changes or drops something in an attached database.
+/// Rejects a statement that creates, changes or drops something in an attached database.
 pub(super) fn check_attached_write(planner: &Planner<'_>, statement: &Statement) -> Result<()> {
     let (name, part_count_min) = match statement {
         Statement::CreateSchema { name, .. } => (Some(name), 2),

@@ -113,7 +113,7 @@ impl ReturnedRows {
         table: &Definition,
         request: Request<'_>,
     ) -> Result<Planned> {
-        let planner = &mut planner.with_own_types();
+        let planner = &mut planner.with_independent_types();
         planner.executor.remote = Remote::default();
         let side = target_side(planner, statement, table);
         let rows = register(

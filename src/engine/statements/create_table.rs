@@ -94,7 +94,7 @@ async fn create_plain_table(
             .await?
             .commit()
             .await?;
-        catalog.drop_own_relation(&relation_key(&name))?;
+        catalog.drop_session_relation(&relation_key(&name))?;
     } else {
         let details = TableDetails { is_temporary: table.is_temporary, ..TableDetails::default() };
         create_in_memory(planner, name, new, details).await?.commit().await?;

@@ -17,7 +17,8 @@ use crate::sql::statement::{ObjectKind, Statement as SqlStatement};
 pub enum Effect {
     /// Nothing, apart from caches.
     Read,
-    /// A setting, a variable, a prepared statement, an attached database or the transaction of the session.
+    /// A setting, a variable, a prepared statement, an attached database or the transaction of the
+    /// session.
     Setting,
     /// A temporary view or macro.
     Temporary,
@@ -54,7 +55,7 @@ pub(in crate::engine) fn effect_of(catalog: &SessionCatalog, statement: &SqlStat
         SqlStatement::CreateMacro(create) => unless_stored(create.is_temporary),
         SqlStatement::CreateView(view) => unless_stored(view.is_temporary && !view.is_materialized),
         SqlStatement::Drop(drop) if matches!(drop.kind, ObjectKind::Macro | ObjectKind::Type) => {
-            unless_stored(dropped_macros(drop).all(|name| catalog.has_own_macro(&name)))
+            unless_stored(dropped_macros(drop).all(|name| catalog.has_temporary_macro(&name)))
         }
         SqlStatement::Drop(drop) if drop.kind == ObjectKind::View => {
             unless_stored(drop.names.iter().map(|name| catalog.resolve_key(name)).all(|key| {

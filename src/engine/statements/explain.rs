@@ -115,18 +115,18 @@ async fn measure(
     mut batches: SendableRecordBatchStream,
     pool: &Arc<dyn MemoryPool>,
 ) -> Result<Run> {
-    const LOOK_EACH: Duration = Duration::from_millis(1);
+    const SAMPLE_INTERVAL: Duration = Duration::from_millis(1);
     let (since, before) = (Instant::now(), pool.reserved());
-    let (mut most, mut looks) = (0, tokio::time::interval(LOOK_EACH));
+    let (mut peak, mut ticks) = (0, tokio::time::interval(SAMPLE_INTERVAL));
     loop {
         tokio::select! {
             batch = batches.next() => match batch {
                 Some(batch) => drop(batch?),
                 None => break,
             },
-            _ = looks.tick() => {}
+            _ = ticks.tick() => {}
         }
-        most = most.max(pool.reserved().saturating_sub(before));
+        peak = peak.max(pool.reserved().saturating_sub(before));
     }
-    Ok(Run { seconds: since.elapsed().as_secs_f64(), memory_bytes: most as u64 })
+    Ok(Run { seconds: since.elapsed().as_secs_f64(), memory_bytes: peak as u64 })
 }

@@ -1,5 +1,5 @@
-//! SERIAL and identity columns. Each is a column whose default draws from a sequence of its own, and
-//! that sequence is dropped once no default uses it.
+//! SERIAL and identity columns. Each is a column whose default draws from a sequence of its own,
+//! and that sequence is dropped once no default uses it.
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -23,7 +23,7 @@ use crate::sql::statement::identity;
 use crate::sql::statement::table_names::as_location;
 
 fn has_type(catalog: &SessionCatalog, name: &str) -> bool {
-    catalog.has_own_macro(&type_key(name)) || catalog.has_stored_macro(&type_key(name))
+    catalog.has_temporary_macro(&type_key(name)) || catalog.has_stored_macro(&type_key(name))
 }
 
 pub(super) fn has_identity(catalog: &SessionCatalog, table: &CreateTable) -> bool {
@@ -86,7 +86,7 @@ async fn list_used(catalog: &SessionCatalog) -> HashSet<String> {
     tables.iter().flat_map(|(_, declared)| list_used_by(catalog, declared)).collect()
 }
 
-/// Refuses RESTART IDENTITY where it would have an effect, which a rollback could not undo.
+/// Rejects RESTART IDENTITY where it would have an effect, which a rollback could not undo.
 pub(super) fn check_no_identity(catalog: &SessionCatalog, declared: &Declarations) -> Result<()> {
     let used = list_used_by(catalog, declared);
     if catalog

@@ -87,7 +87,8 @@ pub(super) async fn append(
     Ok((staged, count))
 }
 
-/// Plans the new rows, with all columns of the table. Also returns those that the statement assigns.
+/// Plans the new rows, with all columns of the table. Also returns those that the statement
+/// assigns.
 pub(super) async fn plan_rows(
     planner: &mut Planner<'_>,
     insert: &Insert,
@@ -157,8 +158,8 @@ async fn with_bound_rows<T>(
         .await
 }
 
-/// Converts the columns of a query to the columns `assigned` of a table, and adds the defaults of the
-/// others.
+/// Converts the columns of a query to the columns `assigned` of a table, and adds the defaults of
+/// the others.
 pub(super) fn assign(
     planner: &Planner<'_>,
     query: BoundPlan,
@@ -204,8 +205,8 @@ pub(super) fn assign(
     Ok(LogicalPlan::Projection(Projection::try_new(values, Arc::new(rows))?))
 }
 
-/// Whether names are those of the columns of some files, in another order. Partition keys come last in
-/// a directory, wherever they were in the query that wrote it.
+/// Whether names are those of the columns of some files, in another order. Partition keys come last
+/// in a directory, wherever they were in the query that wrote it.
 fn are_reordered(table: &Definition, names: &[String]) -> bool {
     table.kind == TableKind::Files
         && names.len() == table.columns.len()
@@ -229,7 +230,7 @@ async fn insert_into_foreign(
             return Ok(None);
         }
         None => InsertOp::Append,
-        Some(OnConflict { resolution: Resolution::Replace, is_short: true, .. }) => {
+        Some(OnConflict { resolution: Resolution::Replace, is_shorthand: true, .. }) => {
             InsertOp::Replace
         }
         Some(_) => return Ok(None),

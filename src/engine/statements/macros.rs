@@ -64,7 +64,8 @@ pub(super) async fn create_type(
     let (mut create, mut source) = (create.clone(), request.statement.source.as_deref());
     let key = macros::type_key(&create.name);
     match create.if_exists {
-        _ if !planner.catalog.has_own_macro(&key) && !planner.catalog.has_stored_macro(&key) => {}
+        _ if !planner.catalog.has_temporary_macro(&key)
+            && !planner.catalog.has_stored_macro(&key) => {}
         IfExists::Replace => {}
         IfExists::Keep => return Ok(Planned::done()),
         IfExists::Fail => {
@@ -138,7 +139,7 @@ pub(super) fn reset_variable(planner: &Planner<'_>, name: &str) -> Result<Planne
 pub(super) fn drops_macros(catalog: &SessionCatalog, drop: &DropObjects) -> bool {
     drop.kind == ObjectKind::Type
         || dropped_macros(drop)
-            .all(|name| catalog.has_own_macro(&name) || catalog.has_stored_macro(&name))
+            .all(|name| catalog.has_temporary_macro(&name) || catalog.has_stored_macro(&name))
 }
 
 pub(super) fn drop_macros(
@@ -147,7 +148,7 @@ pub(super) fn drop_macros(
     drop: &DropObjects,
 ) -> Result<Planned> {
     let mut stored: Vec<String> =
-        dropped_macros(drop).filter(|name| !catalog.has_own_macro(name)).collect();
+        dropped_macros(drop).filter(|name| !catalog.has_temporary_macro(name)).collect();
     let missing: Vec<String> =
         stored.extract_if(.., |name| !catalog.has_stored_macro(name)).collect();
     if let Some(name) = missing.iter().find_map(|name| macros::type_name(name))

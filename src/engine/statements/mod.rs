@@ -104,7 +104,8 @@ pub(super) async fn dispatch(
     Ok(planned)
 }
 
-/// The handlers are boxed, so that a statement does not allocate and copy the largest of their futures.
+/// The handlers are boxed, so that a statement does not allocate and copy the largest of their
+/// futures.
 async fn run_handler(planner: &mut Planner<'_>, request: Request<'_>) -> Result<Planned> {
     let (catalog, statement) = (planner.catalog, &request.statement.parsed);
     match statement {

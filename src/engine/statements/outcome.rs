@@ -1,4 +1,4 @@
-//! Says in words what a statement did, for the log of a job.
+//! Describes what a statement did, for the log of a job.
 
 use datafusion::arrow::array::AsArray;
 use datafusion::arrow::compute::cast;

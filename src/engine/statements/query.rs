@@ -88,8 +88,8 @@ async fn execute_command(
     Ok(Planned { kind, ..Planned::from_plan(plan, None) })
 }
 
-/// Returns the lower-case name of the setting that a plan changes. Resource limits are set by whoever
-/// starts the process, never by a statement.
+/// Returns the lower-case name of the setting that a plan changes. Resource limits are set by
+/// whoever starts the process, never by a statement.
 fn check_setting(plan: &LogicalPlan) -> Result<Option<String>> {
     let name = match plan {
         LogicalPlan::Statement(LogicalStatement::SetVariable(set)) => {

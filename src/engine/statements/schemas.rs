@@ -28,7 +28,7 @@ pub(super) fn create_schema(
     let name = match &name_parts(name)[..] {
         [.., schema] if schema.value.contains('.') => return Err(invalid()),
         [schema] => normalize(schema),
-        [database, schema] if catalog.is_own_database(database) => normalize(schema),
+        [database, schema] if catalog.is_session_database(database) => normalize(schema),
         _ => return Err(invalid()),
     };
     let exists = catalog.schema_names().iter().any(|known| is_same_name(known, &name));
@@ -36,7 +36,8 @@ pub(super) fn create_schema(
         _ if is_same_name(&name, MAIN_SCHEMA) => {}
         Some(snapshot) => snapshot.catalog.commit(None, executor, |now| {
             if now.files_in_schema(&name).any(|file| file.kind == Kind::Schema) {
-                // Not an error, because scripts for earlier versions create their schemas on each run.
+                // Not an error, because scripts for earlier versions create their schemas on each
+                // run.
                 if !if_not_exists {
                     executor
                         .notes

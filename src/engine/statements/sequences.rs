@@ -64,7 +64,8 @@ pub(super) async fn drop_sequences(
             key => return Err(undefined_sequence(&key?)),
         }
     }
-    let stored: Vec<&String> = keys.iter().filter(|key| !catalog.has_own_sequence(key)).collect();
+    let stored: Vec<&String> =
+        keys.iter().filter(|key| !catalog.has_temporary_sequence(key)).collect();
     match catalog.snapshot().filter(|_| !stored.is_empty()) {
         Some(snapshot) => snapshot.catalog.commit(None, &planner.executor, |now| {
             let entries = stored.iter().filter_map(|key| now.sequences.get(*key));

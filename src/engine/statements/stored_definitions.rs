@@ -31,7 +31,7 @@ pub(super) fn store_view(
     persistent.commit(None, &planner.executor, |now| {
         now.create_relation(Kind::View, key, text, if_exists)
     })?;
-    catalog.drop_own_relation(key)
+    catalog.drop_session_relation(key)
 }
 
 pub(super) fn store_macros(
@@ -44,11 +44,11 @@ pub(super) fn store_macros(
     let text = |(_, statement): &NewMacro| {
         definition_text(planner.resolver(), Kind::Macro, statement, source, &persistent.store)
     };
-    let strings = macros.iter().map(text).collect::<Result<Vec<_>>>()?;
+    let definition_texts = macros.iter().map(text).collect::<Result<Vec<_>>>()?;
     let keys = || macros.iter().map(|((key, _), _)| key);
     persistent.commit(None, &planner.executor, |now| {
         let mut changes = Vec::new();
-        for (key, text) in keys().zip(strings) {
+        for (key, text) in keys().zip(definition_texts) {
             changes.extend(now.create_macro(key, text, if_exists, &changes)?);
         }
         Ok(changes)

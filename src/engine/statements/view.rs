@@ -111,7 +111,8 @@ pub(super) async fn check_query(planner: &mut Planner<'_>, query: Query) -> Resu
         .await
 }
 
-/// Gives the view with this key an unused name. A materialized one is computed again when it is read.
+/// Gives the view with this key an unused name. A materialized one is computed again when it is
+/// read.
 pub(super) fn rename_view(
     catalog: &SessionCatalog,
     executor: &Executor,

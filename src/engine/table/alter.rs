@@ -38,13 +38,13 @@ impl Definition {
         (name, rows): (&ObjectName, Arc<dyn TableProvider>),
         alteration: &Alteration,
     ) -> Result<NewTable> {
-        let mut own = planner.with_own_types();
-        own.executor.remote = Remote::default();
-        own.catalog.default_schema().logical_types.set(&rows, self.logical_types());
+        let mut nested = planner.with_independent_types();
+        nested.executor.remote = Remote::default();
+        nested.catalog.default_schema().logical_types.set(&rows, self.logical_types());
         let alias = name_parts(name).pop().filter(|_| as_location(name).is_none());
         let alias = alias.map(|alias| build::alias_in_schema(alias, other_schema(name)));
-        let table = build::table(own.add_hidden_table(rows), None, alias);
-        let (plan, types) = own
+        let table = build::table(nested.add_hidden_table(rows), None, alias);
+        let (plan, types) = nested
             .plan_part(alteration.select_rows(table).into(), async |planner, bound| {
                 let (query, types) = planner.logical_with_types(&bound.statement).await?;
                 Ok((planner.runnable(&query, true).await?, types))

@@ -106,13 +106,15 @@ impl Definition {
     /// The column with exactly this name, or else one that differs in case.
     pub(in crate::engine) fn find_column(&self, name: &str) -> Result<usize> {
         let names = || self.schema.fields().iter().map(|field| field.name().as_str());
-        let found = names().position(|own| own == name);
-        found.or_else(|| names().position(|own| is_same_name(own, name))).ok_or_else(|| {
-            Error::undefined_column(name).hint(match nearest(name, names()) {
-                Some(nearest) => format!("did you mean {nearest}?"),
-                None => format!("DESCRIBE {} lists the columns", self.name),
-            })
-        })
+        let found = names().position(|candidate| candidate == name);
+        found.or_else(|| names().position(|candidate| is_same_name(candidate, name))).ok_or_else(
+            || {
+                Error::undefined_column(name).hint(match nearest(name, names()) {
+                    Some(nearest) => format!("did you mean {nearest}?"),
+                    None => format!("DESCRIBE {} lists the columns", self.name),
+                })
+            },
+        )
     }
 
     /// The columns that a statement assigns by these names.

@@ -141,7 +141,7 @@ impl MemoryWriter {
             .with_bounds(Arc::clone(&self.session.bounds)))
     }
 
-    /// Stages its rows, in the place of the old ones or after them.
+    /// Stages its rows, in place of the old ones or after them.
     fn stage_rows(mut self, replaces: bool, load: Option<Load>) -> Result<Staged> {
         let schema = ZonedTable::stored(&self.table).schema();
         let rows = self.rows.take()?.into_iter().map(|batch| with_schema(batch, &schema));

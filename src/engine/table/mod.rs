@@ -81,7 +81,7 @@ pub(super) trait Appender {
 pub(super) struct Staged(Box<dyn FnOnce() -> Result<()> + Send>);
 
 impl Staged {
-    /// `commit` must pass the commit gate. It runs on a thread that may block.
+    /// `commit` must pass the commit point. It runs on a thread that may block.
     fn new(commit: impl FnOnce() -> Result<()> + Send + 'static) -> Self {
         Staged(Box::new(commit))
     }

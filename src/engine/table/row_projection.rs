@@ -45,10 +45,10 @@ impl RowProjection {
         let rows: Arc<dyn TableProvider> = Arc::new(EmptyTable::new(Arc::new(schema)));
         let types = inputs.iter().map(|idx| table.columns[*idx].logical_type.clone()).collect();
         planner.catalog.default_schema().logical_types.set(&rows, types);
-        let mut own = planner.detached();
-        let rows = build::table(own.add_hidden_table(rows), None, None);
+        let mut detached = planner.detached();
+        let rows = build::table(detached.add_hidden_table(rows), None, None);
         let items = values.into_iter().map(|(name, value)| build::item(value, build::name(name)));
-        let plan = own.bind_part(build::select_from(items, rows).into()).await?;
+        let plan = detached.bind_part(build::select_from(items, rows).into()).await?;
         let mut compiled = RowProjection { used_columns: Vec::new(), projections: Vec::new() };
         let state = planner.executor.bounds.apply(planner.catalog.context().state());
         compiled.add_plan(&state.optimize(&plan)?, &state)?;

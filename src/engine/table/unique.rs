@@ -92,17 +92,17 @@ impl KeyCheck {
         if added.batch_lens().next().is_none() {
             return Ok(());
         }
-        let mut own = planner.detached();
-        own.executor.cancellation = planner.executor.cancellation.clone();
+        let mut detached = planner.detached();
+        detached.executor.cancellation = planner.executor.cancellation.clone();
         let added: Arc<dyn TableProvider> = Arc::new(added);
         for key in &self.keys {
             let query = self.select_duplicate(&key.columns, &added, &old)?;
-            let plan = own.physical(own.catalog.context().state(), &query).await;
+            let plan = detached.physical(detached.catalog.context().state(), &query).await;
             let plan = plan.map_err(|unplanned| match unplanned {
                 Unplanned::Failed(error) => error,
                 Unplanned::Needs(_) => Error::internal("a table with a key was sampled"),
             })?;
-            let found = own.executor.collect(plan).await?.concat();
+            let found = detached.executor.collect(plan).await?.concat();
             if let Some(batch) = found.iter().find(|batch| batch.num_rows() > 0) {
                 let values = format_row(&batch.columns()[..key.columns.len()], 0);
                 let (key, table) = (key.to_sql(&self.schema), &self.table);

@@ -76,7 +76,8 @@ impl Validator {
         Ok(RecordBatch::try_new(rows.schema(), columns)?)
     }
 
-    /// Fails if one of these complete rows violates NOT NULL or CHECK. A condition that is NULL passes.
+    /// Fails if one of these complete rows violates NOT NULL or CHECK. A condition that is NULL
+    /// passes.
     pub(in crate::engine) fn check(&self, rows: &RecordBatch) -> Result<()> {
         self.schema
             .fields()
@@ -115,7 +116,7 @@ fn cast_to_column(value: SqlExpr, column: &TargetColumn, state: &SessionState) -
     let name = column
         .logical_type
         .as_ref()
-        .map_or_else(|| sql_type_name(data_type), |own| own.sql_name(data_type));
+        .map_or_else(|| sql_type_name(data_type), |declared| declared.sql_name(data_type));
     match parse_sql_type(&name, state, |_| {}) {
         Some(sql_type) => build::cast(value, sql_type),
         None => value,

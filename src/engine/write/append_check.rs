@@ -27,12 +27,12 @@ use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
 use crate::values::parse::{DateOrder, Notation};
 
-/// The format of the first file with rows in a folder, by its name.
+/// The format of the first file with rows in a directory, by its name.
 pub(crate) fn format(directory: &Path, changes: &DirectoryChanges) -> Option<OutputFormat> {
     format_of(&first_data_file(directory, changes)?)
 }
 
-/// The first file in a folder whose name says that it has rows.
+/// The first file in a directory whose name says that it has rows.
 pub(super) fn first_data_file(directory: &Path, changes: &DirectoryChanges) -> Option<PathBuf> {
     first_file(directory, changes, &|file| format_of(file).is_some())
 }
@@ -47,7 +47,7 @@ fn format_of(file: &Path) -> Option<OutputFormat> {
     })
 }
 
-/// The first such file that a reader finds; those of partitions come before what lies beside them.
+/// The first such file that a reader finds. Files in partitions come before the files beside them.
 fn first_file(
     directory: &Path,
     changes: &DirectoryChanges,
@@ -65,7 +65,7 @@ fn first_file(
     })
 }
 
-/// Refuses other partition keys than those of the files in a folder.
+/// Rejects other partition keys than those of the files in a directory.
 pub(crate) fn check_keys(
     directory: &Path,
     changes: &DirectoryChanges,
@@ -88,7 +88,7 @@ pub(super) fn first_object(directory: &StoreDirectory) -> Option<(&str, OutputFo
     with_rows.min_by_key(|(name, _)| !name.contains('='))
 }
 
-/// Refuses other partition keys than the `existing` ones of the target `shown`.
+/// Rejects other partition keys than the `existing` ones of the target `shown`.
 pub(super) fn check_same_keys(shown: &str, existing: &[String], keys: &[String]) -> Result<()> {
     let there = existing.join(", ");
     let error = match there.as_str() {
@@ -139,8 +139,8 @@ pub(super) fn first_parquet_object(
     Ok(first.map(SourceFile::object))
 }
 
-/// Makes new files look like an existing Parquet `file` of a directory. Refuses columns that have no
-/// common type with those of that file.
+/// Makes new files look like an existing Parquet `file` of a directory. Rejects columns that have
+/// no common type with those of that file.
 pub(super) fn match_existing_file(
     directory: &Path,
     file: Option<SourceFile>,
@@ -159,7 +159,7 @@ pub(super) fn match_existing_file(
         let Some(new) = same.map(|field| field.data_type()) else { continue };
         let old = there.data_type();
         options.nanosecond_types.extend(has_nanoseconds(old).then(|| new.clone()));
-        // Of the others, readers make more alike than they are written.
+        // Readers can merge other pairs of types even if they are written differently.
         let is_sure = old.is_nested() != new.is_nested() || old.is_decimal() && new.is_decimal();
         // Most other readers have no decimals of more than 38 digits.
         let is_wide = |data_type: &DataType| matches!(data_type, DataType::Decimal256(..));
@@ -176,21 +176,21 @@ pub(super) fn match_existing_file(
     Ok(())
 }
 
-/// Refuses CSV files that are read in another way than new ones are written.
+/// Rejects CSV files that are read in another way than new ones are written.
 pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
-    let (said, shown) = (&dataset.options.format.csv, path.display());
+    let (specified, shown) = (&dataset.options.format.csv, path.display());
     let mut layouts = dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.csv());
     let options = [
         ("delim", layouts.any(|csv| !csv.dialect.is_writable())),
-        ("decimal", said.notation.decimal != Notation::default().decimal),
-        ("dateformat", said.notation.date_format.is_some()),
-        ("timestampformat", said.notation.timestamp_format.is_some()),
-        ("skip", said.skip_lines.is_some_and(|count| count > 0)),
-        ("skip_footer", said.skip_footer.is_some_and(|count| count > 0)),
-        ("comment", said.comment.flatten().is_some()),
-        ("quote", said.quote.is_some_and(|quote| quote != Some(b'"'))),
-        ("escape", said.escape.flatten().is_some_and(|escape| escape != b'"')),
-        ("encoding", said.encoding.is_some_and(|encoding| encoding.name() != "UTF-8")),
+        ("decimal", specified.notation.decimal != Notation::default().decimal),
+        ("dateformat", specified.notation.date_format.is_some()),
+        ("timestampformat", specified.notation.timestamp_format.is_some()),
+        ("skip", specified.skip_lines.is_some_and(|count| count > 0)),
+        ("skip_footer", specified.skip_footer.is_some_and(|count| count > 0)),
+        ("comment", specified.comment.flatten().is_some()),
+        ("quote", specified.quote.is_some_and(|quote| quote != Some(b'"'))),
+        ("escape", specified.escape.flatten().is_some_and(|escape| escape != b'"')),
+        ("encoding", specified.encoding.is_some_and(|encoding| encoding.name() != "UTF-8")),
     ];
     let has_decimal_comma = |column: &&ColumnSpec| column.notation.decimal != b'.';
     let numbers = dataset.columns.iter().find(has_decimal_comma);
@@ -217,7 +217,7 @@ pub(crate) fn check_notation(path: &Path, dataset: &Dataset) -> Result<()> {
         .hint("convert it first: COPY (FROM 'directory') TO 'new/' (FORMAT parquet)"))
 }
 
-/// Refuses fractional numbers for a CSV column with decimal commas: 1.125 would read back as
+/// Rejects fractional numbers for a CSV column with decimal commas: 1.125 would read back as
 /// 1125. `names` are the names under which the columns of the plan are written.
 pub(super) async fn check_appended_numbers(
     planner: &Planner<'_>,

@@ -27,9 +27,9 @@ impl Target {
             #[cfg(feature = "delta")]
             DirectoryKind::Delta(_) => return None,
         };
-        let own =
+        let target_files =
             || ExistingFiles { directory: self.path.clone(), first: kind.first_file(&self.path) };
-        self.find_enclosing_dataset().or_else(|| exists.then(own))
+        self.find_enclosing_dataset().or_else(|| exists.then(target_files))
     }
 
     fn find_enclosing_dataset(&self) -> Option<ExistingFiles> {

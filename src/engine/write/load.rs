@@ -42,7 +42,8 @@ impl LoadedColumns {
         self.stored.iter().any(|field| is_same_name(field.name(), name))
     }
 
-    /// Compares the columns of the query with those of the target, and adds the missing ones as NULL.
+    /// Compares the columns of the query with those of the target, and adds the missing ones as
+    /// NULL.
     pub(super) fn complete(
         &self,
         (query, names): (LogicalPlan, &mut Vec<String>),

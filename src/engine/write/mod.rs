@@ -136,7 +136,7 @@ impl DirectoryKind {
         Some(keys.into_iter().map(|(key, _)| key).collect())
     }
 
-    /// Refuses other partition keys than those of the existing files.
+    /// Rejects other partition keys than those of the existing files.
     fn check_keys(&self, path: &Path, keys: &[String], format: OutputFormat) -> Result<()> {
         let directory = match self {
             DirectoryKind::Local(changes) => {
@@ -321,7 +321,8 @@ impl Target {
     }
 
     /// The target of an INSERT into a dataset, which must be one directory. Rows are cast to the
-    /// columns of `dataset`, and must keep the types that queries see, which are those of `inferred`.
+    /// columns of `dataset`, and must keep the types that queries see, which are those of
+    /// `inferred`.
     pub(super) fn from_dataset(
         path: PathBuf,
         dataset: &Dataset,
@@ -444,8 +445,8 @@ impl Target {
         Ok(())
     }
 
-    /// The schema of rows with these logical types, with marks on the JSON that is written as it is.
-    /// A column that a directory declares as JSON would read a quoted number back as a string.
+    /// The schema of rows with these logical types, with marks on the JSON that is written as it
+    /// is. A column that a directory declares as JSON would read a quoted number back as a string.
     pub(super) fn mark_json(
         &self,
         runtime: &SessionRuntime,

@@ -125,9 +125,9 @@ impl RefusedValues {
         let in_files = find_candidates(&self.inputs, stored).into_iter();
         let found = in_files.filter(|(input, _)| !is_stream(input)).find_map(|(input, column)| {
             let searched = with_majority(column, stored);
-            let own = input.dataset.find_string(&searched, text, commit_point)?;
+            let located = input.dataset.find_string(&searched, text, commit_point)?;
             let cause = is_usual(column).then(|| input.dataset.find_stray_value(column));
-            Some(Origin::new(input, column, cause.flatten().unwrap_or(own)))
+            Some(Origin::new(input, column, cause.flatten().unwrap_or(located)))
         });
         let is_cause = |origin: &&Origin| origin.value.text == text || is_usual(&origin.column);
         found.or_else(|| self.in_streams.iter().find(is_cause).cloned())
@@ -201,7 +201,7 @@ fn suggest_conversion(
         );
         return format!("correct the value, or read values that do not fit as NULL: {call}");
     }
-    match infer_type(text).and_then(|own| widen_without_strings(stored, &own)) {
+    match infer_type(text).and_then(|inferred| widen_without_strings(stored, &inferred)) {
         Some(wider) if wider != *stored => {
             format!("to widen the column: CAST({name} AS {})", sql_type_name(&wider))
         }

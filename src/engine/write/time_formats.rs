@@ -25,9 +25,9 @@ pub(super) fn format_times(
     let to_char = planner.catalog.context().udf("to_char")?;
     let keys = target.directory.as_ref().map_or(&[][..], |directory| &directory.keys);
     let items = plan.schema().iter().zip(names).map(|((table, field), name)| {
-        let (column, own) =
+        let (column, data_type) =
             (Expr::Column(Column::from((table, field))), decoded(field.data_type()));
-        let format = match own {
+        let format = match data_type {
             _ if keys.iter().any(|key| key.to_lowercase() == name.to_lowercase()) => None,
             DataType::Date32 | DataType::Date64 => options.date_format.as_ref(),
             DataType::Timestamp(..) => options.timestamp_format.as_ref(),
@@ -37,7 +37,7 @@ pub(super) fn format_times(
         // The fractions of `strftime`, as chrono spells them.
         let format = lit(format.replace("%f", "%6f").replace("%g", "%3f"));
         to_char
-            .call(vec![cast(column, own.clone()), format])
+            .call(vec![cast(column, data_type.clone()), format])
             .alias_qualified(table.cloned(), field.name())
     });
     let items: Vec<Expr> = items.collect();

@@ -32,7 +32,7 @@ use crate::output::OutputFormat;
 use crate::output::partition::names::is_varchar_key;
 use crate::values::parse::{DateOrder, Notation};
 
-/// Checks the rows of one write. Only columns whose type in the query is in doubt are looked at.
+/// Checks the rows of one write. Only columns whose type in the query is in doubt are checked.
 #[derive(Debug, Clone)]
 pub(super) struct TypeGuard {
     columns: Vec<GuardedColumn>,
@@ -168,12 +168,13 @@ fn collect_evidence(stored: &Dataset, column: &ColumnSpec) -> Option<Evidence> {
     let (mut all, mut has_values) = (Evidence::default(), column.data_type.is_nested());
     for layout in stored.files.iter().filter_map(|file| file.layout.as_ref().ok()) {
         let Some(position) = layout.position_of_column(column) else { continue };
-        let own = &layout.columns[position];
-        match &own.found {
+        let file_column = &layout.columns[position];
+        match &file_column.found {
             Found::Sniffed(evidence) => all.merge(evidence),
             Found::Typed(DataType::Null) => {}
             Found::Typed(_) => {
-                has_values |= layout.parquet().is_none_or(|footer| !footer.is_all_null(&own.name));
+                has_values |=
+                    layout.parquet().is_none_or(|footer| !footer.is_all_null(&file_column.name));
             }
         }
     }
@@ -285,7 +286,9 @@ impl GuardedColumn {
                     return false;
                 }
                 passed.insert(text.to_string());
-                infer_key_type(text).and_then(|own| widen_without_strings(stored, &own)).is_none()
+                infer_key_type(text)
+                    .and_then(|inferred| widen_without_strings(stored, &inferred))
+                    .is_none()
             }),
         };
         Ok(refused.map_or_else(|| Ok(Arc::clone(given)), |text| Err(text.to_string())))

@@ -49,7 +49,8 @@ enum Unpublished {
 }
 
 impl Target {
-    /// Writes all rows. It prepares before it asks for the first, whose query must not have started.
+    /// Writes all rows. It prepares before it asks for the first, whose query must not have
+    /// started.
     pub(in crate::engine) async fn stage(
         mut self,
         planner: &Planner<'_>,
@@ -127,7 +128,8 @@ impl StagedWrite {
         }
     }
 
-    /// Publishes the files, and returns the count of their rows or the statistics of each. It blocks.
+    /// Publishes the files, and returns the count of their rows or the statistics of each. It
+    /// blocks.
     pub(in crate::engine) fn commit(self) -> Result<RecordBatch> {
         let Executor { notes, cancellation, runtime, .. } = &self.executor;
         let written = match self.files {
@@ -168,7 +170,7 @@ async fn fill(
             }
         };
         if sender.send(part).await.is_err() {
-            // The writer has stopped: it says why.
+            // The writer has stopped, and returns the reason.
             break;
         }
     }
@@ -227,7 +229,7 @@ impl Directory {
     }
 }
 
-/// Writes rows, and completes its files if they came to their end.
+/// Writes rows, and completes its files only if it receives the end of the stream.
 enum Writer {
     File { file: OutputFile, format: OutputFormat, rows: Box<dyn crate::output::RowWriter> },
     Directory { files: Box<PartitionedWriter>, guard: Option<TypeGuard>, commit_point: CommitPoint },
@@ -294,7 +296,7 @@ impl Writer {
     }
 }
 
-/// What the writer gets; without an end nothing is published.
+/// A message to the writer. Without the end of the stream, nothing is published.
 enum Part {
     Rows(RecordBatch),
     End,
@@ -310,7 +312,7 @@ pub(in crate::engine) fn result_schema(
 
 pub(in crate::engine) fn counted(row_count: i64) -> Result<RecordBatch> {
     let counts: ArrayRef = Arc::new(Int64Array::from(vec![row_count]));
-    answer(vec![("count", counts)])
+    result_batch(vec![("count", counts)])
 }
 
 fn statistics(written: &[Written]) -> Result<RecordBatch> {
@@ -320,7 +322,7 @@ fn statistics(written: &[Written]) -> Result<RecordBatch> {
     let numbers = |number: fn(&Written) -> u64| -> ArrayRef {
         Arc::new(Int64Array::from_iter_values(written.iter().map(|file| number(file) as i64)))
     };
-    answer(vec![
+    result_batch(vec![
         ("filename", strings(|file| &file.path)),
         ("count", numbers(|file| file.row_count)),
         ("file_size_bytes", numbers(|file| file.len_bytes)),
@@ -328,7 +330,7 @@ fn statistics(written: &[Written]) -> Result<RecordBatch> {
     ])
 }
 
-fn answer(columns: Vec<(&str, ArrayRef)>) -> Result<RecordBatch> {
+fn result_batch(columns: Vec<(&str, ArrayRef)>) -> Result<RecordBatch> {
     RecordBatch::try_from_iter(columns)
         .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
 }

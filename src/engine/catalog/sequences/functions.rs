@@ -38,7 +38,7 @@ impl SessionCatalog {
         let Some((function, args)) = call else { return Ok(None) };
         // A function or macro of the user takes precedence.
         if self.context().udf(function).is_ok_and(|it| !it.inner().is::<SequenceFunction>())
-            || self.has_own_macro(function)
+            || self.has_temporary_macro(function)
             || self.has_stored_macro(function)
         {
             return Ok(None);
@@ -145,8 +145,8 @@ impl ScalarUDFImpl for SequenceFunction {
         Ok(DataType::Int64)
     }
 
-    /// Removes the argument. DataFusion takes a call whose arguments are all constants for a constant,
-    /// and would drop a sort by it.
+    /// Removes the argument. DataFusion takes a call whose arguments are all constants for a
+    /// constant, and would drop a sort by it.
     fn simplify(
         &self,
         args: Vec<LogicalExpr>,

@@ -30,12 +30,12 @@ pub(in crate::engine) struct SessionSequences {
 
 impl SessionSchema {
     fn next_values(&self, key: &str, count: usize) -> Result<Vec<i64>> {
-        let mut own = self.sequences.lock();
-        let values = match own.temporary.get_mut(key) {
+        let mut sequences = self.sequences.lock();
+        let values = match sequences.temporary.get_mut(key) {
             Some(sequence) => sequence.advance(count)?,
             None => self.next_stored_values(key, count)?,
         };
-        own.current.extend(values.last().map(|last| (key.to_string(), *last)));
+        sequences.current.extend(values.last().map(|last| (key.to_string(), *last)));
         Ok(values)
     }
 
@@ -65,8 +65,9 @@ impl SessionSchema {
 impl SessionCatalog {
     /// All valid sequences, and whether each ends with the session.
     pub(in crate::engine) fn sequences(&self) -> Vec<(Sequence, bool)> {
-        let own = self.default_schema().sequences.lock().temporary.clone();
-        let mut found: Vec<_> = own.into_values().map(|sequence| (sequence, true)).collect();
+        let session_sequences = self.default_schema().sequences.lock().temporary.clone();
+        let mut found: Vec<_> =
+            session_sequences.into_values().map(|sequence| (sequence, true)).collect();
         for entry in self.snapshot().iter().flat_map(|now| now.definitions.sequences.values()) {
             if let Ok(Object::Sequence(sequence)) = &entry.object {
                 found.push((Sequence::clone(sequence), false));
@@ -75,19 +76,19 @@ impl SessionCatalog {
         found
     }
 
-    pub(in crate::engine) fn has_own_sequence(&self, key: &str) -> bool {
+    pub(in crate::engine) fn has_temporary_sequence(&self, key: &str) -> bool {
         self.default_schema().sequences.lock().temporary.contains_key(key)
     }
 
     pub(in crate::engine) fn has_sequence(&self, key: &str) -> bool {
-        self.has_own_sequence(key)
+        self.has_temporary_sequence(key)
             || self.snapshot().is_some_and(|now| now.definitions.sequences.contains_key(key))
     }
 
     pub(in crate::engine) fn forget_sequence(&self, key: &str) {
-        let mut own = self.default_schema().sequences.lock();
-        own.temporary.remove(key);
-        own.current.remove(key);
+        let mut sequences = self.default_schema().sequences.lock();
+        sequences.temporary.remove(key);
+        sequences.current.remove(key);
     }
 
     /// The name with its schema, which is the current one unless it is written.

@@ -30,7 +30,7 @@ impl InferredColumn {
     /// The override that gives it one of its alternatives, unless its type is settled.
     pub(super) fn override_for(&self, data_type: &DataType) -> Option<Override> {
         let mut alternatives = self.alternatives();
-        let position = alternatives.iter().position(|own| own == data_type)?;
+        let position = alternatives.iter().position(|candidate| candidate == data_type)?;
         match self.inference {
             Inference::Converted { is_final: true }
             | Inference::MostlyTyped(_)
@@ -56,10 +56,10 @@ impl InferredColumn {
     }
 
     fn has_type(&self, data_type: &DataType) -> bool {
-        let own = self.field().data_type();
-        own == data_type
-            || own.is_string() && data_type.is_string()
-            || own.is_numeric() && data_type.is_numeric()
+        let current = self.field().data_type();
+        current == data_type
+            || current.is_string() && data_type.is_string()
+            || current.is_numeric() && data_type.is_numeric()
     }
 }
 
@@ -91,8 +91,8 @@ impl InferredColumns for Inputs {
         };
         let ids: Vec<usize> = (0..self.columns.len()).filter(is_source).collect();
         let common =
-            ids.iter().map(|id| self.columns[*id].alternatives()).reduce(|mut common, own| {
-                common.retain(|data_type| own.contains(data_type));
+            ids.iter().map(|id| self.columns[*id].alternatives()).reduce(|mut common, next| {
+                common.retain(|data_type| next.contains(data_type));
                 common
             });
         (ids, common.unwrap_or_default())
@@ -102,7 +102,10 @@ impl InferredColumns for Inputs {
 impl Inputs {
     /// The need for the requested types, or the binder's error if no column can change its type.
     /// `None` if there are no requests.
-    pub(in crate::engine) fn answer_requests(&self, requests: &[TypeRequest]) -> Option<Unplanned> {
+    pub(in crate::engine) fn resolve_requests(
+        &self,
+        requests: &[TypeRequest],
+    ) -> Option<Unplanned> {
         let first = requests.first()?;
         let change =
             |request: &TypeRequest| self.columns[request.column].read_as(&request.data_type);

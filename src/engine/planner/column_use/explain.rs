@@ -57,7 +57,7 @@ impl InferredColumn {
     }
 }
 
-/// Says that string operations see converted values.
+/// Reports that string operations see converted values.
 pub(super) fn report_both_ways(column: &InferredColumn) {
     let (name, inferred) = (column.name(), sql_type_name(column.field().data_type()));
     let effect = match column.is_padded_key() {
@@ -72,8 +72,8 @@ pub(super) fn report_both_ways(column: &InferredColumn) {
     column.dataset.notes.add(NoteKind::Widened, message);
 }
 
-/// Says that strings are cast to numbers for a comparison, which makes `'0737'` equal to 737. That
-/// must not choose the rows that a statement changes.
+/// Reports that strings are cast to numbers for a comparison, which makes `'0737'` equal to 737.
+/// That must not choose the rows that a statement changes.
 pub(super) fn report_compared_as_number(column: &InferredColumn, changes_rows: bool) -> Result<()> {
     let (name, inferred) = (column.name(), column.field().data_type());
     let cause = format!(
@@ -89,7 +89,7 @@ pub(super) fn report_compared_as_number(column: &InferredColumn, changes_rows: b
     Ok(())
 }
 
-/// Says that a table gets the strings of a column that queries see converted.
+/// Reports that a table gets the strings of a column that queries see converted.
 pub(super) fn report_stored(column: &InferredColumn, usage: &Usage) {
     if let Inference::AsWritten { inferred, .. } = &column.inference
         && column.is_only_stored(usage)
@@ -103,7 +103,7 @@ pub(super) fn report_stored(column: &InferredColumn, usage: &Usage) {
     }
 }
 
-/// Says that a column of numbers or dates is sorted or compared as strings.
+/// Reports that a column of numbers or dates is sorted or compared as strings.
 pub(super) fn report_order(column: &InferredColumn, usage: &Usage) {
     let has = |how: Use| usage.has(column.origin, &how);
     let cause = match &column.inference {

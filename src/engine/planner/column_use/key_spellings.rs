@@ -37,13 +37,16 @@ pub(super) fn restore_spellings(
     }
     let mut replaced_count = 0;
     let mut replace = |operation: Expr| {
-        let own: Vec<_> = lookups.iter().filter(|(site, _)| site.operation == operation).collect();
-        operation.map_children(|child| match own.iter().find(|(site, _)| site.operand == child) {
-            Some((_, lookup)) => {
-                replaced_count += 1;
-                Ok(Transformed::yes(lookup.clone()))
+        let matching: Vec<_> =
+            lookups.iter().filter(|(site, _)| site.operation == operation).collect();
+        operation.map_children(|child| {
+            match matching.iter().find(|(site, _)| site.operand == child) {
+                Some((_, lookup)) => {
+                    replaced_count += 1;
+                    Ok(Transformed::yes(lookup.clone()))
+                }
+                None => Ok(Transformed::no(child)),
             }
-            None => Ok(Transformed::no(child)),
         })
     };
     let rewritten = plan

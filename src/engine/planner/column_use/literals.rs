@@ -1,4 +1,4 @@
-//! Tells whether a string literal next to a converted column is a SQL value, such as
+//! Determines whether a string literal next to a converted column is a SQL value, such as
 //! `'2024-01-15'`, or a string from the file, such as `'15 Jan 2024'`.
 
 use datafusion::arrow::datatypes::DataType;

@@ -6,7 +6,7 @@
 //! ```text
 //! bind with the inferred types -> the binder requests other types -> open with those, bind again
 //!                              -> lineage finds a string use      -> open as VARCHAR, bind again
-//!                              -> a field meets a typed column    -> open with that type, bind again
+//!                              -> a field meets a typed column    -> open as that type, bind again
 //! ```
 //!
 //! A column has one type in a statement. If only the inferred type works, it stays, with a note.
@@ -290,8 +290,11 @@ impl Inputs {
             return Ok(plan);
         }
         let traced: BTreeSet<Origin> = self.columns.iter().map(|column| column.origin).collect();
-        let mut usage =
-            Usage::of(Some(&plan), &writes.queries, self.tracing(&traced, writes.changes_rows));
+        let mut usage = Usage::analyze(
+            Some(&plan),
+            &writes.queries,
+            self.tracing(&traced, writes.changes_rows),
+        );
         let has_own_target = declares_columns(&self.statement);
         if has_own_target {
             usage.stored.clear();
@@ -316,12 +319,13 @@ impl Inputs {
         string_requests.retain(|request| {
             respelled.is_none() || !self.columns[request.column].has_lookup(&usage)
         });
-        if let Some(unplanned) = self.answer_requests(&string_requests) {
+        if let Some(unplanned) = self.resolve_requests(&string_requests) {
             return Err(unplanned);
         }
         if self.may_type_fields {
-            let own = has_own_target.then(|| AssignedQuery::from_statement(&plan)).flatten();
-            let queries = if own.is_some() { own.as_slice() } else { writes.queries.as_slice() };
+            let declared = has_own_target.then(|| AssignedQuery::from_statement(&plan)).flatten();
+            let queries =
+                if declared.is_some() { declared.as_slice() } else { writes.queries.as_slice() };
             let changes = self.type_fields(&plan, queries, writes.changes_rows)?;
             if !changes.is_empty() {
                 return Err(Unplanned::Needs(Need::Types(changes)));
@@ -391,11 +395,11 @@ fn inference_of(
     expected_columns: &[Field],
 ) -> Option<Inference> {
     let converted = |is_final| Some(Inference::Converted { is_final });
-    let own = dataset.schema.field(column);
-    let is_namesake = |field: &&Field| field.name().eq_ignore_ascii_case(own.name());
+    let source_field = dataset.schema.field(column);
+    let is_namesake = |field: &&Field| field.name().eq_ignore_ascii_case(source_field.name());
     let expected = expected_columns.iter().find(is_namesake).map(|it| viewed(it.data_type()));
     let expected = expected.filter(|expected| {
-        expected != own.data_type()
+        expected != source_field.data_type()
             && !expected.is_nested()
             && !expected.is_null()
             && text_fields::is_inferred(dataset, column)
@@ -408,7 +412,7 @@ fn inference_of(
         (Some(Override::Assumed { remaining, .. }), _) => Some(Inference::Assumed(remaining)),
         (Some(Override::Declared(_) | Override::Counterpart(_)), _) => None,
         (None, Some(spec)) if spec.is_converted => converted(false),
-        (None, None) if dataset.partitions.is_converted(own.name()) => converted(false),
+        (None, None) if dataset.partitions.is_converted(source_field.name()) => converted(false),
         (None, Some(spec)) if spec.has_no_values => Some(Inference::NoValues),
         (None, Some(spec)) if spec.has_quoted_numbers => Some(Inference::QuotedNumbers),
         (None, _) if expected.is_some() => expected.map(Inference::Expected),

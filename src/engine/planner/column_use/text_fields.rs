@@ -67,7 +67,7 @@ impl Inputs {
         };
         let traced: BTreeSet<Origin> = self.sources.iter().flat_map(origins).collect();
         let plan = queries.is_empty().then_some(plan);
-        let usage = Usage::of(plan, queries, self.tracing(&traced, changes_rows));
+        let usage = Usage::analyze(plan, queries, self.tracing(&traced, changes_rows));
         let (mut changes, mut casts) = (Vec::new(), Vec::new());
         for source in &self.sources {
             for origin in origins(source) {
@@ -93,9 +93,9 @@ impl Inputs {
         let traced = self.columns.iter().find(|column| column.origin == origin);
         let inference = traced.map_or(Inference::Plain, |column| column.inference.clone());
         let column = InferredColumn::new(source, origin.column, inference);
-        let (own, assignments) = (column.field().data_type(), usage.assignments(origin));
-        let usable = assignments.iter().filter(|it| match own.is_nested() {
-            true => it.given == *own && it.target.data_type.is_string(),
+        let (field_type, assignments) = (column.field().data_type(), usage.assignments(origin));
+        let usable = assignments.iter().filter(|it| match field_type.is_nested() {
+            true => it.given == *field_type && it.target.data_type.is_string(),
             false => !it.given.is_nested() && !it.target.data_type.is_nested(),
         });
         let targets = usable.filter(|it| !it.target.data_type.is_null()).map(|it| {
@@ -118,7 +118,7 @@ impl Inputs {
 }
 
 impl FieldUse<'_> {
-    fn own(&self) -> &DataType {
+    fn field_type(&self) -> &DataType {
         self.column.field().data_type()
     }
 
@@ -170,9 +170,9 @@ impl FieldUse<'_> {
 
     /// Reads the field as written if it meets a VARCHAR column, or says why it cannot be.
     fn read_as_strings(&self, changes_rows: bool) -> Result<Option<Override>> {
-        let (own, column) = (self.own(), &self.column);
+        let (field_type, column) = (self.field_type(), &self.column);
         let is_assigned = self.targets.iter().any(|it| it.data_type.is_string());
-        if own.is_string() {
+        if field_type.is_string() {
             // Notes on why it is VARCHAR would be about a guess that no longer matters.
             let is_settled = is_assigned
                 && column.dataset.notes.has_column_notes()
@@ -186,23 +186,25 @@ impl FieldUse<'_> {
         if matches!(column.inference, Inference::Converted { .. }) {
             return Ok(None);
         }
-        let strings = || self.partners().filter(|it| it.data_type.is_string() && !own.is_nested());
+        let strings =
+            || self.partners().filter(|it| it.data_type.is_string() && !field_type.is_nested());
         let is_compared = strings().any(|it| match it.basis {
             Basis::DeclaredStrings => it.meeting.is_comparison(),
             Basis::InferredStrings => {
-                own.is_integer() && matches!(it.meeting, Meeting::Equality | Meeting::Difference)
+                field_type.is_integer()
+                    && matches!(it.meeting, Meeting::Equality | Meeting::Difference)
             }
             _ => false,
         });
-        let is_merged = !own.is_temporal()
-            && !own.is_integer()
+        let is_merged = !field_type.is_temporal()
+            && !field_type.is_integer()
             && strings().any(|it| it.meeting == Meeting::Merge && it.basis > Basis::Columns);
         if !is_compared && !is_assigned && !is_merged {
             return Ok(None);
         }
         // A cast of the strings gives the same integers and dates, and the reverse.
-        let is_canonical = own.is_integer()
-            || *own == DataType::Date32
+        let is_canonical = field_type.is_integer()
+            || *field_type == DataType::Date32
                 && column.spec().is_none_or(|it| it.order == DateOrder::Iso);
         // Another field of this type is read as strings too, once this one is.
         let follows = |it: &Partner| it.is_traced && it.meeting != Meeting::Range;
@@ -210,7 +212,7 @@ impl FieldUse<'_> {
             || self.partners().any(|it| !it.data_type.is_string() && !follows(it))
             || self.targets.iter().any(|it| !it.data_type.is_string());
         let needs_values = self.has(Use::Computed)
-            || column.is_compared_as(own, self.usage)
+            || column.is_compared_as(field_type, self.usage)
             || match (is_canonical, is_compared) {
                 (true, true) => false,
                 (true, false) => meets_values || self.has(Use::Ordered),
@@ -219,7 +221,7 @@ impl FieldUse<'_> {
         if !needs_values {
             return Ok(Some(column.as_written()));
         }
-        if is_compared && own.is_numeric() {
+        if is_compared && field_type.is_numeric() {
             explain::report_compared_as_number(column, changes_rows)?;
         } else if !is_canonical && (is_assigned || is_merged) {
             explain::report_both_ways(column);
@@ -227,9 +229,10 @@ impl FieldUse<'_> {
         Ok(None)
     }
 
-    /// The target whose type the reader can produce without changing anything else in the statement.
+    /// The target whose type the reader can produce without changing anything else in the
+    /// statement.
     fn find_adopted_target(&self) -> Option<&Target> {
-        let (own, target) = (self.own(), self.targets.first()?);
+        let (field_type, target) = (self.field_type(), self.targets.first()?);
         let to = &target.data_type;
         let is_number = to.is_signed_integer()
             || matches!(to, DataType::Float32 | DataType::Float64 | DataType::Decimal128(_, 0..));
@@ -239,12 +242,13 @@ impl FieldUse<'_> {
         // A value that does not fit must not fail the scan if its row is dropped. A stream cannot
         // be searched for it later.
         let is_stream = self.column.dataset.files.iter().any(|file| file.source.is_stream());
-        let is_useful = match own.is_string() {
+        let is_useful = match field_type.is_string() {
             true => is_parsed && self.is_always_assigned,
             false => {
-                own.is_numeric()
+                field_type.is_numeric()
                     && is_number
-                    && (may_round(own, to) || own != to && is_stream && self.is_always_assigned)
+                    && (may_round(field_type, to)
+                        || field_type != to && is_stream && self.is_always_assigned)
             }
         };
         let is_alike = |it: &Partner| {
@@ -266,15 +270,15 @@ impl FieldUse<'_> {
 
     /// A type with which the field means what it would in its counterpart, where inference differs.
     fn find_adopted_reading(&self) -> Option<DataType> {
-        let (own, spec) = (self.own(), self.column.spec()?);
+        let (field_type, spec) = (self.field_type(), self.column.spec()?);
         let mut others = self.compared_types().chain(self.targets.iter().map(|it| &it.data_type));
         if spec.conversion.assumes_utc {
             // With a declared type, a timestamp without an offset is in the session time zone.
             let is_zoned = others.any(|it| matches!(it, DataType::Timestamp(_, Some(_))));
-            return is_zoned.then(|| own.clone());
+            return is_zoned.then(|| field_type.clone());
         }
         // The DOUBLE 0.1 is not equal to the REAL 0.1.
-        let is_real = *own == DataType::Float64
+        let is_real = *field_type == DataType::Float64
             && others.next() == Some(&DataType::Float32)
             && others.all(|it| *it == DataType::Float32)
             && self.partners().all(|it| it.data_type == DataType::Float32)
@@ -284,30 +288,30 @@ impl FieldUse<'_> {
 
     /// The column that the field would lose digits to, unless the reader already knows it.
     fn find_counterpart(&self) -> Option<Counterpart> {
-        let (own, name) = (self.own(), self.column.name().to_lowercase());
+        let (field_type, name) = (self.field_type(), self.column.name().to_lowercase());
         if self.column.spec().is_none()
             || self.column.dataset.options.counterparts.contains_key(&name)
         {
             return None;
         }
         let cast = self.targets.iter().filter(|it| it.conversion == Conversion::Cast);
-        let rounding = cast.map(|it| &it.data_type).filter(|to| may_round(own, to));
+        let rounding = cast.map(|it| &it.data_type).filter(|to| may_round(field_type, to));
         if let Some(to) =
             rounding.reduce(|one, other| if may_round(one, other) { other } else { one })
         {
             return Some(Counterpart { data_type: to.clone(), is_assigned: true });
         }
         let compared = self.compared_types().find(|it| exceeds_double(it))?;
-        (*own == DataType::Float64 && self.is_inferred() && !self.has(Use::Computed))
+        (*field_type == DataType::Float64 && self.is_inferred() && !self.has(Use::Computed))
             .then(|| Counterpart { data_type: compared.clone(), is_assigned: false })
     }
 
     /// The types that its values are cast to after they are read, which may fail. A string type may
     /// be that of an ENUM.
     fn cast_types(&self) -> BTreeSet<DataType> {
-        let compared = self.compared_types().filter(|_| self.own().is_string());
+        let compared = self.compared_types().filter(|_| self.field_type().is_string());
         let assignments = self.usage.assignments(self.column.origin).iter();
         let types = assignments.map(|it| &it.target.data_type).chain(compared);
-        types.filter(|to| *to != self.own() || to.is_string()).cloned().collect()
+        types.filter(|to| *to != self.field_type() || to.is_string()).cloned().collect()
     }
 }

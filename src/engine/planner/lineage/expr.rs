@@ -353,8 +353,8 @@ impl Tracer<'_> {
     /// Records what operands that need one type mean for each other, and returns their union.
     pub(super) fn meet(&mut self, operands: &[Operand], meeting: Meeting) -> Flow {
         let is_comparison = meeting.is_comparison();
-        for (idx, own) in operands.iter().enumerate() {
-            if own.flow.values.is_empty() {
+        for (idx, current) in operands.iter().enumerate() {
+            if current.flow.values.is_empty() {
                 continue;
             }
             let partner_count = if is_comparison && idx > 0 { 1 } else { operands.len() };
@@ -364,13 +364,13 @@ impl Tracer<'_> {
             {
                 let literals = other.flow.literals.iter().flatten().filter(|_| is_comparison);
                 let comparisons = literals.cloned().map(Use::ComparedWithLiteral);
-                for how in comparisons.chain(uses_next_to(own, other, meeting)) {
-                    self.usage.record(&own.flow.values, &how);
+                for how in comparisons.chain(uses_next_to(current, other, meeting)) {
+                    self.usage.record(&current.flow.values, &how);
                 }
                 let (data_type, basis) = (other.data_type.clone(), other.flow.basis);
                 let is_traced = !other.flow.values.is_empty();
                 let partner = Partner { data_type, meeting, basis, is_traced };
-                for origin in &own.flow.values {
+                for origin in &current.flow.values {
                     self.usage.partners.entry(*origin).or_default().insert(partner.clone());
                 }
             }
@@ -401,8 +401,8 @@ impl Tracer<'_> {
 }
 
 /// What it means for the values of one operand that they meet those of another.
-fn uses_next_to(own: &Operand, other: &Operand, meeting: Meeting) -> Vec<Use> {
-    match (own.data_type.is_string(), other.data_type.is_string(), &other.flow.literals) {
+fn uses_next_to(operand: &Operand, other: &Operand, meeting: Meeting) -> Vec<Use> {
+    match (operand.data_type.is_string(), other.data_type.is_string(), &other.flow.literals) {
         (true, true, _) if meeting == Meeting::Range => vec![Use::Ordered],
         (true, true, None) if meeting.is_comparison() => vec![Use::ComparedWithString],
         (true, true, _) => Vec::new(),
@@ -418,7 +418,7 @@ fn uses_next_to(own: &Operand, other: &Operand, meeting: Meeting) -> Vec<Use> {
         // Two converted columns can both be read as strings.
         (false, false, _) if !other.flow.values.is_empty() => Vec::new(),
         (_, false, _) => vec![Use::Typed],
-        (false, true, _) if meeting == Meeting::Merge && !own.data_type.is_temporal() => {
+        (false, true, _) if meeting == Meeting::Merge && !operand.data_type.is_temporal() => {
             vec![Use::MergedWithString]
         }
         (false, true, Some(literals)) => literals.iter().cloned().map(Use::Literal).collect(),

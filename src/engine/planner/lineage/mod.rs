@@ -50,7 +50,8 @@ pub(super) enum Use {
     Typed,
     /// That operation is not a comparison, so it does not cast strings.
     Computed,
-    /// An operation other than a comparison or a test for NULL reads them, and does not return them.
+    /// An operation other than a comparison or a test for NULL reads them, and does not return
+    /// them.
     Consumed,
     /// They are strings, but are compared or merged with BOOLEAN values.
     Boolean,
@@ -135,7 +136,7 @@ impl<'a> Tracing<'a> {
 
 impl Usage {
     /// Analyzes a plan, if there is one, and the queries that write to a table.
-    pub(super) fn of(
+    pub(super) fn analyze(
         plan: Option<&LogicalPlan>,
         queries: &[AssignedQuery],
         tracing: Tracing<'_>,
@@ -151,7 +152,7 @@ impl Usage {
 
     /// The columns that the result of a plan depends on.
     pub(super) fn find_used(plan: &LogicalPlan) -> BTreeSet<Origin> {
-        Usage::of(Some(plan), &[], Tracing::new(&BTreeSet::new())).used
+        Usage::analyze(Some(plan), &[], Tracing::new(&BTreeSet::new())).used
     }
 
     pub(super) fn partners(&self, origin: Origin) -> impl Iterator<Item = &Partner> {

@@ -216,15 +216,15 @@ fn refresh_statement<'a>(
     let refresh = Arc::new(Refresh { store, is_explained, findings });
     let mut statement = Statement::nested(query);
     statement.refresh = Some(Arc::clone(&refresh));
-    let mut own = planner.clone();
-    own.inherited.reuses_aggregates = true;
-    (own, statement, refresh)
+    let mut nested = planner.clone();
+    nested.inherited.reuses_aggregates = true;
+    (nested, statement, refresh)
 }
 
 async fn compute_rows(planner: &Planner<'_>, name: &str, query: Query) -> Result<(Rows, Findings)> {
-    let (own, statement, refresh) = refresh_statement(planner, name, query, false);
+    let (nested, statement, refresh) = refresh_statement(planner, name, query, false);
     let _paused = planner.executor.timer.pause();
-    let mut stream = own.start_nested(statement, &Params::new()).await?;
+    let mut stream = nested.start_nested(statement, &Params::new()).await?;
     let mut findings = std::mem::take(&mut *refresh.findings.lock());
     let rows = match findings.stored.take() {
         Some(StoredResult { rows, notes }) => {
@@ -255,8 +255,8 @@ async fn explain_view(
     query: Query,
     summaries: &ViewSummaries,
 ) -> Result<(Rows, LogicalTypes)> {
-    let (own, statement, refresh) = refresh_statement(planner, name, query, true);
-    own.run_nested(statement, &Params::new()).await?;
+    let (nested, statement, refresh) = refresh_statement(planner, name, query, true);
+    nested.run_nested(statement, &Params::new()).await?;
     let findings = std::mem::take(&mut *refresh.findings.lock());
     let upkeep = findings.recomputation().unwrap_or_else(|| "is maintained incrementally".into());
     let state = if findings.stored.is_some() { "; its stored result is current" } else { "" };

@@ -64,10 +64,10 @@ pub(super) struct ViewStore {
 
 impl ViewStore {
     pub(super) fn new(parent: &Path, fallback: &Path, name: &str) -> Self {
-        let own = format!("{DIRECTORY_PREFIX}{:032x}", disk_cache::hash(name));
-        let directory = parent.join(&own);
+        let directory_name = format!("{DIRECTORY_PREFIX}{:032x}", disk_cache::hash(name));
+        let directory = parent.join(&directory_name);
         let cache = AggregateCache::new(&directory).for_view();
-        ViewStore { directory, fallback: fallback.join(own), cache }
+        ViewStore { directory, fallback: fallback.join(directory_name), cache }
     }
 
     pub(super) fn aggregate_cache(&self) -> AggregateCache {

@@ -29,7 +29,7 @@ use crate::engine::table::validator::{Validator, check_not_null, conform};
 use crate::exec::spool::Spool;
 use crate::sql::statement::change::{Action, Verb};
 
-/// Sorting so few edits takes less time than planning a sort.
+/// Sorting up to this many edits directly takes less time than planning a sort.
 const UNPLANNED_SORT_ROWS_MAX: usize = 8192;
 
 struct Applier {
@@ -162,7 +162,7 @@ impl Applier {
             if !layout.updated.contains(&column) || layout.moving.contains(&column) {
                 continue;
             }
-            let assigns = layout.assigned.iter().map(|own| own.contains(&column));
+            let assigns = layout.assigned.iter().map(|assigned| assigned.contains(&column));
             let is_assigned = &rows_of(assigns.collect()) & &stays;
             let field = self.schema.field(column);
             if !field.is_nullable() && values.logical_null_count() > 0 {
@@ -184,9 +184,9 @@ impl Applier {
         let positions: Vec<u64> = ids.iter().map(|id| split_row_id(*id).1).collect();
         let edits = RowEdits { positions: positions.into(), is_deleted: !&stays, columns };
         let mut start = 0;
-        for own in ids.chunk_by(|a, b| split_row_id(*a).0 == split_row_id(*b).0) {
-            self.writer.edit(split_row_id(own[0]).0, edits.slice(start, own.len()))?;
-            start += own.len();
+        for assigned in ids.chunk_by(|a, b| split_row_id(*a).0 == split_row_id(*b).0) {
+            self.writer.edit(split_row_id(assigned[0]).0, edits.slice(start, assigned.len()))?;
+            start += assigned.len();
         }
         self.count += len as u64;
         Ok(())

@@ -1,7 +1,7 @@
 //! Resolves the names on the left of assignments, or in the column list of a MERGE.
 //!
-//! `a.b` is the column `b` if `a` names the target table, and otherwise the field `b` of the column `a`.
-//! Assignments to fields become one assignment to their column.
+//! `a.b` is the column `b` if `a` names the target table, and otherwise the field `b` of the column
+//! `a`. Assignments to fields become one assignment to their column.
 
 use super::BoundChange;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -94,8 +94,10 @@ pub(super) fn names_target(
         return true;
     }
     let is_own_schema = |schema: &Ident| match other_schema(target) {
-        Some(own) => is(schema, &own),
-        None => [DEFAULT_SCHEMA, MAIN_SCHEMA].iter().any(|own| is_same_name(&schema.value, own)),
+        Some(expected) => is(schema, &expected),
+        None => [DEFAULT_SCHEMA, MAIN_SCHEMA]
+            .iter()
+            .any(|expected| is_same_name(&schema.value, expected)),
     };
     let is_in_place = match outer {
         [] => true,
@@ -105,6 +107,6 @@ pub(super) fn names_target(
     };
     // A location also has the name that the binder derives from its path.
     is_in_place
-        && (name_parts(target).last().is_some_and(|own| is(table, own))
+        && (name_parts(target).last().is_some_and(|expected| is(table, expected))
             || is(table, &alias_of(planner, &build::table(target.clone(), None, None))))
 }

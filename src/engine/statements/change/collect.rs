@@ -85,7 +85,7 @@ impl Layout {
         });
         let resolved = resolved.collect::<Result<Vec<_>>>()?.into_iter();
         let (assigned, values): (Vec<Vec<usize>>, _) =
-            resolved.map(|own| own.into_iter().unzip()).unzip();
+            resolved.map(|item| item.into_iter().unzip()).unzip();
         let updates = clauses.iter().zip(&assigned).filter(|(it, _)| it.action == Action::Update);
         let updated: BTreeSet<usize> = updates.flat_map(|(_, columns)| columns).copied().collect();
         let mut moving = table.partition_columns.clone();
@@ -106,7 +106,7 @@ impl Layout {
         };
         let types = carried.iter().chain(&moving).map(|it| table.schema.field(*it).data_type());
         let types = types.chain([&DataType::UInt32, &DataType::UInt64]).enumerate();
-        let fields = types.map(|(idx, own)| Field::new(format!("c{idx}"), own.clone(), true));
+        let fields = types.map(|(idx, item)| Field::new(format!("c{idx}"), item.clone(), true));
         let schema = Arc::new(Schema::new(fields.collect::<Vec<_>>()));
         Ok(Layout { clauses, assigned, values, updated, has_whole_rows, carried, moving, schema })
     }
@@ -135,9 +135,9 @@ impl SelectList {
     }
 
     /// Adds the choice between the clauses with these indices.
-    fn push_choice(&mut self, clauses: &[Clause], own: &[usize]) {
-        if own.len() > 1 || own.iter().any(|idx| clauses[*idx].condition.is_some()) {
-            let branches = own.iter().map(|idx| {
+    fn push_choice(&mut self, clauses: &[Clause], indices: &[usize]) {
+        if indices.len() > 1 || indices.iter().any(|idx| clauses[*idx].condition.is_some()) {
+            let branches = indices.iter().map(|idx| {
                 let condition = clauses[*idx].condition.clone();
                 (condition.unwrap_or_else(|| build::boolean(true)), build::number(idx))
             });
@@ -266,12 +266,12 @@ impl Changes {
             list.push(matches.source_row_id.clone(), &DataType::UInt64);
         }
         let clauses = &self.layout.clauses;
-        let mut own: Vec<usize> =
+        let mut indices: Vec<usize> =
             (0..clauses.len()).filter(|it| clauses[*it].rows == rows).collect();
-        list.push_choice(clauses, &own);
-        own.retain(|idx| clauses[*idx].action != Action::Nothing);
+        list.push_choice(clauses, &indices);
+        indices.retain(|idx| clauses[*idx].action != Action::Nothing);
         let items: Vec<_> =
-            own.iter().map(|it| list.push_clause(change, &self.layout, *it)).collect();
+            indices.iter().map(|it| list.push_clause(change, &self.layout, *it)).collect();
         let row_count = change.rows.statistics().and_then(|it| it.num_rows.get_value().copied());
         let is_small = row_count.is_some_and(|count| count <= IN_ORDER_ROWS_MAX);
         let statement = SqlStatement::from(query(list.values.clone()));
@@ -293,7 +293,7 @@ impl Changes {
             if let Some(matches) = &mut matches {
                 matches.record(&batch)?;
             }
-            for (clause, items) in own.iter().zip(&items) {
+            for (clause, items) in indices.iter().zip(&items) {
                 let chosen = match list.choice.map(|choice| batch.column(choice)) {
                     Some(choice) => filter_record_batch(
                         &batch,

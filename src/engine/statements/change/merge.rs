@@ -76,7 +76,8 @@ pub(super) async fn collect_merge(
             let fields = rows.plan.schema().fields().iter();
             let columns = unique_names(fields.map(|field| field.name().clone()));
             let side = Side::new(&merge.source, alias.clone(), columns);
-            // As for INSERT: a directory has its partition keys last, wherever they were in its source.
+            // As for INSERT: a directory has its partition keys last, wherever they were in its
+            // source.
             let is_star_by_name = change.table.kind == TableKind::Files
                 && sorted_names(&side) == sorted_names(&change.side);
             let lowered = LoweredMerge::new(merge, &change.side, &side, is_star_by_name)?;
@@ -89,8 +90,8 @@ pub(super) async fn collect_merge(
     merge_source(planner, change, lowered, MergeSource { schema, rows, side, types }).await
 }
 
-/// The clauses as queries over the plan of the source. They never run: the source is read before the
-/// queries that do, and the types of its text files depend on what the clauses do with them.
+/// The clauses as queries over the plan of the source. They never run: the source is read before
+/// the queries that do, and the types of its text files depend on what the clauses do with them.
 async fn bind_clauses(
     planner: &Planner<'_>,
     change: &BoundChange<'_>,
@@ -98,13 +99,13 @@ async fn bind_clauses(
     source: &BoundPlan,
     side: &Side,
 ) -> Planning<Vec<AssignedQuery>> {
-    let Some(mut own) = planner.for_enclosing_queries() else { return Ok(Vec::new()) };
+    let Some(mut enclosing) = planner.for_enclosing_queries() else { return Ok(Vec::new()) };
     let columns = source.plan.schema().columns().into_iter().zip(&side.columns);
     let columns = columns.map(|(column, name)| col(column).alias(name)).collect();
     let rows = Projection::try_new(columns, Arc::new(source.plan.clone()))?;
     let rows = Arc::new(ViewTable::new(LogicalPlan::Projection(rows), None));
-    let relation = register(&mut own, rows, side, &source.logical_types);
-    let target = change.register_target(&mut own);
+    let relation = register(&mut enclosing, rows, side, &source.logical_types);
+    let target = change.register_target(&mut enclosing);
     let mut queries = Vec::new();
     for rows in [Rows::Matched, Rows::SourceOnly] {
         let (mut values, mut targets) = (vec![build::null()], vec![None]);
@@ -124,7 +125,7 @@ async fn bind_clauses(
             _ => build::select_from(value_items(values), relation.clone()),
         };
         let query = SqlStatement::from(query);
-        let plan = own.bind_enclosing_query(query, change.request, planner).await?;
+        let plan = enclosing.bind_enclosing_query(query, change.request, planner).await?;
         queries.push(AssignedQuery { plan, targets });
     }
     Ok(queries)
@@ -142,7 +143,7 @@ pub(super) async fn merge_source(
     merge: LoweredMerge,
     source: MergeSource,
 ) -> Result<Changes> {
-    let planner = &mut planner.with_own_types();
+    let planner = &mut planner.with_independent_types();
     let has_clause = |rows: Rows| merge.clauses.iter().any(|clause| clause.rows == rows);
     let mut changes = Changes::new(planner, change, merge.clauses.clone())?;
     let (schema, mut spool) = (source.schema, planner.executor.new_spool());
@@ -176,7 +177,7 @@ pub(super) async fn merge_source(
         let unmatched = |values| {
             select_unmatched(values, target, change.side.column(build::name(ROW_ID)), matched)
         };
-        *planner = planner.with_own_types();
+        *planner = planner.with_independent_types();
         changes.collect(planner, change, Rows::TargetOnly, unmatched, None).await?;
     }
     if has_clause(Rows::SourceOnly) {
@@ -184,7 +185,7 @@ pub(super) async fn merge_source(
         let rows = Arc::new(rows.with_selection(bits.collect()));
         let rows = register(planner, rows, &source.side, &source.types);
         let unmatched = |values| build::select_from(value_items(values), rows);
-        *planner = planner.with_own_types();
+        *planner = planner.with_independent_types();
         changes.collect(planner, change, Rows::SourceOnly, unmatched, None).await?;
     }
     Ok(changes)

@@ -80,7 +80,7 @@ pub(super) async fn run_change(
             Box::pin(on_conflict::collect_insert(planner, &change, insert)).await?
         }
     };
-    Box::pin(apply::apply(&planner.with_own_types(), change, changes, writer)).await
+    Box::pin(apply::apply(&planner.with_independent_types(), change, changes, writer)).await
 }
 
 impl BoundChange<'_> {

@@ -74,9 +74,9 @@ fn choose_keys(
         ConflictKey::Constraint(name) => {
             let mut qualifier = name_parts(name);
             let wanted = qualifier.pop().map(|last| last.value).unwrap_or_default();
-            let is_own = qualifier.is_empty() || names_target(planner, change, &qualifier);
+            let is_on_target = qualifier.is_empty() || names_target(planner, change, &qualifier);
             keys.retain(|key| {
-                is_own && key.name.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(&wanted))
+                is_on_target && key.name.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(&wanted))
             });
         }
         ConflictKey::Unstated if keys.len() > 1 && !allows_several => {
@@ -139,14 +139,16 @@ impl InsertedKeys {
         }
         let mut added_bytes = 0;
         let is_new = (0..rows.num_rows()).map(|row| {
-            let own = encoded.iter().enumerate();
-            let own = own.filter(|(_, (_, columns))| columns.iter().all(|it| it.is_valid(row)));
-            let own: Vec<(usize, Box<[u8]>)> =
-                own.map(|(key, (values, _))| (key, values.row(row).data().into())).collect();
-            let is_new = !own.iter().any(|key| self.seen.contains(key));
+            let row_keys = encoded.iter().enumerate();
+            let row_keys =
+                row_keys.filter(|(_, (_, columns))| columns.iter().all(|it| it.is_valid(row)));
+            let row_keys: Vec<(usize, Box<[u8]>)> =
+                row_keys.map(|(key, (values, _))| (key, values.row(row).data().into())).collect();
+            let is_new = !row_keys.iter().any(|key| self.seen.contains(key));
             if is_new {
-                added_bytes += own.iter().map(|(_, key)| key.len() + ENTRY_BYTES).sum::<usize>();
-                self.seen.extend(own);
+                added_bytes +=
+                    row_keys.iter().map(|(_, key)| key.len() + ENTRY_BYTES).sum::<usize>();
+                self.seen.extend(row_keys);
             }
             is_new
         });

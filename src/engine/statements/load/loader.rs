@@ -25,7 +25,7 @@ use crate::sql::ast::ObjectName;
 use crate::sql::locations::sources::Source;
 use crate::storage::load_record::{Load, LoadRecord};
 
-/// So many files are named in the hint of an error that does not know its own.
+/// The most files that a hint names when an error does not identify its file.
 const NAMED_FILES_MAX: usize = 3;
 
 /// What a load needs to know of its target.
@@ -94,8 +94,8 @@ impl Loader {
         self.files.candidates().next().is_some()
     }
 
-    /// Plans the query over the new files, for a target with these columns. It is planned again if it
-    /// selects files that turn out not to be new. There is no plan if no file is left to load.
+    /// Plans the query over the new files, for a target with these columns. It is planned again if
+    /// it selects files that turn out not to be new. There is no plan if no file is left to load.
     pub(super) async fn plan<'a, T>(
         mut self,
         planner: &mut Planner<'a>,

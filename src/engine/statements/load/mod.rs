@@ -218,11 +218,11 @@ fn find_source(
     let is_target =
         |location: &String| Some(address(&path_of(location, storage))) == target.map(address);
     let read = sources.iter().filter(|source| source.purpose == Purpose::Read);
-    let (own, others): (Vec<&Source>, Vec<&Source>) =
+    let (of_target, others): (Vec<&Source>, Vec<&Source>) =
         read.partition(|source| source.locations.iter().all(is_target));
     match others.first() {
         Some(&first) if others.iter().all(|source| source.locations == first.locations) => {
-            Ok((first.clone(), !own.is_empty()))
+            Ok((first.clone(), !of_target.is_empty()))
         }
         _ => Err(Error::sql("COPY INTO must read exactly one location besides its target")
             .hint(

@@ -9,8 +9,8 @@
 //! written by swath in place of other files  loaded if all of those are, changed if some may be
 //! ```
 //!
-//! A file that resembles no entry is read only once the query has selected it, so that a load of one
-//! partition does not read the others.
+//! A file that resembles no entry is read only once the query has selected it, so that a load of
+//! one partition does not read the others.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ enum Status {
     /// It was loaded, and a new entry lets the next load see that without reading it.
     Recognized,
     Changed(Change),
-    Duplicate(Twin),
+    Duplicate(Original),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -53,9 +53,9 @@ enum Change {
     Rewritten,
 }
 
-/// What a duplicate is the same as.
+/// The original of a duplicate.
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Twin {
+enum Original {
     /// The listed file at this position.
     Listed(usize),
     Recorded,
@@ -81,8 +81,8 @@ impl Index {
     }
 
     fn get(&self, key: u64) -> impl Iterator<Item = &FileEntry> {
-        let start = self.keys.partition_point(|(own, _)| *own < key);
-        let found = self.keys[start..].iter().take_while(move |(own, _)| *own == key);
+        let start = self.keys.partition_point(|(entry_key, _)| *entry_key < key);
+        let found = self.keys[start..].iter().take_while(move |(entry_key, _)| *entry_key == key);
         found.map(|(_, idx)| &self.entries[*idx])
     }
 
@@ -143,10 +143,12 @@ impl NewFiles {
             new.unread().map(|idx| (idx, finder.find(&new.files[idx].address))).collect();
         let old_hashes: HashSet<u64> = new.old_entries.iter().flat_map(|(a, b)| [*a, *b]).collect();
         let is_familiar = |idx: &usize| {
-            let own = &new.files[*idx].entry;
-            new.with_same_path(own).next().is_some()
-                || [own.stamp, own.place.into()].iter().any(|it| new.by_likeness.contains(*it))
-                || [own.stamp, own.address].iter().any(|it| old_hashes.contains(it))
+            let listed = &new.files[*idx].entry;
+            new.with_same_path(listed).next().is_some()
+                || [listed.stamp, listed.place.into()]
+                    .iter()
+                    .any(|it| new.by_likeness.contains(*it))
+                || [listed.stamp, listed.address].iter().any(|it| old_hashes.contains(it))
                 || origins[idx] != Origin::Original
         };
         let chosen: Vec<usize> = new.unread().filter(|idx| reads_all || is_familiar(idx)).collect();
@@ -168,15 +170,16 @@ impl NewFiles {
         (0..self.files.len()).filter(|idx| self.statuses[*idx] == Status::Unread)
     }
 
-    fn with_same_path(&self, own: &FileEntry) -> impl Iterator<Item = &FileEntry> {
-        self.by_path.get(own.address).chain(self.by_path.get(own.relative))
+    fn with_same_path(&self, listed: &FileEntry) -> impl Iterator<Item = &FileEntry> {
+        self.by_path.get(listed.address).chain(self.by_path.get(listed.relative))
     }
 
     fn find_unchanged(&mut self) {
-        for (idx, LoadableFile { entry: own, .. }) in self.files.iter().enumerate() {
-            let is_same =
-                |it: &&FileEntry| (it.stamp, it.sheet_options) == (own.stamp, own.sheet_options);
-            let content = self.with_same_path(own).find(is_same).map(|it| it.content);
+        for (idx, LoadableFile { entry: listed, .. }) in self.files.iter().enumerate() {
+            let is_same = |it: &&FileEntry| {
+                (it.stamp, it.sheet_options) == (listed.stamp, listed.sheet_options)
+            };
+            let content = self.with_same_path(listed).find(is_same).map(|it| it.content);
             if let Some(content) = content {
                 self.statuses[idx] = Status::Loaded;
                 self.holders.entry(content).or_insert(idx);
@@ -194,8 +197,8 @@ impl NewFiles {
         let read = |at: usize| Fingerprint::read(&files[chosen[at]].file, format, commit_point);
         for (idx, found) in chosen.iter().zip(in_parallel(chosen.len(), thread_count, read)) {
             let found = found.ok_or_else(|| Error::internal("reading a file failed"))??;
-            let own = &mut self.files[*idx].entry;
-            (own.content, own.sheet) = (found.content, found.sheet);
+            let listed = &mut self.files[*idx].entry;
+            (listed.content, listed.sheet) = (found.content, found.sheet);
         }
         // Each step needs the results of the one before for all files.
         let mut moved_sources = HashSet::new();
@@ -222,39 +225,45 @@ impl NewFiles {
     }
 
     /// The entries with the content of a file.
-    fn with_same_content(&self, own: &FileEntry) -> impl Iterator<Item = &FileEntry> {
-        self.by_likeness.get(own.content).filter(|it| it.content == own.content)
+    fn with_same_content(&self, listed: &FileEntry) -> impl Iterator<Item = &FileEntry> {
+        self.by_likeness.get(listed.content).filter(|it| it.content == listed.content)
     }
 
     fn match_by_place(&self, idx: usize, moved_sources: &mut HashSet<u32>) -> Option<Status> {
-        let own = &self.files[idx].entry;
-        if self.old_entries.contains(&(own.address, own.stamp)) {
+        let listed = &self.files[idx].entry;
+        if self.old_entries.contains(&(listed.address, listed.stamp)) {
             return Some(Status::Recognized);
         }
-        let is_same = |it: &&FileEntry| (it.content, it.range) == (own.content, own.range);
-        if self.with_same_path(own).any(|it| is_same(&it)) {
+        let is_same = |it: &&FileEntry| (it.content, it.range) == (listed.content, listed.range);
+        if self.with_same_path(listed).any(|it| is_same(&it)) {
             return Some(Status::Recognized);
         }
         let is_moved = |it: &&FileEntry| {
-            it.place == own.place && (it.stamp == own.stamp || !it.has_sibling_source(own))
+            it.place == listed.place && (it.stamp == listed.stamp || !it.has_sibling_source(listed))
         };
-        let moved = self.with_same_content(own).filter(is_same).find(is_moved)?;
+        let moved = self.with_same_content(listed).filter(is_same).find(is_moved)?;
         moved_sources.insert(moved.source);
         Some(Status::Recognized)
     }
 
     fn match_by_content(&self, idx: usize, _: &mut HashSet<u32>) -> Option<Status> {
-        let LoadableFile { file, entry: own, .. } = &self.files[idx];
-        let mut recorded = self.with_same_content(own).peekable();
-        let twin = match self.holders.get(&own.content) {
+        let LoadableFile { file, entry: listed, .. } = &self.files[idx];
+        let mut recorded = self.with_same_content(listed).peekable();
+        let original = match self.holders.get(&listed.content) {
             _ if self.options.is_forced => return Some(Status::New),
-            Some(holder) => Twin::Listed(*holder),
+            Some(holder) => Original::Listed(*holder),
             None if recorded.peek().is_none() => return Some(Status::New),
-            None if self.with_same_content(own).all(|it| it.range != own.range) => Twin::OtherRange,
-            None if recorded.any(|it| it.stamp == own.stamp) => return Some(Status::Recognized),
-            None => Twin::Recorded,
+            None if self.with_same_content(listed).all(|it| it.range != listed.range) => {
+                Original::OtherRange
+            }
+            None if recorded.any(|it| it.stamp == listed.stamp) => return Some(Status::Recognized),
+            None => Original::Recorded,
         };
-        Some(if has_no_values(file, &self.format) { Status::New } else { Status::Duplicate(twin) })
+        Some(if has_no_values(file, &self.format) {
+            Status::New
+        } else {
+            Status::Duplicate(original)
+        })
     }
 
     /// The status of a file whose content is in no entry.
@@ -265,27 +274,28 @@ impl NewFiles {
         moved_sources: &HashSet<u32>,
         gone: &Gone,
     ) -> Status {
-        let own = &self.files[idx].entry;
-        let moved = self.by_likeness.get(own.place.into());
-        let moved = moved.filter(|it| it.place == own.place && moved_sources.contains(&it.source));
+        let listed = &self.files[idx].entry;
+        let moved = self.by_likeness.get(listed.place.into());
+        let moved =
+            moved.filter(|it| it.place == listed.place && moved_sources.contains(&it.source));
         let has_sheet =
-            |it: &FileEntry| it.sheet == own.sheet || it.sheet_options == own.sheet_options;
-        if self.with_same_path(own).chain(moved).any(has_sheet)
-            || gone.old_addresses.contains(&own.address)
+            |it: &FileEntry| it.sheet == listed.sheet || it.sheet_options == listed.sheet_options;
+        if self.with_same_path(listed).chain(moved).any(has_sheet)
+            || gone.old_addresses.contains(&listed.address)
         {
             return Status::Changed(Change::Edited);
         }
-        let mut namesakes = self.by_likeness.get(own.place.into());
+        let mut namesakes = self.by_likeness.get(listed.place.into());
         if namesakes.any(|it| {
-            (it.place, it.source) == (own.place, own.source) && it.relative != own.relative
+            (it.place, it.source) == (listed.place, listed.source) && it.relative != listed.relative
         }) {
             return Status::Changed(Change::Converted);
         }
         let is_loaded =
-            |key: &u64| self.by_likeness.get(*key).any(|it| !it.has_sibling_source(own));
+            |key: &u64| self.by_likeness.get(*key).any(|it| !it.has_sibling_source(listed));
         let may_replace_loaded = !gone.old_addresses.is_empty()
-            || gone.directories.contains(&own.directory)
-            || moved_sources.iter().chain([&own.source]).any(|it| gone.sources.contains(it));
+            || gone.directories.contains(&listed.directory)
+            || moved_sources.iter().chain([&listed.source]).any(|it| gone.sources.contains(it));
         match origin {
             Origin::Files(keys) if keys.iter().all(is_loaded) => Status::Recognized,
             Origin::Files(keys) if keys.iter().any(|key| self.by_likeness.contains(*key)) => {
@@ -294,7 +304,7 @@ impl NewFiles {
             Origin::Files(_) | Origin::Rewritten if may_replace_loaded => {
                 Status::Changed(Change::Rewritten)
             }
-            _ if gone.old_stamps.contains(&own.stamp) => Status::Duplicate(Twin::SameStamp),
+            _ if gone.old_stamps.contains(&listed.stamp) => Status::Duplicate(Original::SameStamp),
             _ => Status::New,
         }
     }
@@ -382,14 +392,16 @@ impl NewFiles {
             notes.add_tagged(NoteKind::Skipped, NoteTag::Routine, format!("{message}; skipped"));
         }
         let duplicates = self.describe_first(|name, status| {
-            let Status::Duplicate(twin) = status else { return None };
-            let reason = match twin {
-                Twin::Listed(idx) => {
+            let Status::Duplicate(original) = status else { return None };
+            let reason = match original {
+                Original::Listed(idx) => {
                     format!("has the same content as {}", self.files[idx].file.name)
                 }
-                Twin::Recorded => "has the same content as a file that was loaded".to_string(),
-                Twin::OtherRange => "was loaded with another range of cells".to_string(),
-                Twin::SameStamp => "has the size and time of a file that was loaded".to_string(),
+                Original::Recorded => "has the same content as a file that was loaded".to_string(),
+                Original::OtherRange => "was loaded with another range of cells".to_string(),
+                Original::SameStamp => {
+                    "has the size and time of a file that was loaded".to_string()
+                }
             };
             Some(format!("skipped {name}, which {reason}"))
         });
@@ -405,18 +417,18 @@ impl NewFiles {
         }
     }
 
-    /// Says that a target with a record knows none of the files. That is usual if loaded files are
-    /// removed from the source, or if each day has a directory of its own.
+    /// Reports that a target with a record knows none of the files. That is usual if loaded files
+    /// are removed from the source, or if each day has a directory of its own.
     pub(super) fn report_unknown_source(&self, target: &str, notes: &Notes) {
         let is_known = |status: &Status| !matches!(status, Status::Unread | Status::New);
         if self.options.is_forced || self.statuses.iter().any(is_known) {
             return;
         }
-        let (own, entries) = (&self.files[0].entry, &self.by_path.entries);
+        let (listed, entries) = (&self.files[0].entry, &self.by_path.entries);
         let is_usual = self.files.len() < self.old_entries.len()
-            || entries
-                .iter()
-                .any(|it| it.source_parent == own.source_parent || it.directory == own.directory);
+            || entries.iter().any(|it| {
+                it.source_parent == listed.source_parent || it.directory == listed.directory
+            });
         let message = format!("{target} has a load record, but none of these files is in it");
         let cause = match entries.is_empty() && self.old_entries.is_empty() {
             true => "its rows were copied from a loaded table without KEEP_LOAD_RECORD",

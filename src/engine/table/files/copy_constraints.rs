@@ -126,18 +126,18 @@ fn define_written(
     let stored = || existing.into_iter().flat_map(|table| table.schema.fields());
     let widened = given.fields().iter().map(|field| {
         let data_type = match stored()
-            .find(|own| is_same_name(own.name(), field.name()))
-            .map(|own| own.data_type())
+            .find(|previous| is_same_name(previous.name(), field.name()))
+            .map(|previous| previous.data_type())
         {
-            Some(own) => {
-                widen_without_strings(own, field.data_type()).unwrap_or_else(|| own.clone())
-            }
+            Some(previous) => widen_without_strings(previous, field.data_type())
+                .unwrap_or_else(|| previous.clone()),
             None => field.data_type().clone(),
         };
         Field::new(field.name(), data_type, true)
     });
-    let missing = stored().filter(|own| !names.iter().any(|name| is_same_name(own.name(), name)));
-    let missing = missing.map(|own| own.as_ref().clone().with_nullable(true));
+    let missing =
+        stored().filter(|previous| !names.iter().any(|name| is_same_name(previous.name(), name)));
+    let missing = missing.map(|previous| previous.as_ref().clone().with_nullable(true));
     let schema = Arc::new(Schema::new(widened.chain(missing).collect::<Vec<_>>()));
     let definition = define_directory(&target.shown(), target.path(), Some(text), &schema, &[])?;
     let convert = move |rows: &RecordBatch| {

@@ -65,7 +65,8 @@ pub(super) fn define(
     seen: &Schema,
 ) -> Result<Definition> {
     let fields = seen.fields().iter().zip(layout.logical.fields());
-    let fields = fields.map(|(seen, own)| seen.as_ref().clone().with_nullable(own.is_nullable()));
+    let fields =
+        fields.map(|(seen, logged)| seen.as_ref().clone().with_nullable(logged.is_nullable()));
     let schema = Schema::new(fields.collect::<Vec<_>>());
     let reset = format!("use ALTER TABLE {name} UNSET TBLPROPERTIES ('{DECLARATIONS}')");
     let declared = parse_declarations(table.property(DECLARATIONS), name, &schema, &reset)?;

@@ -62,8 +62,10 @@ pub(super) async fn alter(
         }
         check_not_generated(&alteration.declared)?;
         let field = |table: NewTable, name: &Ident| -> Result<Field> {
-            let own = table.definition.schema.field(table.definition.find_column(&name.value)?);
-            let schema = Schema::new(vec![Field::new(&name.value, own.data_type().clone(), true)]);
+            let existing =
+                table.definition.schema.field(table.definition.find_column(&name.value)?);
+            let schema =
+                Schema::new(vec![Field::new(&name.value, existing.data_type().clone(), true)]);
             Ok(storable_schema(&schema)?.field(0).clone())
         };
         match operation {

@@ -70,8 +70,9 @@ impl Table for Directory {
             define_directory(shown, path, target.declarations(), &Schema::new(fields), &types)?;
         for (idx, column) in definition.columns.iter_mut().enumerate() {
             column.is_in_path = idx >= dataset.columns.len();
-            column.is_inferred =
-                inferred.columns.get(idx).is_none_or(|own| own.guessed || own.is_converted);
+            column.is_inferred = inferred.columns.get(idx).is_none_or(|inferred_column| {
+                inferred_column.guessed || inferred_column.is_converted
+            });
         }
         let has_commas = |(_, column): &(usize, &ColumnSpec)| {
             column.is_converted && column.notation.decimal == b','

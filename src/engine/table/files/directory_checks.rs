@@ -61,7 +61,8 @@ pub(super) fn find_obstacle(dataset: &Dataset, directory: &Path) -> Option<Strin
     None
 }
 
-/// Why writing all rows again would change a column, other than those for which `is_replaced` holds.
+/// Why writing all rows again would change a column, other than those for which `is_replaced`
+/// holds.
 pub(super) fn find_lossy_column(
     dataset: &Dataset,
     is_replaced: impl Fn(&str) -> bool,
@@ -92,15 +93,17 @@ pub(super) fn find_lossy_column(
     for field in
         stored_fields(dataset).filter(|it| !is_replaced(it.name()) && !it.data_type().is_null())
     {
-        let (name, own) = (field.name(), field.data_type());
+        let (name, file_type) = (field.name(), field.data_type());
         if dataset.partitions.fields.iter().any(|key| is_same_name(key.name(), name)) {
             return Some(format!("its files store the partition key `{name}` too"));
         }
-        let first = *first_types.entry(name.to_lowercase()).or_insert(own);
-        let (first_name, own_name) = (sql_type_name(first), sql_type_name(own));
-        if first_name != own_name && !(first.is_signed_integer() && own.is_signed_integer()) {
+        let first = *first_types.entry(name.to_lowercase()).or_insert(file_type);
+        let (first_name, file_type_name) = (sql_type_name(first), sql_type_name(file_type));
+        if first_name != file_type_name
+            && !(first.is_signed_integer() && file_type.is_signed_integer())
+        {
             return Some(format!(
-                "column `{name}` is {first_name} in some files and {own_name} in others; choose its type with ALTER COLUMN"
+                "column `{name}` is {first_name} in some files and {file_type_name} in others; choose its type with ALTER COLUMN"
             ));
         }
     }
@@ -117,8 +120,8 @@ pub(super) fn is_geometry(dataset: &Dataset, column: &str) -> bool {
     described.flatten().any(|(name, _)| is_same_name(&name, column))
 }
 
-/// Why rows that were read from the files may not be the stored ones: a DOUBLE column that some files
-/// store as exact numbers.
+/// Why rows that were read from the files may not be the stored ones: a DOUBLE column that some
+/// files store as exact numbers.
 pub(super) fn find_lossy_move(dataset: &Dataset, rows: &RecordBatch) -> Option<String> {
     const EXACT_INTEGER_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
     let schema = rows.schema();
@@ -126,15 +129,15 @@ pub(super) fn find_lossy_move(dataset: &Dataset, rows: &RecordBatch) -> Option<S
         let Some(values) = values.as_primitive_opt::<Float64Type>() else { continue };
         let has_large = values.iter().flatten().any(|value| value.abs() >= EXACT_INTEGER_MAX);
         let may_be_rounded = |stored: &&FieldRef| {
-            let own = stored.data_type();
-            (own.is_integer() && has_large
-                || own.is_decimal() && values.null_count() < values.len())
+            let file_type = stored.data_type();
+            (file_type.is_integer() && has_large
+                || file_type.is_decimal() && values.null_count() < values.len())
                 && is_same_name(stored.name(), field.name())
         };
         if let Some(stored) = stored_fields(dataset).find(may_be_rounded) {
-            let (name, own) = (field.name(), sql_type_name(stored.data_type()));
+            let (name, file_type) = (field.name(), sql_type_name(stored.data_type()));
             return Some(format!(
-                "column `{name}` is {own} in some files, and is rounded to DOUBLE"
+                "column `{name}` is {file_type} in some files, and is rounded to DOUBLE"
             ));
         }
     }
@@ -184,7 +187,7 @@ fn has_other_values(footer: &ParquetLayout, column: &Field, value: &ScalarValue)
     Some(false)
 }
 
-/// Refuses to delete all rows below a directory that is more than one table.
+/// Rejects to delete all rows below a directory that is more than one table.
 pub(super) fn check_one_table(dataset: &Dataset, directory: &Path, shown: &str) -> Result<()> {
     let mut schemas = footers(dataset).map(|footer| footer.schema.fields());
     let first = schemas.next().cloned().unwrap_or_default();

@@ -1,7 +1,7 @@
 //! Tables of files: Delta tables and directories.
 //!
-//! Any directory can be appended to. Only Delta tables and local directories of Parquet files can be
-//! changed atomically, and without reinterpreting values.
+//! Any directory can be appended to. Only Delta tables and local directories of Parquet files can
+//! be changed atomically, and without reinterpreting values.
 
 pub(in crate::engine) mod copy_constraints;
 #[cfg(feature = "delta")]
@@ -108,7 +108,7 @@ pub(in crate::engine) fn read_only_iceberg(table: &str) -> Error {
 }
 
 impl Location {
-    /// Fails if its options show something else than the latest rows with all their columns.
+    /// Fails if its options show anything other than the latest rows with all their columns.
     fn check_changeable(&self) -> Result<()> {
         let options = &self.source.options;
         if options.as_of.is_some() {
@@ -231,8 +231,8 @@ async fn open_whole(planner: &Planner<'_>, source: &Source) -> Result<OpenTable>
     planner.open_table(source).await
 }
 
-/// Tells, once the queries of a statement have run, whether one has opened the target again. It
-/// may then have seen appended rows that the scan with row IDs lacks, so any commit is a conflict.
+/// Called once the queries of a statement have run: whether one has opened the target again. It may
+/// then have seen appended rows that the scan with row IDs lacks, so any commit is a conflict.
 type IsReopened = Box<dyn Fn() -> bool + Send>;
 
 /// Appended rows may also have the keys of new ones.

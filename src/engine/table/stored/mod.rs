@@ -167,9 +167,9 @@ pub(in crate::engine) async fn merge_small_files(
     if kept_file_count(&snapshot.catalog, &table.files) == table.files.len() {
         return Ok(());
     }
-    let own = CatalogTable { name: build::object_name(key), table: Arc::clone(table) };
+    let appender = CatalogTable { name: build::object_name(key), table: Arc::clone(table) };
     let no_rows = stream::empty().boxed_local();
-    Box::new(own).stage(planner, table.schema()?, no_rows, None).await?.commit().await
+    Box::new(appender).stage(planner, table.schema()?, no_rows, None).await?.commit().await
 }
 
 /// Stages a new table with these parts of a load record.
@@ -248,7 +248,8 @@ async fn write_data_file(
 }
 
 /// How many files of a table an INSERT leaves as they are. A file is merged only with later ones
-/// that are together at least half as large, so each row is rewritten a logarithmic number of times.
+/// that are together at least half as large, so each row is rewritten a logarithmic number of
+/// times.
 fn kept_file_count(catalog: &Catalog, files: &[String]) -> usize {
     let mut total = 0;
     let is_merged = |name: &&String| {
