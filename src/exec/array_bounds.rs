@@ -25,11 +25,11 @@ impl Comparison {
     pub(super) fn from_filter(filter: &Expr, schema: &Schema) -> Option<Self> {
         let Expr::BinaryExpr(BinaryExpr { left, op, right }) = filter else { return None };
         let (column, field) = schema.column_with_name(&left.try_as_col()?.name)?;
-        let (value, own) = (right.as_literal()?.clone(), field.data_type());
-        let has_order = own.is_integer()
-            || own.is_decimal()
-            || matches!(own, DataType::Date32 | DataType::Timestamp(..));
-        let is_usable = has_order && !value.is_null() && value.data_type() == *own;
+        let (value, column_type) = (right.as_literal()?.clone(), field.data_type());
+        let has_order = column_type.is_integer()
+            || column_type.is_decimal()
+            || matches!(column_type, DataType::Date32 | DataType::Timestamp(..));
+        let is_usable = has_order && !value.is_null() && value.data_type() == *column_type;
         is_usable.then_some(Comparison { column, op: *op, value })
     }
 }

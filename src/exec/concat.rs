@@ -1,4 +1,5 @@
-//! Concatenation of a large column on several threads. Most of its time goes to touching new memory.
+//! Concatenation of a large column on several threads. Most of its time goes to touching new
+//! memory.
 
 use datafusion::arrow::array::{Array, ArrayData, ArrayRef, NullBufferBuilder, make_array};
 use datafusion::arrow::buffer::MutableBuffer;
@@ -34,7 +35,7 @@ pub(super) fn concat_in_parallel(parts: &[&dyn Array], thread_count: usize) -> R
     let mut nulls = NullBufferBuilder::new(row_count);
     for part in parts {
         match part.nulls() {
-            Some(own) => nulls.append_buffer(own),
+            Some(part_nulls) => nulls.append_buffer(part_nulls),
             None => nulls.append_n_non_nulls(part.len()),
         }
     }

@@ -42,22 +42,22 @@ use super::parquet_scan::{FALLBACK_FILES, SelectiveParquetSource, count_fallback
 use crate::common::units::format_counted;
 use crate::formats::file_source::FilePlan;
 
-/// What is read of the rows that are left, and how.
+/// Describes how to read the output columns of the selected rows.
 #[derive(Debug)]
 pub(crate) struct LateColumns {
-    /// A scan of all columns that are wanted, then the number of the file and that of the row in it.
+    /// A scan of all needed columns, followed by the file index and the row number.
     pub scan: FileScanConfig,
-    /// All files, by number.
+    /// All files, by index.
     pub files: Vec<PartitionedFile>,
-    /// The columns that are given, over those of the scan.
+    /// The output expressions, over the columns of the scan.
     pub columns: Vec<Arc<dyn PhysicalExpr>>,
-    /// What they are called.
+    /// The output schema.
     pub schema: SchemaRef,
-    /// The order of the rows, over the columns that are given.
+    /// The order of the rows, over the output columns.
     pub order: LexOrdering,
 }
 
-/// The operator. Its input has the rows in their order, and as its last columns where they are.
+/// The operator. Its input is sorted, and ends with the file index and the row number.
 #[derive(Debug)]
 pub(crate) struct LateMaterializationExec {
     input: Arc<dyn ExecutionPlan>,
@@ -69,7 +69,7 @@ pub(crate) struct LateMaterializationExec {
 }
 
 impl LateMaterializationExec {
-    /// Gives the columns of the rows that the input names, in the order in which it does.
+    /// Returns the columns of the rows that the input identifies, in input order.
     pub(crate) fn new(
         input: Arc<dyn ExecutionPlan>,
         input_order: LexOrdering,
@@ -88,14 +88,14 @@ impl LateMaterializationExec {
 }
 
 impl LateColumns {
-    /// The columns of rows, each named by its file and its number there.
+    /// Reads the output columns of the rows that are identified by file index and row number.
     async fn read(
         &self,
-        named: &RecordBatch,
+        selected: &RecordBatch,
         fallbacks: &Count,
         context: Arc<TaskContext>,
     ) -> Result<RecordBatch> {
-        let rows = places_of(named)?;
+        let rows = row_ids(selected)?;
         if rows.is_empty() {
             return Ok(RecordBatch::new_empty(Arc::clone(&self.schema)));
         }
@@ -106,7 +106,7 @@ impl LateColumns {
         let mut groups = vec![Vec::new(); context.session_config().target_partitions().max(1)];
         let group_count = groups.len();
         for (nth, (file, rows)) in by_file.into_iter().enumerate() {
-            groups[nth % group_count].push(self.file_of(file, rows)?);
+            groups[nth % group_count].push(self.select_rows(file, rows)?);
         }
         let groups = groups.into_iter().filter(|files| !files.is_empty()).map(FileGroup::new);
         let scan = FileScanConfigBuilder::from(self.scan.clone())
@@ -121,8 +121,8 @@ impl LateColumns {
         let schema = scan.schema();
         let found = collect_partitioned(scan, context).await?;
         let found = concat_batches(&schema, found.iter().flatten())?;
-        let at: HashMap<(u32, u64), u32> = places_of(&found)?.into_iter().zip(0..).collect();
-        let order = rows.iter().map(|place| at.get(place).copied()).collect::<Option<Vec<u32>>>();
+        let at: HashMap<(u32, u64), u32> = row_ids(&found)?.into_iter().zip(0..).collect();
+        let order = rows.iter().map(|row_id| at.get(row_id).copied()).collect::<Option<Vec<u32>>>();
         let Some(order) = order else {
             return internal_err!("late materialization could not read a selected row");
         };
@@ -133,8 +133,8 @@ impl LateColumns {
         Ok(RecordBatch::try_new(Arc::clone(&self.schema), columns)?)
     }
 
-    /// A file of which just these rows are read.
-    fn file_of(&self, number: u32, mut rows: Vec<u64>) -> Result<PartitionedFile> {
+    /// A file with an access plan that selects only these rows.
+    fn select_rows(&self, number: u32, mut rows: Vec<u64>) -> Result<PartitionedFile> {
         let file = self.files.get(number as usize);
         let layout = file
             .and_then(|file| file.extension::<FilePlan>())
@@ -148,27 +148,27 @@ impl LateColumns {
         let access = layout.metadata.row_groups().iter().map(|group| {
             let row_count = u64::try_from(group.num_rows()).unwrap_or(0);
             let end = start + row_count;
-            let (own, behind) = rest.split_at(rest.partition_point(|row| *row < end));
-            let ranges = own.iter().map(|row| {
+            let (group_rows, later) = rest.split_at(rest.partition_point(|row| *row < end));
+            let ranges = group_rows.iter().map(|row| {
                 let at = (row - start) as usize;
                 at..at + 1
             });
-            let access = match own {
+            let access = match group_rows {
                 [] => RowGroupAccess::Skip,
                 _ => RowGroupAccess::Selection(RowSelection::from_consecutive_ranges(
                     ranges,
                     row_count as usize,
                 )),
             };
-            (start, rest) = (end, behind);
+            (start, rest) = (end, later);
             access
         });
         Ok(file.clone().with_extension(ParquetAccessPlan::new(access.collect())))
     }
 }
 
-/// The file and the row in it that each row of a batch is, from the last two columns.
-fn places_of(batch: &RecordBatch) -> Result<Vec<(u32, u64)>> {
+/// The file index and row number of each row of a batch, from its last two columns.
+fn row_ids(batch: &RecordBatch) -> Result<Vec<(u32, u64)>> {
     let [.., files, rows] = batch.columns() else {
         return internal_err!("the file index and row number columns are missing");
     };
@@ -253,9 +253,9 @@ impl ExecutionPlan for LateMaterializationExec {
         let late = Arc::clone(&self.late);
         let rows = async move {
             let schema = input.schema();
-            let named: Vec<RecordBatch> = input.try_collect().await?;
-            let named = concat_batches(&schema, &named)?;
-            let rows = late.read(&named, &fallbacks, context).await?;
+            let selected: Vec<RecordBatch> = input.try_collect().await?;
+            let selected = concat_batches(&schema, &selected)?;
+            let rows = late.read(&selected, &fallbacks, context).await?;
             metrics.record_output(rows.num_rows());
             Ok(rows)
         };

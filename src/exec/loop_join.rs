@@ -1,10 +1,11 @@
 //! Cross joins and nested loop joins that spill.
 //!
-//! If the left input fits in memory, DataFusion's operator joins it. Otherwise our hash join does, on a
-//! constant key, which makes it a block nested loop join.
+//! If the left input fits in memory, DataFusion's operator joins it. Otherwise our hash join does,
+//! on a constant key, which makes it a block nested loop join.
 //!
-//! DataFusion's nested loop join must never run out of memory itself. It would then execute its left
-//! input a second time, which loses rows, and output the unmatched left rows once for each task.
+//! DataFusion's nested loop join must never run out of memory itself. It would then execute its
+//! left input a second time, which loses rows, and output the unmatched left rows once for each
+//! task.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -49,10 +50,11 @@ pub(crate) fn replacement(plan: &Plan) -> Option<Plan> {
         .then(|| LoopJoinExec::plan(Arc::clone(plan)))
 }
 
-/// Our hash join for a nested loop join on a condition such as `a = b OR c = d`, which it can index.
+/// Our hash join for a nested loop join on a condition such as `a = b OR c = d`, which it can
+/// index.
 ///
 /// # Errors
-/// Those of building the join.
+/// When the join cannot be built.
 pub(crate) fn indexed_replacement(plan: &Plan) -> Result<Option<Plan>> {
     let Some(join) = plan.downcast_ref::<NestedLoopJoinExec>() else { return Ok(None) };
     if join.left().output_partitioning().partition_count() != 1

@@ -1,6 +1,6 @@
 //! Execution: our physical operators and expressions, spilling, resource limits and progress.
 
-/// An expression around another one is equal to, and shown as, what that one is.
+/// Makes a wrapper expression compare, hash and display like the expression that it wraps.
 macro_rules! as_wrapped {
     ($type:ident, $wrapped:ident) => {
         impl PartialEq for $type {
@@ -82,7 +82,7 @@ pub(crate) fn column_indices<'a>(exprs: impl IntoIterator<Item = &'a Expr>) -> V
 /// Replaces each column of an expression by the expression at its index.
 ///
 /// # Errors
-/// Those of rebuilding the expression.
+/// When the expression cannot be rebuilt.
 pub(crate) fn substitute_columns(expr: &Expr, columns: &[Expr]) -> Result<Expr> {
     let replace = |expr: Expr| {
         Ok(match expr.downcast_ref::<Column>() {
@@ -129,11 +129,11 @@ fn set_indices(bits: &BooleanBuffer) -> Vec<u32> {
     )
 }
 
-/// Remaps the columns of an expression to a projection; `kept` lists its columns in ascending order.
-/// Columns are matched by index, because two may share a name.
+/// Remaps the columns of an expression to a projection; `kept` lists its columns in ascending
+/// order. Columns are matched by index, because two may share a name.
 ///
 /// # Errors
-/// Those of rebuilding the expression.
+/// When the expression cannot be rebuilt.
 pub(crate) fn remap_columns(
     expr: &Arc<dyn PhysicalExpr>,
     kept: &[usize],
@@ -146,8 +146,8 @@ pub(crate) fn remap_columns(
     Arc::clone(expr).transform_up(renumber).data()
 }
 
-/// After so long a task lets others have the thread, and can be stopped.
-const POLLED_MAX: Duration = Duration::from_millis(10);
+/// After this long, a task yields its thread, which also allows it to be canceled.
+const TIME_SLICE: Duration = Duration::from_millis(10);
 
 /// Keeps a task from holding its thread for long.
 struct YieldTimer(Instant);
@@ -158,14 +158,14 @@ impl YieldTimer {
     }
 
     async fn rest(&mut self) {
-        if self.0.elapsed() > POLLED_MAX {
+        if self.0.elapsed() > TIME_SLICE {
             tokio::task::yield_now().await;
             self.0 = Instant::now();
         }
     }
 }
 
-/// One phase of an aggregate, over rows or over the states that another phase has made.
+/// One phase of an aggregate, over input rows or over the states of an earlier phase.
 pub(crate) fn phase(
     aggregate: &AggregateExec,
     mode: AggregateMode,

@@ -34,7 +34,7 @@ use super::shared_subplan::SharedSubplanExec;
 /// Makes a plan emit its partitions one after another wherever it coalesces them.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn preserve_partition_order(
     plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
@@ -44,9 +44,9 @@ pub(crate) fn preserve_partition_order(
                 return Ok(Transformed::no(node));
             };
             let input = Arc::clone(merge.input());
-            let begins_at_once = waits_for_all(&input)?;
+            let is_concurrent = waits_for_all(&input)?;
             let rows: Arc<dyn ExecutionPlan> =
-                Arc::new(OrderedCoalesceExec::new(input, begins_at_once));
+                Arc::new(OrderedCoalesceExec::new(input, is_concurrent));
             Ok(Transformed::yes(match merge.fetch() {
                 Some(count) => Arc::new(GlobalLimitExec::new(rows, 0, Some(count))),
                 None => rows,
@@ -56,14 +56,14 @@ pub(crate) fn preserve_partition_order(
     match plan.output_partitioning().partition_count() {
         0 | 1 => Ok(plan),
         _ => {
-            let begins_at_once = waits_for_all(&plan)?;
-            Ok(Arc::new(OrderedCoalesceExec::new(plan, begins_at_once)))
+            let is_concurrent = waits_for_all(&plan)?;
+            Ok(Arc::new(OrderedCoalesceExec::new(plan, is_concurrent)))
         }
     }
 }
 
-/// Whether a partition may wait for the others to begin, as those of a hash join do before they tell scans what they
-/// look for.
+/// Whether a partition may wait for the others to start, as those of a hash join do before they
+/// update its dynamic filter.
 fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     plan.exists(|node| {
         Ok(SharedHashJoinExec::original(node).is_some() || node.is::<RangeJoinExec>())
@@ -74,7 +74,7 @@ fn waits_for_all(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
 /// in order-sensitive aggregates such as `list` and `first`.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn preserve_order_where_observable(
     plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
@@ -85,10 +85,10 @@ pub(crate) fn preserve_order_where_observable(
         };
         Ok(match node.fetch() {
             Some(count) if count <= HEAD_ROWS_MAX && comes_from_files(input) => Transformed::yes(
-                Arc::new(GlobalLimitExec::new(side_by_side(input)?, 0, Some(count))) as _,
+                Arc::new(GlobalLimitExec::new(coalesce_concurrently(input)?, 0, Some(count))) as _,
             ),
             None if input.downcast_ref().is_some_and(has_ordered_states) => {
-                let states = side_by_side(input)?;
+                let states = coalesce_concurrently(input)?;
                 Transformed::yes(match node.is::<RepartitionExec>() {
                     true => replace_children_if_necessary(node, vec![states])?,
                     false => states,
@@ -100,7 +100,7 @@ pub(crate) fn preserve_order_where_observable(
     plan.transform_up(in_order).data()
 }
 
-/// Whether an aggregate gives states of files, of which it matters in what order they are put together.
+/// Whether a partial aggregate over files has states that must be merged in input order.
 pub(crate) fn has_ordered_states(partial: &AggregateExec) -> bool {
     let mut functions = partial.aggr_expr().iter();
     *partial.mode() == AggregateMode::Partial
@@ -111,53 +111,58 @@ pub(crate) fn has_ordered_states(partial: &AggregateExec) -> bool {
         && comes_from_files(partial.input())
 }
 
-/// Partitions that work beside each other, and are taken in turn.
-fn side_by_side(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    Ok(Arc::new(OrderedCoalesceExec::new(with_own_files(plan)?, true)))
+/// Runs the partitions concurrently, and emits them one after another.
+fn coalesce_concurrently(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+    Ok(Arc::new(OrderedCoalesceExec::new(pin_files_to_partitions(plan)?, true)))
 }
 
-/// The same plan, of which each partition keeps to its own files.
+/// The same plan, in which each partition returns only the rows of its own files.
 ///
 /// # Errors
-/// Those of putting the plan together.
-pub(crate) fn with_own_files(plan: &Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let files_stay = |node: Arc<dyn ExecutionPlan>| {
-        // Else batches are dealt to tasks, or a task that is done takes files from another one.
-        let undealt = node.downcast_ref::<RepartitionExec>().map(|deal| Arc::clone(deal.input()));
-        Ok(match undealt.or_else(|| node.with_preserve_order(true)) {
+/// When the plan cannot be rebuilt.
+pub(crate) fn pin_files_to_partitions(
+    plan: &Arc<dyn ExecutionPlan>,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    let pin_files = |node: Arc<dyn ExecutionPlan>| {
+        // Otherwise batches are redistributed, or a finished task steals files from another.
+        let exchange_input = node
+            .downcast_ref::<RepartitionExec>()
+            .map(|repartition| Arc::clone(repartition.input()));
+        Ok(match exchange_input.or_else(|| node.with_preserve_order(true)) {
             Some(rows) => Transformed::yes(rows),
             None => Transformed::no(node),
         })
     };
-    Arc::clone(plan).transform_up(files_stay).data()
+    Arc::clone(plan).transform_up(pin_files).data()
 }
 
-/// The rows of a plan in the order of its files, with all partitions running at once. `None` unless it
-/// only scans, filters and projects.
+/// The rows of a plan in the order of its files, with all partitions running at once. `None` unless
+/// it only scans, filters and projects.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn gather_in_file_order(
     plan: &Arc<dyn ExecutionPlan>,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-    comes_from_files(plan).then(|| side_by_side(plan)).transpose()
+    comes_from_files(plan).then(|| coalesce_concurrently(plan)).transpose()
 }
 
-/// If a plan only scans, filters and projects, its partitions in sequence have the order of its files.
+/// If a plan only scans, filters and projects, its partitions in sequence have the order of its
+/// files.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn preserve_file_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    if comes_from_files(&plan) { with_own_files(&plan) } else { Ok(plan) }
+    if comes_from_files(&plan) { pin_files_to_partitions(&plan) } else { Ok(plan) }
 }
 
-/// The partitions that an operator of ours reads beside each other.
-pub(crate) fn gathered(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
+/// The input of an ordered coalesce that runs its partitions concurrently.
+pub(crate) fn concurrent_input(plan: &Arc<dyn ExecutionPlan>) -> Option<&Arc<dyn ExecutionPlan>> {
     let coalesce = plan.downcast_ref::<OrderedCoalesceExec>()?;
-    coalesce.is_side_by_side.then_some(&coalesce.input)
+    coalesce.is_concurrent.then_some(&coalesce.input)
 }
 
-/// Whether each partition has its rows as they lie in its files.
+/// Whether each partition returns its rows in the order in which its files store them.
 fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
     match plan.children()[..] {
         [] => match plan.downcast_ref::<SharedSubplanExec>() {
@@ -166,9 +171,9 @@ fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
         },
         [input] => {
             let keeps_order = match plan.downcast_ref::<RepartitionExec>() {
-                Some(deal) => {
-                    matches!(deal.partitioning(), Partitioning::RoundRobinBatch(_))
-                        && !deal.preserve_order()
+                Some(repartition) => {
+                    matches!(repartition.partitioning(), Partitioning::RoundRobinBatch(_))
+                        && !repartition.preserve_order()
                 }
                 None => plan.maintains_input_order() == [true],
             };
@@ -178,22 +183,23 @@ fn comes_from_files(plan: &Arc<dyn ExecutionPlan>) -> bool {
     }
 }
 
-/// A LIMIT of up to so many rows takes the same ones each time: as many of each partition may have to wait.
+/// A LIMIT of up to this many rows returns the same rows each time. Each partition may have to
+/// buffer that many.
 pub(crate) const HEAD_ROWS_MAX: usize = 100_000;
-/// So many batches of each partition wait at most; it goes on when its turn comes.
+/// A partition buffers at most this many batches, and resumes when its turn comes.
 const WAITING_BATCHES_MAX: usize = 64;
 
 /// The operator.
 #[derive(Debug)]
 struct OrderedCoalesceExec {
     input: Arc<dyn ExecutionPlan>,
-    /// Whether all partitions begin at once.
-    is_side_by_side: bool,
+    /// Whether all partitions start at once.
+    is_concurrent: bool,
     properties: Arc<PlanProperties>,
 }
 
 impl OrderedCoalesceExec {
-    fn new(input: Arc<dyn ExecutionPlan>, is_side_by_side: bool) -> Self {
+    fn new(input: Arc<dyn ExecutionPlan>, is_concurrent: bool) -> Self {
         // Operators above rely on the constants of the `CoalescePartitionsExec` that this replaces.
         let mut equivalences = input.equivalence_properties().clone();
         equivalences.clear_orderings();
@@ -204,7 +210,7 @@ impl OrderedCoalesceExec {
             input.pipeline_behavior(),
             input.boundedness(),
         );
-        OrderedCoalesceExec { input, is_side_by_side, properties: Arc::new(properties) }
+        OrderedCoalesceExec { input, is_concurrent, properties: Arc::new(properties) }
     }
 }
 
@@ -239,7 +245,7 @@ impl ExecutionPlan for OrderedCoalesceExec {
         children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match <[_; 1]>::try_from(children) {
-            Ok([input]) => Ok(Arc::new(OrderedCoalesceExec::new(input, self.is_side_by_side))),
+            Ok([input]) => Ok(Arc::new(OrderedCoalesceExec::new(input, self.is_concurrent))),
             Err(_) => internal_err!("OrderedCoalesceExec requires one input"),
         }
     }
@@ -247,7 +253,7 @@ impl ExecutionPlan for OrderedCoalesceExec {
     fn execute(&self, _: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let input = Arc::clone(&self.input);
         let partitions = 0..input.output_partitioning().partition_count();
-        if self.is_side_by_side {
+        if self.is_concurrent {
             // One batch of states can be as large as the memory of its task.
             let capacity = if input.is::<AggregateExec>() { 1 } else { WAITING_BATCHES_MAX };
             let begin = |partition| {
@@ -258,7 +264,7 @@ impl ExecutionPlan for OrderedCoalesceExec {
             let rows = stream::iter(streams).flatten();
             return Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)));
         }
-        // Each begins when the one before it has ended.
+        // Each partition starts when the one before it has ended.
         let rows = stream::iter(partitions)
             .map(move |partition| input.execute(partition, Arc::clone(&context)))
             .try_flatten();

@@ -36,7 +36,7 @@ use crate::common::normalized_key::normalize;
 use crate::common::string_view;
 
 /// After this many rows, the operator must be selective. Until then most rows may start a group.
-const TRIAL_ROWS: usize = 1 << 20;
+const SAMPLE_ROWS: usize = 1 << 20;
 /// If more than this share of the rows is kept, all are passed through.
 const KEPT_SHARE_MAX: f64 = 0.7;
 /// Rows that may be buffered beyond four times those that are kept. Few stay in the CPU cache, but
@@ -92,12 +92,12 @@ impl PartitionedTopNExec {
         }
     }
 
-    /// What makes a group.
+    /// The partition keys.
     pub(crate) fn keys(&self) -> &[Arc<dyn PhysicalExpr>] {
         &self.keys
     }
 
-    /// The order in which rows come first.
+    /// The sort key within a group.
     pub(crate) fn order(&self) -> &PhysicalSortExpr {
         &self.order
     }
@@ -185,26 +185,27 @@ impl ExecutionPlan for PartitionedTopNExec {
     }
 }
 
-/// The input until it has ended, and the rows that are kept until all go through.
+/// The input until it has ended, and the top-N state until all rows are passed through.
 type Work = (Option<SendableRecordBatchStream>, Option<TopNState>, BaselineMetrics);
 
-/// Takes all input and gives the rows that are kept, or all once there is no use in keeping.
+/// Consumes the input and returns the kept rows, or passes rows through once filtering does not
+/// pay.
 async fn step((input, top, metrics): Work) -> Result<Option<(Batches, Work)>> {
     let Some(mut input) = input else { return Ok(None) };
     let mut has_ended = false;
-    let given = match top {
+    let output = match top {
         None => {
             let next = input.next().await.transpose()?;
             has_ended = next.is_none();
             next.into_iter().collect()
         }
         Some(mut top) => {
-            let mut goes_on = true;
-            while goes_on && !has_ended {
+            let mut is_filtering = true;
+            while is_filtering && !has_ended {
                 match input.next().await.transpose()? {
                     Some(batch) => {
                         let _timer = metrics.elapsed_compute().timer();
-                        goes_on = top.push(batch)?;
+                        is_filtering = top.push(batch)?;
                     }
                     None => has_ended = true,
                 }
@@ -212,12 +213,12 @@ async fn step((input, top, metrics): Work) -> Result<Option<(Batches, Work)>> {
             top.finish()?
         }
     };
-    given.iter().for_each(|batch| {
+    output.iter().for_each(|batch| {
         metrics.record_output(batch.num_rows());
     });
-    let given: Vec<Result<RecordBatch>> = given.into_iter().map(Ok).collect();
+    let output: Vec<Result<RecordBatch>> = output.into_iter().map(Ok).collect();
     let rest = (!has_ended).then_some(input);
-    Ok(Some((futures::stream::iter(given).boxed(), (rest, None, metrics))))
+    Ok(Some((futures::stream::iter(output).boxed(), (rest, None, metrics))))
 }
 
 /// Buffered rows, with the group and the normalized key of each.
@@ -293,10 +294,10 @@ impl TopNState {
         if self.buffered_rows > buffered_rows_max {
             self.prune()?;
         }
-        let is_selective = self.seen_rows < TRIAL_ROWS
+        let is_selective = self.seen_rows < SAMPLE_ROWS
             || (self.kept_rows as f64) < self.seen_rows as f64 * KEPT_SHARE_MAX;
         // A large count with many small groups leaves most words unused.
-        let is_dense = self.smallest.len() <= 4 * self.seen_rows.max(TRIAL_ROWS);
+        let is_dense = self.smallest.len() <= 4 * self.seen_rows.max(SAMPLE_ROWS);
         Ok(is_selective && is_dense && !self.is_low_memory && self.memory.try_resize(self.size()))
     }
 
@@ -386,7 +387,7 @@ impl TopNState {
 }
 
 /// Inserts words into the `count` smallest of their groups. Returns whether any is among them, and
-/// how many took an empty place.
+/// how many filled an empty slot.
 fn keep_smallest(all: &mut [u64], count: usize, groups: &[usize], words: &[u64]) -> (bool, usize) {
     let (mut has_candidates, mut added_count) = (false, 0);
     for (group, word) in groups.iter().zip(words) {
@@ -429,9 +430,9 @@ mod tests {
     use datafusion::physical_expr::expressions::col;
     use datafusion::physical_plan::collect;
 
-    /// Without memory all rows go through, though the first batch has none.
+    /// Without memory, all rows are passed through, even if the first batch is empty.
     #[test]
-    fn rows_that_cannot_be_kept_go_through() {
+    fn rows_pass_through_without_memory() {
         let schema = Arc::new(Schema::new(vec![Field::new("key", DataType::Int32, true)]));
         let batch = |count: i32| {
             let keys = Arc::new(Int32Array::from_iter_values((0..count).map(|key| key % 3)));

@@ -51,28 +51,28 @@ pub(crate) struct RemoteProgress(Arc<Mutex<RemoteState>>);
 /// The latest figures reported by the cluster.
 #[derive(Debug, Default)]
 struct RemoteState {
-    /// By stage the tasks that are done, and all of them.
+    /// For each stage, the number of finished tasks and of all tasks.
     stages: Vec<(usize, usize)>,
     rows_read: u64,
     bytes_read: u64,
     bytes_total: u64,
     file_count: u64,
-    /// What the stages of jobs did that have ended, in the order in which they ran.
+    /// The metrics of the stages of finished jobs, in execution order.
     measured: Vec<Measured>,
 }
 
 impl RemoteProgress {
-    /// Takes in what the stages of a job did.
+    /// Adds the metrics of the stages of a finished job.
     pub(crate) fn add_measured(&self, stages: Vec<Measured>) {
         self.0.lock().measured.extend(stages);
     }
 
-    /// What all stages did, once all have ended.
+    /// The metrics of all stages, once all have finished.
     pub(crate) fn measured(&self) -> Vec<Measured> {
         self.0.lock().measured.clone()
     }
 
-    /// Takes in, by stage, the tasks that are done and all of them.
+    /// Sets the number of finished tasks and of all tasks for each stage.
     pub(crate) fn set(&self, stages: impl Iterator<Item = (usize, usize)>) {
         let stages: Vec<_> = stages.collect();
         if !stages.is_empty() {
@@ -80,26 +80,26 @@ impl RemoteProgress {
         }
     }
 
-    /// Takes in what was read so far.
+    /// Sets the rows and bytes read so far.
     pub(crate) fn set_read(&self, rows: u64, bytes: u64) {
         let mut state = self.0.lock();
         (state.rows_read, state.bytes_read) = (rows, bytes);
     }
 
-    /// Takes in what is to be read.
+    /// Sets the total number and size of the files to read.
     pub(crate) fn set_total(&self, files: u64, bytes: u64) {
         let mut state = self.0.lock();
         (state.file_count, state.bytes_total) = (files, bytes);
     }
 
-    /// Puts what is known of it in the place of what was counted here, if anything is.
-    pub(crate) fn put_into(&self, progress: &mut Progress) {
+    /// Updates local progress with the figures of the cluster, if it has reported any.
+    pub(crate) fn merge_into(&self, progress: &mut Progress) {
         let state = self.0.lock();
         let stages = &state.stages;
         if stages.is_empty() {
             return;
         }
-        // Tasks that have ended were counted here, too.
+        // The local counts already include the finished tasks.
         progress.rows_read = progress.rows_read.max(state.rows_read);
         progress.bytes_read = progress.bytes_read.max(state.bytes_read);
         progress.bytes_total = progress.bytes_total.max(state.bytes_total);
@@ -147,7 +147,7 @@ impl fmt::Display for Progress {
             let bar: String = (0..BAR_LEN).map(|idx| if idx < full { '█' } else { '░' }).collect();
             write!(f, "{bar} {:.0} %  ", share * 100.0)?;
         }
-        // What is wanted most comes first: a narrow terminal cuts the end.
+        // The most useful figures come first, because a narrow terminal cuts off the end.
         if let Some(remaining) = self.remaining() {
             write!(f, "{} left  ", show_seconds(Duration::from_secs(remaining.as_secs().max(1))))?;
         }

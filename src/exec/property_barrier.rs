@@ -34,10 +34,10 @@ use datafusion::physical_plan::{
 pub(crate) struct PropertyBarrierExec {
     input: Arc<dyn ExecutionPlan>,
     properties: Arc<PlanProperties>,
-    says: Reported,
+    reported: Reported,
 }
 
-/// What it says of its rows.
+/// The properties that the barrier reports.
 #[derive(Debug, Clone)]
 enum Reported {
     Nothing,
@@ -46,7 +46,7 @@ enum Reported {
 }
 
 impl PropertyBarrierExec {
-    /// Stands above such an input.
+    /// A barrier that reports neither constants nor an ordering.
     pub(crate) fn new(input: Arc<dyn ExecutionPlan>) -> Self {
         let properties = PlanProperties::new(
             EquivalenceProperties::new(input.schema()),
@@ -54,31 +54,31 @@ impl PropertyBarrierExec {
             input.pipeline_behavior(),
             input.boundedness(),
         );
-        PropertyBarrierExec { input, properties: Arc::new(properties), says: Reported::Nothing }
+        PropertyBarrierExec { input, properties: Arc::new(properties), reported: Reported::Nothing }
     }
 
-    /// Stands above an input that has an order and keeps it.
+    /// A barrier that requires and preserves the order of its input.
     pub(crate) fn in_order(input: Arc<dyn ExecutionPlan>, order: LexOrdering) -> Self {
         PropertyBarrierExec {
             properties: Arc::clone(input.properties()),
             input,
-            says: Reported::Order(order),
+            reported: Reported::Order(order),
         }
     }
 
-    /// Stands above an input that gives the very rows of another plan, and says what that one said of them.
+    /// A barrier that reports the properties of another plan, which has the same rows as `input`.
     pub(crate) fn like(input: Arc<dyn ExecutionPlan>, other: &Arc<PlanProperties>) -> Self {
         PropertyBarrierExec {
             input,
             properties: Arc::clone(other),
-            says: Reported::All(Arc::clone(other)),
+            reported: Reported::All(Arc::clone(other)),
         }
     }
 }
 
 impl DisplayAs for PropertyBarrierExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self.says {
+        f.write_str(match self.reported {
             Reported::All(_) => "Property barrier: keeps constants",
             Reported::Nothing | Reported::Order(_) => "Property barrier: hides constants",
         })
@@ -110,7 +110,7 @@ impl ExecutionPlan for PropertyBarrierExec {
         children: Vec<Arc<dyn ExecutionPlan>>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         match <[_; 1]>::try_from(children) {
-            Ok([input]) => Ok(Arc::new(match &self.says {
+            Ok([input]) => Ok(Arc::new(match &self.reported {
                 Reported::Nothing => PropertyBarrierExec::new(input),
                 Reported::Order(order) => PropertyBarrierExec::in_order(input, order.clone()),
                 Reported::All(properties)
@@ -131,12 +131,12 @@ impl ExecutionPlan for PropertyBarrierExec {
     }
 
     fn required_input_ordering(&self) -> Vec<Option<OrderingRequirements>> {
-        let Reported::Order(order) = &self.says else { return vec![None] };
+        let Reported::Order(order) = &self.reported else { return vec![None] };
         vec![Some(OrderingRequirements::from(order.clone()))]
     }
 
     fn maintains_input_order(&self) -> Vec<bool> {
-        vec![!matches!(self.says, Reported::Nothing)]
+        vec![!matches!(self.reported, Reported::Nothing)]
     }
 
     fn benefits_from_input_partitioning(&self) -> Vec<bool> {

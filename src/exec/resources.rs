@@ -25,15 +25,16 @@ use crate::common::platform::locks::{OPENS_DIRECTORIES, open_directory_lock};
 use crate::common::platform::usage::machine_bytes;
 use crate::formats::column_cache::ColumnCache;
 
-/// Share of the machine's memory that a session takes unless told otherwise.
+/// The share of the machine's memory that is the default limit.
 const MEMORY_SHARE: f64 = 0.7;
-/// What is assumed where the system does not say.
+/// The assumed memory size if the system does not report one.
 const MEMORY_FALLBACK_BYTES: usize = 4 << 30;
-/// What folders of spilled rows are called, before the number of their process.
+/// The start of the name of a spill directory; the process ID follows.
 const SPILL_PREFIX: &str = "swath-spill-";
-/// Of the memory, columns that were read more than once take one part in so many at most.
+/// The column cache takes at most the memory limit divided by this.
 const COLUMN_CACHE_PART: usize = 4;
-pub(super) const CONSUMERS_NAMED: NonZeroUsize = NonZeroUsize::new(3).expect("three is not zero");
+pub(super) const REPORTED_CONSUMERS: NonZeroUsize =
+    NonZeroUsize::new(3).expect("three is not zero");
 
 /// The default memory limit: a share of what the machine or its control group allows.
 pub(crate) fn default_memory_bytes() -> usize {
@@ -47,21 +48,21 @@ pub(crate) fn default_threads() -> usize {
 
 /// The memory pool, column cache and spill directory that the statements of an engine share.
 pub(crate) struct RuntimeResources {
-    /// A bounded memory pool, and a place to spill.
+    /// The bounded memory pool and the disk manager.
     pub environment: Arc<RuntimeEnv>,
-    /// What is kept in that memory while no statement needs it.
+    /// Uses the memory of the pool while no statement needs it.
     pub column_cache: ColumnCache,
-    /// Where it spills.
+    /// The directory of the disk manager.
     pub spill_directory: SpillDirectory,
 }
 
-/// The runtime of an engine with so much memory.
+/// Creates the resources of an engine with a memory limit.
 ///
 /// # Errors
-/// When the folder for spilling cannot be used.
+/// When the spill directory cannot be used.
 pub(crate) fn runtime(memory_bytes: usize, spill_dir: Option<&Path>) -> Result<RuntimeResources> {
     let (directory, disk) = spill_to(spill_dir)?;
-    let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), CONSUMERS_NAMED);
+    let pool = TrackConsumersPool::new(FairSpillPool::new(memory_bytes), REPORTED_CONSUMERS);
     let pool: Arc<dyn MemoryPool> = Arc::new(pool);
     let column_cache = ColumnCache::new(memory_bytes / COLUMN_CACHE_PART, Arc::clone(&pool));
     let pool = EvictingPool { pool, column_cache: column_cache.clone() };
@@ -153,22 +154,23 @@ impl MemoryPool for EvictingPool {
 #[derive(Debug)]
 pub(crate) struct SpillDirectory {
     path: PathBuf,
-    /// Held as long as the folder is in use.
+    /// Held as long as the directory is in use.
     lock: Option<File>,
 }
 
 impl SpillDirectory {
-    /// The folder below `parent`, from which what dead processes left is swept.
+    /// Creates a spill directory in `parent`, and deletes those that dead processes have left
+    /// there.
     pub(crate) fn below(parent: &Path) -> Self {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         sweep(parent);
         loop {
             let number = COUNT.fetch_add(1, Ordering::Relaxed);
-            // Processes of other containers may have the same number.
+            // A process in another container may have the same ID.
             let path = parent.join(format!("{SPILL_PREFIX}{}-{number}", std::process::id()));
             match std::fs::create_dir(&path) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => continue,
-                // Whoever spills will say so.
+                // The first attempt to spill reports the error.
                 Err(_) => return SpillDirectory { path, lock: None },
                 Ok(()) => {}
             }
@@ -178,7 +180,7 @@ impl SpillDirectory {
                 Err(_) => return SpillDirectory { path, lock: None },
             };
             match directory.try_lock() {
-                // Someone may have swept it before it was locked.
+                // Another process may have swept the directory before it was locked.
                 Ok(()) if !path.exists() => {}
                 Err(TryLockError::WouldBlock) => {}
                 Ok(()) => return SpillDirectory { path, lock: Some(directory) },
@@ -188,7 +190,7 @@ impl SpillDirectory {
         }
     }
 
-    /// Where it is.
+    /// The path of the directory.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
@@ -202,7 +204,7 @@ impl Drop for SpillDirectory {
     }
 }
 
-/// Deletes a folder into which threads that were given up may still spill.
+/// Deletes a directory into which abandoned threads may still spill.
 pub(crate) fn remove_spilled(directory: &Path) {
     // Under another name it gets no more files, and is still swept if this process is killed.
     let aside = directory.with_added_extension("gone");
@@ -213,16 +215,16 @@ pub(crate) fn remove_spilled(directory: &Path) {
     });
 }
 
-/// Deletes what processes that are no more have left behind: those that were killed. Who lives holds a lock, which
-/// is seen from other containers and machines too.
+/// Deletes the spill directories of processes that were killed. A live process holds a lock, which
+/// is also visible from other containers and machines.
 fn sweep(parent: &Path) {
     let Ok(listing) = std::fs::read_dir(parent) else { return };
     for entry in listing.flatten() {
         let name = entry.file_name();
         let process =
             name.to_str().and_then(|name| name.strip_prefix(SPILL_PREFIX)?.split('-').next());
-        let is_ours = process.is_some_and(|process| process.parse::<u32>().is_ok());
-        if is_ours
+        let is_spill_directory = process.is_some_and(|process| process.parse::<u32>().is_ok());
+        if is_spill_directory
             && open_directory_lock(&entry.path())
                 .is_ok_and(|directory| directory.try_lock().is_ok())
         {
@@ -237,9 +239,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_dead_processes_left_is_swept() {
+    fn directories_of_dead_processes_are_deleted() {
         let dir = tempfile::tempdir().expect("dir");
-        let own = SpillDirectory::below(dir.path());
+        let live = SpillDirectory::below(dir.path());
         let dead = dir.path().join("swath-spill-999999999-1");
         let other = dir.path().join("swath-spill-notes");
         for directory in [&dead, &other] {
@@ -247,9 +249,9 @@ mod tests {
         }
         let next = SpillDirectory::below(dir.path());
         assert!(!dead.exists());
-        assert!(own.path().exists() && next.path().exists() && other.exists());
-        let path = own.path().to_path_buf();
-        drop(own);
+        assert!(live.path().exists() && next.path().exists() && other.exists());
+        let path = live.path().to_path_buf();
+        drop(live);
         assert!(!path.exists());
     }
 }

@@ -8,20 +8,20 @@ use datafusion::execution::memory_pool::{
     FairSpillPool, MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation, TrackConsumersPool,
 };
 
-use super::resources::CONSUMERS_NAMED;
+use super::resources::REPORTED_CONSUMERS;
 
 /// Divides a limit among the operators of one session. The engine's pool sees only their total, so
 /// a plan with many operators does not reduce the share of other sessions.
 #[derive(Debug)]
 pub(crate) struct SessionPool {
-    own: TrackConsumersPool<FairSpillPool>,
+    pool: TrackConsumersPool<FairSpillPool>,
     total: MemoryReservation,
 }
 
 impl SessionPool {
     pub(crate) fn new(limit_bytes: usize, engine: &Arc<dyn MemoryPool>) -> Self {
         SessionPool {
-            own: TrackConsumersPool::new(FairSpillPool::new(limit_bytes), CONSUMERS_NAMED),
+            pool: TrackConsumersPool::new(FairSpillPool::new(limit_bytes), REPORTED_CONSUMERS),
             total: MemoryConsumer::new("Session").register(engine),
         }
     }
@@ -29,44 +29,44 @@ impl SessionPool {
 
 impl fmt::Display for SessionPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.own.fmt(f)
+        self.pool.fmt(f)
     }
 }
 
 impl MemoryPool for SessionPool {
     fn name(&self) -> &str {
-        self.own.name()
+        self.pool.name()
     }
 
     fn register(&self, consumer: &MemoryConsumer) {
-        self.own.register(consumer);
+        self.pool.register(consumer);
     }
 
     fn unregister(&self, consumer: &MemoryConsumer) {
-        self.own.unregister(consumer);
+        self.pool.unregister(consumer);
     }
 
     fn grow(&self, reservation: &MemoryReservation, additional: usize) {
-        self.own.grow(reservation, additional);
+        self.pool.grow(reservation, additional);
         self.total.grow(additional);
     }
 
     fn shrink(&self, reservation: &MemoryReservation, shrink: usize) {
-        self.own.shrink(reservation, shrink);
+        self.pool.shrink(reservation, shrink);
         self.total.shrink(shrink);
     }
 
     fn try_grow(&self, reservation: &MemoryReservation, additional: usize) -> Result<()> {
-        self.own.try_grow(reservation, additional)?;
-        self.total.try_grow(additional).inspect_err(|_| self.own.shrink(reservation, additional))
+        self.pool.try_grow(reservation, additional)?;
+        self.total.try_grow(additional).inspect_err(|_| self.pool.shrink(reservation, additional))
     }
 
     fn reserved(&self) -> usize {
-        self.own.reserved()
+        self.pool.reserved()
     }
 
     fn memory_limit(&self) -> MemoryLimit {
-        self.own.memory_limit()
+        self.pool.memory_limit()
     }
 }
 

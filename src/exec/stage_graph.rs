@@ -131,8 +131,8 @@ impl Measured {
         let slowest = *seconds.last()?;
         let median = f64::midpoint(seconds[(seconds.len() - 1) / 2], seconds[seconds.len() / 2]);
         // Shorter times are mostly noise.
-        const WORTH_SAYING_SECONDS: f64 = 0.01;
-        (seconds.len() > 1 && median > 0.0 && slowest > WORTH_SAYING_SECONDS)
+        const SIGNIFICANT_SECONDS: f64 = 0.01;
+        (seconds.len() > 1 && median > 0.0 && slowest > SIGNIFICANT_SECONDS)
             .then(|| slowest / median)
     }
 }

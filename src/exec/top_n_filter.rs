@@ -1,9 +1,10 @@
 //! Top-N prefilter: drops the rows whose first sort key is already beaten by N earlier rows.
 //!
-//! A top-N sorts and copies its rows whenever it tightens its bound. For a large N, such as that of a
-//! reservoir sample, selecting among the keys alone is cheaper. This operator passes on a superset of
-//! the top N rows, in few and full batches. Unless a scan gains from an early bound of the top-N, it
-//! holds its candidates and filters them again at the end. When memory is short, it drops fewer rows.
+//! A top-N sorts and copies its rows whenever it tightens its bound. For a large N, such as that of
+//! a reservoir sample, selecting among the keys alone is cheaper. This operator passes on a
+//! superset of the top N rows, in few and full batches. Unless a scan gains from an early bound of
+//! the top-N, it holds its candidates and filters them again at the end. When memory is short, it
+//! drops fewer rows.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -44,7 +45,7 @@ pub(crate) struct TopNFilterExec {
 }
 
 impl TopNFilterExec {
-    /// `count` must be positive, and the column a number or a time of up to 64 bits.
+    /// `count` must be positive, and the column a number or a temporal value of up to 64 bits.
     pub(crate) fn new(
         input: Arc<dyn ExecutionPlan>,
         column: usize,

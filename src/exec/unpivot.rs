@@ -1,5 +1,5 @@
-//! UNPIVOT: each input batch becomes one batch for each value column. Arrays are copied only to drop
-//! the rows of NULL values, and nothing is held between input batches.
+//! UNPIVOT: each input batch becomes one batch for each value column. Arrays are copied only to
+//! drop the rows of NULL values, and nothing is held between input batches.
 
 use std::fmt;
 use std::sync::Arc;
@@ -39,12 +39,12 @@ impl UnpivotExec {
         labels: ArrayRef,
         keeps_nulls: bool,
     ) -> Self {
-        let given = input.properties();
+        let input_properties = input.properties();
         let properties = Arc::new(PlanProperties::new(
             EquivalenceProperties::new(schema),
-            Partitioning::UnknownPartitioning(given.partitioning.partition_count()),
-            given.emission_type,
-            given.boundedness,
+            Partitioning::UnknownPartitioning(input_properties.partitioning.partition_count()),
+            input_properties.emission_type,
+            input_properties.boundedness,
         ));
         UnpivotExec {
             input,

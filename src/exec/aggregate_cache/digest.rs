@@ -114,7 +114,7 @@ pub(super) fn digest_exprs<'a>(
 /// Whether the value of a node follows from its children and from what its hash covers.
 fn is_known(node: &Arc<dyn PhysicalExpr>) -> bool {
     if let Some(literal) = node.downcast_ref::<Literal>() {
-        // The hash of a nested value does not tell all values apart.
+        // The hash of a nested value does not distinguish all values.
         return !literal.value().data_type().is_nested();
     }
     if let Some(call) = node.downcast_ref::<ScalarFunctionExpr>() {

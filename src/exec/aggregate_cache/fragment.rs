@@ -37,9 +37,9 @@ pub(super) struct Fragment {
     pub(super) passes: Option<OperatorPasses>,
     pub(super) key: CacheKey,
     pub(super) store: DiskCache,
-    /// `None` if each file has its own entry.
+    /// `None` if each file has its own cache entry.
     pub(super) index: Option<Index>,
-    /// The most files that are read together.
+    /// The maximum number of files in a bundle.
     pub(super) bundle_files_max: usize,
     pub(super) notes: Notes,
 }

@@ -16,16 +16,16 @@ use twox_hash::XxHash64;
 
 use crate::common::traverse::Traverse;
 
-/// The other input of a join is read for every refresh, so it must not be longer than this.
+/// The size limit of the other input of a join, which is read for every refresh.
 pub(crate) const SMALL_INPUT_LEN_MAX_BYTES: u64 = 32 << 20;
 
 /// Whether the output of a join is the union of its outputs for each row of one input.
-pub(crate) fn is_row_by_row(join_type: JoinType, of_left: bool) -> bool {
+pub(crate) fn is_row_by_row(join_type: JoinType, is_left_input: bool) -> bool {
     use JoinType::*;
     match join_type {
         Inner => true,
-        Left | LeftSemi | LeftAnti | LeftMark => of_left,
-        Right | RightSemi | RightAnti | RightMark => !of_left,
+        Left | LeftSemi | LeftAnti | LeftMark => is_left_input,
+        Right | RightSemi | RightAnti | RightMark => !is_left_input,
         Full => false,
     }
 }

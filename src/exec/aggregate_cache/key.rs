@@ -2,7 +2,8 @@
 //! and expression of the fragment.
 //!
 //! Invariant: a fragment has a key only if all of it is described. Unknown operators and sources
-//! are not cached, and our structs are destructured in full, so that a new field must be considered.
+//! are not cached, and our structs are destructured in full, so that a new field must be
+//! considered.
 //!
 //! Conjuncts that are true for a whole file are omitted from its key, so that a query over a
 //! sliding time range still hits the cache for the files inside that range.
@@ -46,13 +47,13 @@ const NOT_IN_FILES: &str = "it aggregates rows that are not in files";
 
 /// What the states of a fragment depend on.
 pub(super) struct CacheKey {
-    /// What is the same for all files.
+    /// The part of the key that is the same for all files.
     pub(super) common: String,
     conjuncts: Vec<Conjunct>,
     table: SchemaRef,
 }
 
-/// A part of a filter whose columns are those of the files.
+/// A conjunct of a filter, over the columns of the files.
 struct Conjunct {
     expr: Arc<dyn PhysicalExpr>,
     /// The schema that `expr` refers to.
@@ -68,7 +69,7 @@ impl CacheKey {
     ) -> Result<(CacheKey, &'a FileScanConfig), String> {
         let mut fragment = Description::default();
         fragment.add_aggregate(partial)?;
-        let scan = as_file_scan(fragment.follow(partial.input())?).ok_or(NOT_IN_FILES)?;
+        let scan = as_file_scan(fragment.add_operators(partial.input())?).ok_or(NOT_IN_FILES)?;
         fragment.add_scan(scan)?;
         let Description { lines, conjuncts } = fragment;
         let common = format!("{environment}\n{}", digest(&lines));
@@ -76,14 +77,14 @@ impl CacheKey {
         Ok((CacheKey { common, conjuncts, table }, scan))
     }
 
-    /// The key of the states of some files together; `None` if one of them has no version.
-    pub(super) fn of(&self, files: &[PartitionedFile]) -> Option<String> {
-        let own: Option<String> = files.iter().map(|file| self.of_file(file)).collect();
-        Some(own? + &self.common)
+    /// The key of the combined states of some files; `None` if one of them has no version.
+    pub(super) fn entry_key(&self, files: &[PartitionedFile]) -> Option<String> {
+        let file_keys: Option<String> = files.iter().map(|file| self.file_key(file)).collect();
+        Some(file_keys? + &self.common)
     }
 
-    /// What a file adds to a key.
-    pub(super) fn of_file(&self, file: &PartitionedFile) -> Option<String> {
+    /// The part of a key that describes one file.
+    pub(super) fn file_key(&self, file: &PartitionedFile) -> Option<String> {
         // A fragment reads whole files, and the other fields only save work.
         let FilePlan {
             file: source,
@@ -100,13 +101,13 @@ impl CacheKey {
         };
         let FileLayout { format, compression, columns, details: _, notes: _ } = layout.as_ref();
         let names: Vec<&str> = columns.iter().map(|column| column.name.as_str()).collect();
-        let open: BTreeSet<&str> = self
+        let undecided: BTreeSet<&str> = self
             .conjuncts
             .iter()
-            .filter(|conjunct| !holds_throughout(conjunct, file, &self.table))
+            .filter(|conjunct| !is_always_true(conjunct, file, &self.table))
             .map(|conjunct| conjunct.description.as_str())
             .collect();
-        let reading = digest(&(names, layout.reading_key(), &file.partition_values, open));
+        let reading = digest(&(names, layout.reading_key(), &file.partition_values, undecided));
         Some(format!("{}\n{format:?} {compression:?} {reading}\n", source.state_key()?))
     }
 }
@@ -142,7 +143,7 @@ impl Description {
     }
 
     /// Adds the operators from `node` down to a scan, and returns that scan.
-    fn follow<'a>(
+    fn add_operators<'a>(
         &mut self,
         mut node: &'a Arc<dyn ExecutionPlan>,
     ) -> Result<&'a Arc<dyn ExecutionPlan>, String> {
@@ -176,7 +177,7 @@ impl Description {
         schema: &SchemaRef,
     ) -> Result<(), String> {
         for expr in split_conjunction(predicate) {
-            // The position in the plan says what the columns mean.
+            // The position in the plan determines what the columns refer to.
             let description = format!("{} {}", self.lines.len(), digest_expr(expr)?);
             let (expr, schema) = (Arc::clone(expr), Arc::clone(schema));
             self.conjuncts.push(Conjunct { expr, schema, description });
@@ -191,7 +192,7 @@ impl Description {
     }
 
     fn add_projection(&mut self, columns: &[ProjectionExpr]) -> Result<(), String> {
-        // The statistics of a file bound its own columns only.
+        // File statistics describe only stored columns, not computed ones.
         self.fix_conjuncts(|conjunct| !passes_through(conjunct, columns));
         let exprs = digest_exprs(columns.iter().map(|column| &column.expr))?;
         self.lines.push(format!("projection {exprs:?}"));
@@ -219,7 +220,7 @@ impl Description {
         let kind = (join.join_type(), join.null_equality(), join.null_aware, is_left_scanned);
         let columns = (&join.projection, join.filter().map(|filter| filter.column_indices()));
         self.lines.push(format!("join {kind:?} {keys:?} {filter:?} {columns:?}"));
-        let leaf = self.follow(fixed)?;
+        let leaf = self.add_operators(fixed)?;
         let scan = leaf.downcast_ref();
         if join.filter().is_some() && scan.and_then(memory_row_count) > Some(FILTERED_JOIN_ROWS_MAX)
         {
@@ -258,24 +259,24 @@ impl Description {
     }
 }
 
-/// Whether a projection gives the columns of a condition as they are, each under its own name.
+/// Whether a projection passes the columns of a conjunct through, with unchanged names and values.
 fn passes_through(conjunct: &Arc<dyn PhysicalExpr>, projection: &[ProjectionExpr]) -> bool {
     collect_columns(conjunct).iter().all(|column| {
-        let mut named = projection.iter().filter(|given| given.alias == column.name());
-        // Statistics do not tell one NaN from another.
-        let given = named.next().map(|it| canonical_nan::argument(&it.expr).unwrap_or(&it.expr));
-        let given = given.and_then(|given| given.downcast_ref::<Column>());
-        named.next().is_none() && given.is_some_and(|given| given.name() == column.name())
+        let mut named = projection.iter().filter(|output| output.alias == column.name());
+        // Statistics do not distinguish one NaN from another.
+        let output = named.next().map(|it| canonical_nan::argument(&it.expr).unwrap_or(&it.expr));
+        let output = output.and_then(|output| output.downcast_ref::<Column>());
+        named.next().is_none() && output.is_some_and(|output| output.name() == column.name())
     })
 }
 
-/// Whether a conjunct is true of every row of a file, by the file's statistics.
-fn holds_throughout(conjunct: &Conjunct, file: &PartitionedFile, table: &SchemaRef) -> bool {
+/// Whether the statistics of a file show that a conjunct is true for every row.
+fn is_always_true(conjunct: &Conjunct, file: &PartitionedFile, table: &SchemaRef) -> bool {
     let Conjunct { expr: conjunct, schema, .. } = conjunct;
     let decide = || -> Option<bool> {
         let statistics = file.statistics.as_ref()?;
         let columns = collect_columns(conjunct);
-        // Bounds are of the table's columns; a NULL is not true.
+        // Min/max statistics describe the table's columns, and a NULL would not pass the conjunct.
         let have_values = columns.iter().all(|column| {
             table.index_of(column.name()).is_ok_and(|idx| {
                 table.field(idx) == schema.field(column.index())
@@ -297,7 +298,7 @@ fn holds_throughout(conjunct: &Conjunct, file: &PartitionedFile, table: &SchemaR
     decide().unwrap_or(false)
 }
 
-/// The opposite, as a comparison where it is one: pruning understands those.
+/// The negation of an expression. A comparison stays a comparison, which pruning understands.
 fn negate(expr: &Arc<dyn PhysicalExpr>) -> Option<Arc<dyn PhysicalExpr>> {
     if let Some(binary) = expr.downcast_ref::<BinaryExpr>()
         && let Some(opposite) = binary.op().negate()

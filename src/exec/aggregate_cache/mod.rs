@@ -61,16 +61,17 @@ use multi_file::{Bundle, Index};
 pub(crate) use obstacle::{find_obstacle, predict_obstacles};
 use task::{Queue, Task};
 
-/// All states together are not longer than this.
+/// The size limit of the whole cache.
 const LEN_MAX_BYTES: u64 = 1 << 30;
-/// A task with as many files puts their states together.
-const FILES_REDUCED: usize = 4;
-/// The metric that counts files of which the states were kept.
+/// With at least this many files per task, each task merges their states before the exchange.
+const REDUCE_FILES_PER_TASK_MIN: usize = 4;
+/// The metric that counts the files whose states came from the cache.
 pub(crate) const FILES_REUSED: &str = "files_reused";
-/// A bundle that is read has one in so many of a statement's files at most: it is read again if one of them changes.
+/// The files of a statement are read in at least this many bundles, because a whole bundle is read
+/// again if one of its files changes.
 const BUNDLES_MIN: usize = 8;
 
-/// Where partial aggregates are kept.
+/// The disk cache of partial aggregates.
 #[derive(Debug, Clone)]
 pub(crate) struct AggregateCache {
     store: DiskCache,
@@ -80,7 +81,7 @@ pub(crate) struct AggregateCache {
 }
 
 impl AggregateCache {
-    /// Partial aggregates in a folder, which is made when there is something to keep.
+    /// A cache in a directory, which is created when the first entry is stored.
     pub(crate) fn new(directory: impl Into<PathBuf>) -> Self {
         AggregateCache {
             store: DiskCache::new(directory.into().join("fragments"), LEN_MAX_BYTES),
@@ -89,12 +90,13 @@ impl AggregateCache {
         }
     }
 
-    /// The same for files that are expected to change: each is read by itself, however long its states are.
+    /// For files that are expected to change: each is read and cached individually, however large
+    /// its states are.
     pub(crate) fn by_file(self) -> Self {
         AggregateCache { is_by_file: true, ..self }
     }
 
-    /// The same for a materialized view.
+    /// The cache as a materialized view uses it.
     pub(crate) fn for_view(self) -> Self {
         AggregateCache { is_for_view: true, ..self }
     }
@@ -103,21 +105,21 @@ impl AggregateCache {
         self.is_for_view
     }
 
-    /// The files of it.
+    /// The disk cache that holds the entries.
     pub(crate) fn store(&self) -> &DiskCache {
         &self.store
     }
 }
 
 /// Rewrites a plan to store and reuse the partial aggregates of single files, wherever that is sure
-/// to give the same result. `environment` is the [`environment_key`] of the session. `passes` run on
-/// the plan of each file that must be read.
+/// to give the same result. `environment` is the [`environment_key`] of the session. `passes` run
+/// on the plan of each file that must be read.
 ///
 /// # Errors
-/// When a plan cannot be put together again.
+/// When the plan cannot be rebuilt.
 pub(crate) fn reuse(
     plan: Arc<dyn ExecutionPlan>,
-    fragments: &AggregateCache,
+    cache: &AggregateCache,
     environment: &str,
     notes: &Notes,
     passes: Option<OperatorPasses>,
@@ -126,7 +128,7 @@ pub(crate) fn reuse(
         let Some(aggregate) = node.downcast_ref::<AggregateExec>() else {
             return Ok(Transformed::no(node));
         };
-        let Some(reused) = rewrite(aggregate, fragments, environment, notes, passes)? else {
+        let Some(reused) = rewrite(aggregate, cache, environment, notes, passes)? else {
             return Ok(Transformed::no(node));
         };
         Ok(Transformed::yes(reused))
@@ -134,17 +136,17 @@ pub(crate) fn reuse(
     .data()
 }
 
-/// Whether a plan keeps partial aggregates.
+/// Whether a plan uses the aggregate cache.
 ///
 /// # Errors
-/// None of its own.
+/// When traversing the plan fails.
 pub(crate) fn is_reused(plan: &Arc<dyn ExecutionPlan>) -> Result<bool> {
     plan.exists(|node| Ok(node.is::<AggregateCacheExec>()))
 }
 
 fn rewrite(
     aggregate: &AggregateExec,
-    fragments: &AggregateCache,
+    cache: &AggregateCache,
     environment: &str,
     notes: &Notes,
     passes: Option<OperatorPasses>,
@@ -163,9 +165,9 @@ fn rewrite(
     let mut tasks = whole_files(scan);
     // Fewer files than tasks would leave tasks without work.
     let file_count: usize = tasks.iter().map(Vec::len).sum();
-    let wastes_tasks = match fragments.is_for_view {
-        true => file_count == 1 && is_lopsided(&tasks),
-        false => file_count < scan.file_groups.len() || is_lopsided(&tasks),
+    let wastes_tasks = match cache.is_for_view {
+        true => file_count == 1 && has_dominant_file(&tasks),
+        false => file_count < scan.file_groups.len() || has_dominant_file(&tasks),
     };
     if wastes_tasks {
         return Ok(None);
@@ -177,9 +179,10 @@ fn rewrite(
         tasks[0].extend(surplus);
     }
     let scan_metrics = scan.file_source().metrics().clone();
-    let store = fragments.store.clone();
-    let index = (may_move(&partial) && has_sketches(&partial)).then(|| Index::load(&store, &key));
-    let is_by_file = fragments.is_by_file || index.is_none();
+    let store = cache.store.clone();
+    let index =
+        (may_steal_files(&partial) && has_sketches(&partial)).then(|| Index::load(&store, &key));
+    let is_by_file = cache.is_by_file || index.is_none();
     let fragment = Arc::new(Fragment {
         partial,
         passes,
@@ -198,7 +201,7 @@ fn rewrite(
         metrics,
         scan_metrics,
     };
-    let reused = reduced(Arc::new(reused), aggregate, file_count)?;
+    let reused = add_partial_reduce(Arc::new(reused), aggregate, file_count)?;
     if *aggregate.mode() == AggregateMode::Partial {
         return Ok(Some(reused));
     }
@@ -213,9 +216,10 @@ fn rewrite(
         }
         _ => reused,
     };
-    let whole = phase(aggregate, final_mode, states)?;
-    // Names may depend on the mode: then the plan stays as it is.
-    Ok((whole.schema() == aggregate.schema()).then(|| Arc::new(whole) as Arc<dyn ExecutionPlan>))
+    let final_phase = phase(aggregate, final_mode, states)?;
+    // Column names may depend on the mode, in which case the plan stays as it is.
+    Ok((final_phase.schema() == aggregate.schema())
+        .then(|| Arc::new(final_phase) as Arc<dyn ExecutionPlan>))
 }
 
 /// Whether an operator only moves rows between tasks.
@@ -223,8 +227,9 @@ fn is_exchange(node: &Arc<dyn ExecutionPlan>) -> bool {
     node.is::<RepartitionExec>() || node.is::<CoalescePartitionsExec>()
 }
 
-/// Whether the states of a file may come out of any task: groups of a partition key are expected of one.
-fn may_move(partial: &AggregateExec) -> bool {
+/// Whether any task may return the states of a file. That is not so if the output is partitioned by
+/// a key.
+fn may_steal_files(partial: &AggregateExec) -> bool {
     matches!(
         partial.properties().output_partitioning(),
         Partitioning::UnknownPartitioning(_) | Partitioning::RoundRobinBatch(_)
@@ -235,21 +240,21 @@ fn has_sketches(partial: &AggregateExec) -> bool {
     partial.aggr_expr().iter().any(|function| function.fun().name() == "approx_distinct")
 }
 
-/// The states of many files put together by each task before they are exchanged: sketches are long, and those of a file
-/// are still in the processor's cache.
-fn reduced(
+/// Makes each task merge the states of its files before the exchange, if it has many. Sketches are
+/// large, and those of a file are still in the CPU cache at that point.
+fn add_partial_reduce(
     states: Arc<dyn ExecutionPlan>,
     aggregate: &AggregateExec,
     file_count: usize,
 ) -> Result<Arc<dyn ExecutionPlan>> {
-    if file_count < FILES_REDUCED * states.output_partitioning().partition_count() {
+    if file_count < REDUCE_FILES_PER_TASK_MIN * states.output_partitioning().partition_count() {
         return Ok(states);
     }
     let reduced = phase(aggregate, AggregateMode::PartialReduce, Arc::clone(&states))?;
     Ok(if reduced.schema() == states.schema() { Arc::new(reduced) } else { states })
 }
 
-/// The files of each task, whole.
+/// The files of each task, with byte ranges replaced by their whole files.
 fn whole_files(config: &FileScanConfig) -> Vec<Vec<PartitionedFile>> {
     let mut seen = HashSet::new();
     config
@@ -261,23 +266,24 @@ fn whole_files(config: &FileScanConfig) -> Vec<Vec<PartitionedFile>> {
                 .iter()
                 .filter_map(|file| {
                     let plan = file.extension::<FilePlan>()?;
-                    seen.insert(plan.file.name.clone()).then(|| whole(file, plan))
+                    seen.insert(plan.file.name.clone()).then(|| whole_file(file, plan))
                 })
                 .collect()
         })
         .collect()
 }
 
-/// Whether one file is most of the work: as a whole it would keep one task busy and leave the others idle.
-fn is_lopsided(tasks: &[Vec<PartitionedFile>]) -> bool {
+/// Whether one file is most of the work. Reading it whole would keep one task busy and leave the
+/// others idle.
+fn has_dominant_file(tasks: &[Vec<PartitionedFile>]) -> bool {
     const LEN_MIN_BYTES: u64 = 32 << 20;
     let lens = || tasks.iter().flatten().map(|file| file.object_meta.size);
     let longest = lens().max().unwrap_or(0);
     tasks.len() > 1 && longest > LEN_MIN_BYTES && longest > lens().sum::<u64>() / 2
 }
 
-/// All of the file that a piece belongs to.
-fn whole(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
+/// The whole file that a byte range belongs to.
+fn whole_file(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
     let plan = FilePlan { piece: None, skipped_ranges: SkippedRanges::default(), ..plan.clone() };
     let mut whole = PartitionedFile::new(plan.file.name.clone(), plan.file.identity.len)
         .with_partition_values(file.partition_values.clone());
@@ -288,13 +294,15 @@ fn whole(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
     plan.attach_to(whole)
 }
 
-/// Gives the partial states of each file, from the store or from the file.
+/// Returns the partial aggregate states of each file, from the cache or by reading the file.
 pub(crate) struct AggregateCacheExec {
     fragment: Arc<Fragment>,
     tasks: Vec<Vec<PartitionedFile>>,
-    /// The same files as they were kept: found out once for all tasks, so that none counts twice.
+    /// The same files, grouped as they were cached. This is computed once for all tasks, so that no
+    /// file is aggregated twice.
     bundles: OnceLock<Vec<Vec<Bundle>>>,
-    /// The same queue for each task that has not begun; one that runs again begins another.
+    /// The shared queue, for each task that has not started yet. A task that is executed again
+    /// creates a new queue.
     queues: Mutex<HashMap<usize, Queue>>,
     metrics: ExecutionPlanMetricsSet,
     /// The scans of all files share these.
@@ -308,7 +316,7 @@ impl fmt::Debug for AggregateCacheExec {
 }
 
 impl AggregateCacheExec {
-    /// The partial aggregate that it stands for, over all files.
+    /// The partial aggregate that this operator replaces, over all files.
     pub(crate) fn template(&self) -> Arc<dyn ExecutionPlan> {
         Arc::clone(&self.fragment.partial) as _
     }
@@ -320,7 +328,7 @@ impl AggregateCacheExec {
     }
 
     fn queue(&self, task: usize) -> Queue {
-        if !may_move(&self.fragment.partial) {
+        if !may_steal_files(&self.fragment.partial) {
             return Queue::new(1);
         }
         let mut queues = self.queues.lock();
@@ -332,12 +340,12 @@ impl AggregateCacheExec {
         })
     }
 
-    /// How many files it answers for.
+    /// The number of files, whether cached or not.
     pub(crate) fn file_count(&self) -> usize {
         self.tasks.iter().map(Vec::len).sum()
     }
 
-    /// How many files were not read, so far.
+    /// The number of files so far whose states came from the cache.
     pub(crate) fn reused_count(&self) -> usize {
         let metrics = self.metrics.clone_inner();
         metrics.sum_by_name(FILES_REUSED).map_or(0, |count| count.as_usize())
@@ -383,7 +391,9 @@ impl ExecutionPlan for AggregateCacheExec {
         context: Arc<TaskContext>,
     ) -> Result<SendableRecordBatchStream> {
         let Fragment { index, key, .. } = &*self.fragment;
-        let bundles = self.bundles.get_or_init(|| multi_file::of(&self.tasks, index.as_ref(), key));
+        let bundles = self
+            .bundles
+            .get_or_init(|| multi_file::group_into_bundles(&self.tasks, index.as_ref(), key));
         let bundles = bundles.get(partition).cloned().unwrap_or_default();
         let task = Task::new(
             Arc::clone(&self.fragment),

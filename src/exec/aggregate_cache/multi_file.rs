@@ -16,18 +16,19 @@ use parking_lot::Mutex;
 use super::key::CacheKey;
 use crate::storage::disk_cache::{DiskCache, hash};
 
-/// The index forgets the oldest bundles beyond so many.
+/// The index drops the oldest bundles beyond this number.
 const BUNDLES_MAX: usize = 4096;
 
-/// Files whose states may be in the store under one key; mostly it is one file.
+/// Files whose states may be cached under one key; usually a single file.
 #[derive(Clone)]
 pub(super) struct Bundle {
     pub(super) files: Vec<PartitionedFile>,
-    /// Whether they have been read with others before: if their states are not there, that has not paid.
-    pub(super) was_tried: bool,
+    /// Whether the files were part of a bundle before. If their states are missing now, bundling
+    /// them did not pay off.
+    pub(super) was_bundled: bool,
 }
 
-/// The bundles that were made for a fragment, the newest first, each as the hashes of its files' keys.
+/// The bundles of a fragment, newest first, each as the hashes of its files' keys.
 pub(super) struct Index {
     name: String,
     bundles: Mutex<Vec<Vec<u128>>>,
@@ -52,11 +53,11 @@ impl Index {
 }
 
 fn id(file: &PartitionedFile, key: &CacheKey) -> Option<u128> {
-    Some(hash(&key.of_file(file)?))
+    Some(hash(&key.file_key(file)?))
 }
 
-/// The files of each task in bundles; a bundle falls to the task of its first file.
-pub(super) fn of(
+/// Groups the files of each task into bundles. A bundle goes to the task of its first file.
+pub(super) fn group_into_bundles(
     tasks: &[Vec<PartitionedFile>],
     index: Option<&Index>,
     key: &CacheKey,
@@ -67,26 +68,27 @@ pub(super) fn of(
         .collect();
     let id = |file| if known.is_empty() { None } else { id(file, key) };
     let ids: Vec<_> = files.iter().map(|(_, file)| id(file)).collect();
-    let tried: HashSet<&u128> = known.iter().flatten().collect();
+    let bundled: HashSet<&u128> = known.iter().flatten().collect();
     let mut bundles = vec![Vec::new(); tasks.len()];
     for positions in cover(&ids, &known) {
         let first = positions[0];
         bundles[files[first].0].push(Bundle {
             files: positions.iter().map(|&position| files[position].1.clone()).collect(),
-            was_tried: ids[first].is_some_and(|id| tried.contains(&id)),
+            was_bundled: ids[first].is_some_and(|id| bundled.contains(&id)),
         });
     }
     bundles
 }
 
-/// Each position of `ids` once: in the first known bundle that is whole, or by itself.
+/// Assigns each position of `ids` to the first known bundle that is complete, or else to a bundle
+/// of its own.
 fn cover(ids: &[Option<u128>], known: &[Vec<u128>]) -> Vec<Vec<usize>> {
-    let places: HashMap<_, _> = ids.iter().copied().zip(0..).collect();
+    let position_by_id: HashMap<_, _> = ids.iter().copied().zip(0..).collect();
     let mut is_free = vec![true; ids.len()];
     let mut cover = Vec::new();
     for bundle in known.iter().filter(|bundle| !bundle.is_empty()) {
         let positions: Vec<usize> = (bundle.iter())
-            .map_while(|id| places.get(&Some(*id)).copied())
+            .map_while(|id| position_by_id.get(&Some(*id)).copied())
             .take_while(|&position: &usize| std::mem::take(&mut is_free[position]))
             .collect();
         match positions.len() == bundle.len() {
@@ -105,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_file_counts_once_whatever_the_index_says() {
+    fn each_file_is_in_one_bundle_whatever_the_index_contains() {
         let ids = [Some(10), Some(11), Some(12), None, Some(14), Some(14), Some(16)];
         let (broken, twice, overlapping) = (vec![10, 99], vec![14, 14], vec![12, 11]);
         let known = [broken, twice, vec![], vec![11, 10], overlapping, vec![12, 16]];

@@ -43,11 +43,12 @@ fn find_below(node: &Arc<dyn ExecutionPlan>, nearest: Option<&AggregateExec>) ->
     })
 }
 
-/// For each scan of files in an optimized logical plan, why it cannot be cached; `None` if only the
-/// physical plan can tell. This selects optimizations; [`CacheKey`] alone decides what is cached.
+/// For each scan of files in an optimized logical plan, why it cannot be cached; `None` if that
+/// depends on the physical plan. This selects optimizations; [`CacheKey`] alone decides what is
+/// cached.
 ///
 /// # Errors
-/// Those of walking the plan.
+/// When traversing the plan fails.
 pub(crate) fn predict_obstacles(plan: &LogicalPlan) -> Result<Vec<Option<String>>> {
     let mut found = Vec::new();
     predict_below(plan, Some(NOT_AGGREGATED.into()), &mut found)?;

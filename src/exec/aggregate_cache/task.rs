@@ -28,28 +28,30 @@ use crate::common::notes::{Counts, NoteKind, Notes};
 use crate::exec::phase;
 use crate::formats::file_source::FilePlan;
 
-/// States of one file are kept up to this length when packed, whatever the file's, ...
+/// Compressed states are cached up to this size, however small their files are, ...
 const STATE_LEN_SMALL_BYTES: usize = 64 * 1024;
-/// ... up to this share of the file, and never beyond the last.
+/// ... or up to the size of their files divided by this. No states exceed the limit that follows.
 const STATE_SHARE_MAX: u64 = 20;
 const STATE_LEN_MAX_BYTES: usize = 64 << 20;
-/// After so many files whose states were too large a task reads the others as if nothing were to be kept.
-const REFUSED_MAX: usize = 2;
-/// Files are bundled until they are so many times as long as their states.
+/// Once states were too large this many times, a task reads its other files without caching.
+const OVERSIZED_MAX: usize = 2;
+/// Files are bundled until they are this many times as large as their states.
 const BUNDLE_LEN_FACTOR: u64 = 1000;
-/// So many bundles that are much shorter, as those of files that came one by one, are kept as one more.
-const SHORT_BUNDLES_MAX: usize = 8;
-/// States are not packed where their files are so many times as long.
-const UNPACKED_FACTOR: u64 = 25;
-/// Fast rather than small.
-const PACKING_LEVEL: i32 = 1;
+/// This many undersized bundles, such as those of files that arrived one by one, are merged into an
+/// additional one.
+const SMALL_BUNDLES_MAX: usize = 8;
+/// States are not compressed if their files are at least this many times as large.
+const UNCOMPRESSED_FACTOR: u64 = 25;
+/// The zstd level, chosen for speed.
+const COMPRESSION_LEVEL: i32 = 1;
 
 type States = BoxStream<'static, Result<RecordBatch>>;
 
-/// Files that have to be read, and whether each may be read with others.
+/// Files that must be read, and whether each may be bundled with others.
 type Unread = VecDeque<(PartitionedFile, bool)>;
 
-/// What tasks have still to read or load: whichever is done first takes more. Who adds files stays until there are none.
+/// The files to read and the bundles to load, from which a task takes more whenever it is done. A
+/// task that adds work does not end until the queue is empty.
 #[derive(Clone)]
 pub(super) struct Queue {
     unread: Arc<Mutex<Unread>>,
@@ -66,21 +68,21 @@ impl Queue {
 pub(super) struct Task {
     fragment: Arc<Fragment>,
     context: Arc<TaskContext>,
-    /// Own bundles that were not looked for yet.
+    /// This task's bundles that have not been looked up in the cache yet.
     bundles: Vec<Bundle>,
     has_just_loaded: bool,
-    /// Own files of which nothing was kept; they go into the queue together, so that neighbours stay neighbours.
+    /// This task's cache misses. They are queued together, so that adjacent files stay adjacent.
     unread: Unread,
     queue: Queue,
-    /// Bundles that were loaded and are short.
-    short: Vec<(Vec<PartitionedFile>, Vec<RecordBatch>)>,
-    /// How long the files of a bundle should be, by the last states.
+    /// Undersized bundles that were loaded, with their states.
+    small_bundles: Vec<(Vec<PartitionedFile>, Vec<RecordBatch>)>,
+    /// The target size of the files of a bundle, derived from the size of the latest states.
     bundle_len_bytes: u64,
-    /// Its tables are longer than most states; they are made once.
-    packer: Compressor<'static>,
-    unpacker: Decompressor<'static>,
-    /// How often states were too large to keep.
-    refused_count: usize,
+    /// Reused, because its tables are larger than most states.
+    compressor: Compressor<'static>,
+    decompressor: Decompressor<'static>,
+    /// How often states were too large to cache.
+    oversized_count: usize,
     reused: Count,
     work: Time,
 }
@@ -100,11 +102,11 @@ impl Task {
             has_just_loaded: false,
             unread: VecDeque::new(),
             queue,
-            short: Vec::new(),
+            small_bundles: Vec::new(),
             bundle_len_bytes: 0,
-            packer: Compressor::new(PACKING_LEVEL)?,
-            unpacker: Decompressor::new()?,
-            refused_count: 0,
+            compressor: Compressor::new(COMPRESSION_LEVEL)?,
+            decompressor: Decompressor::new()?,
+            oversized_count: 0,
             reused: MetricBuilder::new(metrics).counter(FILES_REUSED, partition),
             work: MetricBuilder::new(metrics).elapsed_compute(partition),
         })
@@ -115,10 +117,10 @@ impl Task {
         self.bundles = bundles;
         let next = async |mut task: Task| {
             let states = match task.next_bundle() {
-                Some(bundle) => ready(task.kept(bundle).await?),
+                Some(bundle) => ready(task.load_bundle(bundle).await?),
                 None => match task.next_unread() {
                     files if files.is_empty() => return Ok(None),
-                    files => task.computed(files).await?,
+                    files => task.compute_states(files).await?,
                 },
             };
             Ok::<_, DataFusionError>(Some((states, task)))
@@ -126,8 +128,8 @@ impl Task {
         stream::try_unfold(self, next).try_flatten().boxed()
     }
 
-    /// What is to be loaded next, the last first: new files mostly have the last names. None if files are to be read
-    /// now, while others load.
+    /// The next bundle to load, starting with the last, because new files usually have the last
+    /// names. `None` if this task should read files now, while other tasks load.
     fn next_bundle(&mut self) -> Option<Bundle> {
         if std::mem::take(&mut self.has_just_loaded) && !self.unread.is_empty() {
             self.queue.bundles.lock().append(&mut self.bundles);
@@ -136,12 +138,15 @@ impl Task {
         self.bundles.pop().or_else(|| self.queue.bundles.lock().pop())
     }
 
-    /// The states of a bundle from the store; none if its files have to be read.
-    async fn kept(&mut self, Bundle { files, was_tried }: Bundle) -> Result<Vec<RecordBatch>> {
+    /// The cached states of a bundle. On a cache miss there are none, and its files become unread.
+    async fn load_bundle(
+        &mut self,
+        Bundle { files, was_bundled }: Bundle,
+    ) -> Result<Vec<RecordBatch>> {
         let Some(states) = self.load(&files) else {
             for file in files.into_iter().rev() {
-                let may_join = !was_tried && is_settled(&file);
-                self.unread.push_front((file, may_join));
+                let may_bundle = !was_bundled && is_settled(&file);
+                self.unread.push_front((file, may_bundle));
             }
             return Ok(Vec::new());
         };
@@ -151,32 +156,32 @@ impl Task {
         Counts::bump(&counts.files_reused, files.len() as u64);
         Counts::bump(&counts.bytes_passed, len_bytes(&files));
         let may_wait = self.bundle_len_bytes / BUNDLE_LEN_FACTOR
-            <= (STATE_LEN_MAX_BYTES / SHORT_BUNDLES_MAX) as u64;
+            <= (STATE_LEN_MAX_BYTES / SMALL_BUNDLES_MAX) as u64;
         if may_wait && 2 * len_bytes(&files) < self.bundle_len_bytes {
-            self.short.push((files, states.clone()));
+            self.small_bundles.push((files, states.clone()));
         }
-        if self.short.len() == SHORT_BUNDLES_MAX {
-            self.bundle_short().await?;
+        if self.small_bundles.len() == SMALL_BUNDLES_MAX {
+            self.merge_small_bundles().await?;
         }
         Ok(states)
     }
 
-    /// Keeps the short bundles as one; they stay, for the day on which one of its files changes.
-    async fn bundle_short(&mut self) -> Result<()> {
-        let (files, states): (Vec<_>, Vec<_>) = self.short.drain(..).unzip();
+    /// Caches the undersized bundles as one. Their entries stay, for when one of its files changes.
+    async fn merge_small_bundles(&mut self) -> Result<()> {
+        let (files, states): (Vec<_>, Vec<_>) = self.small_bundles.drain(..).unzip();
         let partial = &self.fragment.partial;
         let states = MemorySourceConfig::try_new_exec(&[states.concat()], partial.schema(), None)?;
         let reduced = Arc::new(phase(partial, AggregateMode::PartialReduce, states)?);
         let (files, states) = (files.concat(), collect(reduced, Arc::clone(&self.context)).await?);
-        if self.keep(&files, &states) {
-            self.enter(&files);
+        if self.store_states(&files, &states) {
+            self.add_to_index(&files);
         }
         Ok(())
     }
 
-    /// The states of files that have to be read.
-    async fn computed(&mut self, files: Vec<PartitionedFile>) -> Result<States> {
-        if self.refused_count >= REFUSED_MAX {
+    /// Computes the states of files, and caches them if possible.
+    async fn compute_states(&mut self, files: Vec<PartitionedFile>) -> Result<States> {
+        if self.oversized_count >= OVERSIZED_MAX {
             return self.execute(&files, Arc::default());
         }
         let has_notes = Arc::new(AtomicBool::new(false));
@@ -190,35 +195,38 @@ impl Task {
                 columns.flat_map(|column| column.to_data().get_slice_memory_size()).sum::<usize>();
             states.push(batch);
             if len > STATE_LEN_MAX_BYTES {
-                // Too much to keep: nothing more is held back.
-                self.refuse();
+                // Too large to cache, so the rest is streamed instead of buffered.
+                self.record_oversized();
                 return Ok(ready(states).chain(rest).boxed());
             }
         }
-        // Also if they are not kept: one file that gives a note shall not have the others read each time.
-        self.enter(&files);
-        let may_keep = !has_notes.load(Ordering::Relaxed) && files.iter().all(is_settled);
-        if may_keep && !self.keep(&files, &states) {
-            self.refuse();
+        // The bundle is recorded even if it is not cached. Otherwise one file that produces a note
+        // would cause the others to be read every time.
+        self.add_to_index(&files);
+        let may_cache = !has_notes.load(Ordering::Relaxed) && files.iter().all(is_settled);
+        if may_cache && !self.store_states(&files, &states) {
+            self.record_oversized();
         }
         Ok(ready(states))
     }
 
-    /// The next file, with those behind it if states are long or not kept; none at the end.
+    /// The next file to read, and those after it if states are large or not cached; empty at the
+    /// end.
     fn next_unread(&mut self) -> Vec<PartitionedFile> {
         let mut unread = self.queue.unread.lock();
         unread.append(&mut self.unread);
         let (share, mut len) = (unread.len().div_ceil(self.queue.task_count), 0);
-        let joining = unread.iter().take(self.fragment.bundle_files_max);
-        let joining = joining.take_while(|(file, may_join)| {
+        let bundled = unread.iter().take(self.fragment.bundle_files_max);
+        let bundled = bundled.take_while(|(file, may_bundle)| {
             len += file.object_meta.size;
-            *may_join && len <= self.bundle_len_bytes
+            *may_bundle && len <= self.bundle_len_bytes
         });
-        let count = if self.refused_count >= REFUSED_MAX {
+        let count = if self.oversized_count >= OVERSIZED_MAX {
             share
         } else {
-            // The last ones are shorter, so that tasks end together; but each has to be loaded.
-            joining
+            // The last bundles are smaller, so that tasks finish together, but not tiny, because
+            // each must be loaded separately.
+            bundled
                 .count()
                 .max(1)
                 .min(share.max(self.fragment.bundle_files_max / 8))
@@ -227,22 +235,22 @@ impl Task {
         unread.drain(..count).map(|(file, _)| file).collect()
     }
 
-    /// Computes the states of files. When they end, the notes of the files move to the statement,
-    /// and `has_notes` says whether there were any.
+    /// Runs the partial aggregate over files. At the end of the stream, the notes of the files move
+    /// to the statement, and `has_notes` is set if there were any.
     fn execute(&self, files: &[PartitionedFile], has_notes: Arc<AtomicBool>) -> Result<States> {
-        let own_notes = Notes::default();
-        let states = self.fragment.execute(files, &own_notes, Arc::clone(&self.context))?;
+        let file_notes = Notes::default();
+        let states = self.fragment.execute(files, &file_notes, Arc::clone(&self.context))?;
         let notes = self.fragment.notes.clone();
         let end = stream::poll_fn(move |_| {
-            has_notes.fetch_or(!own_notes.is_empty(), Ordering::Relaxed);
-            notes.absorb(&own_notes);
+            has_notes.fetch_or(!file_notes.is_empty(), Ordering::Relaxed);
+            notes.absorb(&file_notes);
             Poll::Ready(None)
         });
         Ok(states.chain(end).boxed())
     }
 
-    /// Tells the index of a bundle.
-    fn enter(&self, files: &[PartitionedFile]) {
+    /// Records a bundle in the index.
+    fn add_to_index(&self, files: &[PartitionedFile]) {
         if let Fragment { index: Some(index), key, store, .. } = &*self.fragment
             && files.len() > 1
         {
@@ -250,20 +258,20 @@ impl Task {
         }
     }
 
-    /// Takes in how long states are before they are packed.
-    fn learn(&mut self, states_len_bytes: usize) {
+    /// Derives the target size of bundles from the uncompressed size of some states.
+    fn update_bundle_size(&mut self, states_len_bytes: usize) {
         let are_long = self.fragment.index.is_some() && states_len_bytes > STATE_LEN_SMALL_BYTES;
         self.bundle_len_bytes =
             if are_long { states_len_bytes as u64 * BUNDLE_LEN_FACTOR } else { 0 };
     }
 
     fn load(&mut self, files: &[PartitionedFile]) -> Option<Vec<RecordBatch>> {
-        let mut bytes = self.fragment.store.load(&self.fragment.key.of(files)?)?;
+        let mut bytes = self.fragment.store.load(&self.fragment.key.entry_key(files)?)?;
         if let Ok(len) = zstd::zstd_safe::get_frame_content_size(&bytes) {
             let len = usize::try_from(len?).ok().filter(|len| *len <= STATE_LEN_MAX_BYTES)?;
-            bytes = self.unpacker.decompress(&bytes, len).ok()?;
+            bytes = self.decompressor.decompress(&bytes, len).ok()?;
         }
-        self.learn(bytes.len());
+        self.update_bundle_size(bytes.len());
         let mut bytes = Buffer::from_vec(bytes);
         let (mut decoder, mut states) = (StreamDecoder::new(), Vec::new());
         while let Some(batch) = decoder.decode(&mut bytes).ok()? {
@@ -273,9 +281,9 @@ impl Task {
         (decoder.schema()? == self.fragment.partial.schema()).then_some(states)
     }
 
-    /// Keeps the states of files; false if they are too large.
-    fn keep(&mut self, files: &[PartitionedFile], states: &[RecordBatch]) -> bool {
-        let Some(key) = self.fragment.key.of(files) else { return true };
+    /// Caches the states of files. Returns false if they are too large.
+    fn store_states(&mut self, files: &[PartitionedFile], states: &[RecordBatch]) -> bool {
+        let Some(key) = self.fragment.key.entry_key(files) else { return true };
         let writer = StreamWriter::try_new(Vec::new(), &self.fragment.partial.schema());
         let written = writer.and_then(|mut writer| {
             states.iter().try_for_each(|batch| writer.write(batch))?;
@@ -285,28 +293,31 @@ impl Task {
         else {
             return false;
         };
-        self.learn(bytes.len());
-        if bytes.len() as u64 * UNPACKED_FACTOR <= len_bytes(files) {
+        self.update_bundle_size(bytes.len());
+        if bytes.len() as u64 * UNCOMPRESSED_FACTOR <= len_bytes(files) {
             bytes.shrink_to_fit();
             self.fragment.store.keep(&key, bytes);
             return true;
         }
-        // Sketches are soon loaded with those of other files: they may be as long as their own.
+        // Sketches may be as large as their files, because they will soon be bundled with those of
+        // other files.
         let share = if self.fragment.index.is_some() { 1 } else { STATE_SHARE_MAX };
         let len_max = (len_bytes(files) / share).max(STATE_LEN_SMALL_BYTES as u64);
-        let packed = self.packer.compress(&bytes).ok();
-        let Some(mut packed) = packed.filter(|packed| packed.len() as u64 <= len_max) else {
+        let compressed = self.compressor.compress(&bytes).ok();
+        let Some(mut compressed) =
+            compressed.filter(|compressed| compressed.len() as u64 <= len_max)
+        else {
             return false;
         };
-        packed.shrink_to_fit();
-        self.fragment.store.keep(&key, packed);
+        compressed.shrink_to_fit();
+        self.fragment.store.keep(&key, compressed);
         true
     }
 
-    /// Counts states that are too large, and says when that is enough to keep no more.
-    fn refuse(&mut self) {
-        self.refused_count += 1;
-        if self.refused_count == REFUSED_MAX {
+    /// Counts states that are too large, and adds a note when that ends caching.
+    fn record_oversized(&mut self) {
+        self.oversized_count += 1;
+        if self.oversized_count == OVERSIZED_MAX {
             let message = "the partial aggregates of these files are too large to cache, so reuse does not speed up this statement";
             self.fragment.notes.add(NoteKind::NotKept, message);
         }

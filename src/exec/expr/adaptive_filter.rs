@@ -23,46 +23,48 @@ use crate::common::traverse::Traverse;
 /// A filter that keeps more than this share of the rows is suspended. The share is low because
 /// DataFusion's Parquet source decodes scattered rows slowly.
 const KEPT_SHARE_MAX: f64 = 0.05;
-/// Rows after which it is judged.
-const TRIAL_ROWS: u64 = 32 * 1024;
-/// Rows that pass before the second trial; twice as many before each further one.
-const PASSING_ROWS_MIN: u64 = 1 << 19;
+/// Selectivity is measured over this many rows.
+const SAMPLE_ROWS: u64 = 32 * 1024;
+/// The length of the first pause; each further one is twice as long.
+const PAUSE_ROWS_MIN: u64 = 1 << 19;
 
-/// What a filter has kept so far.
+/// The observed selectivity of a filter.
 #[derive(Debug, Default)]
 struct SelectivityStats {
     seen: AtomicU64,
     kept: AtomicU64,
-    /// Rows that still pass unseen.
-    passing: AtomicU64,
-    /// Rows that passed unseen the last time.
-    passed: AtomicU64,
+    /// The rows that remain of the current pause.
+    paused_rows: AtomicU64,
+    /// The length of the last pause.
+    last_pause_rows: AtomicU64,
 }
 
 impl SelectivityStats {
-    /// Whether these rows pass without a look.
-    fn lets_pass(&self, rows: u64) -> bool {
-        let passing = self.passing.load(Ordering::Relaxed);
-        if passing == 0 {
+    /// Whether these rows pass without being evaluated.
+    fn skips(&self, rows: u64) -> bool {
+        let paused_rows = self.paused_rows.load(Ordering::Relaxed);
+        if paused_rows == 0 {
             return false;
         }
-        self.passing.store(passing.saturating_sub(rows), Ordering::Relaxed);
+        self.paused_rows.store(paused_rows.saturating_sub(rows), Ordering::Relaxed);
         true
     }
 
-    /// Tasks share a trial; a count that is lost between them does no harm.
-    fn judge(&self, rows: u64, kept: u64) {
+    /// Records how many of `rows` were kept. Tasks share the counts, and a lost update does no
+    /// harm.
+    fn record(&self, rows: u64, kept: u64) {
         let seen = self.seen.fetch_add(rows, Ordering::Relaxed) + rows;
         let kept = self.kept.fetch_add(kept, Ordering::Relaxed) + kept;
-        if seen < TRIAL_ROWS {
+        if seen < SAMPLE_ROWS {
             return;
         }
         self.seen.store(0, Ordering::Relaxed);
         self.kept.store(0, Ordering::Relaxed);
         if kept as f64 > seen as f64 * KEPT_SHARE_MAX {
-            let passing = (self.passed.load(Ordering::Relaxed) * 2).max(PASSING_ROWS_MIN);
-            self.passed.store(passing, Ordering::Relaxed);
-            self.passing.store(passing, Ordering::Relaxed);
+            let paused_rows =
+                (self.last_pause_rows.load(Ordering::Relaxed) * 2).max(PAUSE_ROWS_MIN);
+            self.last_pause_rows.store(paused_rows, Ordering::Relaxed);
+            self.paused_rows.store(paused_rows, Ordering::Relaxed);
         }
     }
 }
@@ -71,24 +73,24 @@ impl SelectivityStats {
 #[derive(Debug)]
 pub(crate) struct AdaptiveFilterExpr {
     filter: Arc<dyn PhysicalExpr>,
-    trial: Arc<SelectivityStats>,
+    stats: Arc<SelectivityStats>,
 }
 
 impl AdaptiveFilterExpr {
-    /// Puts a filter on trial.
+    /// Wraps a filter, which is initially switched on.
     pub(crate) fn new(filter: Arc<dyn PhysicalExpr>) -> Self {
-        AdaptiveFilterExpr { filter, trial: Arc::default() }
+        AdaptiveFilterExpr { filter, stats: Arc::default() }
     }
 }
 
 /// Replaces each adaptive filter in an expression by the filter that it wraps.
 ///
 /// # Errors
-/// Those of rebuilding the expression.
+/// When the expression cannot be rebuilt.
 pub(crate) fn strip_adaptive_filters(expr: Arc<dyn PhysicalExpr>) -> Result<Arc<dyn PhysicalExpr>> {
     expr.transform_up(|expr| {
         Ok(match expr.downcast_ref::<AdaptiveFilterExpr>() {
-            Some(tried) => Transformed::yes(Arc::clone(&tried.filter)),
+            Some(adaptive) => Transformed::yes(Arc::clone(&adaptive.filter)),
             None => Transformed::no(expr),
         })
     })
@@ -112,17 +114,17 @@ impl PhysicalExpr for AdaptiveFilterExpr {
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
         let rows = batch.num_rows() as u64;
-        if self.trial.lets_pass(rows) {
+        if self.stats.skips(rows) {
             return Ok(ColumnarValue::Scalar(ScalarValue::Boolean(Some(true))));
         }
         // The filter above reports the error, unless another conjunct keeps that row from it.
         let Ok(holds) = self.filter.evaluate(batch) else {
-            self.trial.judge(rows, rows);
+            self.stats.record(rows, rows);
             return Ok(ColumnarValue::Scalar(ScalarValue::Boolean(Some(true))));
         };
         let holds = holds.into_array(batch.num_rows())?;
         let kept = as_boolean_array(&holds)?;
-        self.trial.judge(rows, kept.true_count() as u64);
+        self.stats.record(rows, kept.true_count() as u64);
         Ok(ColumnarValue::Array(holds))
     }
 
@@ -134,12 +136,12 @@ impl PhysicalExpr for AdaptiveFilterExpr {
         self: Arc<Self>,
         mut children: Vec<Arc<dyn PhysicalExpr>>,
     ) -> Result<Arc<dyn PhysicalExpr>> {
-        let trial = Arc::clone(&self.trial);
+        let stats = Arc::clone(&self.stats);
         let filter = children.pop().unwrap_or_else(|| Arc::clone(&self.filter));
-        Ok(Arc::new(AdaptiveFilterExpr { filter, trial }))
+        Ok(Arc::new(AdaptiveFilterExpr { filter, stats }))
     }
 
-    /// What row groups and pages are left out by.
+    /// The predicate by which row groups and pages are pruned.
     fn snapshot(&self) -> Result<Option<Arc<dyn PhysicalExpr>>> {
         Ok(Some(Arc::clone(&self.filter)))
     }

@@ -1,5 +1,5 @@
-//! Comparison of a 64-bit column with a constant. Arrow's kernel is compiled for the x86-64 baseline,
-//! which has no vector instruction for it.
+//! Comparison of a 64-bit column with a constant. Arrow's kernel is compiled for the x86-64
+//! baseline, which has no vector instruction for it.
 
 use datafusion::arrow::array::{Array, RecordBatch};
 use datafusion::arrow::buffer::BooleanBuffer;

@@ -31,32 +31,32 @@ use super::substring_search::SubstringSearchExpr;
 use crate::exec::{column_indices, remap_columns};
 use crate::values::canonical_nan;
 
-/// Conditions that are not cheap are decided of all rows if more than this share is left.
-const MOST: f64 = 0.7;
+/// A conjunct that cannot fail is evaluated for all rows if more than this share remains.
+const ALL_ROWS_SHARE_MIN: f64 = 0.7;
 
-/// What it takes to decide a condition of a row.
+/// The cost of evaluating a conjunct for a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cost {
-    /// Less than it takes to pick rows.
+    /// Cheaper than selecting the remaining rows.
     Number,
     Text,
     List,
     Pattern,
-    /// It may be an error.
+    /// It may raise an error.
     MayFail,
 }
 
 #[derive(Debug)]
 struct Condition {
     cost: Cost,
-    whole: Arc<dyn PhysicalExpr>,
-    /// The same over just the columns that it needs.
+    original: Arc<dyn PhysicalExpr>,
+    /// The conjunct over a batch that has only its columns.
     narrow: Arc<dyn PhysicalExpr>,
     columns: Vec<usize>,
     schema: SchemaRef,
 }
 
-/// A filter that is a conjunction. NULL is not true: it gives false.
+/// A filter that is a conjunction. It returns false instead of NULL.
 #[derive(Debug)]
 pub(crate) struct ConjunctionExpr {
     predicate: Arc<dyn PhysicalExpr>,
@@ -65,11 +65,11 @@ pub(crate) struct ConjunctionExpr {
 }
 
 impl ConjunctionExpr {
-    /// A filter for batches of this schema; None if it is not a conjunction, or its result depends on
-    /// how often it is asked.
+    /// A filter for batches of this schema; `None` if the predicate is volatile or not a
+    /// conjunction.
     ///
     /// # Errors
-    /// When a column is not of the schema.
+    /// When a column is not in the schema.
     pub(crate) fn new(
         predicate: &Arc<dyn PhysicalExpr>,
         schema: &SchemaRef,
@@ -80,7 +80,7 @@ impl ConjunctionExpr {
         }
         let mut conditions = conjuncts
             .into_iter()
-            .map(|whole| Condition::new(whole, schema))
+            .map(|original| Condition::new(original, schema))
             .collect::<Result<Vec<_>>>()?;
         conditions.sort_by_key(|condition| condition.cost);
         let (predicate, schema) = (Arc::clone(predicate), Arc::clone(schema));
@@ -94,26 +94,30 @@ pub(crate) fn written(predicate: &Arc<dyn PhysicalExpr>) -> &Arc<dyn PhysicalExp
 }
 
 impl Condition {
-    fn new(whole: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Result<Self> {
-        let columns = column_indices([whole]);
+    fn new(original: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Result<Self> {
+        let columns = column_indices([original]);
         let narrow_schema = Arc::new(schema.project(&columns)?);
         Ok(Condition {
-            cost: cost(whole, schema),
-            narrow: super::accelerate(&remap_columns(whole, &columns)?, &narrow_schema)?,
-            whole: Arc::clone(whole),
+            cost: cost(original, schema),
+            narrow: super::accelerate(&remap_columns(original, &columns)?, &narrow_schema)?,
+            original: Arc::clone(original),
             columns,
             schema: narrow_schema,
         })
     }
 
-    /// Which rows of a batch it holds for.
-    fn of_all(&self, batch: &RecordBatch) -> Result<BooleanBuffer> {
-        holds(&self.whole, batch)
+    /// The rows of a batch for which it is true.
+    fn evaluate_all(&self, batch: &RecordBatch) -> Result<BooleanBuffer> {
+        holds(&self.original, batch)
     }
 
-    /// Which of the rows that are left it holds for.
-    fn of_those(&self, batch: &RecordBatch, left: &BooleanBuffer) -> Result<BooleanBuffer> {
-        let mask = BooleanArray::new(left.clone(), None);
+    /// Those of the `remaining` rows for which it is true.
+    fn evaluate_remaining(
+        &self,
+        batch: &RecordBatch,
+        remaining: &BooleanBuffer,
+    ) -> Result<BooleanBuffer> {
+        let mask = BooleanArray::new(remaining.clone(), None);
         let filter = FilterBuilder::new(&mask).optimize().build();
         let columns = self
             .columns
@@ -124,9 +128,9 @@ impl Condition {
         let picked =
             RecordBatch::try_new_with_options(Arc::clone(&self.schema), columns, &options)?;
         let found = holds(&self.narrow, &picked)?;
-        let mut bits = BooleanBufferBuilder::new(left.len());
-        bits.append_n(left.len(), false);
-        for (nth, row) in left.set_indices().enumerate() {
+        let mut bits = BooleanBufferBuilder::new(remaining.len());
+        bits.append_n(remaining.len(), false);
+        for (nth, row) in remaining.set_indices().enumerate() {
             if found.value(nth) {
                 bits.set_bit(row, true);
             }
@@ -152,8 +156,8 @@ pub(crate) fn cost(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> Cost {
     let worst = |exprs: &[&Arc<dyn PhysicalExpr>]| {
         exprs.iter().map(|expr| cost(expr, schema)).max().unwrap_or(Cost::Number)
     };
-    if let Some(once) = expr.downcast_ref::<MemoizedExpr>() {
-        return cost(once.whole(), schema);
+    if let Some(memoized) = expr.downcast_ref::<MemoizedExpr>() {
+        return cost(memoized.original(), schema);
     }
     if expr.is::<SubstringSearchExpr>() {
         return Cost::Pattern;
@@ -220,24 +224,24 @@ impl PhysicalExpr for ConjunctionExpr {
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
         let row_count = batch.num_rows();
-        let mut left = BooleanBuffer::new_set(row_count);
+        let mut remaining = BooleanBuffer::new_set(row_count);
         for condition in &self.conditions {
-            let count = left.count_set_bits();
+            let count = remaining.count_set_bits();
             if count == 0 {
                 break;
             }
-            let is_of_all = match condition.cost {
+            let uses_all_rows = match condition.cost {
                 Cost::Number => true,
                 Cost::MayFail => count == row_count,
-                _ => count as f64 > row_count as f64 * MOST,
+                _ => count as f64 > row_count as f64 * ALL_ROWS_SHARE_MIN,
             };
-            left = if is_of_all {
-                &left & &condition.of_all(batch)?
+            remaining = if uses_all_rows {
+                &remaining & &condition.evaluate_all(batch)?
             } else {
-                condition.of_those(batch, &left)?
+                condition.evaluate_remaining(batch, &remaining)?
             };
         }
-        Ok(ColumnarValue::Array(Arc::new(BooleanArray::new(left, None))))
+        Ok(ColumnarValue::Array(Arc::new(BooleanArray::new(remaining, None))))
     }
 
     fn children(&self) -> Vec<&Arc<dyn PhysicalExpr>> {
@@ -286,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_are_those_of_the_plain_conjunction() {
+    fn results_match_the_plain_conjunction() {
         let batch = batch();
         let schema = batch.schema();
         let op = |left, op, right| binary(left, op, right, &schema).expect("typed");
@@ -302,7 +306,7 @@ mod tests {
             Arc::new(ConjunctionExpr::new(&plain, &schema).expect("known").expect("a conjunction"));
         assert_eq!(rows(&all, &batch), rows(&plain, &batch));
         assert!(!rows(&all, &batch).is_empty());
-        // What can fail is asked last, of those that are left.
+        // A conjunct that can fail is evaluated last, only for the remaining rows.
         let risky = op(divided, Operator::Gt, lit(1_i64));
         let above = op(number(), Operator::Gt, lit(0_i64));
         let plain = op(op(risky, Operator::And, above), Operator::And, is_t1);

@@ -1,5 +1,5 @@
-//! Kernels for DECIMAL arithmetic, rounding and casts, for values that fit in 64 bits, as nearly all
-//! do. Arrow checks each 128-bit operation for overflow; here one check covers a batch.
+//! Kernels for DECIMAL arithmetic, rounding and casts, for values that fit in 64 bits, as nearly
+//! all do. Arrow checks each 128-bit operation for overflow; here one check covers a batch.
 
 use std::sync::Arc;
 

@@ -27,7 +27,7 @@ pub(crate) fn field_access(expr: &Expr) -> Option<(&Expr, Vec<&str>)> {
 pub(crate) struct FieldUsage<'a> {
     schema: &'a Schema,
     pub(crate) columns: Vec<Usage>,
-    /// The parameters of the enclosing lambdas that stand for elements.
+    /// The parameters of the enclosing lambdas that represent list elements.
     parameters: Vec<(String, Usage)>,
 }
 

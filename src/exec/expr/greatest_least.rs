@@ -1,6 +1,8 @@
-//! Kernels for `greatest` and `least` of numbers and times, which keep a running result in place.
+//! Kernels for `greatest` and `least` of numbers and temporal values, which keep a running result
+//! in place.
 //!
-//! DataFusion builds a mask and a new array for each argument, and copies one run of rows at a time.
+//! DataFusion builds a mask and a new array for each argument, and copies one run of rows at a
+//! time.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Faster kernels for operators, casts and functions, chosen once for an expression.
 //!
-//! A kernel handles ordinary values and never fails. If it declines a batch, the original expression
-//! is evaluated on the same operands, so results and errors are the same. Only finished plans get
-//! kernels, so rewrites and pruning see the original expressions.
+//! A kernel handles ordinary values and never fails. If it declines a batch, the original
+//! expression is evaluated on the same operands, so results and errors are the same. Only finished
+//! plans get kernels, so rewrites and pruning see the original expressions.
 
 use std::fmt;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ pub(super) fn map_values<T: Copy, U: Copy + Default>(
 }
 
 pub(super) struct KernelExpr {
-    /// The expression that it stands for, whose operands may have kernels themselves.
+    /// The expression that it replaces, whose operands may have kernels themselves.
     original: Expr,
     kernel: Kernel,
     data_type: DataType,
@@ -75,7 +75,7 @@ pub(super) struct KernelExpr {
 /// Gives the parts of an expression their kernels.
 ///
 /// # Errors
-/// Those of rebuilding the expression.
+/// When the expression cannot be rebuilt.
 pub(super) fn with_kernels(expr: Expr, schema: &Schema) -> Result<Expr> {
     // Replacing a part of a wrapper would remove the wrapper.
     let skip_wrappers = |expr: Expr| {

@@ -33,34 +33,34 @@ use crate::exec::remap_columns;
 use crate::functions::registry::{Property, has_property, is_built_in};
 use crate::values::dictionary_codes::Codes;
 
-/// Fewer rows than this are not worth a table.
+/// Smaller batches are not worth a hash table.
 const ROWS_MIN: usize = 64;
-/// After so many rows it is seen how many strings come again ...
-const TRIAL_ROWS: usize = 1 << 15;
-/// ... of which at least this share of all rows must, ...
-const AGAIN_MIN: f64 = 0.2;
-/// ... or else, for so many rows, it is not tried.
+/// The hit rate is measured over this many rows.
+const SAMPLE_ROWS: usize = 1 << 15;
+/// Memoization pauses if a smaller share of the rows repeats an earlier string.
+const HIT_RATE_MIN: f64 = 0.2;
+/// The length of that pause.
 const PAUSE_ROWS: usize = 1 << 20;
 
-/// The dictionaries whose results are kept.
+/// The number of dictionaries whose results are cached.
 const DICTIONARIES_MAX: usize = 256;
 
 /// Functions whose result can be huge for a value that a filter has removed.
 const SIZED_BY_ARGUMENT: [&str; 7] =
     ["repeat", "lpad", "rpad", "bar", "format", "printf", "to_base"];
 
-/// Computes an expression once for each text of a batch.
+/// Evaluates an expression once for each distinct string of a batch.
 pub(crate) struct MemoizedExpr {
-    whole: Arc<dyn PhysicalExpr>,
-    /// The same with kernels, for batches that are not memoized.
+    original: Arc<dyn PhysicalExpr>,
+    /// The expression with kernels, for batches that are not memoized.
     per_row: Arc<dyn PhysicalExpr>,
-    /// Whether it is slow enough to hash strings that have no codes.
+    /// Whether it is slow enough to justify hashing strings that have no dictionary codes.
     is_expensive: bool,
-    /// The same over just its column.
+    /// The expression over a batch that has only its column.
     narrow: Arc<dyn PhysicalExpr>,
     column: usize,
     schema: SchemaRef,
-    pace: HitRate,
+    hit_rate: HitRate,
     /// The dictionaries that the tasks are reading.
     dictionaries: Mutex<Vec<DictionaryResults>>,
 }
@@ -68,7 +68,7 @@ pub(crate) struct MemoizedExpr {
 /// The results for the values of a dictionary.
 struct DictionaryResults {
     dictionary: Weak<dyn Array>,
-    /// The rows that it has had; `None` if the expression fails on one of its values.
+    /// The rows that have referred to it; `None` if the expression fails on one of its values.
     row_count: Option<usize>,
     results: Option<ArrayRef>,
 }
@@ -79,18 +79,18 @@ pub(crate) fn is_dictionary_due(row_count: usize, value_count: usize) -> bool {
     row_count * 4 >= value_count
 }
 
-/// Whether it is of use; the tasks of a statement find out together.
+/// Measures whether memoization pays off. The tasks of a statement share the counts.
 #[derive(Debug, Default)]
 struct HitRate {
     rows: AtomicUsize,
-    again: AtomicUsize,
+    hits: AtomicUsize,
     pause: AtomicUsize,
 }
 
 /// Wraps the expensive parts of an expression, so that they run once per distinct string.
 ///
 /// # Errors
-/// When a column is not of the schema.
+/// When a column is not in the schema.
 pub(crate) fn memoize_expensive_parts(
     expr: &Arc<dyn PhysicalExpr>,
     schema: &SchemaRef,
@@ -98,22 +98,24 @@ pub(crate) fn memoize_expensive_parts(
     Arc::clone(expr)
         .transform_down(|expr| {
             Ok(match MemoizedExpr::new(&expr, schema)? {
-                Some(once) => Transformed::new(Arc::new(once) as _, true, TreeNodeRecursion::Jump),
+                Some(memoized) => {
+                    Transformed::new(Arc::new(memoized) as _, true, TreeNodeRecursion::Jump)
+                }
                 None => Transformed::no(expr),
             })
         })
         .data()
 }
 
-/// Whether some part of an expression takes long, and each gives the same for the same text.
-fn takes_long(expr: &Arc<dyn PhysicalExpr>) -> bool {
-    let (mut is_long, mut is_fixed) = (false, true);
+/// Whether an expression has an expensive part, and is deterministic throughout.
+fn is_worth_hashing(expr: &Arc<dyn PhysicalExpr>) -> bool {
+    let (mut is_slow, mut is_deterministic) = (false, true);
     let seen = expr.apply(|part| {
         if let Some(function) = part.downcast_ref::<ScalarFunctionExpr>() {
-            is_fixed &= function.fun().signature().volatility == Volatility::Immutable;
-            is_long |= has_property(function.name(), Property::Expensive);
+            is_deterministic &= function.fun().signature().volatility == Volatility::Immutable;
+            is_slow |= has_property(function.name(), Property::Expensive);
         } else if let Some(binary) = part.downcast_ref::<BinaryExpr>() {
-            is_long |= matches!(
+            is_slow |= matches!(
                 binary.op(),
                 Operator::RegexMatch
                     | Operator::RegexIMatch
@@ -121,13 +123,13 @@ fn takes_long(expr: &Arc<dyn PhysicalExpr>) -> bool {
                     | Operator::RegexNotIMatch
             );
         } else if let Some(like) = part.downcast_ref::<LikeExpr>() {
-            is_long |= is_searched(like);
+            is_slow |= needs_regex(like);
         } else {
-            is_fixed &= !part.is_volatile_node() && part.snapshot()?.is_none();
+            is_deterministic &= !part.is_volatile_node() && part.snapshot()?.is_none();
         }
         Ok(TreeNodeRecursion::Continue)
     });
-    seen.is_ok() && is_long && is_fixed
+    seen.is_ok() && is_slow && is_deterministic
 }
 
 /// Whether an expression calls functions, and may run on dictionary values that no row has.
@@ -150,7 +152,7 @@ fn suits_dictionaries(expr: &Arc<dyn PhysicalExpr>, schema: &Schema) -> bool {
 }
 
 /// Whether a pattern needs a regular expression.
-fn is_searched(like: &LikeExpr) -> bool {
+fn needs_regex(like: &LikeExpr) -> bool {
     let Some(pattern) = like.pattern().downcast_ref::<Literal>() else { return true };
     let Some(Some(pattern)) = pattern.value().try_as_str() else { return false };
     let is_unanchored = pattern.starts_with('%') && pattern.ends_with('%');
@@ -161,38 +163,39 @@ fn is_searched(like: &LikeExpr) -> bool {
 
 impl MemoizedExpr {
     /// The expression as it was written.
-    pub(crate) fn whole(&self) -> &Arc<dyn PhysicalExpr> {
-        &self.whole
+    pub(crate) fn original(&self) -> &Arc<dyn PhysicalExpr> {
+        &self.original
     }
 
-    /// None if the expression is not of one column of strings alone, or takes no longer than a look.
+    /// `None` unless the expression depends on one string column alone and costs more than a
+    /// lookup.
     fn new(expr: &Arc<dyn PhysicalExpr>, schema: &SchemaRef) -> Result<Option<Self>> {
         let columns = collect_columns(expr);
         let mut columns = columns.iter().map(Column::index);
         let (Some(column), None) = (columns.next(), columns.next()) else { return Ok(None) };
-        // Which rows the parts of a condition see is not for us to change.
-        let is_of_parts = expr.is::<ConjunctionExpr>()
+        // Memoizing AND or OR would change which rows their operands are evaluated for.
+        let is_and_or = expr.is::<ConjunctionExpr>()
             || expr
                 .downcast_ref::<BinaryExpr>()
                 .is_some_and(|binary| matches!(binary.op(), Operator::And | Operator::Or));
         let field = schema.fields().get(column);
-        let is_text = field.is_some_and(|field| *field.data_type() == DataType::Utf8View);
-        if !is_text || is_of_parts && !SubstringSearchExpr::has_form(expr) {
+        let is_string = field.is_some_and(|field| *field.data_type() == DataType::Utf8View);
+        if !is_string || is_and_or && !SubstringSearchExpr::has_form(expr) {
             return Ok(None);
         }
-        let is_expensive = takes_long(expr);
+        let is_expensive = is_worth_hashing(expr);
         if !is_expensive && !suits_dictionaries(expr, schema) {
             return Ok(None);
         }
         let narrow_schema = Arc::new(schema.project(&[column])?);
         Ok(Some(MemoizedExpr {
-            whole: Arc::clone(expr),
+            original: Arc::clone(expr),
             per_row: with_fast_parts(Arc::clone(expr), schema)?,
             is_expensive,
             narrow: with_fast_parts(remap_columns(expr, &[column])?, &narrow_schema)?,
             column,
             schema: narrow_schema,
-            pace: HitRate::default(),
+            hit_rate: HitRate::default(),
             dictionaries: Mutex::default(),
         }))
     }
@@ -234,8 +237,8 @@ impl MemoizedExpr {
 }
 
 impl HitRate {
-    /// Whether these rows are to be looked through.
-    fn is_on(&self, row_count: usize) -> bool {
+    /// Whether to memoize a batch of this size. During a pause, its rows count towards the pause.
+    fn should_memoize(&self, row_count: usize) -> bool {
         if row_count < ROWS_MIN {
             return false;
         }
@@ -244,65 +247,65 @@ impl HitRate {
         pause == 0
     }
 
-    /// Of so many rows so few had to be computed.
-    fn found(&self, row_count: usize, computed_count: usize) {
+    /// Records that `computed_count` of `row_count` rows had to be evaluated.
+    fn record(&self, row_count: usize, computed_count: usize) {
         let rows = self.rows.fetch_add(row_count, Ordering::Relaxed) + row_count;
-        let again = row_count - computed_count;
-        let again = self.again.fetch_add(again, Ordering::Relaxed) + again;
-        if rows >= TRIAL_ROWS {
-            if (again as f64) < rows as f64 * AGAIN_MIN {
+        let hits = row_count - computed_count;
+        let hits = self.hits.fetch_add(hits, Ordering::Relaxed) + hits;
+        if rows >= SAMPLE_ROWS {
+            if (hits as f64) < rows as f64 * HIT_RATE_MIN {
                 self.pause.store(PAUSE_ROWS, Ordering::Relaxed);
             }
             self.rows.store(0, Ordering::Relaxed);
-            self.again.store(0, Ordering::Relaxed);
+            self.hits.store(0, Ordering::Relaxed);
         }
     }
 }
 
-/// Rows of which each text of a column is at one at least, and for each row the place of its text among
-/// them.
-fn first_rows(strings: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
+/// Returns rows that include each distinct string at least once, and for each row of the column the
+/// index of its string among them.
+fn deduplicate(strings: &StringViewArray) -> (Vec<u32>, Vec<u32>) {
     let nulls = strings.nulls().filter(|nulls| nulls.null_count() > 0);
     let hasher = RandomState::default();
     let slot_count = (strings.len() * 2).next_power_of_two();
-    // In each slot the last text of that hash, as its place and one; 0 is none.
+    // Each slot has the index, plus one, of the last string with that hash; 0 if it is empty.
     let mut slots = vec![0_u32; slot_count];
-    let (mut rows, mut places) = (Vec::new(), Vec::with_capacity(strings.len()));
+    let (mut rows, mut indices) = (Vec::new(), Vec::with_capacity(strings.len()));
     let mut null = None;
     for (row, view) in strings.views().iter().enumerate() {
         if nulls.is_some_and(|nulls| nulls.is_null(row)) {
-            places.push(*null.get_or_insert_with(|| {
+            indices.push(*null.get_or_insert_with(|| {
                 rows.push(row as u32);
                 rows.len() as u32 - 1
             }));
             continue;
         }
-        let text = strings.value(row);
-        let slot = &mut slots[hasher.hash_one(text) as usize & (slot_count - 1)];
+        let string = strings.value(row);
+        let slot = &mut slots[hasher.hash_one(string) as usize & (slot_count - 1)];
         let known = rows.get((*slot as usize).wrapping_sub(1)).copied();
-        let is_it = known.is_some_and(|known| {
-            strings.views()[known as usize] == *view || strings.value(known as usize) == text
+        let is_hit = known.is_some_and(|known| {
+            strings.views()[known as usize] == *view || strings.value(known as usize) == string
         });
-        if !is_it {
+        if !is_hit {
             rows.push(row as u32);
             *slot = rows.len() as u32;
         }
-        places.push(*slot - 1);
+        indices.push(*slot - 1);
     }
-    (rows, places)
+    (rows, indices)
 }
 
 impl fmt::Debug for MemoizedExpr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(&self.whole, f)
+        fmt::Debug::fmt(&self.original, f)
     }
 }
 
-as_wrapped!(MemoizedExpr, whole);
+as_wrapped!(MemoizedExpr, original);
 
 impl PhysicalExpr for MemoizedExpr {
     fn return_field(&self, input_schema: &Schema) -> Result<FieldRef> {
-        self.whole.return_field(input_schema)
+        self.original.return_field(input_schema)
     }
 
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
@@ -311,44 +314,44 @@ impl PhysicalExpr for MemoizedExpr {
         {
             return Ok(ColumnarValue::Array(Codes { dictionary, ..codes }.into_array()?));
         }
-        // A batch without columns is how DataFusion asks whether it depends on any.
+        // DataFusion passes a batch without columns to test whether an expression depends on any.
         let column = batch
             .columns()
             .get(self.column)
-            .filter(|_| self.is_expensive && self.pace.is_on(batch.num_rows()));
+            .filter(|_| self.is_expensive && self.hit_rate.should_memoize(batch.num_rows()));
         let Some((column, strings)) =
             column.and_then(|column| Some((column, column.as_string_view_opt()?)))
         else {
             return self.per_row.evaluate(batch);
         };
-        let (rows, places) = first_rows(strings);
-        self.pace.found(places.len(), rows.len());
+        let (rows, indices) = deduplicate(strings);
+        self.hit_rate.record(indices.len(), rows.len());
         let row_count = rows.len();
-        let few = take(column, &UInt32Array::from(rows), None)?;
-        let few = RecordBatch::try_new(Arc::clone(&self.schema), vec![few])?;
-        Ok(match self.narrow.evaluate(&few)? {
+        let distinct = take(column, &UInt32Array::from(rows), None)?;
+        let distinct = RecordBatch::try_new(Arc::clone(&self.schema), vec![distinct])?;
+        Ok(match self.narrow.evaluate(&distinct)? {
             ColumnarValue::Array(values) => {
                 debug_assert_eq!(values.len(), row_count);
-                ColumnarValue::Array(take(&values, &UInt32Array::from(places), None)?)
+                ColumnarValue::Array(take(&values, &UInt32Array::from(indices), None)?)
             }
             scalar => scalar,
         })
     }
 
     fn children(&self) -> Vec<&Arc<dyn PhysicalExpr>> {
-        vec![&self.whole]
+        vec![&self.original]
     }
 
     fn with_new_children(
         self: Arc<Self>,
         mut children: Vec<Arc<dyn PhysicalExpr>>,
     ) -> Result<Arc<dyn PhysicalExpr>> {
-        // Over other columns it is made anew by whoever wants it.
+        // The wrapper is dropped, because the new child may refer to other columns.
         Ok(children.pop().unwrap_or(self))
     }
 
     fn fmt_sql(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.whole.fmt_sql(f)
+        self.original.fmt_sql(f)
     }
 }
 
@@ -371,18 +374,18 @@ mod tests {
     }
 
     #[test]
-    fn each_row_has_the_text_of_its_place() {
+    fn each_row_maps_to_an_equal_string() {
         let strings = |row: usize| {
             (!row.is_multiple_of(11)).then(|| format!("{} {}", row % 7, "long ".repeat(row % 5)))
         };
         for len in [0, 1, 64, 1000] {
             let batch = batch(len, strings);
             let column = batch.column(1).as_string_view();
-            let (rows, places) = first_rows(column);
-            assert_eq!(places.len(), len);
+            let (rows, indices) = deduplicate(column);
+            assert_eq!(indices.len(), len);
             assert!(rows.len() <= 40);
-            for (row, place) in places.iter().enumerate() {
-                let first = rows[*place as usize] as usize;
+            for (row, index) in indices.iter().enumerate() {
+                let first = rows[*index as usize] as usize;
                 assert_eq!(column.is_null(first), column.is_null(row));
                 assert_eq!(column.value(first), column.value(row));
             }
@@ -399,8 +402,8 @@ mod tests {
             (datafusion::functions::string::ltrim(), col("text", &schema).expect("there"));
         let call = ScalarFunctionExpr::try_new(trim, vec![text], &schema, Arc::default());
         let call: Arc<dyn PhysicalExpr> = Arc::new(call.expect("typed"));
-        let once = memoize_expensive_parts(&call, &schema).expect("known");
-        let found = once
+        let memoized = memoize_expensive_parts(&call, &schema).expect("known");
+        let found = memoized
             .evaluate(&coded.expect("a batch"))
             .and_then(|it| it.into_array(500))
             .expect("values");
@@ -412,30 +415,30 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_those_of_every_row() {
+    fn results_match_row_by_row_evaluation() {
         let few = batch(5000, |row| (row % 13 > 0).then(|| format!("{}b{}", row % 17, row % 3)));
-        let many = batch(TRIAL_ROWS, |row| Some(format!("{row}b{row}")));
+        let many = batch(SAMPLE_ROWS, |row| Some(format!("{row}b{row}")));
         let schema = few.schema();
         let pattern = lit(ScalarValue::Utf8View(Some("%1_b%2".into())));
         let text = || col("text", &schema).expect("there");
         let long = like(false, false, text(), pattern, &schema).expect("typed");
-        let once = memoize_expensive_parts(&long, &schema).expect("known");
-        assert!(once.is::<MemoizedExpr>());
+        let memoized = memoize_expensive_parts(&long, &schema).expect("known");
+        assert!(memoized.is::<MemoizedExpr>());
         for batch in [&few, &many, &many, &few, &batch(0, |_| None)] {
             let row_count = batch.num_rows();
             let values = |expr: &Arc<dyn PhysicalExpr>| {
                 expr.evaluate(batch).and_then(|value| value.into_array(row_count)).expect("values")
             };
-            assert_eq!(&values(&once), &values(&long));
+            assert_eq!(&values(&memoized), &values(&long));
         }
-        // What is contained or equal is found faster than a text that was there before.
+        // A substring or equality test is faster than a hash lookup.
         let contained = lit(ScalarValue::Utf8View(Some("%b1%".into())));
         let short = like(false, false, text(), contained, &schema).expect("typed");
         assert!(!memoize_expensive_parts(&short, &schema).expect("known").is::<MemoizedExpr>());
-        // Of two columns there are too many pairs; the part of one is taken by itself.
+        // Two columns have too many combinations, so only the part over one column is memoized.
         let row = binary(col("row", &schema).expect("there"), Operator::Gt, lit(7_i64), &schema);
         let both = binary(row.expect("typed"), Operator::And, long, &schema).expect("typed");
-        let once = memoize_expensive_parts(&both, &schema).expect("known");
-        assert!(!once.is::<MemoizedExpr>() && once.children()[1].is::<MemoizedExpr>());
+        let memoized = memoize_expensive_parts(&both, &schema).expect("known");
+        assert!(!memoized.is::<MemoizedExpr>() && memoized.children()[1].is::<MemoizedExpr>());
     }
 }

@@ -37,7 +37,7 @@ pub(crate) fn is_wrapper(expr: &Expr) -> bool {
 /// The same expression with faster forms of its parts, for an operator of a finished plan.
 ///
 /// # Errors
-/// When a column is not of the schema.
+/// When a column is not in the schema.
 pub(crate) fn accelerate(expr: &Expr, schema: &SchemaRef) -> Result<Expr> {
     with_fast_parts(memoize::memoize_expensive_parts(expr, schema)?, schema)
 }

@@ -112,8 +112,8 @@ fn gather(values: &ArrayRef, indices: &UInt32Array) -> Option<ArrayRef> {
             let mut nulls = indices.nulls().cloned();
             if values.null_count() > 0 {
                 let is_valid = take(&is_not_null(values).ok()?, indices, None).ok()?;
-                let own = NullBuffer::new(is_valid.as_boolean().values().clone());
-                nulls = NullBuffer::union(Some(&own), indices.nulls());
+                let value_nulls = NullBuffer::new(is_valid.as_boolean().values().clone());
+                nulls = NullBuffer::union(Some(&value_nulls), indices.nulls());
             }
             Some(Arc::new(StructArray::try_new(fields.clone(), columns, nulls).ok()?))
         }

@@ -1,4 +1,5 @@
-//! Kernels for dates and timestamps: `date_part`, `date_trunc`, `date_bin`, casts to DATE, and adding intervals.
+//! Kernels for dates and timestamps: `date_part`, `date_trunc`, `date_bin`, casts to DATE, and
+//! adding intervals.
 //!
 //! Arrow and DataFusion build a chrono value from each row. These kernels make a few passes of
 //! integer arithmetic instead: to seconds, to local time, to days, and through the calendar.

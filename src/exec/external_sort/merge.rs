@@ -20,11 +20,12 @@ use super::run::{BATCH_BYTES_MAX, Run, working_bytes};
 use crate::exec::shared_subplan::finished;
 use crate::exec::spill::MemoryBudget;
 
-/// With one batch, some input would always be near the end of its buffer, and rounds would be short.
+/// With one batch, some input would always be near the end of its buffer, and rounds would be
+/// short.
 pub(super) const BATCHES_PER_INPUT: usize = 2;
 
-/// The first `limit` rows of sorted inputs. The buffers are added to `memory`, which is freed at the
-/// end.
+/// The first `limit` rows of sorted inputs. The buffers are added to `memory`, which is freed at
+/// the end.
 pub(super) fn merge(
     inputs: Vec<Batches>,
     keys: Arc<SortKeys>,
@@ -43,8 +44,8 @@ pub(super) fn merge(
     rounds.try_flatten().boxed()
 }
 
-/// Like [`merge`] without a limit. Up to `task_count` rounds are sorted and copied at once, by tasks
-/// of their own, as far as memory allows.
+/// Like [`merge`] without a limit. Up to `task_count` rounds are sorted and copied at once, by
+/// tasks of their own, as far as memory allows.
 pub(super) fn merge_in_parallel(
     inputs: Vec<Batches>,
     keys: Arc<SortKeys>,
@@ -198,7 +199,8 @@ impl Merge {
         Ok((!pieces.is_empty()).then_some(pieces))
     }
 
-    /// The first of the unfinished inputs whose buffer ends with the smallest row, and its last batch.
+    /// The first of the unfinished inputs whose buffer ends with the smallest row, and its last
+    /// batch.
     fn find_bound(&self) -> Result<Option<(usize, RecordBatch)>> {
         let mut smallest: Option<(usize, &RecordBatch)> = None;
         for (index, input) in self.inputs.iter().enumerate() {

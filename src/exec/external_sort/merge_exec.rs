@@ -40,7 +40,7 @@ impl SortedMergeExec {
 
     /// DataFusion's merge, if an operator is one or has replaced one.
     pub(crate) fn original(plan: &Plan) -> Option<&SortPreservingMergeExec> {
-        plan.downcast_ref::<Self>().map(|own| &own.merge).or_else(|| plan.downcast_ref())
+        plan.downcast_ref::<Self>().map(|exec| &exec.merge).or_else(|| plan.downcast_ref())
     }
 }
 

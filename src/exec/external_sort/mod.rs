@@ -1,8 +1,8 @@
 //! External merge sort, with or without a limit (Knuth, The Art of Computer Programming, volume 3,
 //! section 5.4). It is stable, and stays in memory while its rows fit.
 //!
-//! DataFusion's sort (55) needs more memory in order to spill, and its top-N and its merge fail when
-//! memory is refused. Here a refused allocation only moves the sorted runs to disk.
+//! DataFusion's sort (55) needs more memory in order to spill, and its top-N and its merge fail
+//! when memory is refused. Here a refused allocation only moves the sorted runs to disk.
 
 mod keys;
 mod merge;
@@ -48,7 +48,7 @@ type Plan = Arc<dyn ExecutionPlan>;
 /// Our operator for a sort, a top-N or a sort-preserving merge of DataFusion.
 ///
 /// # Errors
-/// Those of comparing orderings.
+/// When the orderings cannot be compared.
 pub(crate) fn replacement(plan: &Plan) -> Result<Option<Plan>> {
     if let Some(merge) = plan.downcast_ref::<SortPreservingMergeExec>() {
         return Ok(Some(SortedMergeExec::plan(merge.clone())));

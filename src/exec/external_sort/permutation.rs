@@ -16,7 +16,7 @@ use crate::exec::window::sort::sort_by_words;
 
 /// The working memory for each row that is being sorted.
 pub(super) const SCRATCH_BYTES_PER_ROW: usize = 48;
-/// A word holds this many bytes of a string. Its last byte tells how many of them exist.
+/// A word holds this many bytes of a string. Its last byte records how many of them exist.
 const BYTES_PER_WORD: usize = 7;
 
 /// The first `limit` rows in sorted order, numbered across the batches.

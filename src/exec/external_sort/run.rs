@@ -1,4 +1,5 @@
-//! A sorted run in memory: unsorted batches and a permutation. Rows are copied only as they are read.
+//! A sorted run in memory: unsorted batches and a permutation. Rows are copied only as they are
+//! read.
 
 use datafusion::arrow::array::{Array, AsArray, RecordBatch};
 use datafusion::arrow::compute::interleave_record_batch;

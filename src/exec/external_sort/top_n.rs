@@ -1,5 +1,5 @@
 //! The bound of a top-N: the smallest Nth row that any task has found. Only rows that precede it
-//! are still needed. Scans learn of it through the dynamic filter of the sort.
+//! are still needed. It reaches scans through the dynamic filter of the sort.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -22,8 +22,8 @@ use crate::exec::Expr;
 #[derive(Debug)]
 struct Bound {
     row: RecordBatch,
-    /// True for the rows that precede it. Nested keys have none, because `<` orders the NULLs within
-    /// them differently.
+    /// True for the rows that precede it. Nested keys have none, because `<` orders the NULLs
+    /// within them differently.
     predicate: Option<Expr>,
 }
 

@@ -1,7 +1,7 @@
 //! The disjunctive normal form of a join filter, as far as hash indexes can use it.
 //!
-//! Every pair that passes the filter meets one of the alternatives. The reverse need not hold, so the
-//! filter is still applied to the pairs that they find.
+//! Every pair that passes the filter meets one of the alternatives. The reverse need not hold, so
+//! the filter is still applied to the pairs that they find.
 
 use std::sync::Arc;
 
@@ -100,7 +100,8 @@ fn when_true(expr: &Expr, filter: &JoinFilter) -> Option<Vec<Alternative>> {
     (all.len() <= COUNT_MAX && all.iter().all(Alternative::is_restrictive)).then_some(all)
 }
 
-/// `(a = b AND c = d) IS NULL`, by which NOT IN compares rows: no equality is false, and not all are true.
+/// `(a = b AND c = d) IS NULL`, by which NOT IN compares rows: no equality is false, and not all
+/// are true.
 fn when_null(expr: &Expr, filter: &JoinFilter) -> Vec<Alternative> {
     let conjuncts = split_conjunction(expr);
     let is_null = |side, key: &Expr| {

@@ -72,7 +72,8 @@ pub(super) enum Build {
     Spilled(Arc<SpilledBuild>),
 }
 
-/// The memory for indexing spilled rows. Strings keep the buffers alive that other columns are copied from.
+/// The memory for indexing spilled rows. Strings keep the buffers alive that other columns are
+/// copied from.
 pub(super) fn loaded_bytes(rows: &SpilledRows) -> usize {
     2 * rows.len_bytes() + rows.row_count() * INDEX_BYTES_PER_ROW
 }
@@ -150,7 +151,8 @@ fn update_dynamic_filter(spec: &Spec, keys: &[ArrayRef]) -> Result<()> {
 }
 
 impl BuildSide {
-    /// With the summary of a `spilled` probe side, the batches are a part of the build side for one task.
+    /// With the summary of a `spilled` probe side, the batches are a part of the build side for one
+    /// task.
     pub(super) fn new(
         context: &JoinContext,
         batches: Vec<RecordBatch>,

@@ -1,7 +1,7 @@
 //! The index of a build side: from the code of a key to the rows that have it, in their order.
 //!
-//! Codes in a small or dense range are a bitmap, in which the rank of a bit identifies its key. That
-//! takes a fraction of the memory of a hash table, and keeps neighboring keys together.
+//! Codes in a small or dense range are a bitmap, in which the rank of a bit identifies its key.
+//! That takes a fraction of the memory of a hash table, and keeps neighboring keys together.
 
 use std::hint::{black_box, select_unpredictable};
 use std::ops::Range;
@@ -35,7 +35,7 @@ impl Bitmap {
         let bits = code_count.filter(|count| {
             *count <= SMALL_BITMAP_BITS.max(codes.len() as u64 * BITS_PER_ROW_MAX)
         })?;
-        // The last word is empty and stands for all codes after it.
+        // The last word is empty and represents all codes after it.
         let mut words = vec![0; bits.div_ceil(64) as usize + 1];
         for code in codes.iter().filter(|code| **code != NO_CODE) {
             words[(code / 64) as usize] |= 1 << (code % 64);
@@ -81,10 +81,10 @@ impl JoinIndex {
             let (shards, repeats) = build_shards(&codes, thread_count);
             let (mut starts, mut rows) = (Vec::new(), Vec::new());
             if !repeats.is_empty() {
-                let own = (0..)
+                let initial_ids = (0..)
                     .zip(&codes)
                     .map(|(row, code)| if *code == NO_CODE { NO_KEY } else { row });
-                let mut ids: Vec<u32> = own.collect();
+                let mut ids: Vec<u32> = initial_ids.collect();
                 repeats.into_iter().for_each(|(row, first)| ids[row as usize] = first);
                 (starts, rows) = group_rows(&ids, codes.len());
             }

@@ -1,7 +1,7 @@
 //! Join key encoding: the key of a row as one 64-bit code.
 //!
-//! Integers are packed by their ranges on the build side, so that equal codes mean equal keys. Other
-//! keys are hashed, and rows with equal codes must still be compared.
+//! Integers are packed by their ranges on the build side, so that equal codes mean equal keys.
+//! Other keys are hashed, and rows with equal codes must still be compared.
 
 use datafusion::arrow::array::{Array, ArrayRef};
 use datafusion::arrow::datatypes::DataType;
@@ -53,7 +53,8 @@ fn widen(value: impl Into<i64>) -> i64 {
     value.into()
 }
 
-/// The minimum and the size of the range, if the column has integers. Any order of the bits will do.
+/// The minimum and the size of the range, if the column has integers. Any order of the bits will
+/// do.
 fn range_of(column: &ArrayRef) -> Option<(i64, u64)> {
     let nulls = is_integer(column.data_type()).then(|| column.nulls())?;
     let extend = |(min, max): (i64, i64), value: i64| (min.min(value), max.max(value));

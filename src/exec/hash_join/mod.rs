@@ -6,9 +6,9 @@
 //! ```
 //!
 //! The operator takes the place of DataFusion's hash join in a finished plan, and keeps the inputs,
-//! partitioning, row order and dynamic filter of that join. If the build side does not fit in memory,
-//! it continues on disk (`spill`), and then keeps only an order that the plan declares. On a cluster, a
-//! join may also be partitioned, so that each task has its own build side.
+//! partitioning, row order and dynamic filter of that join. If the build side does not fit in
+//! memory, it continues on disk (`spill`), and then keeps only an order that the plan declares. On
+//! a cluster, a join may also be partitioned, so that each task has its own build side.
 
 mod alternatives;
 mod build;
@@ -119,7 +119,7 @@ impl Spec {
         self.join.join_type == JoinType::Inner || self.join.join_type.is_outer()
     }
 
-    /// Whether the key id of a row alone says if it has a match, and nothing else is needed.
+    /// Whether the key id of a row alone determines if it has a match, and nothing else is needed.
     fn marks_by_key(&self, encoder: &KeyEncoder) -> bool {
         !self.outputs_pairs() && encoder.is_exact() && self.predicate.is_none()
     }
@@ -205,7 +205,7 @@ pub(crate) struct SharedHashJoinExec {
 /// Our operator for one of DataFusion's hash joins, if it supports that join.
 ///
 /// # Errors
-/// Those of rebuilding the join.
+/// When the join cannot be rebuilt.
 pub(crate) fn replacement(plan: &Plan, runs_all_partitions: bool) -> Result<Option<Plan>> {
     let Some(join) = plan.downcast_ref::<HashJoinExec>() else { return Ok(None) };
     let (build, probe) = (join.left().schema(), join.right().schema());

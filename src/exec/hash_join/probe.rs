@@ -1,5 +1,5 @@
-//! The probe phase of a hash join: one batch against the index, a bounded number of pairs at a time,
-//! and the output rows for each join type. Probe rows keep their order.
+//! The probe phase of a hash join: one batch against the index, a bounded number of pairs at a
+//! time, and the output rows for each join type. Probe rows keep their order.
 
 use std::ops::Range;
 use std::sync::Arc;

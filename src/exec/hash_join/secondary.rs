@@ -3,8 +3,8 @@
 //!
 //! There is one index for each alternative of the join filter. Semi, anti and mark joins also omit
 //! duplicate build rows, and stop pairing a row once it has a match. The indexes only propose
-//! candidates, and the join can do without them. It does so if they do not fit in memory, or if one of
-//! their expressions fails, which may be for a row that the filter never evaluates.
+//! candidates, and the join can do without them. It does so if they do not fit in memory, or if one
+//! of their expressions fails, which may be for a row that the filter never evaluates.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -37,7 +37,7 @@ const RECENT_ROWS: usize = 1 << 14;
 
 pub(super) struct SecondaryIndexes {
     indexes: Vec<SecondaryIndex>,
-    /// For each build row, the equal row that stands for it. Empty if the join outputs pairs.
+    /// For each build row, the equal row that represents it. Empty if the join outputs pairs.
     representatives: Vec<u32>,
 }
 
@@ -198,8 +198,8 @@ impl SecondaryIndex {
         self.rows[self.index.row_at(position) as usize]
     }
 
-    /// Advances to the first row without a match. A match is never undone, so tasks need not agree on
-    /// the length of a skip.
+    /// Advances to the first row without a match. A match is never undone, so tasks need not agree
+    /// on the length of a skip.
     fn skip_matched(&self, positions: &mut Range<u32>, matched: &[AtomicBool]) {
         let (start, mut step_count) = (positions.start, 0_u32);
         while positions.start < positions.end
@@ -248,8 +248,8 @@ impl Candidates {
         self.cursors.front().map(|cursor| cursor.row as usize)
     }
 
-    /// The next pairs of a build row and a probe row, in order. The cursors of a probe row are merged,
-    /// so a pair that meets several alternatives is listed once.
+    /// The next pairs of a build row and a probe row, in order. The cursors of a probe row are
+    /// merged, so a pair that meets several alternatives is listed once.
     pub(super) fn next_pairs(&mut self, pair_count: usize) -> (Vec<u32>, Vec<u32>) {
         let (mut build_rows, mut probe_rows) = (Vec::new(), Vec::new());
         let indexes = &self.source.indexes;
@@ -296,7 +296,8 @@ impl Candidates {
         (build_rows, probe_rows)
     }
 
-    /// The next pairs whose probe row has no match yet. The rows take turns, each twice as long as the last.
+    /// The next pairs whose probe row has no match yet. The rows take turns, each twice as long as
+    /// the last.
     pub(super) fn next_for_probe_rows(
         &mut self,
         matched: &[bool],

@@ -1,9 +1,10 @@
 //! The join of a build side that does not fit in memory: a Grace hash join (Kitsuregawa, Tanaka and
 //! Moto-oka, 1983).
 //!
-//! Both inputs are partitioned to disk by the hash of their keys, and each pair of partitions is joined
-//! in memory. A pair that is still too large is partitioned again. If that does not divide it, because
-//! one key is frequent, its build rows are joined in chunks, each with all its probe rows.
+//! Both inputs are partitioned to disk by the hash of their keys, and each pair of partitions is
+//! joined in memory. A pair that is still too large is partitioned again. If that does not divide
+//! it, because one key is frequent, its build rows are joined in chunks, each with all its probe
+//! rows.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

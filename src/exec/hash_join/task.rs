@@ -1,4 +1,5 @@
-//! One partition of the output of a hash join: a stream of probe rows against a build side in memory.
+//! One partition of the output of a hash join: a stream of probe rows against a build side in
+//! memory.
 
 use std::collections::VecDeque;
 use std::ops::{ControlFlow, Range};

@@ -23,7 +23,8 @@ pub(crate) fn count_fallback_files(config: &FileScanConfig) -> usize {
     files.map(PartitionedFile::path).collect::<HashSet<_>>().len()
 }
 
-/// Whether [`super::reader::FileReader::open`] accepts a file. `last` is the program of the one before.
+/// Whether [`super::reader::FileReader::open`] accepts a file. `last` is the program of the one
+/// before.
 fn can_read(
     source: &SelectiveParquetSource,
     file: &PartitionedFile,

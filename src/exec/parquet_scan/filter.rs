@@ -1,7 +1,7 @@
 //! The predicates of a scan: their order, and their evaluation on values or on a dictionary.
 //!
-//! Predicates that cannot fail run first, ordered by their cost for each row that they remove. Those
-//! that can fail run last, in the order written, as in [`crate::exec::expr::conjunction`]. An
+//! Predicates that cannot fail run first, ordered by their cost for each row that they remove.
+//! Those that can fail run last, in the order written, as in [`crate::exec::expr::conjunction`]. An
 //! optional predicate is suspended while it removes few rows, and after an error.
 
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::formats::parquet::decode::{Decoded, Dictionary};
 /// An optional predicate that keeps more than this share of the rows is suspended.
 const KEPT_SHARE_MAX: f64 = 0.7;
 /// The rows from which the selectivity of a predicate is measured.
-const TRIAL_ROWS: usize = 16 * 1024;
+const SAMPLE_ROWS: usize = 16 * 1024;
 /// The rows for which it is suspended the first time; twice as many each further time.
 const PAUSE_ROWS_MIN: usize = 1 << 18;
 
@@ -51,7 +51,7 @@ pub(super) struct Predicate {
 #[derive(Clone)]
 struct Selectivity {
     kept_share: f64,
-    /// The counts of the current trial.
+    /// The counts of the current measurement.
     rows: usize,
     kept: usize,
     /// The rows that are left of a suspension, and the length of the next one.
@@ -233,7 +233,7 @@ impl Predicate {
 impl Selectivity {
     fn record(&mut self, rows: usize, kept: usize, is_optional: bool) {
         (self.rows, self.kept) = (self.rows + rows, self.kept + kept);
-        if self.rows < TRIAL_ROWS {
+        if self.rows < SAMPLE_ROWS {
             return;
         }
         self.kept_share =
@@ -260,8 +260,8 @@ static SET_BITS: [[u32; 8]; 256] = {
     indices
 };
 
-/// The rows whose code passes. They are collected in a small block, so that the memory of the result
-/// is touched only for the rows that are kept.
+/// The rows whose code passes. They are collected in a small block, so that the memory of the
+/// result is touched only for the rows that are kept.
 #[inline(always)]
 fn passing_rows(codes: &[u32], passes: &[bool]) -> Vec<u32> {
     const BLOCK_ROWS: usize = 1024;

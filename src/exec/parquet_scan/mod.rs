@@ -92,7 +92,7 @@ impl SelectiveParquetSource {
     /// The source for a scan, if it can read the first file.
     ///
     /// # Errors
-    /// Those of rewriting the expressions of the scan.
+    /// When the expressions of the scan cannot be rewritten.
     pub(crate) fn new(config: &FileScanConfig) -> Result<Option<Self>> {
         let fallback = config.file_source();
         let first = config.file_groups.iter().find_map(|group| group.files().first());
@@ -134,7 +134,7 @@ impl SelectiveParquetSource {
     /// The source that also does the work of a filter above it, if that computes nothing twice.
     ///
     /// # Errors
-    /// Those of rewriting the predicate.
+    /// When the predicate cannot be rewritten.
     pub(crate) fn with_filter(&self, filter: &FilterExec) -> Result<Option<Self>> {
         let predicate = written(filter.predicate());
         let columns: Vec<Expr> = self.projection.expr_iter().collect();
@@ -223,8 +223,8 @@ fn is_dynamic(filter: &Expr) -> bool {
     DynamicFilterTracking::classify(filter).contains_dynamic_filter()
 }
 
-/// The plan and the readers of a file. Of an object with an access plan, DataFusion's source fetches
-/// less, because it uses the page index.
+/// The plan and the readers of a file. Of an object with an access plan, DataFusion's source
+/// fetches less, because it uses the page index.
 fn file_plan(file: &PartitionedFile) -> Option<(&FilePlan, &ParquetReaderFactory)> {
     let plan = file.extension::<FilePlan>().filter(|plan| {
         plan.file.as_object().is_none() || file.extension::<ParquetAccessPlan>().is_none()

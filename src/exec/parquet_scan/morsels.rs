@@ -39,8 +39,8 @@ pub(crate) fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup
     for file in config.file_groups.iter().flat_map(FileGroup::iter) {
         let (plan, _) = file_plan(file).filter(|(plan, _)| plan.file.as_object().is_none())?;
         let layout = plan.layout.parquet()?;
-        let own = list_row_groups(layout, file, None).into_iter();
-        row_groups.extend(own.map(|(idx, _)| (file, &layout.metadata, idx)));
+        let file_groups = list_row_groups(layout, file, None).into_iter();
+        row_groups.extend(file_groups.map(|(idx, _)| (file, &layout.metadata, idx)));
         if 2 * row_groups.len() > task_count
             || file.extension::<ParquetAccessPlan>().is_some()
             || file.extension::<RowGroupPart>().is_some()
@@ -53,11 +53,12 @@ pub(crate) fn divide_row_groups(config: &FileScanConfig) -> Option<Vec<FileGroup
         let start_of = |idx: usize| {
             Some(metadata.row_groups().get(idx)?.columns().first()?.byte_range().0.cast_signed())
         };
-        let (start, own) = (start_of(row_group)?, metadata.row_group(row_group));
+        let (start, group_metadata) = (start_of(row_group)?, metadata.row_group(row_group));
         let later = (0..metadata.num_row_groups()).filter(|idx| *idx != row_group);
         let distances = later.filter_map(start_of).filter(|it| *it >= start).map(|it| it - start);
-        let len_bytes = usize::try_from(distances.fold(own.compressed_size(), i64::min)).ok()?;
-        let row_count = usize::try_from(own.num_rows()).ok()?;
+        let len_bytes =
+            usize::try_from(distances.fold(group_metadata.compressed_size(), i64::min)).ok()?;
+        let row_count = usize::try_from(group_metadata.num_rows()).ok()?;
         let count = count_max.min(row_count / PART_ROWS_MIN).max(1);
         let part_bytes = i64::try_from(len_bytes / count).ok().filter(|it| *it > 0)?;
         for idx in 0..count {

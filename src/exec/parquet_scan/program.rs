@@ -1,4 +1,5 @@
-//! The expressions of a scan, adapted to the columns of a file. Files with the same schema share them.
+//! The expressions of a scan, adapted to the columns of a file. Files with the same schema share
+//! them.
 
 use std::sync::Arc;
 

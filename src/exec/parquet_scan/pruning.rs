@@ -1,4 +1,5 @@
-//! Pruning while a scan runs: dynamic filters rule out files and row groups that planning could not.
+//! Pruning while a scan runs: dynamic filters rule out files and row groups that planning could
+//! not.
 
 use std::sync::Arc;
 

@@ -1,6 +1,7 @@
-//! Read-ahead from object stores. The footers give the byte ranges of all row groups, so a task that
-//! starts one also requests those after it, in its file and in the files that no task has opened yet.
-//! The blocks count against the read-ahead budget of the store, and are dropped once they are read.
+//! Read-ahead from object stores. The footers give the byte ranges of all row groups, so a task
+//! that starts one also requests those after it, in its file and in the files that no task has
+//! opened yet. The blocks count against the read-ahead budget of the store, and are dropped once
+//! they are read.
 
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
@@ -154,11 +155,16 @@ impl ReadAhead {
         self.files[position].groups.insert(groups.unwrap_or_default())
     }
 
-    /// Fills the window after the `own` file of a task, or at the start of the scan.
-    fn request(&mut self, source: &SelectiveParquetSource, own: Option<usize>, window_bytes: u64) {
+    /// Fills the window after the `current` file of a task, or at the start of the scan.
+    fn request(
+        &mut self,
+        source: &SelectiveParquetSource,
+        current: Option<usize>,
+        window_bytes: u64,
+    ) {
         let (mut len_bytes, mut request_count) = (0, 0);
-        for position in (own.unwrap_or(0)..self.files.len()).take(4 * WINDOW_REQUESTS) {
-            if self.files[position].is_opened && own != Some(position)
+        for position in (current.unwrap_or(0)..self.files.len()).take(4 * WINDOW_REQUESTS) {
+            if self.files[position].is_opened && current != Some(position)
                 || self.groups(source, position).is_empty()
             {
                 continue;
@@ -179,7 +185,8 @@ impl ReadAhead {
                     group.leases.clear();
                     continue;
                 }
-                // Blocks that exist are kept, and those that the budget refused before are tried again.
+                // Blocks that exist are kept, and those that the budget refused before are tried
+                // again.
                 group.leases =
                     group.ranges.iter().map(|range| object.prefetch(range.clone())).collect();
                 len_bytes += group.ranges.iter().map(|range| range.end - range.start).sum::<u64>();
@@ -189,7 +196,8 @@ impl ReadAhead {
     }
 }
 
-/// The place of one task in the read-ahead of its scan. Dropping it releases the rest of its file.
+/// The position of one task in the read-ahead of its scan. Dropping it releases the rest of its
+/// file.
 pub(super) struct FileCursor {
     scan: Arc<Mutex<ReadAhead>>,
     position: usize,

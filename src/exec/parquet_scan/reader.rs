@@ -336,7 +336,7 @@ pub(super) fn list_row_groups(
     order: Option<&(String, bool)>,
 ) -> VecDeque<(usize, i64)> {
     let groups = layout.metadata.row_groups();
-    let is_own = |idx: usize| {
+    let is_in_range = |idx: usize| {
         if let Some(part) = file.extension::<RowGroupPart>() {
             return idx == part.row_group;
         }
@@ -350,5 +350,5 @@ pub(super) fn list_row_groups(
     let ordered =
         order.and_then(|(column, is_descending)| layout.order_row_groups(column, *is_descending));
     let indices = ordered.unwrap_or_else(|| (0..groups.len()).collect()).into_iter();
-    indices.filter(|idx| is_own(*idx)).map(|idx| (idx, first_rows[idx])).collect()
+    indices.filter(|idx| is_in_range(*idx)).map(|idx| (idx, first_rows[idx])).collect()
 }

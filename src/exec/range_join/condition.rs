@@ -92,7 +92,7 @@ impl JoinSpec {
     /// Describes one of DataFusion's joins, if it has an inequality that can be indexed.
     ///
     /// # Errors
-    /// Those of rebuilding its expressions.
+    /// When its expressions cannot be rebuilt.
     pub(crate) fn from_join(plan: &Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
         if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
             let filter = join.filter().filter(|_| !join.null_aware);
@@ -121,14 +121,16 @@ impl JoinSpec {
         let common_type = |left: &Expr, right: &Expr| {
             left.data_type(&build)
                 .ok()
-                .filter(|own| right.data_type(&probe).is_ok_and(|it| it == *own))
+                .filter(|operand_type| right.data_type(&probe).is_ok_and(|it| it == *operand_type))
         };
         let can_compare = |left: &Expr, right: &Expr| {
-            common_type(left, right).is_some_and(|own| is_supported(&own))
+            common_type(left, right).is_some_and(|operand_type| is_supported(&operand_type))
         };
         let has_supported_keys = on.iter().all(|(left, right)| {
-            common_type(left, right).is_some_and(|own| {
-                is_supported(&own) || own.is_list() || matches!(own, DataType::Struct(_))
+            common_type(left, right).is_some_and(|operand_type| {
+                is_supported(&operand_type)
+                    || operand_type.is_list()
+                    || matches!(operand_type, DataType::Struct(_))
             })
         });
         if !has_supported_keys || is_volatile(filter.expression()) {

@@ -17,7 +17,7 @@ use crate::common::parallel::{map_in_parallel, split_rows};
 
 /// The group of a row that cannot match.
 pub(super) const NO_GROUP: u32 = u32::MAX;
-/// How many rows [`estimate_rows_per_key`] looks at.
+/// How many rows [`estimate_rows_per_key`] samples.
 const SAMPLE_ROWS: usize = 1 << 14;
 /// Strings up to this length lie within their view.
 const INLINE_LEN_BYTES: u32 = 12;
@@ -64,8 +64,10 @@ impl KeyGroups {
         let (count, columns) = (ranges.len(), KeyEquality::all(keys, keys)?);
         // For each range of rows, the rows of each shard with their hashes.
         let parts = map_in_parallel(ranges, count, |rows| {
-            let own = Vec::from_iter(keys.iter().map(|key| key.slice(rows.start, rows.len())));
-            let (hashes, mut shards) = (hash_keys(&own, rows.len())?, vec![Vec::new(); count]);
+            let sliced_keys =
+                Vec::from_iter(keys.iter().map(|key| key.slice(rows.start, rows.len())));
+            let (hashes, mut shards) =
+                (hash_keys(&sliced_keys, rows.len())?, vec![Vec::new(); count]);
             for idx in valid.slice(rows.start, rows.len()).set_indices() {
                 shards[shard_of(hashes[idx], count)].push(((rows.start + idx) as u32, hashes[idx]));
             }
@@ -76,8 +78,8 @@ impl KeyGroups {
             number_keys(parts.iter().flat_map(|part| &part[shard]), &columns)
         });
         let (mut tables, mut shards, mut first_rows) = (Vec::new(), Vec::new(), Vec::new());
-        for own in numbered {
-            let (table, rows, firsts) = own?;
+        for shard_result in numbered {
+            let (table, rows, firsts) = shard_result?;
             tables.push((table, first_rows.len() as u32));
             shards.push(Shard { rows, group_count: firsts.len() });
             first_rows.extend(firsts);
@@ -100,9 +102,12 @@ impl KeyGroups {
         let mut groups = vec![NO_GROUP; valid.len()];
         for row in valid.set_indices() {
             let (table, first) = &self.tables[shard_of(hashes[row], self.tables.len())];
-            let is_equal =
-                |own: usize| columns.iter().all(|column| column.holds(*first as usize + own, row));
-            groups[row] = table.find(hashes[row], is_equal).map_or(NO_GROUP, |own| first + own);
+            let is_equal = |local_group: usize| {
+                columns.iter().all(|column| column.holds(*first as usize + local_group, row))
+            };
+            groups[row] = table
+                .find(hashes[row], is_equal)
+                .map_or(NO_GROUP, |local_group| first + local_group);
         }
         Ok(groups)
     }

@@ -30,8 +30,8 @@ impl MinTree {
         MinTree { levels }
     }
 
-    /// Appends up to `limit` positions in `range` whose key is at most `bound`. Returns the position
-    /// at which to continue.
+    /// Appends up to `limit` positions in `range` whose key is at most `bound`. Returns the
+    /// position at which to continue.
     #[inline]
     pub(super) fn scan(
         &self,

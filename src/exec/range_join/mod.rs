@@ -4,9 +4,9 @@
 //! side through it (`probe`), so the probe side is neither sorted nor kept. An ASOF join arrives
 //! here as a join with intervals that do not overlap. `spill` takes over if memory runs out.
 //!
-//! The operator takes the place of a hash join or nested loop join in a finished plan, and keeps the
-//! inputs, partitioning and row order of that join. If the build side turns out to have only a few
-//! rows for each key, the original join is faster and runs instead, with its dynamic filter.
+//! The operator takes the place of a hash join or nested loop join in a finished plan, and keeps
+//! the inputs, partitioning and row order of that join. If the build side turns out to have only a
+//! few rows for each key, the original join is faster and runs instead, with its dynamic filter.
 
 use std::fmt;
 use std::sync::Arc;
@@ -154,11 +154,11 @@ async fn read_build_side(
     spills: SpillMetrics,
 ) -> Result<BuildSide> {
     let (left, right) = (Arc::clone(original.children()[0]), Arc::clone(original.children()[1]));
-    let (own, partition_count) =
+    let (input_partition, partition_count) =
         (partition.unwrap_or(0), left.output_partitioning().partition_count());
     let may_use_original = !keeps_build_order(&original, &spec);
     let memory = MemoryBudget::shared("RangeJoinExec", &context);
-    let mut input = left.execute(own, Arc::clone(&context))?;
+    let mut input = left.execute(input_partition, Arc::clone(&context))?;
     let (mut batches, mut batch_bytes, mut row_count) = (Vec::new(), 0, 0);
     while let Some(batch) = input.try_next().await? {
         let batch = compact_batch(&batch)?;
@@ -172,11 +172,12 @@ async fn read_build_side(
         }
         drop(memory);
         let rows = stream::iter(batches).map(Ok).chain(input).boxed();
-        // A single inequality keeps a large share of the pairs with equal keys, so sorting gains little.
+        // A single inequality keeps a large share of the pairs with equal keys, so sorting gains
+        // little.
         if may_use_original && !spec.on.is_empty() && !spec.has_two_bounds() {
             let mut streams: Vec<Batches> =
                 (0..partition_count).map(|_| stream::empty().boxed()).collect();
-            streams[own] = rows;
+            streams[input_partition] = rows;
             return unindexed(
                 original,
                 stream_source(&left.schema(), streams, None)?,
@@ -192,7 +193,7 @@ async fn read_build_side(
         && key_groups::estimate_rows_per_key(&spec, &batches)? <= UNINDEXED_ROWS_PER_KEY_MAX
     {
         let mut partitions = vec![Vec::new(); partition_count];
-        partitions[own] = batches;
+        partitions[input_partition] = batches;
         let rows = MemorySourceConfig::try_new_exec(&partitions, left.schema(), None)?;
         return unindexed(original, rows, partition.is_some());
     }

@@ -30,8 +30,8 @@ impl OrderKeys {
         OrderKeys { keys: vec![key; row_count], valid, is_exact: false }
     }
 
-    /// Gives `open_key` to the rows whose guard is true. The `unmatchable` rows are excluded, unless
-    /// the other side has a guard, which can accept them.
+    /// Gives `open_key` to the rows whose guard is true. The `unmatchable` rows are excluded,
+    /// unless the other side has a guard, which can accept them.
     fn new(
         mut keys: Vec<u64>,
         unmatchable: BooleanBuffer,

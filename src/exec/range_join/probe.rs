@@ -22,7 +22,8 @@ pub(super) struct ProbeOptions {
     pub(super) batch_rows: usize,
     /// Whether the matches of a probe row must come in the order of the build input.
     pub(super) keeps_build_order: bool,
-    /// Whether the index covers the whole build side, so that a row without a match has none at all.
+    /// Whether the index covers the whole build side, so that a row without a match has none at
+    /// all.
     pub(super) is_index_complete: bool,
 }
 
@@ -216,7 +217,8 @@ pub(super) fn outputs_by_match(spec: &JoinSpec, side: JoinSide) -> bool {
     }
 }
 
-/// The output of an outer, semi, anti or mark join for rows of one side whose matches are all known.
+/// The output of an outer, semi, anti or mark join for rows of one side whose matches are all
+/// known.
 pub(super) fn output_by_match(
     spec: &JoinSpec,
     side: JoinSide,
@@ -232,7 +234,9 @@ pub(super) fn output_by_match(
     let arrays = spec.columns.iter().zip(spec.schema.fields()).map(|(column, field)| {
         Ok(match column.side {
             JoinSide::None => Arc::new(BooleanArray::new(matched.clone(), None)) as ArrayRef,
-            own if own == side => take(batch.column(column.index).as_ref(), &rows, None)?,
+            column_side if column_side == side => {
+                take(batch.column(column.index).as_ref(), &rows, None)?
+            }
             _ => new_null_array(field.data_type(), rows.len()),
         })
     });

@@ -55,7 +55,8 @@ pub(super) async fn write_build_side(
     Ok(rows)
 }
 
-/// Joins a sorted build side with the probe rows of one task, and sorts the output if there is an `order`.
+/// Joins a sorted build side with the probe rows of one task, and sorts the output if there is an
+/// `order`.
 pub(super) fn join(
     spec: &Arc<JoinSpec>,
     build: SpilledRows,

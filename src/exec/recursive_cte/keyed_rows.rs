@@ -37,7 +37,7 @@ impl ColumnGroup {
         let type_at = |at: &usize| schema.field(*at).data_type();
         let key = role.map(|_| sort_key_type(type_at(&positions[0])));
         let types = key.into_iter().chain(positions.iter().map(type_at).cloned());
-        let fields = types.map(|own| SortField::new_with_options(own, options));
+        let fields = types.map(|value_type| SortField::new_with_options(value_type, options));
         Ok(ColumnGroup {
             converter: RowConverter::new(fields.collect())?,
             positions,

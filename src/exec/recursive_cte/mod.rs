@@ -5,9 +5,9 @@
 //! DuckDB, it also runs after an empty anchor, because an anti join or an aggregate can return rows
 //! for an empty input.
 //!
-//! With `USING KEY`, rows update the result instead of being appended, so it is returned at the end.
-//! The work table then has the rows that changed (UNION), or all that the step returned (UNION ALL),
-//! and an empty anchor ends the recursion.
+//! With `USING KEY`, rows update the result instead of being appended, so it is returned at the
+//! end. The work table then has the rows that changed (UNION), or all that the step returned (UNION
+//! ALL), and an empty anchor ends the recursion.
 
 mod keyed_rows;
 mod row_ids;

@@ -1,4 +1,4 @@
-//! Consecutive ids for distinct rows, which are told apart by their comparison keys.
+//! Consecutive ids for distinct rows, which are distinguished by their comparison keys.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ pub(super) struct RowIds(Box<dyn GroupValues>);
 impl RowIds {
     pub(super) fn new(schema: &Schema) -> Result<Self> {
         let fields = schema.fields().iter();
-        let keys =
-            fields.map(|own| Field::new(own.name(), equality_key_type(own.data_type()), true));
+        let keys = fields
+            .map(|field| Field::new(field.name(), equality_key_type(field.data_type()), true));
         let schema = Arc::new(Schema::new(keys.collect::<Vec<_>>()));
         Ok(RowIds(new_group_values(schema, &GroupOrdering::None)?))
     }

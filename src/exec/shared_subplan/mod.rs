@@ -97,7 +97,7 @@ impl SharedSubplanExec {
         }
     }
 
-    fn another(&self) -> Arc<Self> {
+    fn new_consumer(&self) -> Arc<Self> {
         Arc::new(SharedSubplanExec {
             id: self.id,
             inner: Arc::clone(&self.inner),
@@ -107,17 +107,18 @@ impl SharedSubplanExec {
         })
     }
 
-    /// Which of the statement's shared plans it is, from 1.
+    /// Its number among the shared subplans of the statement, starting at 1.
     pub(crate) fn id(&self) -> usize {
         self.id
     }
 
-    /// What is computed once.
+    /// The plan that is computed once.
     pub(crate) fn inner(&self) -> &Arc<dyn ExecutionPlan> {
         &self.inner
     }
 
-    /// The same for all uses of one subplan. Ids are not unique: each materialized view has its own.
+    /// The same for all uses of one subplan. Ids are not unique: each materialized view has its
+    /// own.
     pub(crate) fn identity(&self) -> usize {
         Arc::as_ptr(&self.inner).addr()
     }
@@ -208,7 +209,7 @@ impl ExecutionPlan for SharedSubplanExec {
         &self.properties
     }
 
-    /// None that a rule could change for one use alone.
+    /// The subplan is hidden, so that no rule changes it for one use alone.
     fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
         Vec::new()
     }

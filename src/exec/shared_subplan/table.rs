@@ -65,7 +65,7 @@ impl SharedTable {
         _limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let plan = self.plan.get().ok_or_else(|| internal_datafusion_err!("a CTE has no plan"))?;
-        let plan = plan.another();
+        let plan = plan.new_consumer();
         let Some(projection) = projection else { return Ok(plan) };
         let schema = plan.schema();
         let columns = projection.iter().map(|idx| {

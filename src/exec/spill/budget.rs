@@ -8,11 +8,11 @@ use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 /// Less is never refused, so that every operator makes progress whatever the others hold.
 const GRANTED_BYTES: usize = 1 << 20;
 
-/// A reservation grows by one part in so many more than is asked for.
+/// A reservation exceeds the requested size by that size divided by this.
 const SLACK_SHARE: usize = 16;
 
-/// An extension of the session configuration: `swath.low_memory` is on, so operators spill their input
-/// without waiting for memory to run out.
+/// An extension of the session configuration: `swath.low_memory` is on, so operators spill their
+/// input without waiting for memory to run out.
 #[derive(Debug)]
 pub(crate) struct LowMemoryMode;
 
@@ -45,7 +45,8 @@ impl MemoryBudget {
         MemoryBudget { reservation, len_bytes: AtomicUsize::new(0) }
     }
 
-    /// Reserves this much in total, if half as much again would be available. Otherwise nothing changes.
+    /// Reserves this much in total, if half as much again would be available. Otherwise nothing
+    /// changes.
     pub(in crate::exec) fn try_resize(&self, len_bytes: usize) -> bool {
         let fits = len_bytes <= self.reservation.size().max(GRANTED_BYTES)
             || self.reservation.try_resize(len_bytes.saturating_add(len_bytes / 2)).is_ok();

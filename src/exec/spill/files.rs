@@ -14,11 +14,11 @@ use futures::{StreamExt, TryFutureExt, TryStreamExt};
 use tempfile::{NamedTempFile, TempPath};
 use tokio::io::AsyncReadExt;
 
-/// So many sorted runs are open at once to be merged.
+/// At most this many sorted runs are open at once in a merge.
 pub(in crate::exec) const MERGED_RUNS_MAX: usize = 20;
 const READ_LEN_BYTES: usize = 128 << 10;
 
-/// Makes them in a folder.
+/// Creates spill files in a directory.
 pub(in crate::exec) struct SpillFiles(pub(in crate::exec) PathBuf);
 
 impl TempFileFactory for SpillFiles {

@@ -1,4 +1,5 @@
-//! What the operators that spill have in common: when to spill, rows on disk, and hash partitioning.
+//! What the operators that spill have in common: when to spill, rows on disk, and hash
+//! partitioning.
 
 mod budget;
 pub(super) mod files;

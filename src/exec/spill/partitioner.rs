@@ -109,7 +109,8 @@ impl Partitioner {
     }
 }
 
-/// Copies slices into one batch. A single slice is copied too, or its lists would keep all their items.
+/// Copies slices into one batch. A single slice is copied too, or its lists would keep all their
+/// items.
 fn merge(slices: &[RecordBatch]) -> Result<RecordBatch> {
     let empty = slices[0].slice(0, 0);
     Ok(concat_batches(empty.schema_ref(), slices.iter().chain([&empty]))?)

@@ -23,7 +23,7 @@ impl Boundaries {
     }
 
     /// For the peer groups of a single partition.
-    pub(super) fn of_peers(expr: &dyn WindowExpr) -> Self {
+    pub(super) fn for_peers(expr: &dyn WindowExpr) -> Self {
         let keys = expr.order_by().iter().map(|key| Arc::clone(&key.expr)).collect();
         Boundaries { keys, last_key: None }
     }

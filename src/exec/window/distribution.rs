@@ -50,11 +50,11 @@ impl Distribution {
             Ranking::Ntile(count) => Kind::Ntile(count),
             Ranking::PercentRank => Kind::PercentRank,
             Ranking::CumeDist => {
-                Kind::CumeDist(find_first_starts(Boundaries::of_peers(expr), rows).await?)
+                Kind::CumeDist(find_first_starts(Boundaries::for_peers(expr), rows).await?)
             }
             Ranking::RowNumber | Ranking::Rank | Ranking::DenseRank => return Ok(None),
         };
-        let peers = Boundaries::of_peers(expr);
+        let peers = Boundaries::for_peers(expr);
         Ok(Some(Distribution { kind, peers, row_count, position: 0, peer_start: 0 }))
     }
 

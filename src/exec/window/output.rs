@@ -52,8 +52,8 @@ impl Permutation {
         let positions = Vec::from_iter((0..row_count).map(|_| AtomicU32::new(0)));
         let mut start = 0;
         for rows in chunks {
-            map_in_parallel(split_rows(rows.len(), thread_count), thread_count, |own| {
-                for (position, row) in (start + own.start..).zip(&rows[own]) {
+            map_in_parallel(split_rows(rows.len(), thread_count), thread_count, |range| {
+                for (position, row) in (start + range.start..).zip(&rows[range]) {
                     positions[*row as usize].store(position as u32, Ordering::Relaxed);
                 }
             });

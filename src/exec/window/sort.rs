@@ -16,7 +16,7 @@ use crate::common::parallel::{map_in_parallel, split_rows};
 use crate::common::window::frames::Partition;
 
 const INSERTION_SORT_ROWS_MAX: usize = 16;
-/// A word of a string has this many of its bytes; the last byte of the word tells how many remain.
+/// A word of a string has this many of its bytes; its last byte records how many remain.
 const STRING_BYTES_PER_WORD: usize = 7;
 const STRING_CONTINUES: u8 = STRING_BYTES_PER_WORD as u8 + 2;
 /// Sorted runs of this average length are worth merging.
@@ -257,8 +257,8 @@ pub(super) fn group_by_id(ids: &[u32], id_count: usize) -> (Vec<u32>, Vec<u32>) 
     (rows, starts)
 }
 
-/// Sample sort: like [`group_by_id`] for key ranges of about `bucket_rows` rows, which can be sorted
-/// independently.
+/// Sample sort: like [`group_by_id`] for key ranges of about `bucket_rows` rows, which can be
+/// sorted independently.
 pub(super) fn group_by_range(
     part: &KeyPart,
     row_count: usize,

@@ -175,8 +175,8 @@ impl Evaluator {
         }
     }
 
-    /// DataFusion assumes that a RANGE frame up to `n PRECEDING` needs no later row. For a NULL key it
-    /// ends with the last NULL, which may be in a later batch.
+    /// DataFusion assumes that a RANGE frame up to `n PRECEDING` needs no later row. For a NULL key
+    /// it ends with the last NULL, which may be in a later batch.
     fn awaits_null_peers(&self, batch: &RecordBatch) -> Result<bool> {
         let ends_before = self.task.plan.window.exprs.iter().find(|expr| {
             let frame = expr.get_window_frame();
