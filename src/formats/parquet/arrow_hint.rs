@@ -28,7 +28,7 @@ pub(super) enum HintedType {
 }
 
 impl ArrowHint {
-    /// `None` if the text is not an encoded Arrow schema.
+    /// `None` if the string is not an encoded Arrow schema.
     pub(super) fn parse(encoded: &str) -> Option<Self> {
         let bytes = STANDARD.decode(encoded).ok()?;
         let start = if bytes.starts_with(&CONTINUATION) { PREFIX_LEN_BYTES } else { 0 };

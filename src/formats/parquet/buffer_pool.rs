@@ -5,24 +5,23 @@
 
 use parking_lot::Mutex;
 
-/// Buffers that were read into and are free again, for the whole process: clearing fresh memory for
-/// each read takes longer than reading.
+/// The free buffers, oldest first.
 static FREE: Mutex<Vec<Vec<u8>>> = Mutex::new(Vec::new());
-/// So much is kept free at most.
+/// The limit on the total size of the free buffers.
 const FREE_MAX_BYTES: usize = 64 * 1024 * 1024;
-/// Smaller ones are the allocator's.
+/// Smaller buffers are left to the allocator.
 const POOLED_MIN_BYTES: usize = 64 * 1024;
 
-/// Bytes of a file; goes back to [`FREE`].
+/// A read buffer, which returns to [`FREE`] when it is dropped.
 pub(super) struct Buffer {
     pub(super) bytes: Vec<u8>,
     len: usize,
 }
 
 impl Buffer {
-    pub(super) fn of(len: usize) -> Self {
+    pub(super) fn new(len: usize) -> Self {
         let kept = FREE.try_lock().and_then(|mut free| {
-            // The smallest that is large enough, and not much too large.
+            // The smallest buffer that is large enough, but not much too large.
             let fits = |idx: &usize| free[*idx].len() >= len && free[*idx].len() / 4 <= len;
             let best = (0..free.len()).filter(fits).min_by_key(|idx| free[*idx].len())?;
             Some(free.swap_remove(best))
@@ -38,7 +37,7 @@ impl Buffer {
     pub(super) fn resize(&mut self, len: usize) {
         match len <= self.bytes.len() {
             true => self.len = len,
-            false => *self = Buffer::of(len),
+            false => *self = Buffer::new(len),
         }
     }
 }

@@ -67,8 +67,8 @@ impl ParquetLayout {
     ) -> Result<()> {
         let (name, file) = (source.name.as_str(), source.open()?);
         let stored = Vec::from_iter(columns.iter().map(|it| self.schema.fields().find(it.name())));
-        let sandbox = stored.iter().flatten().map(|(root, _)| *root);
-        let mask = ProjectionMask::sandbox(self.sanitized.file_metadata().schema_descr(), sandbox);
+        let roots = stored.iter().flatten().map(|(root, _)| *root);
+        let mask = ProjectionMask::roots(self.sanitized.file_metadata().schema_descr(), roots);
         let footer = catch_decoder_errors(name, || {
             let options = ArrowReaderOptions::new().with_schema(Arc::clone(&self.schema));
             ArrowReaderMetadata::try_new(Arc::clone(&self.sanitized), options)

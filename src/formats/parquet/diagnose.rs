@@ -59,7 +59,7 @@ pub(super) fn diagnose(file: &Arc<SourceFile>) -> Option<Error> {
     }
 }
 
-/// The files that tasks opened last, by task: where an unnamed error must come from.
+/// The file that each task opened last. An error without a file name comes from one of them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct InFlight(Arc<Mutex<BTreeMap<usize, Arc<SourceFile>>>>);
 

@@ -18,10 +18,10 @@ pub(super) fn mark(field: &FieldRef, mapping: &ColumnMapping) -> FieldRef {
     match (mapping, field.data_type()) {
         (ColumnMapping::Struct(fields), DataType::Struct(stored)) => {
             let marked = map_children(field, &mut |child| {
-                let own = fields.iter().find(|own| own.name == *child.name());
-                own.map_or_else(|| Arc::clone(child), |own| mark(child, &own.mapping))
+                let mapped = fields.iter().find(|mapped| mapped.name == *child.name());
+                mapped.map_or_else(|| Arc::clone(child), |mapped| mark(child, &mapped.mapping))
             });
-            let missing = fields.iter().filter(|own| stored.find(&own.name).is_none());
+            let missing = fields.iter().filter(|mapped| stored.find(&mapped.name).is_none());
             let mut defaults =
                 Vec::from_iter(missing.filter_map(|it| Some(&*it.default.as_ref()?.0)));
             // A field is listed once for each of its stored names.

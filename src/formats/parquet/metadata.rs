@@ -1,4 +1,4 @@
-//! Parquet footer: reading it, checking its offsets and correcting known mistakes of writers.
+//! Parquet footer: reading it, checking its offsets and correcting known bugs of writers.
 //!
 //! The rest of the reader trusts the offsets and row counts of a footer that this module returns.
 
@@ -26,13 +26,13 @@ use crate::formats::source_file::SourceFile;
 use crate::formats::{FileColumn, FileLayout, FormatDetails, Found, InputFormat};
 
 const TAIL_LEN_BYTES: u64 = 8;
-/// What is read from the end at first: most footers fit.
+/// The size of the first read from the end of a file, which covers most footers.
 const FOOTER_GUESS_LEN_BYTES: u64 = 64 * 1024;
 
 /// Reads the footer of a Parquet file.
 ///
 /// # Errors
-/// When the file is packed, cut short, or malformed footer.
+/// When the file is compressed or truncated, or its footer is malformed.
 pub(crate) fn inspect(file: &Arc<SourceFile>, compression: Compression) -> Result<FileLayout> {
     let fail = |message: String| Error::data(message).at(Place::file(&file.name));
     if compression != Compression::None || file.is_stream() {
@@ -179,7 +179,7 @@ fn fix_dictionary_offsets(metadata: ParquetMetaData) -> Result<ParquetMetaData, 
     Ok(fixed.set_row_groups(groups).build())
 }
 
-/// A footer that says how many rows its groups have; some writers leave 0 there.
+/// Derives the row count of a file from its row groups, because some writers store 0.
 fn fix_row_count(metadata: ParquetMetaData) -> ParquetMetaData {
     let (file, row_groups) = (metadata.file_metadata(), metadata.row_groups());
     let row_count = row_groups.iter().map(RowGroupMetaData::num_rows).sum();
@@ -197,7 +197,7 @@ fn fix_row_count(metadata: ParquetMetaData) -> ParquetMetaData {
     ParquetMetaDataBuilder::new(counted).set_row_groups(row_groups.to_vec()).build()
 }
 
-/// Column chunks must lie within the file: what follows trusts their offsets.
+/// Checks that all column chunks lie within the file, because later code trusts their offsets.
 fn check_offsets(metadata: &ParquetMetaData, len: u64) -> Result<(), String> {
     for group in metadata.row_groups() {
         if group.num_rows() < 0 {

@@ -125,7 +125,7 @@ impl FileFormat for ParquetFormat {
     }
 }
 
-/// What the footer of a Parquet file says.
+/// The footer of a Parquet file, and what is derived from it.
 #[derive(Clone)]
 pub struct ParquetLayout {
     /// The decoded footer.
@@ -135,7 +135,7 @@ pub struct ParquetLayout {
     sanitized: Arc<ParquetMetaData>,
     /// Its schema in the Arrow types that the `parquet` crate reads.
     pub schema: SchemaRef,
-    /// What `schema` does not say about the types.
+    /// The type information that `schema` lacks.
     types: Arc<FileSchema>,
     /// A column that is stored only in the metadata, and therefore not in `schema`.
     pub(crate) range_index: Option<RangeIndex>,
@@ -169,22 +169,23 @@ impl ParquetLayout {
         stored.saturating_sub(self.deleted_rows().len() as u64)
     }
 
-    /// The chunks of a column that the decoder gives as just this type; None for what is nested or cast.
+    /// The chunks of a column that is decoded as exactly this type; `None` if it is nested or needs
+    /// a cast.
     pub fn chunks(&self, column_idx: usize, data_type: &DataType) -> Option<Vec<Chunk>> {
         let found = self.schema.fields().get(column_idx)?.data_type();
-        let is_given = match data_type {
+        let is_exact_type = match data_type {
             DataType::Utf8View => viewed(found) == DataType::Utf8View,
             other => found == other && (other.is_primitive() || *other == DataType::Boolean),
         };
         // The column cache holds whole row groups.
-        if !is_given || !self.deleted_rows().is_empty() {
+        if !is_exact_type || !self.deleted_rows().is_empty() {
             return None;
         }
         let schema = self.metadata.file_metadata().schema_descr();
         let leaf = (0..schema.num_columns())
             .find(|&leaf| schema.get_column_root_idx(leaf) == column_idx)?;
         if schema.column(leaf).physical_type() == PhysicalType::INT96 {
-            // The decoder would give nanoseconds, which do not reach all of them.
+            // The decoder would return nanoseconds, whose range does not cover all INT96 values.
             return None;
         }
         let chunk = |group: &RowGroupMetaData| {
@@ -228,24 +229,24 @@ fn describe_unsupported(column: &str, type_name: &str) -> String {
     format!("cannot read column `{column}`: the Parquet type {type_name} is not supported")
 }
 
-/// Columns of a row group.
+/// The columns that are read of a row group.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RowGroup {
     /// Its position in the file.
     pub idx: usize,
-    /// How long they are in the file.
+    /// The size of the columns in the file.
     pub len_bytes: u64,
-    /// Whether it is the first one that is read of the file.
+    /// Whether it is the first row group that is read of the file.
     pub is_first: bool,
 }
 
 /// The values of a column in one row group.
 pub struct Chunk {
-    /// Where they begin in the file.
+    /// The offset of its start in the file.
     pub start: u64,
-    /// Where they end.
+    /// The offset of its end.
     pub end: u64,
-    /// How much memory they take, about.
+    /// Its estimated size in memory.
     pub decoded_len_bytes: usize,
 }
 
@@ -265,8 +266,9 @@ pub(crate) fn compressed_len<'a>(
         .sum()
 }
 
-/// Strings and bytes as views: short values are compared without following a pointer. Dates as days, as
-/// the file holds them. Numbers in the widths that DataFusion computes in without loss.
+/// The type in which a stored type is read. Strings and bytes become views, so that short values
+/// are compared without following a pointer. Dates are days, as in the file. Numbers get the widths
+/// in which DataFusion computes without loss.
 pub(crate) fn viewed(data_type: &DataType) -> DataType {
     match data_type {
         DataType::Utf8 | DataType::LargeUtf8 => DataType::Utf8View,

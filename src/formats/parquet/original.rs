@@ -126,7 +126,7 @@ impl Original {
         mut consume: impl FnMut(ArrayRef) -> Result<()>,
     ) -> Result<()> {
         let ParquetLayout { sanitized, schema, types, .. } = &self.layout;
-        let mask = ProjectionMask::sandbox(sanitized.file_metadata().schema_descr(), [root]);
+        let mask = ProjectionMask::roots(sanitized.file_metadata().schema_descr(), [root]);
         let chunks = sanitized.row_group(group).columns().iter().enumerate();
         for (leaf, chunk) in chunks.filter(|(leaf, _)| mask.leaf_included(*leaf)) {
             let pages = self.read_chunk(group, leaf)?;

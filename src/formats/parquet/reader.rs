@@ -41,7 +41,7 @@ use crate::formats::source_file::{OpenFile, SourceFile};
 use crate::formats::{FileLayout, ReadRequest, Rows};
 use crate::storage::object_store::{Lease, Object};
 
-/// The source that reads the pages of Parquet files of such a schema.
+/// DataFusion's source for Parquet files with this schema.
 pub(crate) fn source(
     schema: TableSchema,
     readers: Arc<dyn ParquetFileReaderFactory>,
@@ -53,11 +53,11 @@ pub(crate) fn source(
         .with_parquet_file_reader_factory(readers)
 }
 
-/// Reads columns of a row group as rows. The source of DataFusion leaves out what a statement does not need;
-/// this is for what stays in memory.
+/// Reads whole columns of a row group, for the column cache. DataFusion's source would skip the
+/// rows that a statement does not need.
 ///
 /// # Errors
-/// When the file cannot be opened, or not decoded.
+/// When the file cannot be opened or decoded.
 pub(super) fn open_row_group(
     file: &Arc<SourceFile>,
     layout: &FileLayout,
@@ -81,7 +81,7 @@ pub(super) fn open_row_group(
     let mut read: Vec<usize> = sources.iter().flatten().copied().collect();
     read.sort_unstable();
     read.dedup();
-    let mask = ProjectionMask::sandbox(builder.parquet_schema(), read.iter().copied());
+    let mask = ProjectionMask::roots(builder.parquet_schema(), read.iter().copied());
     let reader = builder
         .with_projection(mask)
         .with_row_groups(vec![group])
@@ -99,7 +99,7 @@ pub(super) fn open_row_group(
         Counts::bump(&request.notes.counts().rows_read, batch.num_rows() as u64);
         let array = |(source, field): (&Option<usize>, &FieldRef)| {
             match source.and_then(|source| read.binary_search(&source).ok()) {
-                // Texts become views; all else is of that type.
+                // Strings become views; all other columns already have the type.
                 Some(position) => cast(batch.column(position), field.data_type()),
                 None => Ok(new_null_array(field.data_type(), batch.num_rows())),
             }
@@ -111,16 +111,16 @@ pub(super) fn open_row_group(
     Ok(Box::new(batches))
 }
 
-/// Gives DataFusion's Parquet source our files: footers already read, identity checked.
+/// Opens files for DataFusion's Parquet source, reusing their footers and checking their identity.
 #[derive(Debug)]
 pub(crate) struct ParquetReaderFactory {
-    /// Where counts go.
+    /// Receives the notes and counts of the scan.
     pub notes: Notes,
-    /// Where the files being read are kept in sight.
+    /// Tracks the files being read, to attribute decoder errors.
     pub in_flight: InFlight,
-    /// Where columns are kept that are read more than once.
+    /// The cache for columns that are read more than once.
     pub columns: Option<ColumnCache>,
-    /// Names of the files that are counted already.
+    /// The names of the files that have been counted.
     pub counted: Mutex<HashSet<String>>,
     /// The memory limit, where it is known.
     pub memory_bytes: Option<usize>,
@@ -152,7 +152,7 @@ impl ParquetReaderFactory {
         }
         let group_rows = layout.metadata.row_groups().iter().map(|group| group.num_rows());
         Ok(Reader {
-            seen: self.columns.clone().and_then(|columns| Some((columns, file_key(file)?))),
+            column_cache: self.columns.clone().and_then(|columns| Some((columns, file_key(file)?))),
             file: Arc::clone(file),
             group_rows_max: group_rows.max().unwrap_or(0).unsigned_abs(),
             memory_bytes: self.memory_bytes,
@@ -161,7 +161,7 @@ impl ParquetReaderFactory {
             open: None,
             notes: notes.clone(),
             read: MetricBuilder::new(metrics).counter(READ_BYTES, partition),
-            passed: None,
+            progress_offset: None,
         })
     }
 }
@@ -188,10 +188,10 @@ pub(crate) struct Reader {
     open: Option<OpenFile>,
     notes: Notes,
     read: Count,
-    /// Up to where the file has been passed.
-    passed: Option<u64>,
-    /// Who wants to know what is read of it, and under which name.
-    seen: Option<(ColumnCache, String)>,
+    /// The offset up to which the file has been read or skipped.
+    progress_offset: Option<u64>,
+    /// The column cache, which tracks the ranges that are read, and the key of the file in it.
+    column_cache: Option<(ColumnCache, String)>,
 }
 
 impl Reader {
@@ -200,16 +200,16 @@ impl Reader {
         self.read.add(usize::try_from(len).unwrap_or(usize::MAX));
     }
 
-    /// Counts how far the reading has come: what it leaves out on its way is passed as well.
-    fn pass(&mut self, range: &Range<u64>) {
-        let before = self.passed.unwrap_or(range.start);
+    /// Counts the progress through the file, including the bytes that were skipped.
+    fn record_progress(&mut self, range: &Range<u64>) {
+        let before = self.progress_offset.unwrap_or(range.start);
         let now = before.max(range.end);
         Counts::bump(&self.notes.counts().bytes_passed, now - before);
-        self.passed = Some(now);
+        self.progress_offset = Some(now);
     }
 
     fn check(&self, range: &Range<u64>) -> Result<()> {
-        if let Some((columns, key)) = &self.seen {
+        if let Some((columns, key)) = &self.column_cache {
             columns.saw_range(key, range);
         }
         if range.end > self.file.identity.len {
@@ -220,7 +220,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Looks at bytes that were read from `start` on; those of an index may seem to claim anything.
+    /// Validates the page headers in bytes that were read from `start` on. Errors outside column
+    /// chunks are ignored, because the bytes of an index can resemble any header.
     fn check_pages(&self, bytes: &[u8], start: u64) -> Result<()> {
         let Err(error) =
             validate_metadata::check_pages(bytes, self.group_rows_max, self.memory_bytes)
@@ -261,7 +262,7 @@ impl Reader {
         })
     }
 
-    /// Tells the operating system about ranges that will be read, so that it fetches them together.
+    /// Announces ranges to the operating system, so that it fetches them together.
     ///
     /// # Errors
     /// When the file cannot be opened.
@@ -285,7 +286,7 @@ impl Reader {
             .collect()
     }
 
-    /// Ranges of a local file: the disk hears of all before the first is waited for.
+    /// Reads ranges of a local file. All are announced before the first read blocks.
     fn read_all(&mut self, ranges: Vec<Range<u64>>) -> Result<Vec<bytes::Bytes>> {
         self.will_read(&ranges)?;
         ranges.into_iter().map(|range| self.read(range)).collect()
@@ -294,7 +295,7 @@ impl Reader {
     fn read(&mut self, range: Range<u64>) -> Result<bytes::Bytes> {
         self.check(&range)?;
         let len = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
-        let mut buffer = Buffer::of(len);
+        let mut buffer = Buffer::new(len);
         self.read_at(&mut buffer.bytes[..len], range.start)?;
         self.check_pages(buffer.as_ref(), range.start)?;
         let bytes = bytes::Bytes::from_owner(buffer);
@@ -302,7 +303,7 @@ impl Reader {
         Ok(bytes)
     }
 
-    /// Ranges of an object: those that are wanted together are asked for together.
+    /// Fetches ranges of an object, and requests them together.
     async fn fetch(
         &self,
         object: &Arc<Object>,
@@ -330,7 +331,7 @@ impl ByteSource for Reader {
     fn read_at(&mut self, buffer: &mut [u8], offset: u64) -> Result<()> {
         let range = offset..offset.saturating_add(buffer.len() as u64);
         self.check(&range)?;
-        self.pass(&range);
+        self.record_progress(&range);
         let open = self.open()?;
         open.read_exact_at(buffer, offset)?;
         open.verify()?;

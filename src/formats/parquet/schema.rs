@@ -108,8 +108,8 @@ impl FileSchema {
             || hint.map(|hint| hint.encoded.as_str()) != stored_hint(file);
         let mut leaves = stored.columns().iter();
         let logical_types = arrow.fields().iter().filter_map(|field| {
-            let own = annotated_type(field, &mut leaves)?;
-            Some((field.name().clone(), own))
+            let annotated = annotated_type(field, &mut leaves)?;
+            Some((field.name().clone(), annotated))
         });
         Ok(FileSchema {
             logical_types: logical_types.collect(),
@@ -191,21 +191,22 @@ fn annotated_type(
     field: &FieldRef,
     leaves: &mut std::slice::Iter<'_, ColumnDescPtr>,
 ) -> Option<logical_type::LogicalType> {
-    use logical_type::LogicalType as Own;
+    use logical_type::LogicalType as ColumnType;
     let data_type = field.data_type();
     match data_type {
         DataType::Struct(fields) => {
-            let own = fields.iter().map(|field| (field.name(), annotated_type(field, leaves)));
-            let own = Own::new_struct(own);
-            if variant::is_marked(field) { Some(Own::Json) } else { own }
+            let struct_type =
+                fields.iter().map(|field| (field.name(), annotated_type(field, leaves)));
+            let struct_type = ColumnType::new_struct(struct_type);
+            if variant::is_marked(field) { Some(ColumnType::Json) } else { struct_type }
         }
         DataType::Map(entries, _) => {
             let DataType::Struct(fields) = entries.data_type() else { return None };
             let key = annotated_type(fields.first()?, leaves);
-            Own::new_map(key, annotated_type(fields.get(1)?, leaves))
+            ColumnType::new_map(key, annotated_type(fields.get(1)?, leaves))
         }
         _ if let Some(item) = list_item(data_type) => {
-            annotated_type(item, leaves).map(Own::into_list)
+            annotated_type(item, leaves).map(ColumnType::into_list)
         }
         _ => {
             let leaf = leaves.next()?;
@@ -213,10 +214,10 @@ fn annotated_type(
                 leaf.self_type().get_basic_info().logical_type_ref() == Some(&LogicalType::Uuid);
             // A UUID within a nested value is read as a BLOB.
             if is_uuid && leaf.path().parts().len() == 1 && leaf.max_rep_level() == 0 {
-                return Some(Own::Uuid);
+                return Some(ColumnType::Uuid);
             }
             (leaf.converted_type() == ConvertedType::JSON && data_type.is_string())
-                .then_some(Own::Json)
+                .then_some(ColumnType::Json)
         }
     }
 }

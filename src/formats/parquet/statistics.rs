@@ -24,7 +24,7 @@ use parquet::file::metadata::RowGroupMetaData;
 use super::{ParquetLayout, viewed};
 
 impl ParquetLayout {
-    /// The row count, and what the footer says of some columns of a table. `None` if one of them
+    /// The row count, and the footer statistics of some columns of a table. `None` if one of them
     /// is missing or is read as a type that may order its values differently.
     pub fn statistics(&self, columns: &SchemaRef) -> Option<Statistics> {
         let row_count = usize::try_from(self.row_count()).ok()?;
@@ -80,7 +80,7 @@ impl ParquetLayout {
         // Row groups without values have no bounds, and need none.
         let groups = self.metadata.row_groups().iter().zip(self.sanitized.row_groups());
         let groups: Vec<&RowGroupMetaData> =
-            groups.filter(|(own, _)| !is_null(own, leaf)).map(|(_, group)| group).collect();
+            groups.filter(|(stored, _)| !is_null(stored, leaf)).map(|(_, group)| group).collect();
         let known = |idx: usize| groups[idx].column(leaf).statistics();
         let in_type = |bounds: ParquetResult<ArrayRef>| match bounds.ok()? {
             bounds if decoded.data_type() == data_type => Some(bounds),
@@ -176,7 +176,7 @@ fn file_bound(
 struct RowGroupBounds<'a>(&'a ParquetLayout);
 
 impl RowGroupBounds<'_> {
-    fn of<T>(
+    fn column_values<T>(
         &self,
         column: &Column,
         read: impl FnOnce(StatisticsConverter<'_>, &[RowGroupMetaData]) -> ParquetResult<T>,
@@ -190,11 +190,11 @@ impl RowGroupBounds<'_> {
 
 impl PruningStatistics for RowGroupBounds<'_> {
     fn min_values(&self, column: &Column) -> Option<ArrayRef> {
-        self.of(column, |found, groups| found.row_group_mins(groups))
+        self.column_values(column, |found, groups| found.row_group_mins(groups))
     }
 
     fn max_values(&self, column: &Column) -> Option<ArrayRef> {
-        self.of(column, |found, groups| found.row_group_maxes(groups))
+        self.column_values(column, |found, groups| found.row_group_maxes(groups))
     }
 
     fn num_containers(&self) -> usize {
@@ -202,7 +202,8 @@ impl PruningStatistics for RowGroupBounds<'_> {
     }
 
     fn null_counts(&self, column: &Column) -> Option<ArrayRef> {
-        let counts = self.of(column, |found, groups| found.row_group_null_counts(groups))?;
+        let counts =
+            self.column_values(column, |found, groups| found.row_group_null_counts(groups))?;
         Some(Arc::new(counts))
     }
 

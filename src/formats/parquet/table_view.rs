@@ -2,8 +2,8 @@
 //! deleted rows.
 //!
 //! The names are replaced in the footer, so statistics, pruning and both decoders need not know
-//! about column mapping. The view is part of [`FileLayout::reading_key`], so caches tell a file
-//! with a deletion vector from the same file without it.
+//! about column mapping. The view is part of [`FileLayout::reading_key`], so caches distinguish a
+//! file with a deletion vector from the same file without it.
 
 use std::hash::Hash;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::formats::{FileColumn, FileLayout, FormatDetails, Found};
 use crate::storage::column_mapping::{ColumnMapping, MappedField, StoredAs};
 
-/// What the log of a table says about one of its files.
+/// What the log of a table specifies for one of its files.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct TableView {
     pub mapping: Option<Arc<ColumnMapping>>,
@@ -110,7 +110,8 @@ impl ParquetLayout {
         }
         let schema = Arc::new(SchemaDescriptor::new(renamed));
         let is_shared = Arc::ptr_eq(&self.metadata, &self.sanitized);
-        // The key-value metadata is dropped, because it may hold an Arrow schema with the stored names.
+        // The key-value metadata is dropped, because it may hold an Arrow schema with the stored
+        // names.
         self.metadata = with_schema(&self.metadata, &schema, None);
         self.types = FileSchema::from_footer(self.metadata.file_metadata())?;
         self.schema = Arc::clone(&self.types.arrow);

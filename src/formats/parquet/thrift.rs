@@ -1,6 +1,6 @@
 //! A reader for the Thrift compact protocol, in which footers and page headers are encoded.
 
-/// Groups within groups; a list takes two.
+/// The maximum nesting depth of groups. A list takes two levels.
 pub(super) const DEPTH_MAX: usize = 500;
 const TRUE: u8 = 1;
 pub(super) const FALSE: u8 = 2;
@@ -15,7 +15,7 @@ const MAP: u8 = 11;
 pub(super) const STRUCT: u8 = 12;
 const UUID: u8 = 13;
 
-/// What is left to be read. Each step gives None where the bytes end too soon, or are no Thrift.
+/// The unread bytes. Each method returns `None` if they are truncated or are not valid Thrift.
 pub(super) struct Thrift<'a>(pub(super) &'a [u8]);
 
 impl Thrift<'_> {
@@ -23,7 +23,7 @@ impl Thrift<'_> {
         self.0.split_off_first().copied()
     }
 
-    pub(super) fn pass(&mut self, len_bytes: u64) -> Option<()> {
+    pub(super) fn skip_bytes(&mut self, len_bytes: u64) -> Option<()> {
         self.0.split_off(..usize::try_from(len_bytes).ok()?).map(drop)
     }
 
@@ -39,23 +39,23 @@ impl Thrift<'_> {
         }
     }
 
-    /// A number, cut to 32 bits as the decoder cuts it.
+    /// Reads an integer, truncated to 32 bits as in the `parquet` crate.
     pub(super) fn int(&mut self) -> Option<i32> {
         self.varint().map(|zigzag| (zigzag >> 1) as i32 ^ -((zigzag & 1) as i32))
     }
 
-    /// A number; one that is negative stands for a vast one.
+    /// Reads a count. A negative one becomes a huge positive one.
     pub(super) fn count(&mut self) -> Option<u64> {
         self.int().map(|count| count.cast_unsigned().into())
     }
 
-    /// The type of the items that follow, and how many they are.
+    /// Reads a list header: the type of the elements and their number.
     pub(super) fn list(&mut self) -> Option<(u8, u64)> {
         let head = self.byte()?;
         Some((head & 0xf, if head >> 4 == 0xf { self.varint()? } else { u64::from(head >> 4) }))
     }
 
-    /// Has each field of a struct read, by its number and type.
+    /// Calls `read` with the number and type of each field of a struct.
     pub(super) fn fields(
         &mut self,
         mut read: impl FnMut(&mut Self, i16, u8) -> Option<()>,
@@ -102,11 +102,11 @@ impl Thrift<'_> {
         match kind {
             _ if depth > DEPTH_MAX => None,
             TRUE | FALSE => Some(()),
-            BYTE => self.pass(1),
+            BYTE => self.skip_bytes(1),
             I16..=I64 => self.varint().map(drop),
-            DOUBLE => self.pass(8),
-            UUID => self.pass(16),
-            BINARY => self.varint().and_then(|len_bytes| self.pass(len_bytes)),
+            DOUBLE => self.skip_bytes(8),
+            UUID => self.skip_bytes(16),
+            BINARY => self.varint().and_then(|len_bytes| self.skip_bytes(len_bytes)),
             _ => self.skip_container(kind, depth),
         }
     }
@@ -130,7 +130,7 @@ impl Thrift<'_> {
         }
     }
 
-    /// Each takes a byte at least, so that a count which is too large runs into the end.
+    /// Each element takes at least one byte, so an excessive count runs into the end of the input.
     fn skip_item(&mut self, kind: u8, depth: usize) -> Option<()> {
         self.skip(if matches!(kind, TRUE | FALSE) { BYTE } else { kind }, depth + 1)
     }

@@ -20,13 +20,18 @@ static AS_TEXT: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
         }
         Ok(ColumnarValue::Array(Arc::new(strings.finish())))
     };
-    let (given, made) = (vec![DataType::FixedSizeBinary(LEN)], DataType::Utf8View);
-    let function =
-        create_udf("swath_uuid_text", given, made, Volatility::Immutable, Arc::new(as_text));
+    let (argument_types, return_type) = (vec![DataType::FixedSizeBinary(LEN)], DataType::Utf8View);
+    let function = create_udf(
+        "swath_uuid_text",
+        argument_types,
+        return_type,
+        Volatility::Immutable,
+        Arc::new(as_text),
+    );
     Arc::new(function)
 });
 
-/// Whether a column of a file is read as the text of UUIDs: nothing else makes text of such bytes.
+/// Whether a column is read as UUID strings. No other conversion turns such bytes into strings.
 pub(crate) fn is_read_as_text(in_file: &DataType, in_table: &DataType) -> bool {
     *in_file == DataType::FixedSizeBinary(LEN) && *in_table == DataType::Utf8View
 }

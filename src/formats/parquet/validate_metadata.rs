@@ -11,16 +11,18 @@ use super::thrift::{BINARY, DEPTH_MAX, FALSE, I16, I64, LIST, STRUCT, Thrift};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_bytes;
 
-/// The decoder gives each column a copy of all names on the way to it.
+/// The limit on the total size of column paths. The decoder copies the whole path for each column.
 const PATHS_LEN_MAX_BYTES: u64 = 256 << 20;
-/// Under any limit a page may take so much: some writers make them of 100 MB.
-const PAGE_ROOM_MIN_BYTES: u64 = 128 << 20;
+/// A page of this size is allowed under any memory limit, because some writers produce 100 MB
+/// pages.
+const PAGE_LIMIT_MIN_BYTES: u64 = 128 << 20;
 
 /// Checks that a footer is safe to decode. Returns the leaf columns with a bound that is marked as
 /// inexact, because the decoder drops that mark for numbers.
 pub(super) fn check_footer(footer: &[u8]) -> Result<BTreeSet<usize>, String> {
     let (mut elements, mut inexact) = (Vec::new(), BTreeSet::new());
-    // The decoder goes by the numbers of fields: with another type than theirs, it would see other bytes than we do.
+    // The decoder identifies fields by number alone. If one had an unexpected type, the decoder
+    // would parse other bytes than this check does.
     let walked = Thrift(footer).fields(|thrift, id, kind| match (id, kind) {
         (2, LIST) => (0..thrift.list()?.1).try_for_each(|_| {
             elements.push(thrift.element()?);
@@ -42,14 +44,14 @@ struct Element {
 }
 
 fn check_schema(elements: &[Element]) -> Result<(), String> {
-    // Of each group that has begun: how many children are to come, and how long the path to it is.
+    // For each open group, the number of remaining children and the size of its path.
     let mut open: Vec<(u64, u64)> = Vec::new();
     let mut paths_len_bytes = 0;
     for element in elements {
-        while open.pop_if(|(left, _)| *left == 0).is_some() {}
+        while open.pop_if(|(remaining, _)| *remaining == 0).is_some() {}
         let mut path_len_bytes = element.name_len_bytes + size_of::<String>() as u64;
-        if let Some((left, above_len_bytes)) = open.last_mut() {
-            *left -= 1;
+        if let Some((remaining, above_len_bytes)) = open.last_mut() {
+            *remaining -= 1;
             path_len_bytes += *above_len_bytes;
         }
         match element.child_count {
@@ -63,21 +65,21 @@ fn check_schema(elements: &[Element]) -> Result<(), String> {
             return Err("its column names are too long".to_string());
         }
     }
-    match open.iter().all(|(left, _)| *left == 0) {
+    match open.iter().all(|(remaining, _)| *remaining == 0) {
         true => Ok(()),
         false => Err("its schema declares more columns than it contains".to_string()),
     }
 }
 
-/// Looks at the pages that some bytes hold, of row groups of so many rows at most. A header that makes no sense
-/// is left to the decoder.
+/// Validates the page headers in `bytes`, for row groups of at most `row_count` rows. A malformed
+/// header is left to the decoder.
 ///
 /// # Errors
-/// When a page cannot have what it claims, or would not fit into `memory_bytes`.
+/// When a page declares impossible sizes, or would not fit into `memory_bytes`.
 pub(super) fn check_pages(bytes: &[u8], row_count: u64, memory_bytes: Option<usize>) -> Result<()> {
     let mut thrift = Thrift(bytes);
-    while let Some(Page { len_bytes, word_count, value_count }) = thrift.page() {
-        check_dictionary_size(len_bytes, word_count)?;
+    while let Some(Page { len_bytes, dictionary_len, value_count }) = thrift.page() {
+        check_dictionary_size(len_bytes, dictionary_len)?;
         // A row is decoded whole, and each value of its lists has two levels of two bytes.
         let needed_bytes = len_bytes.max((value_count / row_count.max(1)).saturating_mul(4));
         check_page_size(needed_bytes, memory_bytes)?;
@@ -98,7 +100,7 @@ pub(super) fn check_dictionary_size(len_bytes: u64, value_count: u64) -> Result<
 
 /// Fails if a page needs more than the memory limit.
 pub(super) fn check_page_size(needed_bytes: u64, memory_bytes: Option<usize>) -> Result<()> {
-    if memory_bytes.is_none_or(|len| needed_bytes <= PAGE_ROOM_MIN_BYTES.max(len as u64)) {
+    if memory_bytes.is_none_or(|len| needed_bytes <= PAGE_LIMIT_MIN_BYTES.max(len as u64)) {
         return Ok(());
     }
     let needed = format_bytes(needed_bytes);
@@ -107,14 +109,14 @@ pub(super) fn check_page_size(needed_bytes: u64, memory_bytes: Option<usize>) ->
     Err(Error::new(ErrorKind::Limit, message).with_code(ErrorCode::OutOfMemory).hint(hint))
 }
 
-/// What the header of a page says.
+/// The sizes that a page header declares.
 #[derive(Default)]
 struct Page {
-    /// When it is unpacked.
+    /// The uncompressed size.
     len_bytes: u64,
-    /// Of a dictionary.
-    word_count: u64,
-    /// Of any other page.
+    /// The number of values of a dictionary page.
+    dictionary_len: u64,
+    /// The number of values of any other page.
     value_count: u64,
 }
 
@@ -152,7 +154,7 @@ impl Thrift<'_> {
         self.fields(|thrift, id, kind| match (id, kind) {
             (4, BINARY) => {
                 element.name_len_bytes = thrift.varint()?;
-                thrift.pass(element.name_len_bytes)
+                thrift.skip_bytes(element.name_len_bytes)
             }
             (5, I16..=I64) => thrift.count().map(|count| element.child_count = count),
             (1..=3 | 6..=9, I16..=I64) | (10, STRUCT) | (11.., _) => thrift.skip(kind, 0),
@@ -161,24 +163,25 @@ impl Thrift<'_> {
         Some(element)
     }
 
-    /// Reads the header of a page, and passes its body. As to the decoder, a field is what its number says, whatever its type.
+    /// Reads the header of a page, and skips its body. As in the decoder, a field is identified by
+    /// its number, whatever its type.
     fn page(&mut self) -> Option<Page> {
-        let (mut page, mut packed_len_bytes) = (Page::default(), None);
+        let (mut page, mut compressed_len_bytes) = (Page::default(), None);
         self.fields(|thrift, id, kind| match id {
             1 | 4 => thrift.int().map(drop),
             2 => thrift.count().map(|count| page.len_bytes = count),
-            3 => thrift.count().map(|count| packed_len_bytes = Some(count)),
-            5 => thrift.first_of(4).map(|count| page.value_count = count),
+            3 => thrift.count().map(|count| compressed_len_bytes = Some(count)),
+            5 => thrift.read_first_count(4).map(|count| page.value_count = count),
             6 => thrift.skip(STRUCT, 0),
-            7 => thrift.first_of(2).map(|count| page.word_count = count),
-            8 => thrift.first_of(6).map(|count| page.value_count = count),
+            7 => thrift.read_first_count(2).map(|count| page.dictionary_len = count),
+            8 => thrift.read_first_count(6).map(|count| page.value_count = count),
             _ => thrift.skip(kind, 0),
         })?;
-        self.pass(packed_len_bytes?).map(|()| page)
+        self.skip_bytes(compressed_len_bytes?).map(|()| page)
     }
 
-    /// Reads a struct that begins with so many numbers, and gives the first.
-    fn first_of(&mut self, number_count: i16) -> Option<u64> {
+    /// Reads a struct that starts with `number_count` integers, and returns the first.
+    fn read_first_count(&mut self, number_count: i16) -> Option<u64> {
         let mut first = 0;
         self.fields(|thrift, id, kind| match id {
             1 => thrift.count().map(|count| first = count),

@@ -93,8 +93,8 @@ pub(super) fn decode(stored: &ArrayRef, field: &Field) -> Result<ArrayData, Arro
             other => other.to_string(),
         };
         let message = format!("cannot read the VARIANT `{}`: {reason}", field.name());
-        let own = crate::Error::data(message).with_code(crate::ErrorCode::BadFileFormat);
-        ArrowError::ExternalError(Box::new(own))
+        let cause = crate::Error::data(message).with_code(crate::ErrorCode::BadFileFormat);
+        ArrowError::ExternalError(Box::new(cause))
     })
 }
 

@@ -1,6 +1,7 @@
 //! Record assembly: builds structs, lists and maps from the values and levels of their leaves.
 //!
-//! Unused fields hold placeholders, so that a column has the same type however little of it is read.
+//! Unused fields hold placeholders, so that a column has the same type however little of it is
+//! read.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -30,7 +30,7 @@ use crate::values::dictionary_codes::Codes;
 /// If fewer than one in this many codes is selected, they are unpacked one by one.
 const SPARSE_RATIO: usize = 12;
 
-/// The distinct values of a column chunk. The last code stands for NULL.
+/// The distinct values of a column chunk. The last code represents NULL.
 #[derive(Debug)]
 pub(crate) struct Dictionary {
     /// The value of each code.
@@ -195,9 +195,10 @@ impl ColumnReader {
                 None => self.consume(&mut page, next - first, None)?,
                 Some(rest) => {
                     let count = rest.partition_point(|row| rows.start + (*row as usize) < next);
-                    let (own, base) = (&rest[..count], rest[0]);
-                    let own: Vec<u32> = own.iter().map(|row| row.wrapping_sub(base)).collect();
-                    self.consume(&mut page, own[count - 1] as usize + 1, Some(&own))?;
+                    let (page_rows, base) = (&rest[..count], rest[0]);
+                    let page_rows: Vec<u32> =
+                        page_rows.iter().map(|row| row.wrapping_sub(base)).collect();
+                    self.consume(&mut page, page_rows[count - 1] as usize + 1, Some(&page_rows))?;
                     *rest = &rest[count..];
                 }
             }
@@ -206,7 +207,8 @@ impl ColumnReader {
         self.finish_parts(parts)
     }
 
-    /// Reads the elements in rows of lists. Only their levels count the rows, so no page is skipped.
+    /// Reads the elements in rows of lists. Only their levels count the rows, so no page is
+    /// skipped.
     fn read_lists(
         &mut self,
         source: &mut dyn ByteSource,
@@ -413,10 +415,10 @@ impl ColumnReader {
     ) -> Decoding<()> {
         if self.column.keeps_levels && self.column.nesting.defined > 0 {
             let (all, kept) = (&page.levels.definitions, &mut self.levels.definitions);
-            let own = &all[all.len() - page.rows.len()..][..count];
+            let consumed = &all[all.len() - page.rows.len()..][..count];
             match selected {
-                Some(rows) => kept.extend(rows.iter().map(|row| own[*row as usize])),
-                None => kept.extend_from_slice(own),
+                Some(rows) => kept.extend(rows.iter().map(|row| consumed[*row as usize])),
+                None => kept.extend_from_slice(consumed),
             }
         }
         let rows = page.rows.start..page.rows.start + count;

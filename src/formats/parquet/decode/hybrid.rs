@@ -1,4 +1,5 @@
-//! The RLE/bit-packing hybrid encoding, which holds dictionary codes, definition levels and booleans.
+//! The RLE/bit-packing hybrid encoding, which holds dictionary codes, definition levels and
+//! booleans.
 
 use datafusion::arrow::buffer::BooleanBuffer;
 
@@ -17,7 +18,7 @@ pub(super) struct HybridDecoder {
     position: usize,
     run: Run,
     /// The values of the run that were not consumed yet.
-    left: usize,
+    remaining: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -35,16 +36,16 @@ impl HybridDecoder {
         if width > 32 {
             return Err(Failure::Malformed("dictionary codes have more than 32 bits"));
         }
-        Ok(HybridDecoder { width: width.into(), position, run: Run::Repeated(0), left: 0 })
+        Ok(HybridDecoder { width: width.into(), position, run: Run::Repeated(0), remaining: 0 })
     }
 
-    /// Consumes the next run if it repeats a value at most `count_max` times and has a header of one
-    /// byte, and returns the value and its count. Clustered columns consist of such runs.
+    /// Consumes the next run if it repeats a value at most `count_max` times and has a header of
+    /// one byte, and returns the value and its count. Clustered columns consist of such runs.
     #[inline(always)]
     fn next_short_repeat(&mut self, bytes: &[u8], count_max: usize) -> Option<(u32, usize)> {
         let word = u64::from_le_bytes(*bytes.get(self.position..)?.first_chunk()?);
         let count = usize::from(word as u8 / 2);
-        if self.left != 0 || word & 0x81 != 0 || count == 0 || count > count_max {
+        if self.remaining != 0 || word & 0x81 != 0 || count == 0 || count > count_max {
             return None;
         }
         let len = self.width.div_ceil(8) % 8;
@@ -58,11 +59,11 @@ impl HybridDecoder {
         if let Some((value, count)) = self.next_short_repeat(bytes, count) {
             return Ok((Run::Repeated(value), count));
         }
-        while self.left == 0 {
+        while self.remaining == 0 {
             self.start_run(bytes)?;
         }
-        let (run, count) = (self.run, count.min(self.left));
-        self.left -= count;
+        let (run, count) = (self.run, count.min(self.remaining));
+        self.remaining -= count;
         if let Run::Packed { next, .. } = &mut self.run {
             *next += count;
         }
@@ -88,12 +89,12 @@ impl HybridDecoder {
                 return Err(TRUNCATED);
             }
             let value = value_at(&bytes[start..], 0, self.width.next_multiple_of(8));
-            (self.run, self.left) = (Run::Repeated(value), count);
+            (self.run, self.remaining) = (Run::Repeated(value), count);
         } else {
             let (len, available) = (count.saturating_mul(width), bytes.len() - start);
             self.position += len.min(available);
             // Some writers do not pad the last run.
-            self.left =
+            self.remaining =
                 if len <= available { count.saturating_mul(8) } else { available * 8 / width };
             self.run = Run::Packed { start, next: 0 };
         }
@@ -146,14 +147,14 @@ impl HybridDecoder {
         while done < count {
             let (run, len) = self.next(bytes, count - done)?;
             let inside = selected.iter().take_while(|idx| (**idx as usize) < done + len).count();
-            let (own, rest) = selected.split_at(inside);
+            let (in_run, rest) = selected.split_at(inside);
             match run {
-                _ if own.is_empty() => {}
-                Run::Repeated(value) => values.extend(own.iter().map(|_| value)),
+                _ if in_run.is_empty() => {}
+                Run::Repeated(value) => values.extend(in_run.iter().map(|_| value)),
                 Run::Packed { start, next } => {
                     let (bytes, width, shift) =
                         (&bytes[start..], self.width, next.wrapping_sub(done));
-                    values.extend(own.iter().map(|idx| {
+                    values.extend(in_run.iter().map(|idx| {
                         let bit = (*idx as usize).wrapping_add(shift).wrapping_mul(width as usize);
                         value_at(bytes, bit, width)
                     }));

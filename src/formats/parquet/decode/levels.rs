@@ -40,8 +40,8 @@ pub(super) struct Levels {
 }
 
 impl Levels {
-    /// Decodes the levels of a page, and returns how many bytes of `body` they take. `raw` has those
-    /// of a version 2 page.
+    /// Decodes the levels of a page, and returns how many bytes of `body` they take. `raw` has
+    /// those of a version 2 page.
     pub(super) fn read(
         leaf: &Nesting,
         header: &PageHeader,
@@ -76,19 +76,20 @@ impl Levels {
         let Some((first, rest)) = self.definitions.split_first() else { return Ok(()) };
         let before_page = std::mem::replace(last, *rest.last().unwrap_or(first));
         let is_valid = leaf.lists.iter().zip(0_u8..).all(|(&element, depth)| {
-            let fits = |before: u8, own: u8, repetition: u8| {
-                (repetition <= depth) | (before.min(own) >= element)
+            let fits = |before: u8, current: u8, repetition: u8| {
+                (repetition <= depth) | (before.min(current) >= element)
             };
             let entries = self.definitions.iter().zip(rest).zip(&self.repetitions[1..]);
             fits(before_page, *first, self.repetitions[0])
-                && entries.fold(true, |all, ((before, own), repetition)| {
-                    all & fits(*before, *own, *repetition)
+                && entries.fold(true, |all, ((before, current), repetition)| {
+                    all & fits(*before, *current, *repetition)
                 })
         });
         is_valid.then_some(()).ok_or(Failure::Malformed("the levels of a list are inconsistent"))
     }
 
-    /// The end of the entries from `first` on in which at most `row_count` rows start, and how many do.
+    /// The end of the entries from `first` on in which at most `row_count` rows start, and how many
+    /// do.
     pub(super) fn find_rows(&self, first: usize, row_count: usize) -> (usize, usize) {
         let (mut end, mut found) = (first, 0);
         for step in [128, 1] {
@@ -143,12 +144,12 @@ impl Levels {
         if self.repetitions.is_empty() {
             return Some(NullBuffer::new(at_least(all, node.defined)));
         }
-        let (mut own, mut count) = (vec![0; all.len()], 0_usize);
+        let (mut slot_levels, mut count) = (vec![0; all.len()], 0_usize);
         for (&repetition, &definition) in self.repetitions.iter().zip(all) {
-            own[count] = definition;
+            slot_levels[count] = definition;
             count = count.wrapping_add(usize::from((repetition <= depth) & (definition >= slot)));
         }
-        Some(NullBuffer::new(at_least(&own[..count], node.defined)))
+        Some(NullBuffer::new(at_least(&slot_levels[..count], node.defined)))
     }
 
     /// The offsets of a list above the leaf.

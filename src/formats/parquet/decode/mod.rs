@@ -8,7 +8,8 @@
 //!
 //! The `parquet` crate reads rare types, and is the reference in the tests.
 //!
-//! Invariant: malformed bytes are an error. No size from the file is allocated before it is checked.
+//! Invariant: malformed bytes are an error. No size from the file is allocated before it is
+//! checked.
 
 mod assemble;
 mod column;

@@ -1,4 +1,4 @@
-//! Converts between validity bits and the dictionary code that stands for NULL.
+//! Converts between validity bits and the dictionary code that represents NULL.
 
 use datafusion::arrow::buffer::{BooleanBuffer, NullBuffer};
 

@@ -68,7 +68,7 @@ impl PageReader {
     pub(super) fn new(chunk: &ColumnChunkMetaData) -> Self {
         let (start, len) = chunk.byte_range();
         let (codec, rest) = (chunk.compression(), start..start + len);
-        PageReader { codec, rest, buffer: Buffer::of(0), buffer_start: 0 }
+        PageReader { codec, rest, buffer: Buffer::new(0), buffer_start: 0 }
     }
 
     /// At least `len_min` bytes from `start` on. If they are not buffered, reads up to `len_max`.
@@ -152,12 +152,12 @@ impl PageReader {
         Ok(&self.buffer.as_ref()[(header.body.start - self.buffer_start) as usize..][..levels_len])
     }
 
-    /// Returns a large buffer to the pool if little of it lies beyond `offset`, so that the columns of
-    /// a scan read into the same memory.
+    /// Returns a large buffer to the pool if little of it lies beyond `offset`, so that the columns
+    /// of a scan read into the same memory.
     fn release_before(&mut self, offset: u64) {
         let unread = &self.buffer.as_ref()[(offset - self.buffer_start) as usize..];
         if self.buffer.bytes.len() >= DATA_READ_BYTES && unread.len() <= HEADER_READ_BYTES {
-            let mut small = Buffer::of(unread.len());
+            let mut small = Buffer::new(unread.len());
             small.bytes[..unread.len()].copy_from_slice(unread);
             (self.buffer, self.buffer_start) = (small, offset);
         }
@@ -209,7 +209,7 @@ fn parse_header(bytes: &[u8], offset: u64) -> Option<PageHeader> {
             (4, _) => header.checksum = Some(thrift.int()?.cast_unsigned()),
             // A page is of one kind.
             (5..=8, _) if details != PageKind::Other => return None,
-            // As in the `parquet` crate, a field is what its number says, whatever its type.
+            // As in the `parquet` crate, a field is identified by its number, whatever its type.
             (5..=8, _) => {
                 // A bit for the number of each required field.
                 let mut missing: u8;
@@ -255,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_consumed_buffer_is_released_and_its_unread_bytes_stay() {
-        let mut buffer = Buffer::of(DATA_READ_BYTES);
+        let mut buffer = Buffer::new(DATA_READ_BYTES);
         buffer.bytes[DATA_READ_BYTES - 3..DATA_READ_BYTES].copy_from_slice(b"abc");
         let (codec, end) = (Compression::UNCOMPRESSED, 10 + DATA_READ_BYTES as u64);
         let mut pages = PageReader { codec, rest: 10..end, buffer, buffer_start: 10 };

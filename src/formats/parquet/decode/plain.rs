@@ -70,13 +70,13 @@ pub(super) fn insert_nulls<T: Copy>(
     let (mut spread, mut rest) = (vec![filler; nulls.len().next_multiple_of(64)], &values[..]);
     let words = nulls.inner().bit_chunks();
     for (rows, mut word) in spread.as_chunks_mut::<64>().0.iter_mut().zip(words.iter_padded()) {
-        let own;
-        (own, rest) = rest.split_at(word.count_ones() as usize);
+        let word_values;
+        (word_values, rest) = rest.split_at(word.count_ones() as usize);
         if word == u64::MAX {
-            rows.copy_from_slice(own);
+            rows.copy_from_slice(word_values);
             continue;
         }
-        for value in own {
+        for value in word_values {
             rows[word.trailing_zeros() as usize % 64] = *value;
             word &= word.wrapping_sub(1);
         }

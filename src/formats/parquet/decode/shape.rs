@@ -30,12 +30,12 @@ impl Usage {
 
     pub(crate) fn add(&mut self, other: &Usage) {
         match (self, other) {
-            (Usage::Fields(own), Usage::Fields(other)) => {
+            (Usage::Fields(used), Usage::Fields(other)) => {
                 for (name, usage) in other {
-                    own.entry(name.clone()).or_insert_with(Usage::no_fields).add(usage);
+                    used.entry(name.clone()).or_insert_with(Usage::no_fields).add(usage);
                 }
             }
-            (own, _) => *own = Usage::All,
+            (used, _) => *used = Usage::All,
         }
     }
 }

@@ -128,8 +128,8 @@ fn decode_short_elements<'a>(
 }
 
 /// Decodes elements in steps of an optional short literal and a short copy, which is what
-/// fixed-width values compress to: their low bytes differ, and their high bytes repeat. Stops at any
-/// other element, and returns the offsets that it reached.
+/// fixed-width values compress to: their low bytes differ, and their high bytes repeat. Stops at
+/// any other element, and returns the offsets that it reached.
 ///
 /// # Safety
 /// `MARGIN` bytes are accessible after each offset below the ends, and `written` are initialized.

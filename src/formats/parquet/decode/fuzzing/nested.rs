@@ -1,4 +1,5 @@
-//! Compares random structs, lists and maps, and the legacy list encodings, with the `parquet` crate.
+//! Compares random structs, lists and maps, and the legacy list encodings, with the `parquet`
+//! crate.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Fuzz target: our Snappy decoder accepts the same inputs as a reference, and gives the same bytes.
+//! Fuzz target: our Snappy decoder accepts the same inputs as a reference, and gives the same
+//! bytes.
 //!
 //! Random elements rarely have the declared length or valid offsets. So each input is also tried
 //! with the header that its elements need, and then with their offsets in range too.
