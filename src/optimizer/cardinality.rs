@@ -20,43 +20,43 @@ use datafusion::logical_expr::{
 
 use crate::values::canonical_nan;
 
-/// The share of rows that an equality with a value keeps, when nothing is known of the column.
-const EQUAL_SHARE: f64 = 0.1;
-/// The share that a comparison by order keeps.
-const RANGE_SHARE: f64 = 1.0 / 3.0;
-/// The share that a pattern keeps.
-const PATTERN_SHARE: f64 = 0.1;
-/// The share that any other condition keeps.
-const OTHER_SHARE: f64 = 0.3;
-/// The share of groups that a condition on an aggregate keeps.
-const HAVING_SHARE: f64 = 0.1;
+/// The selectivity of an equality with a value, if the column has no statistics.
+const EQUALITY_SELECTIVITY: f64 = 0.1;
+/// The selectivity of a range comparison.
+const RANGE_SELECTIVITY: f64 = 1.0 / 3.0;
+/// The selectivity of a pattern match.
+const PATTERN_SELECTIVITY: f64 = 0.1;
+/// The selectivity of any other condition.
+const DEFAULT_SELECTIVITY: f64 = 0.3;
+/// The selectivity of a condition on an aggregate.
+const HAVING_SELECTIVITY: f64 = 0.1;
 
-/// What is known of the values of a column.
+/// The statistics of a column.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Domain {
-    /// At most so many distinct values, of all rows of the table.
+    /// An upper bound on the number of distinct values in the whole table.
     pub distinct_max: f64,
     /// The distinct values that are expected to pass the filters of the scan.
     pub distinct_filtered: f64,
-    /// The least and the greatest, on a scale that keeps their order and distances.
+    /// The minimum and maximum, on a scale that preserves order and distances.
     pub bounds: Option<(f64, f64)>,
 }
 
-/// What a plan may give.
+/// The estimated output of a plan.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Estimate {
-    /// Rows.
+    /// The number of rows.
     pub row_count: f64,
-    /// Rows before any filter: what domains refer to.
+    /// The number of rows before any filter, which `domains` refer to.
     pub unfiltered: f64,
-    /// Its columns; those of which nothing is known are left out.
+    /// The columns that have statistics.
     pub domains: HashMap<Column, Domain>,
-    /// Columns of which no two rows have the same values.
+    /// The columns of a unique key.
     pub key: Option<Vec<Column>>,
 }
 
 impl Estimate {
-    /// Distinct values of a column at most, before any filter.
+    /// An upper bound on the distinct values of a column, before any filter.
     pub(crate) fn distinct_max(&self, column: &Column) -> f64 {
         let known = self.domains.get(column).map_or(self.unfiltered, |domain| domain.distinct_max);
         known.min(self.unfiltered).max(1.0)
@@ -71,7 +71,7 @@ impl Estimate {
         columns.into_iter().map(distinct).product::<f64>().min(self.row_count).max(1.0)
     }
 
-    /// Whether each row may have values of its own in these columns.
+    /// Whether these columns may be a unique key.
     pub(crate) fn may_be_key(&self, columns: &[&Column]) -> bool {
         let known = self.key.as_ref();
         known.is_some_and(|key| key.iter().all(|column| columns.contains(&column)))
@@ -84,8 +84,8 @@ impl Estimate {
                 >= self.unfiltered
     }
 
-    fn filtered(mut self, share: f64) -> Self {
-        self.row_count = (self.row_count * share).max(1.0);
+    fn filtered(mut self, selectivity: f64) -> Self {
+        self.row_count = (self.row_count * selectivity).max(1.0);
         self
     }
 }
@@ -103,28 +103,28 @@ pub(crate) fn statistics(plan: &LogicalPlan) -> Option<Statistics> {
     Some(statistics)
 }
 
-/// What a plan may give; None where a table says nothing of itself.
+/// Estimates the output of a plan; `None` if a table has no statistics or a node is unsupported.
 pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
     match plan {
-        LogicalPlan::TableScan(scan) => table(scan),
+        LogicalPlan::TableScan(scan) => estimate_scan(scan),
         LogicalPlan::Filter(filter) => {
-            // Filters that a scan knows of stay above it as well.
+            // Filters that were pushed into a scan also stay above it, and must not count twice.
             let known = match filter.input.as_ref() {
                 LogicalPlan::TableScan(scan) => scan.filters.as_slice(),
                 _ => &[],
             };
             let input = estimate(&filter.input)?;
-            let having = is_of_aggregate(&filter.input);
+            let having = is_aggregate_output(&filter.input);
             let mut conditions = split_conjunction(&filter.predicate);
             conditions.retain(|condition| !known.contains(condition));
-            let share = match having {
-                true => HAVING_SHARE.powi(conditions.len() as i32),
-                false => conjunction_share(conditions, &input),
+            let selectivity = match having {
+                true => HAVING_SELECTIVITY.powi(conditions.len() as i32),
+                false => conjunction_selectivity(conditions, &input),
             };
-            Some(input.filtered(share))
+            Some(input.filtered(selectivity))
         }
         LogicalPlan::Projection(projection) => {
-            Some(renamed(projection, estimate(&projection.input)?))
+            Some(estimate_projection(projection, estimate(&projection.input)?))
         }
         LogicalPlan::SubqueryAlias(alias) => {
             let input = estimate(&alias.input)?;
@@ -140,7 +140,7 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
                 ..input
             })
         }
-        LogicalPlan::Aggregate(aggregate) => grouped(aggregate),
+        LogicalPlan::Aggregate(aggregate) => estimate_aggregate(aggregate),
         LogicalPlan::Distinct(Distinct::All(input))
         | LogicalPlan::Sort(datafusion::logical_expr::Sort { input, .. }) => estimate(input),
         LogicalPlan::Window(window) => estimate(&window.input),
@@ -161,18 +161,18 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
                 .filter_map(|(left, right)| Some((left.try_as_col()?, right.try_as_col()?)))
                 .collect();
             let row_count = match join.join_type {
-                JoinType::LeftSemi => left.row_count * matched(&left, &right, &pairs),
+                JoinType::LeftSemi => left.row_count * match_fraction(&left, &right, &pairs),
                 JoinType::LeftMark => left.row_count,
                 JoinType::LeftAnti => left.row_count / 2.0,
                 JoinType::RightSemi => {
                     let pairs: Vec<_> = pairs.iter().map(|(left, right)| (*right, *left)).collect();
-                    right.row_count * matched(&right, &left, &pairs)
+                    right.row_count * match_fraction(&right, &left, &pairs)
                 }
                 JoinType::RightMark => right.row_count,
                 JoinType::RightAnti => right.row_count / 2.0,
-                // Keys that are expressions: each row of the larger side may find one partner.
+                // With computed keys, each row of the larger side is assumed to have one match.
                 _ if pairs.is_empty() && !join.on.is_empty() => left.row_count.max(right.row_count),
-                _ => joined(&left, &right, &pairs),
+                _ => join_row_count(&left, &right, &pairs),
             };
             let at_least = match join.join_type {
                 JoinType::Left => left.row_count,
@@ -192,30 +192,34 @@ pub(crate) fn estimate(plan: &LogicalPlan) -> Option<Estimate> {
             let row_count = values.values.len() as f64;
             Some(Estimate { row_count, unfiltered: row_count, ..Estimate::default() })
         }
-        LogicalPlan::Union(union) => united(union),
+        LogicalPlan::Union(union) => estimate_union(union),
         _ => None,
     }
 }
 
-/// Rows of an inner join by equality of these columns.
+/// The number of rows of an inner equijoin on these columns.
 ///
-/// Every row of a side finds those with its values among the rows of the other. If one side has
-/// each combination of values once, that is its share of that side; what is a key is guessed.
-pub(crate) fn joined(left: &Estimate, right: &Estimate, pairs: &[(&Column, &Column)]) -> f64 {
+/// It is the size of the cross product divided by the number of distinct keys. If one side has a
+/// unique key, which is guessed, the other side is reduced by the selectivity of that side.
+pub(crate) fn join_row_count(
+    left: &Estimate,
+    right: &Estimate,
+    pairs: &[(&Column, &Column)],
+) -> f64 {
     let all = left.row_count * right.row_count;
     if pairs.is_empty() {
         return all;
     }
-    let (of_left, of_right): (Vec<&Column>, Vec<&Column>) = pairs.iter().copied().unzip();
-    all / combinations(left, &of_left, right, &of_right)
+    let (left_keys, right_keys): (Vec<&Column>, Vec<&Column>) = pairs.iter().copied().unzip();
+    all / combinations(left, &left_keys, right, &right_keys)
 }
 
-/// How many combinations of values two sides share by these columns, before any filter.
+/// The number of distinct join keys that two sides have in common, before any filter.
 fn combinations(
     left: &Estimate,
-    of_left: &[&Column],
+    left_keys: &[&Column],
     right: &Estimate,
-    of_right: &[&Column],
+    right_keys: &[&Column],
 ) -> f64 {
     let count = |side: &Estimate, columns: &[&Column]| {
         columns
@@ -225,45 +229,49 @@ fn combinations(
             .min(side.unfiltered)
             .max(1.0)
     };
-    let (lefts, rights) = (count(left, of_left), count(right, of_right));
+    let (lefts, rights) = (count(left, left_keys), count(right, right_keys));
     let knows = |side: &Estimate, columns: &[&Column]| {
         columns.iter().any(|column| side.domains.contains_key(*column))
     };
-    let is_unknown = !knows(left, of_left) && !knows(right, of_right);
-    match (left.may_be_key(of_left), right.may_be_key(of_right)) {
+    let is_unknown = !knows(left, left_keys) && !knows(right, right_keys);
+    match (left.may_be_key(left_keys), right.may_be_key(right_keys)) {
         // A filter on a dimension, such as a calendar, usually selects rows that are referred to.
         (true, false) => rights.max(left.row_count).min(lefts),
         (false, true) => lefts.max(right.row_count).min(rights),
-        // Of two sparse keys, or two of which nothing is known, the smaller is the one referred to.
-        (true, true) if of_left.len() > 1 || is_unknown => lefts.min(rights),
+        // Of two sparse keys, or two without statistics, the smaller is the referenced one.
+        (true, true) if left_keys.len() > 1 || is_unknown => lefts.min(rights),
         _ => lefts.max(rights),
     }
 }
 
-/// The share of a side's rows that find a partner.
-pub(crate) fn matched(side: &Estimate, other: &Estimate, pairs: &[(&Column, &Column)]) -> f64 {
+/// The fraction of the rows of `side` that have a match.
+pub(crate) fn match_fraction(
+    side: &Estimate,
+    other: &Estimate,
+    pairs: &[(&Column, &Column)],
+) -> f64 {
     if pairs.is_empty() {
         return 1.0;
     }
-    let (of_side, of_other): (Vec<&Column>, Vec<&Column>) = pairs.iter().copied().unzip();
-    let there = of_other
+    let (side_keys, other_keys): (Vec<&Column>, Vec<&Column>) = pairs.iter().copied().unzip();
+    let other_distinct = other_keys
         .iter()
         .map(|column| other.distinct_max(column))
         .product::<f64>()
         .min(other.row_count);
-    (there / combinations(side, &of_side, other, &of_other)).min(1.0)
+    (other_distinct / combinations(side, &side_keys, other, &other_keys)).min(1.0)
 }
 
-fn is_of_aggregate(plan: &LogicalPlan) -> bool {
+fn is_aggregate_output(plan: &LogicalPlan) -> bool {
     match plan {
         LogicalPlan::Aggregate(_) => true,
-        LogicalPlan::Projection(projection) => is_of_aggregate(&projection.input),
-        LogicalPlan::SubqueryAlias(alias) => is_of_aggregate(&alias.input),
+        LogicalPlan::Projection(projection) => is_aggregate_output(&projection.input),
+        LogicalPlan::SubqueryAlias(alias) => is_aggregate_output(&alias.input),
         _ => false,
     }
 }
 
-fn table(scan: &TableScan) -> Option<Estimate> {
+fn estimate_scan(scan: &TableScan) -> Option<Estimate> {
     let provider = source_as_provider(&scan.source).ok()?;
     let statistics = provider.statistics()?;
     let row_count = *statistics.num_rows.get_value()? as f64;
@@ -277,11 +285,13 @@ fn table(scan: &TableScan) -> Option<Estimate> {
         })
         .collect();
     let all = Estimate { row_count, unfiltered: row_count, domains, key: None };
-    let share = conjunction_share(&scan.filters, &all);
-    let mut filtered = all.clone().filtered(share);
+    let selectivity = conjunction_selectivity(&scan.filters, &all);
+    let mut filtered = all.clone().filtered(selectivity);
     for (column, domain) in filtered.domains.iter_mut().filter(|_| !scan.filters.is_empty()) {
-        let own = scan.filters.iter().filter(|filter| only_column(filter) == Some(column));
-        let allowed = (domain.distinct_max * conjunction_share(own, &all)).max(1.0);
+        let column_filters =
+            scan.filters.iter().filter(|filter| only_column(filter) == Some(column));
+        let allowed =
+            (domain.distinct_max * conjunction_selectivity(column_filters, &all)).max(1.0);
         // The expected number of distinct values among rows that are drawn at random.
         let drawn = -allowed * (-filtered.row_count / allowed).exp_m1();
         let is_key = domain.distinct_max >= row_count;
@@ -326,7 +336,7 @@ fn domain(data_type: &DataType, column: &ColumnStatistics, row_count: f64) -> Op
     let bounds = bound(&column.min_value).zip(bound(&column.max_value));
     let distinct = match (column.distinct_count, bounds) {
         (Precision::Exact(count) | Precision::Inexact(count), _) => Some(count as f64),
-        (_, Some((low, high))) if is_counted(data_type) => Some(high - low + 1.0),
+        (_, Some((low, high))) if is_discrete(data_type) => Some(high - low + 1.0),
         _ => None,
     };
     match (distinct, bounds) {
@@ -339,7 +349,7 @@ fn domain(data_type: &DataType, column: &ColumnStatistics, row_count: f64) -> Op
 }
 
 /// Whether values between two bounds can be counted.
-fn is_counted(data_type: &DataType) -> bool {
+fn is_discrete(data_type: &DataType) -> bool {
     data_type.is_integer() || matches!(data_type, DataType::Date32 | DataType::Boolean)
 }
 
@@ -366,7 +376,7 @@ fn scaled(value: &ScalarValue) -> Option<f64> {
     })
 }
 
-fn renamed(projection: &Projection, input: Estimate) -> Estimate {
+fn estimate_projection(projection: &Projection, input: Estimate) -> Estimate {
     let pairs = || {
         projection
             .schema
@@ -379,7 +389,7 @@ fn renamed(projection: &Projection, input: Estimate) -> Estimate {
         pairs().filter_map(|(name, column)| Some((name, *input.domains.get(column)?))).collect();
     let key = input.key.as_ref().and_then(|key| {
         key.iter()
-            .map(|column| pairs().find(|(_, of)| *of == column).map(|(name, _)| name))
+            .map(|column| pairs().find(|(_, source)| *source == column).map(|(name, _)| name))
             .collect()
     });
     Estimate { domains, key, ..input }
@@ -392,7 +402,7 @@ fn unaliased(expr: &Expr) -> &Expr {
     }
 }
 
-fn united(union: &Union) -> Option<Estimate> {
+fn estimate_union(union: &Union) -> Option<Estimate> {
     let inputs: Vec<Estimate> =
         union.inputs.iter().map(|input| estimate(input)).collect::<Option<_>>()?;
     let domain = |idx: usize| {
@@ -407,14 +417,14 @@ fn united(union: &Union) -> Option<Estimate> {
         Some(Domain { distinct_max, distinct_filtered: distinct_max, bounds: Some((low, high)) })
     };
     let counted =
-        union.schema.iter().enumerate().filter(|(_, (_, field))| is_counted(field.data_type()));
+        union.schema.iter().enumerate().filter(|(_, (_, field))| is_discrete(field.data_type()));
     let domains =
         counted.filter_map(|(idx, column)| Some((Column::from(column), domain(idx)?))).collect();
     let row_count = inputs.iter().map(|input| input.row_count).sum();
     Some(Estimate { row_count, unfiltered: row_count, domains, key: None })
 }
 
-fn grouped(aggregate: &Aggregate) -> Option<Estimate> {
+fn estimate_aggregate(aggregate: &Aggregate) -> Option<Estimate> {
     let input = estimate(&aggregate.input)?;
     let names = aggregate.schema.columns();
     let keys: Vec<(Column, Option<&Column>)> = names
@@ -435,91 +445,106 @@ fn grouped(aggregate: &Aggregate) -> Option<Estimate> {
     Some(Estimate { row_count: groups, unfiltered: groups, domains, key })
 }
 
-/// The share of rows that pass all conditions. These count as independent, except for the two bounds
-/// of a range, and for conditions on one column, of which only the most selective counts.
-fn conjunction_share<'a>(conditions: impl IntoIterator<Item = &'a Expr>, input: &Estimate) -> f64 {
+/// The selectivity of a conjunction. Conditions count as independent, except for the two bounds of
+/// a range, and for conditions on one column, of which only the most selective counts.
+fn conjunction_selectivity<'a>(
+    conditions: impl IntoIterator<Item = &'a Expr>,
+    input: &Estimate,
+) -> f64 {
     let (mut product, mut ranges) = (1.0, Vec::<(&Column, [f64; 2])>::new());
     let mut least = Vec::<(&Column, f64)>::new();
     // A filter on a constant column is pushed to every scan below it, and keeps all rows or none.
     for condition in conditions.into_iter().filter(|it| it.any_column_refs() || it.is_volatile()) {
         let bound = match condition {
-            Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_order(*op) => column_of(left)
-                .filter(|column| input.domains.get(*column).is_some_and(|it| it.bounds.is_some()))
-                .filter(|_| literal_of(right).is_some())
-                .map(|column| (column, usize::from(matches!(op, Operator::Lt | Operator::LtEq)))),
+            Expr::BinaryExpr(BinaryExpr { left, op, right }) if is_range_comparison(*op) => {
+                column_of(left)
+                    .filter(|column| {
+                        input.domains.get(*column).is_some_and(|it| it.bounds.is_some())
+                    })
+                    .filter(|_| literal_of(right).is_some())
+                    .map(|column| {
+                        (column, usize::from(matches!(op, Operator::Lt | Operator::LtEq)))
+                    })
+            }
             _ => None,
         };
         let Some((column, side)) = bound else {
             match only_column(condition) {
-                Some(column) => keep_least(&mut least, column, share(condition, input)),
-                None => product *= share(condition, input),
+                Some(column) => keep_least(&mut least, column, selectivity(condition, input)),
+                None => product *= selectivity(condition, input),
             }
             continue;
         };
         let at = ranges.iter().position(|(known, _)| *known == column).unwrap_or(ranges.len());
         ranges.resize(ranges.len().max(at + 1), (column, [1.0; 2]));
-        ranges[at].1[side] = share(condition, input).min(ranges[at].1[side]);
+        ranges[at].1[side] = selectivity(condition, input).min(ranges[at].1[side]);
     }
     for (column, [above, below]) in ranges {
         keep_least(&mut least, column, (above + below - 1.0).max(1.0 / input.distinct_max(column)));
     }
-    product * least.iter().map(|(_, share)| share).product::<f64>()
+    product * least.iter().map(|(_, selectivity)| selectivity).product::<f64>()
 }
 
-fn keep_least<'a>(shares: &mut Vec<(&'a Column, f64)>, column: &'a Column, share: f64) {
-    match shares.iter_mut().find(|(known, _)| *known == column) {
-        Some((_, least)) => *least = share.min(*least),
-        None => shares.push((column, share)),
+fn keep_least<'a>(
+    selectivities: &mut Vec<(&'a Column, f64)>,
+    column: &'a Column,
+    selectivity: f64,
+) {
+    match selectivities.iter_mut().find(|(known, _)| *known == column) {
+        Some((_, least)) => *least = selectivity.min(*least),
+        None => selectivities.push((column, selectivity)),
     }
 }
 
-/// The share of rows for which a condition may hold.
-pub(crate) fn share(condition: &Expr, input: &Estimate) -> f64 {
+/// The fraction of the rows that are expected to satisfy a condition.
+pub(crate) fn selectivity(condition: &Expr, input: &Estimate) -> f64 {
     match condition {
         Expr::BinaryExpr(BinaryExpr { op: Operator::And, .. }) => {
-            conjunction_share(split_conjunction(condition), input)
+            conjunction_selectivity(split_conjunction(condition), input)
         }
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
-            let (left, right) = (share(left, input), share(right, input));
+            let (left, right) = (selectivity(left, input), selectivity(right, input));
             left + right - left * right
         }
         Expr::BinaryExpr(BinaryExpr { left, op, right }) => {
             match (column_of(left), literal_of(right), column_of(right), literal_of(left)) {
-                (Some(column), Some(value), _, _) => compared(column, *op, value, input),
-                (_, _, Some(column), Some(value)) => {
-                    compared(column, op.swap().unwrap_or(*op), value, input)
+                (Some(column), Some(value), _, _) => {
+                    comparison_selectivity(column, *op, value, input)
                 }
-                _ if *op == Operator::Eq => EQUAL_SHARE,
-                _ if is_order(*op) => RANGE_SHARE,
-                _ => OTHER_SHARE,
+                (_, _, Some(column), Some(value)) => {
+                    comparison_selectivity(column, op.swap().unwrap_or(*op), value, input)
+                }
+                _ if *op == Operator::Eq => EQUALITY_SELECTIVITY,
+                _ if is_range_comparison(*op) => RANGE_SELECTIVITY,
+                _ => DEFAULT_SELECTIVITY,
             }
         }
-        Expr::Not(inner) => 1.0 - share(inner, input),
+        Expr::Not(inner) => 1.0 - selectivity(inner, input),
         Expr::InList(list) => {
             let each = match column_of(&list.expr).and_then(|column| input.domains.get(column)) {
                 Some(domain) => 1.0 / domain.distinct_max.max(1.0),
-                None => EQUAL_SHARE,
+                None => EQUALITY_SELECTIVITY,
             };
-            let share = (each * list.list.len() as f64).min(1.0);
-            if list.negated { 1.0 - share } else { share }
+            let selectivity = (each * list.list.len() as f64).min(1.0);
+            if list.negated { 1.0 - selectivity } else { selectivity }
         }
         Expr::Between(between) => {
             let (low, high) = (literal_of(&between.low), literal_of(&between.high));
-            let share = match (column_of(&between.expr), low, high) {
+            let selectivity = match (column_of(&between.expr), low, high) {
                 (Some(column), Some(low), Some(high)) => {
-                    let above = compared(column, Operator::GtEq, low, input);
-                    let below = compared(column, Operator::LtEq, high, input);
+                    let above = comparison_selectivity(column, Operator::GtEq, low, input);
+                    let below = comparison_selectivity(column, Operator::LtEq, high, input);
                     (above + below - 1.0).max(0.001)
                 }
-                _ => RANGE_SHARE * RANGE_SHARE,
+                _ => RANGE_SELECTIVITY * RANGE_SELECTIVITY,
             };
-            if between.negated { 1.0 - share } else { share }
+            if between.negated { 1.0 - selectivity } else { selectivity }
         }
-        Expr::Like(like) if like.negated => 1.0 - PATTERN_SHARE,
-        Expr::Like(_) => PATTERN_SHARE,
-        Expr::IsNull(_) => EQUAL_SHARE,
+        Expr::Like(like) if like.negated => 1.0 - PATTERN_SELECTIVITY,
+        Expr::Like(_) => PATTERN_SELECTIVITY,
+        Expr::IsNull(_) => EQUALITY_SELECTIVITY,
         Expr::IsNotNull(_) => 1.0,
-        _ => OTHER_SHARE,
+        _ => DEFAULT_SELECTIVITY,
     }
 }
 
@@ -542,28 +567,35 @@ fn literal_of(expr: &Expr) -> Option<&ScalarValue> {
     }
 }
 
-fn is_order(op: Operator) -> bool {
+fn is_range_comparison(op: Operator) -> bool {
     matches!(op, Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq)
 }
 
-fn compared(column: &Column, op: Operator, value: &ScalarValue, input: &Estimate) -> f64 {
+fn comparison_selectivity(
+    column: &Column,
+    op: Operator,
+    value: &ScalarValue,
+    input: &Estimate,
+) -> f64 {
     let domain = input.domains.get(column);
     match op {
-        Operator::Eq => domain.map_or(EQUAL_SHARE, |domain| 1.0 / domain.distinct_max.max(1.0)),
-        Operator::NotEq => {
-            1.0 - domain.map_or(EQUAL_SHARE, |domain| 1.0 / domain.distinct_max.max(1.0))
+        Operator::Eq => {
+            domain.map_or(EQUALITY_SELECTIVITY, |domain| 1.0 / domain.distinct_max.max(1.0))
         }
-        op if is_order(op) => {
+        Operator::NotEq => {
+            1.0 - domain.map_or(EQUALITY_SELECTIVITY, |domain| 1.0 / domain.distinct_max.max(1.0))
+        }
+        op if is_range_comparison(op) => {
             let bounds = domain.and_then(|domain| domain.bounds).zip(scaled(value));
             let Some(((low, high), value)) = bounds.filter(|((low, high), _)| high > low) else {
-                return RANGE_SHARE;
+                return RANGE_SELECTIVITY;
             };
             let below = ((value - low) / (high - low)).clamp(0.0, 1.0);
-            let share =
+            let selectivity =
                 if matches!(op, Operator::Lt | Operator::LtEq) { below } else { 1.0 - below };
-            share.max(0.001)
+            selectivity.max(0.001)
         }
-        Operator::LikeMatch | Operator::ILikeMatch | Operator::RegexMatch => PATTERN_SHARE,
-        _ => OTHER_SHARE,
+        Operator::LikeMatch | Operator::ILikeMatch | Operator::RegexMatch => PATTERN_SELECTIVITY,
+        _ => DEFAULT_SELECTIVITY,
     }
 }

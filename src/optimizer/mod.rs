@@ -64,7 +64,8 @@ use rule::{ExprRule, OperatorRule};
 use tree::replace_operators;
 use tree::{Plan, cast_parts, has_windows, is_cast, with_expressions};
 
-/// The analyzer rules in their order. `ResolveGroupingFunction` and `TypeCoercion` are DataFusion's.
+/// The analyzer rules in their order. `ResolveGroupingFunction` and `TypeCoercion` are
+/// DataFusion's.
 pub(crate) fn analyzers() -> Vec<Arc<dyn AnalyzerRule + Send + Sync>> {
     vec![
         Arc::new(volatile_calls::VolatileCalls),
@@ -164,7 +165,7 @@ pub(crate) fn logical(purpose: PlanTarget) -> Vec<Arc<dyn OptimizerRule + Send +
 /// The physical optimizer rules: DataFusion's and ours.
 pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
     let mut rules: Vec<_> =
-        PhysicalOptimizer::new().rules.into_iter().map(disabled_rules::where_wrong).collect();
+        PhysicalOptimizer::new().rules.into_iter().map(disabled_rules::guard_rule).collect();
     for rule in rules.iter_mut().filter(|rule| rule.name().starts_with("FilterPushdown")) {
         *rule = Arc::new(filter_barriers::GuardedFilterPushdown(Arc::clone(rule)));
     }
@@ -228,7 +229,7 @@ pub(crate) fn apply_executor_rules(
     for rule in rules {
         plan = rule.optimize(plan, &ConfigOptions::default())?;
     }
-    passes::use_own_operators(plan, PlanTarget::Cluster)
+    passes::use_custom_operators(plan, PlanTarget::Cluster)
 }
 
 #[cfg(test)]
@@ -240,7 +241,7 @@ mod tests {
     fn the_analyzers_include_those_of_datafusion() {
         let ours = super::analyzers();
         for rule in datafusion::optimizer::Analyzer::new().rules {
-            assert!(ours.iter().any(|own| own.name() == rule.name()), "{}", rule.name());
+            assert!(ours.iter().any(|listed| listed.name() == rule.name()), "{}", rule.name());
         }
     }
 

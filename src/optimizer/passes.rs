@@ -1,13 +1,13 @@
 //! The passes from an optimized logical plan to the plan that runs, in their order.
 //!
 //! ```text
-//! shared subplans -> LOGICAL_PASSES -> build sides -> DataFusion's physical planner and our physical
-//! rules -> aggregate cache -> OPERATOR_PASSES
+//! shared subplans -> LOGICAL_PASSES -> build sides -> DataFusion's physical planner and our
+//! physical rules -> aggregate cache -> OPERATOR_PASSES
 //! ```
 //!
-//! Every statement and each of its shared subplans takes this path. On a cluster, the executors run the
-//! last list on each stage, and the aggregate cache runs it on the plan of each file that it reads. A
-//! plain plan skips all but DataFusion's planner and the cache.
+//! Every statement and each of its shared subplans takes this path. On a cluster, the executors run
+//! the last list on each stage, and the aggregate cache runs it on the plan of each file that it
+//! reads. A plain plan skips all but DataFusion's planner and the cache.
 
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 8] = [
         Goal::Incremental => Ok(plan),
         Goal::Fastest => eager_aggregation::aggregate_before_joins(plan),
     }),
-    ("window_string_view", |plan, _| window_string_view::copied(plan)),
+    ("window_string_view", |plan, _| window_string_view::copy_window_strings(plan)),
     ("aggregate_join_keys", |plan, _| aggregate_join_keys::move_to_filters(plan)),
     ("not_in", |plan, _| not_in::use_plain_anti_joins(plan)),
     ("computed_structs", |plan, _| computed_structs::compute_once(plan)),
@@ -54,7 +54,8 @@ const LOGICAL_PASSES: [(&str, LogicalPass); 8] = [
     ("regexp_groups", |plan, _| regexp_groups::extract_together(plan)),
 ];
 
-/// Replace DataFusion's operators with swath's. They run last: optimizer rules match only DataFusion's.
+/// Replace DataFusion's operators with swath's. They run last: optimizer rules match only
+/// DataFusion's.
 const OPERATOR_PASSES: [(&str, OperatorPass); 9] = [
     ("hash_window", |plan, _| hash_window::use_hash_windows(plan)),
     ("range_join", |plan, _| range_join::use_range_joins(plan)),
@@ -82,8 +83,8 @@ const OPERATOR_PASSES: [(&str, OperatorPass); 9] = [
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Goal {
     Fastest,
-    /// A materialized view caches its aggregate together with the joins below it, so the aggregate is
-    /// not split or shared, and the joins have no dynamic filters.
+    /// A materialized view caches its aggregate together with the joins below it, so the aggregate
+    /// is not split or shared, and the joins have no dynamic filters.
     Incremental,
 }
 
@@ -109,7 +110,8 @@ impl Passes {
         let options = state.config_mut().options_mut();
         // A new default catalog would replace the one that all states share.
         options.catalog.create_default_catalog_and_schema = false;
-        // Our rules let a scan return rows that fail its predicate, so the filter must stay above it.
+        // Our rules let a scan return rows that fail its predicate, so the filter must stay above
+        // it.
         options.execution.parquet.pushdown_filters = false;
         options.optimizer.prefer_hash_join = true;
         // Within one process, the tasks of a hash join share one build side. A partitioned join of
@@ -178,8 +180,8 @@ impl Passes {
         state: &mut SessionState,
         logical: &LogicalPlan,
     ) -> Result<()> {
-        let are_bounds = aggregate_dynamic_filter::are_bounds(logical)?;
-        if !are_bounds {
+        let are_bounds_safe = aggregate_dynamic_filter::are_bounds_safe(logical)?;
+        if !are_bounds_safe {
             trace::record_rule("aggregate_dynamic_filter");
         }
         // A dynamic filter would make the partial aggregate of a file depend on other files.
@@ -189,7 +191,7 @@ impl Passes {
             .is_some_and(|used| !used.cache.is_for_view() || goal == Goal::Incremental)
             && any_node(logical, |node| Ok(matches!(node, LogicalPlan::Aggregate(_))))?;
         let options = &mut state.config_mut().options_mut().optimizer;
-        options.enable_aggregate_dynamic_filter_pushdown &= are_bounds && !may_cache;
+        options.enable_aggregate_dynamic_filter_pushdown &= are_bounds_safe && !may_cache;
         options.enable_topk_dynamic_filter_pushdown &= !may_cache;
         options.enable_join_dynamic_filter_pushdown &=
             !(comparison_keys::joins_floats(logical)? || goal == Goal::Incremental);
@@ -221,7 +223,7 @@ impl Passes {
         }
         let mut physical = physical?;
         if let Some(CacheUse { cache, environment, notes, obstacle }) = &self.cache {
-            let passes: OperatorPasses = |plan| use_own_operators(plan, PlanTarget::Local);
+            let passes: OperatorPasses = |plan| use_custom_operators(plan, PlanTarget::Local);
             let passes = (self.target == PlanTarget::Local).then_some(passes);
             physical = aggregate_cache::reuse(physical, cache, environment, notes, passes)?;
             if cache.is_for_view()
@@ -231,14 +233,14 @@ impl Passes {
             }
         }
         match self.target {
-            PlanTarget::Local => use_own_operators(physical, self.target),
+            PlanTarget::Local => use_custom_operators(physical, self.target),
             PlanTarget::Plain => use_loop_joins(physical),
             PlanTarget::Cluster => Ok(physical),
         }
     }
 
-    /// Moves aggregates that a plan uses more than once, or that are very wide, into shared subplans.
-    /// The finest groups of grouping sets are used once for each set.
+    /// Moves aggregates that a plan uses more than once, or that are very wide, into shared
+    /// subplans. The finest groups of grouping sets are used once for each set.
     async fn share_aggregates(
         &self,
         state: &SessionState,
@@ -293,7 +295,7 @@ fn choose_build_sides(state: &mut SessionState, logical: LogicalPlan) -> Result<
     trace::logical("build_side", logical, |plan| Ok(chosen.unwrap_or(plan)))
 }
 
-pub(super) fn use_own_operators(plan: Plan, target: PlanTarget) -> Result<Plan> {
+pub(super) fn use_custom_operators(plan: Plan, target: PlanTarget) -> Result<Plan> {
     OPERATOR_PASSES
         .iter()
         .try_fold(plan, |plan, (name, pass)| trace::physical(name, plan, |plan| pass(plan, target)))

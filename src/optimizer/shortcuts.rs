@@ -37,8 +37,8 @@ pub(super) fn rewrite_set_comparison(
     }
 }
 
-/// The rule flattens a chain of unions bottom-up, and casts all earlier branches again at each step,
-/// which is quadratic. Those that have their types already are set aside.
+/// The rule flattens a chain of unions bottom-up, and casts all earlier branches again at each
+/// step, which is quadratic. Those that have their types already are set aside.
 pub(super) fn optimize_unions(
     rule: &dyn OptimizerRule,
     mut plan: LogicalPlan,

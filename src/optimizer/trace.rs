@@ -1,10 +1,10 @@
-//! The optimizer trace of `SET swath.trace = on`: the rules that changed the plan of a statement, and
-//! the operators of the finished plan. `tests/differential` measures its coverage with it.
+//! The optimizer trace of `SET swath.trace = on`: the rules that changed the plan of a statement,
+//! and the operators of the finished plan. `tests/differential` measures its coverage with it.
 //!
-//! The rules in the lists of [`super`] are observed without their help. A rule that the planner calls
-//! directly goes through [`logical`] or [`physical`], and a workaround that guards one of DataFusion's
-//! rules calls [`record_rule`]; both give the name of their module. Outside [`collect`], these
-//! functions record nothing.
+//! The rules in the lists of [`super`] are observed without their help. A rule that the planner
+//! calls directly goes through [`logical`] or [`physical`], and a workaround that guards one of
+//! DataFusion's rules calls [`record_rule`]; both give the name of their module. Outside
+//! [`collect`], these functions record nothing.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -100,7 +100,7 @@ pub(super) fn rewrite_exprs(
 pub(super) fn has_right_operand(
     expr: &Expr,
     schema: &DFSchema,
-    is_it: fn(&DataType) -> bool,
+    is_match: fn(&DataType) -> bool,
 ) -> bool {
-    matches!(expr, Expr::BinaryExpr(both) if both.right.get_type(schema).is_ok_and(|given| is_it(&given)))
+    matches!(expr, Expr::BinaryExpr(both) if both.right.get_type(schema).is_ok_and(|data_type| is_match(&data_type)))
 }

@@ -19,7 +19,7 @@ use crate::common::units::HIDDEN;
 pub(crate) const WIDE_COLUMN_COUNT: usize = 500;
 
 /// `count(*)`
-pub(crate) fn all_rows() -> Expr {
+pub(crate) fn count_star() -> Expr {
     count(lit(1_i64))
 }
 
@@ -35,16 +35,18 @@ pub(crate) fn columns_of(schema: &DFSchema) -> Vec<Expr> {
     schema.columns().into_iter().map(Expr::Column).collect()
 }
 
-/// A column as a subquery names it.
+/// An outer reference to a column.
 pub(crate) fn outer(column: &Column, schema: &DFSchema) -> Result<Expr> {
     let field = schema.field_from_column(column)?;
     Ok(Expr::OuterReferenceColumn(Arc::clone(field), column.clone()))
 }
 
-/// An expression over rows as a subquery of theirs says it.
-pub(crate) fn seen_from_within(expr: Expr, rows: &DFSchema) -> Result<Expr> {
+/// Replaces the columns of `rows` in an expression by outer references, for use in a subquery.
+pub(crate) fn to_outer_refs(expr: Expr, rows: &DFSchema) -> Result<Expr> {
     expr.transform_up(|part| match &part {
-        Expr::Column(given) if rows.has_column(given) => outer(given, rows).map(Transformed::yes),
+        Expr::Column(source) if rows.has_column(source) => {
+            outer(source, rows).map(Transformed::yes)
+        }
         _ => Ok(Transformed::no(part)),
     })
     .data()
@@ -66,9 +68,11 @@ fn wide_schema(items: &[Expr], input: &DFSchema) -> Result<Option<DFSchema>> {
     let known: HashMap<_, _> =
         input.iter().map(|(table, field)| ((table, field.name()), field)).collect();
     let fields = items.iter().map(|item| {
-        let own = item.try_as_col().filter(|own| own.relation.is_some());
-        match own.and_then(|own| Some((own, known.get(&(own.relation.as_ref(), &own.name))?))) {
-            Some((own, field)) => Ok((own.relation.clone(), Arc::clone(field))),
+        let source = item.try_as_col().filter(|source| source.relation.is_some());
+        match source.and_then(|source| {
+            Some((source, known.get(&(source.relation.as_ref(), &source.name))?))
+        }) {
+            Some((source, field)) => Ok((source.relation.clone(), Arc::clone(field))),
             None => item.to_field(input),
         }
     });

@@ -53,10 +53,10 @@ impl Marker {
     }
 
     /// The marker that a node is, if it is one.
-    pub(crate) fn of(node: &LogicalPlan) -> Option<Self> {
-        let LogicalPlan::SubqueryAlias(own) = node else { return None };
+    pub(crate) fn from_plan(node: &LogicalPlan) -> Option<Self> {
+        let LogicalPlan::SubqueryAlias(subquery) = node else { return None };
         [Sharing::Required, Sharing::Requested, Sharing::Optional].into_iter().find_map(|sharing| {
-            let id = own.alias.table().strip_prefix(sharing.prefix())?.parse().ok()?;
+            let id = subquery.alias.table().strip_prefix(sharing.prefix())?.parse().ok()?;
             Some(Marker { id, sharing })
         })
     }
@@ -79,7 +79,7 @@ pub(crate) fn may_vary(plan: &LogicalPlan) -> bool {
     let _ = plan.apply_deep(|node| {
         varies |= matches!(node, LogicalPlan::Limit(_))
             || any_expr(node, |expr| Ok(is_volatile_call(expr)))?;
-        Ok(match Marker::of(node) {
+        Ok(match Marker::from_plan(node) {
             Some(_) => TreeNodeRecursion::Jump,
             None => TreeNodeRecursion::Continue,
         })
@@ -89,13 +89,13 @@ pub(crate) fn may_vary(plan: &LogicalPlan) -> bool {
 
 /// Whether a plan reads the previous iteration of a recursion around it.
 pub(crate) fn reads_work_table(plan: &LogicalPlan) -> bool {
-    let mut own = HashSet::new();
+    let mut inner_recursions = HashSet::new();
     let found = any_node(plan, |node| {
         if let LogicalPlan::RecursiveQuery(recursion) = node {
-            own.insert(recursion.name.clone());
+            inner_recursions.insert(recursion.name.clone());
         }
         Ok(matches!(node, LogicalPlan::TableScan(scan)
-            if !own.contains(scan.table_name.table()) && source_as_provider(&scan.source)?.is::<WorkTable>()))
+            if !inner_recursions.contains(scan.table_name.table()) && source_as_provider(&scan.source)?.is::<WorkTable>()))
     });
     found.unwrap_or_default()
 }

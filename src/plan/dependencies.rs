@@ -62,7 +62,9 @@ pub(crate) fn with_own_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan
 /// Whether a computed group key has the name of a column that takes part in a dependency.
 fn is_mistaken(key: &Expr, input: &DFSchema) -> bool {
     let is_column = |key: &Expr| match key {
-        Expr::Alias(alias) => alias.expr.try_as_col().is_some_and(|own| own.name == alias.name),
+        Expr::Alias(alias) => {
+            alias.expr.try_as_col().is_some_and(|column| column.name == alias.name)
+        }
         other => matches!(other, Expr::Column(_)),
     };
     !input.functional_dependencies().is_empty()
@@ -100,10 +102,10 @@ fn with_own_key(aggregate: &Aggregate) -> Result<DFSchema> {
     let keys = get_required_group_by_exprs_indices(aggregate.input.schema(), &names)
         .unwrap_or_else(|| (0..names.len()).collect());
     let is_nullable = keys.iter().any(|key| fields[*key].is_nullable());
-    let own = (is_plain && !keys.is_empty()).then(|| {
+    let key_dependency = (is_plain && !keys.is_empty()).then(|| {
         FunctionalDependence::new(keys, (0..fields.len()).collect(), is_nullable)
             .with_mode(Dependency::Single)
     });
-    let dependencies = FunctionalDependencies::new(own.into_iter().collect());
+    let dependencies = FunctionalDependencies::new(key_dependency.into_iter().collect());
     aggregate.schema.as_ref().clone().with_functional_dependencies(dependencies)
 }

@@ -36,7 +36,8 @@ pub(crate) fn node_count(expr: &Expr) -> usize {
     count
 }
 
-/// Like [`node_count`] after the optimizer has written `coalesce` as a CASE, which repeats operands.
+/// Like [`node_count`] after the optimizer has written `coalesce` as a CASE, which repeats
+/// operands.
 pub(crate) fn expanded_node_count(expr: &Expr) -> usize {
     let mut count = 0_usize;
     // The closure does not fail.
@@ -66,7 +67,8 @@ pub(crate) fn can_fail(expr: &Expr, schema: &DFSchema) -> bool {
 /// Whether an expression may fail for ordinary values, as a cast from a string does, so that a
 /// statement may rely on a filter to keep them away. An overflow does not count.
 pub(crate) fn may_need_guard(expr: &Expr, schema: &DFSchema) -> bool {
-    let is_number = |operand: &Expr| operand.get_type(schema).is_ok_and(|own| own.is_numeric());
+    let is_number =
+        |operand: &Expr| operand.get_type(schema).is_ok_and(|data_type| data_type.is_numeric());
     let is_harmless = |node: &Expr| match node {
         Expr::AggregateFunction(_) | Expr::WindowFunction(_) | Expr::GroupingSet(_) => true,
         Expr::Like(_) | Expr::Negative(_) | Expr::TryCast(_) | Expr::ScalarSubquery(_) => true,
@@ -149,7 +151,7 @@ pub(crate) fn rejects_null(condition: &Expr, column: &Column, schema: &DFSchema)
 pub(crate) fn propagates_null(expr: &Expr, column: &Column, schema: &DFSchema) -> bool {
     let propagates = |part: &Expr| propagates_null(part, column, schema);
     match expr {
-        Expr::Column(own) => own == column,
+        Expr::Column(other) => other == column,
         Expr::Alias(alias) => propagates(&alias.expr),
         Expr::Cast(cast) => propagates(&cast.expr),
         Expr::Not(operand) | Expr::Negative(operand) => propagates(operand),
@@ -166,7 +168,7 @@ pub(crate) fn propagates_null(expr: &Expr, column: &Column, schema: &DFSchema) -
 fn value_for_null(expr: &Expr, column: &Column, schema: &DFSchema) -> Option<ScalarValue> {
     let has_other_input = |part: &Expr| {
         Ok(match part {
-            Expr::Column(own) => own != column,
+            Expr::Column(other) => other != column,
             Expr::ScalarFunction(call) => call.func.signature().volatility != Volatility::Immutable,
             other => other.is_volatile_node(),
         })

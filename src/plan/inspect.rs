@@ -28,8 +28,9 @@ pub(crate) fn any_node(
         is_found = is_found || is_it(node)?;
         Ok(match node {
             _ if is_found => TreeNodeRecursion::Stop,
-            LogicalPlan::SubqueryAlias(own)
-                if Marker::of(node).is_some() && !visited.insert(Arc::as_ptr(&own.input)) =>
+            LogicalPlan::SubqueryAlias(alias)
+                if Marker::from_plan(node).is_some()
+                    && !visited.insert(Arc::as_ptr(&alias.input)) =>
             {
                 TreeNodeRecursion::Jump
             }
@@ -66,7 +67,7 @@ pub(crate) fn schema_within(plan: &LogicalPlan) -> Result<DFSchemaRef> {
     })
 }
 
-/// Whether an expression holds a query, or a column of the query around its own.
+/// Whether an expression contains a subquery or an outer reference.
 pub(crate) fn contains_subquery(filter: &Expr) -> bool {
     filter
         .exists(|expr| {

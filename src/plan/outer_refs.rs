@@ -1,4 +1,4 @@
-//! Subqueries in a plan, and the columns that they take from the queries around them.
+//! Subqueries in a plan, and their outer references.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::cte_marker::Marker;
 use super::inspect::schema_within;
 use crate::common::traverse::Traverse;
 
-/// A LATERAL query in a FROM, and its name.
+/// A LATERAL subquery in a FROM clause, and its alias.
 pub(crate) fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&TableReference>)> {
     match table {
         LogicalPlan::Subquery(lateral) => Some((&lateral.subquery, None)),
@@ -24,15 +24,15 @@ pub(crate) fn lateral_of(table: &LogicalPlan) -> Option<(&LogicalPlan, Option<&T
     }
 }
 
-/// The columns from outside that a plan names.
+/// The outer columns that a plan refers to.
 pub(crate) fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
-    if Marker::of(plan).is_some() {
+    if Marker::from_plan(plan).is_some() {
         return Ok(Vec::new());
     }
     let mut found: Vec<Column> = Vec::new();
-    let mut add = |given: Column| {
-        if !found.contains(&given) {
-            found.push(given);
+    let mut add = |outer_ref: Column| {
+        if !found.contains(&outer_ref) {
+            found.push(outer_ref);
         }
     };
     for input in plan.inputs() {
@@ -41,19 +41,21 @@ pub(crate) fn outer_columns(plan: &LogicalPlan) -> Result<Vec<Column>> {
     if let LogicalPlan::Join(join) = plan
         && lateral_of(&join.right).is_some()
     {
-        // What stands before a LATERAL query is within the plan.
+        // A LATERAL subquery may refer to the left input, which is within the plan.
         let left = outer_columns(&join.left)?;
-        found.retain(|given| left.contains(given) || !join.left.schema().has_column(given));
+        found.retain(|outer_ref| {
+            left.contains(outer_ref) || !join.left.schema().has_column(outer_ref)
+        });
     }
     let within = schema_within(plan)?;
     plan.apply_expressions(|expr| {
         expr.apply(|part| {
-            if let Expr::OuterReferenceColumn(_, given) = part {
-                found.extend((!found.contains(given)).then(|| given.clone()));
+            if let Expr::OuterReferenceColumn(_, outer_ref) = part {
+                found.extend((!found.contains(outer_ref)).then(|| outer_ref.clone()));
             } else if let Some(subquery) = subquery_of(part) {
-                for given in outer_columns(&subquery.subquery)? {
-                    if !within.has_column(&given) && !found.contains(&given) {
-                        found.push(given);
+                for outer_ref in outer_columns(&subquery.subquery)? {
+                    if !within.has_column(&outer_ref) && !found.contains(&outer_ref) {
+                        found.push(outer_ref);
                     }
                 }
             }

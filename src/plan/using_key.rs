@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 
 use crate::common::units::HIDDEN;
 
-/// What `USING KEY` says about a column. Any other column keeps its latest value.
+/// The role of a column in `USING KEY`. Any other column keeps its latest value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ColumnRole {
     Key,

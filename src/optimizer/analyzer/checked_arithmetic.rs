@@ -51,8 +51,8 @@ fn replace(expr: &Expr, schema: &DFSchema) -> Option<Expr> {
     }
 }
 
-/// How far from zero a BIGINT can be at most, if types and literals say so and no step on the way
-/// leaves [`MAGNITUDE_MAX`].
+/// An upper bound on the absolute value of a BIGINT expression, if its types and literals imply one
+/// and no intermediate result exceeds [`MAGNITUDE_MAX`].
 fn magnitude(expr: &Expr, schema: &DFSchema) -> Option<u64> {
     let known = match expr {
         Expr::Literal(ScalarValue::Int64(Some(value)), _) => value.unsigned_abs(),
@@ -78,7 +78,7 @@ fn magnitude(expr: &Expr, schema: &DFSchema) -> Option<u64> {
     (known <= MAGNITUDE_MAX).then_some(known)
 }
 
-/// Sums of so large numbers stay exact over a thousand million rows.
+/// A sum of a billion numbers of this size does not overflow.
 const MAGNITUDE_MAX: u64 = 1 << 33;
 
 #[cfg(test)]

@@ -42,8 +42,8 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
         && is_list_of(into, DataType::is_integer)
     {
-        let given = inner.get_type(schema)?;
-        if !is_list_of(&given, |item| item.is_floating() || item.is_decimal()) {
+        let source_type = inner.get_type(schema)?;
+        if !is_list_of(&source_type, |item| item.is_floating() || item.is_decimal()) {
             return Ok(Transformed::no(expr));
         }
         let whole = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);

@@ -33,11 +33,11 @@ fn clamp_comparison(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Exp
     }
     let sides = match &mut expr {
         Expr::BinaryExpr(BinaryExpr { left, right, .. }) => {
-            // A DATE beside a literal is compared as it is where that can be.
-            if to_the_microsecond(left, right, schema)
-                || to_the_microsecond(right, left, schema)
-                || beside_now(left, right, schema)
-                || beside_now(right, left, schema)
+            // Where possible, a DATE is compared with a literal without clamping.
+            if compare_with_literal(left, right, schema)
+                || compare_with_literal(right, left, schema)
+                || compare_with_now(left, right, schema)
+                || compare_with_now(right, left, schema)
             {
                 return Ok(Transformed::yes(expr));
             }
@@ -48,40 +48,41 @@ fn clamp_comparison(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Exp
     };
     let mut is_changed = false;
     for side in sides {
-        let Some(bounded) = bounded(side, schema) else { continue };
-        **side = bounded;
+        let Some(clamped) = clamp_operand(side, schema) else { continue };
+        **side = clamped;
         is_changed = true;
     }
     Ok(if is_changed { Transformed::yes(expr) } else { Transformed::no(expr) })
 }
 
-/// A cast to nanoseconds that stops at the last one.
-fn bounded(side: &Expr, schema: &DFSchema) -> Option<Expr> {
-    let (inner, wanted) = nanoseconds_of(side)?;
-    let far = wanted_in(wanted, TimeUnit::Microsecond)?;
+/// Replaces a cast to nanoseconds by one that saturates at the ends of their range.
+fn clamp_operand(side: &Expr, schema: &DFSchema) -> Option<Expr> {
+    let (inner, target) = as_nanosecond_cast(side)?;
+    let micros_type = with_unit(target, TimeUnit::Microsecond)?;
     if let Expr::Literal(value, _) = inner {
-        if value.is_null() || value.cast_to(wanted).is_ok() {
+        if value.is_null() || value.cast_to(target).is_ok() {
             return None;
         }
-        let far = value.cast_to(&far).ok()?;
-        let is_late = far > ScalarValue::from(0_i64).cast_to(&far.data_type()).ok()?;
+        let micros = value.cast_to(&micros_type).ok()?;
+        let is_late = micros > ScalarValue::from(0_i64).cast_to(&micros.data_type()).ok()?;
         let last = if is_late { i64::MAX } else { i64::MIN };
-        return ScalarValue::from(last).cast_to(wanted).ok().map(lit);
+        return ScalarValue::from(last).cast_to(target).ok().map(lit);
     }
     let is_coarse = is_coarse(&inner.get_type(schema).ok()?);
-    is_coarse.then(|| datetime::within_reach().call(vec![cast(inner.clone(), far)]))
+    is_coarse.then(|| datetime::within_reach().call(vec![cast(inner.clone(), micros_type)]))
 }
 
-/// Compares a DATE and a literal by microseconds, if the literal is so many; says whether it did.
-fn to_the_microsecond(side: &mut Expr, other: &mut Expr, schema: &DFSchema) -> bool {
-    let Some((inner, wanted)) = nanoseconds_of(side) else { return false };
-    let Some(far) = wanted_in(wanted, TimeUnit::Microsecond) else { return false };
-    let is_date = inner.get_type(schema).is_ok_and(|given| is_coarse(&given));
+/// Compares a coarser value with a literal in microseconds, if that keeps the literal exact.
+/// Returns whether it did.
+fn compare_with_literal(side: &mut Expr, other: &mut Expr, schema: &DFSchema) -> bool {
+    let Some((inner, target)) = as_nanosecond_cast(side) else { return false };
+    let Some(micros_type) = with_unit(target, TimeUnit::Microsecond) else { return false };
+    let is_date = inner.get_type(schema).is_ok_and(|data_type| is_coarse(&data_type));
     let literal = match &*other {
-        Expr::Literal(value, _) => value.cast_to(wanted).ok(),
-        other => match nanoseconds_of(other) {
+        Expr::Literal(value, _) => value.cast_to(target).ok(),
+        other => match as_nanosecond_cast(other) {
             Some((Expr::Literal(value, _), _)) => {
-                value.cast_to(wanted).or_else(|_| value.cast_to(&far)).ok()
+                value.cast_to(target).or_else(|_| value.cast_to(&micros_type)).ok()
             }
             _ => None,
         },
@@ -90,51 +91,52 @@ fn to_the_microsecond(side: &mut Expr, other: &mut Expr, schema: &DFSchema) -> b
     else {
         return false;
     };
-    let Ok(whole) = literal.cast_to(&far) else { return false };
-    if literal.data_type() != far && whole.cast_to(wanted).ok().as_ref() != Some(&literal) {
+    let Ok(micros) = literal.cast_to(&micros_type) else { return false };
+    if literal.data_type() != micros_type && micros.cast_to(target).ok().as_ref() != Some(&literal)
+    {
         return false;
     }
-    *side = cast(inner.clone(), far);
-    *other = lit(whole);
+    *side = cast(inner.clone(), micros_type);
+    *other = lit(micros);
     true
 }
 
-/// Compares with `now() - INTERVAL '1 day'` by microseconds: then a column stands for itself, and files say what
-/// they hold of it. Nobody knows the nanoseconds of now.
-fn beside_now(side: &mut Expr, other: &mut Expr, schema: &DFSchema) -> bool {
-    let Some((inner, wanted)) = nanoseconds_of(side) else { return false };
-    let Some(far) = wanted_in(wanted, TimeUnit::Microsecond) else { return false };
+/// Compares with `now() - INTERVAL '1 day'` in microseconds, so that the column needs no clamping
+/// and file statistics can prune by it. The nanoseconds of `now()` are not significant.
+fn compare_with_now(side: &mut Expr, other: &mut Expr, schema: &DFSchema) -> bool {
+    let Some((inner, target)) = as_nanosecond_cast(side) else { return false };
+    let Some(micros_type) = with_unit(target, TimeUnit::Microsecond) else { return false };
     let is_now = |expr: &Expr| {
         let is_call = |part: &Expr| {
             Ok(matches!(part, Expr::ScalarFunction(call) if call.func.name() == "now"))
         };
         expr.column_refs().is_empty() && expr.exists(is_call).unwrap_or(false)
     };
-    let is_column = inner.get_type(schema).is_ok_and(|given| is_coarse(&given));
+    let is_column = inner.get_type(schema).is_ok_and(|data_type| is_coarse(&data_type));
     if !is_column || !is_now(other) {
         return false;
     }
     *side = match inner.get_type(schema) {
-        Ok(given) if given == far => inner.clone(),
-        _ => cast(inner.clone(), far.clone()),
+        Ok(data_type) if data_type == micros_type => inner.clone(),
+        _ => cast(inner.clone(), micros_type.clone()),
     };
-    *other = cast(other.clone(), far);
+    *other = cast(other.clone(), micros_type);
     true
 }
 
-/// What is cast to a timestamp in nanoseconds, and its type then.
-fn nanoseconds_of(expr: &Expr) -> Option<(&Expr, &DataType)> {
+/// The operand and the target type of a cast to a timestamp in nanoseconds.
+fn as_nanosecond_cast(expr: &Expr) -> Option<(&Expr, &DataType)> {
     let Expr::Cast(Cast { expr: inner, field }) = expr else { return None };
     matches!(field.data_type(), DataType::Timestamp(TimeUnit::Nanosecond, _))
         .then(|| (inner.as_ref(), field.data_type()))
 }
 
-fn wanted_in(wanted: &DataType, unit: TimeUnit) -> Option<DataType> {
-    let DataType::Timestamp(_, zone) = wanted else { return None };
+fn with_unit(target: &DataType, unit: TimeUnit) -> Option<DataType> {
+    let DataType::Timestamp(_, zone) = target else { return None };
     Some(DataType::Timestamp(unit, zone.clone()))
 }
 
-/// Whether a type reaches further than nanoseconds do.
+/// Whether a temporal type has a wider range than a timestamp in nanoseconds.
 fn is_coarse(data_type: &DataType) -> bool {
     match data_type {
         DataType::Date32 | DataType::Date64 => true,

@@ -28,11 +28,11 @@ fn may_extract_from_duration(expr: &Expr) -> bool {
 }
 
 fn rewrite_extract(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
-    if let Expr::Cast(given) = &expr
+    if let Expr::Cast(cast_expr) = &expr
         && may_extract_from_duration(&expr)
     {
-        return Ok(match given.expr.get_type(schema)? {
-            DataType::Duration(_) => Transformed::yes(as_interval(&given.expr)),
+        return Ok(match cast_expr.expr.get_type(schema)? {
+            DataType::Duration(_) => Transformed::yes(as_interval(&cast_expr.expr)),
             _ => Transformed::no(expr),
         });
     }

@@ -51,13 +51,13 @@ impl AnalyzerRule for RangeFrames {
     }
 }
 
-/// DataFusion rejects RANGE for some key types, even in the default frame. Times and intervals become
-/// numbers. For the others, which have no offsets, GROUPS is the same frame.
+/// DataFusion rejects RANGE for some key types, even in the default frame. TIME values and
+/// intervals become numbers. For the others, which have no offsets, GROUPS is the same frame.
 fn avoid_rejected_keys(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     use DataType::{Duration, Interval, Time32, Time64};
     let LogicalPlan::Window(window) = &plan else { return Ok(Transformed::no(plan)) };
     let schema = window.input.schema().clone();
-    let type_of = |key: &Expr| key.get_type(&schema).map(|own| decoded(&own).clone());
+    let type_of = |key: &Expr| key.get_type(&schema).map(|data_type| decoded(&data_type).clone());
     let is_rejected =
         |key: DataType| key.is_nested() || key.is_binary() || matches!(key, Time32(_));
     with_expressions(plan, |mut expr| {
@@ -92,12 +92,12 @@ fn rewrite_window(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let (schema, mut may_reach_nulls) = (window.input.schema().clone(), false);
     for expr in &window.window_expr {
         let Expr::WindowFunction(call) = expr.clone().unalias_nested().data else { continue };
-        let own: Vec<String> = offsets_of(&call).map(String::from).collect();
-        let ([key], false) = (&call.params.order_by[..], own.is_empty()) else { continue };
+        let call_offsets: Vec<String> = offsets_of(&call).map(String::from).collect();
+        let ([key], false) = (&call.params.order_by[..], call_offsets.is_empty()) else { continue };
         may_reach_nulls |= has_offset_towards_nulls(&call, &schema);
         match offsets.iter_mut().find(|(known, _)| *known == key.expr) {
-            Some((_, all)) => all.extend(own),
-            None => offsets.push((key.expr.clone(), own)),
+            Some((_, all)) => all.extend(call_offsets),
+            None => offsets.push((key.expr.clone(), call_offsets)),
         }
     }
     if offsets.is_empty() {
@@ -105,12 +105,12 @@ fn rewrite_window(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     }
     let mut wider = Vec::new();
     for (key, offsets) in offsets {
-        let own = key.get_type(&schema)?;
-        let to = match own {
+        let key_type = key.get_type(&schema)?;
+        let to = match key_type {
             DataType::Int64 if may_reach_nulls => decimal_for(20, 0, &offsets),
-            _ => key_type_for(&own, &offsets),
+            _ => key_type_for(&key_type, &offsets),
         };
-        wider.extend(to.filter(|to| *to != own).map(|to| (key, to)));
+        wider.extend(to.filter(|to| *to != key_type).map(|to| (key, to)));
     }
     let rewritten = with_expressions(plan, |expr| {
         let Expr::WindowFunction(mut call) = expr else { return Ok(Transformed::no(expr)) };
@@ -162,13 +162,13 @@ fn key_type_for(key: &DataType, offsets: &[String]) -> Option<DataType> {
             let is_days = intervals(offsets)?.iter().all(|by| by.nanoseconds % NANOS_PER_DAY == 0);
             if is_days { None } else { key_type_for(&Timestamp(TimeUnit::Second, None), offsets) }
         }
-        Timestamp(own, zone) => {
+        Timestamp(key_unit, zone) => {
             let offsets = intervals(offsets)?;
             let holds = |unit: &TimeUnit| {
                 offsets.iter().all(|by| i128::from(by.nanoseconds) % nanos_per(*unit) == 0)
             };
             let unit =
-                [*own, TimeUnit::Microsecond, TimeUnit::Nanosecond].into_iter().find(holds)?;
+                [*key_unit, TimeUnit::Microsecond, TimeUnit::Nanosecond].into_iter().find(holds)?;
             Some(Timestamp(unit, zone.clone()))
         }
         Decimal32(precision, scale)

@@ -1,5 +1,6 @@
-//! String casts in SQL format: strings to numbers, times, intervals, lists, structs and maps,
-//! and timestamps and lists to strings. Casts between structs and maps convert their elements alike.
+//! String casts in SQL format: strings to numbers, temporal values, intervals, lists, structs and
+//! maps, and timestamps and lists to strings. Casts between structs and maps convert their elements
+//! alike.
 //!
 //! Arrow writes `2024-01-01T10:00:00`, and cannot parse `2024-01-01 10:00`, `1e3` as an integer, or
 //! `[1, 2]`.
@@ -126,7 +127,7 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
     let Some((inner, target)) = cast_parts(&mut expr) else { return Ok(Transformed::no(expr)) };
     let is_time =
         matches!(target, DataType::Timestamp(..) | DataType::Date32 | DataType::Time64(_));
-    if is_time && let Some(text) = text_of(inner) {
+    if is_time && let Some(text) = string_literal(inner) {
         // The cast stays, because `clamp_timestamps` looks for it.
         let normalized = match target {
             DataType::Timestamp(_, Some(zone)) => {
@@ -139,17 +140,21 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
         *inner = lit(normalized);
         return Ok(Transformed::yes(expr));
     }
-    if (is_time || *target == INTERVAL) && inner.get_type(schema).is_ok_and(|of| is_string(&of)) {
+    if (is_time || *target == INTERVAL)
+        && inner.get_type(schema).is_ok_and(|data_type| is_string(&data_type))
+    {
         return parse(expr);
     }
-    if target.is_string() && inner.get_type(schema).is_ok_and(|of| has_own_format(&of)) {
+    if target.is_string()
+        && inner.get_type(schema).is_ok_and(|data_type| has_own_format(&data_type))
+    {
         *inner = nested_to_string::shown().call(vec![std::mem::take(inner)]);
         return Ok(Transformed::yes(expr));
     }
     Ok(Transformed::no(expr))
 }
 
-fn text_of(expr: &Expr) -> Option<&str> {
+fn string_literal(expr: &Expr) -> Option<&str> {
     let Expr::Literal(value, _) = expr else { return None };
     value.try_as_str().flatten()
 }

@@ -45,10 +45,10 @@ fn may_involve_time_zone(expr: &Expr) -> bool {
 
 fn rewrite_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     Ok(match &expr {
-        Expr::ScalarFunction(call) if call.name() == "age" => by_clocks(expr, schema),
+        Expr::ScalarFunction(call) if call.name() == "age" => rewrite_age(expr, schema),
         Expr::ScalarFunction(call) if reads_local_time(call) => pass_local_time(expr, schema)?,
         Expr::ScalarFunction(call) if is_try_cast(call) => check_range(expr, schema)?,
-        Expr::ScalarFunction(_) => epoch(expr, schema),
+        Expr::ScalarFunction(_) => rewrite_epoch(expr, schema),
         Expr::HigherOrderFunction(call) if call.func.name() == CAUGHT => {
             expr.transform_up(|part| check_range(part, schema))?
         }
@@ -58,7 +58,7 @@ fn rewrite_expr(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         _ if has_right_operand(&expr, schema, DataType::is_numeric) => Transformed::no(expr),
         Expr::BinaryExpr(both) => match (both.left.get_type(schema), both.right.get_type(schema)) {
             (Ok(DataType::Interval(_)), _) | (_, Ok(DataType::Interval(_))) => {
-                later(expr, |operand| zone_of(operand, schema).is_some())
+                add_interval(expr, |operand| zone_of(operand, schema).is_some())
             }
             _ => Transformed::no(expr),
         },
@@ -74,8 +74,8 @@ fn zone_of(expr: &Expr, schema: &DFSchema) -> Option<Arc<str>> {
     }
 }
 
-/// `date_part('epoch', t)`
-fn epoch(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+/// Converts the argument of `date_part('epoch', t)` to UTC.
+fn rewrite_epoch(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     if let Expr::ScalarFunction(call) = &mut expr
         && let [Expr::Literal(part, _), time] = &mut call.args[..]
         && part.try_as_str().flatten().is_some_and(|part| part.eq_ignore_ascii_case("epoch"))
@@ -89,8 +89,8 @@ fn epoch(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     Transformed::no(expr)
 }
 
-/// `age(a, b)`: what clocks show at both times decides.
-fn by_clocks(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
+/// Converts the arguments of `age(a, b)` to local time, because it compares wall-clock times.
+fn rewrite_age(mut expr: Expr, schema: &DFSchema) -> Transformed<Expr> {
     let Expr::ScalarFunction(call) = &mut expr else { return Transformed::no(expr) };
     let mut is_changed = false;
     for time in &mut call.args {
@@ -120,8 +120,9 @@ fn pass_local_time(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr
     Ok(Transformed::no(expr))
 }
 
-/// An instant and an interval. DataFusion knows none a day later if clocks are moved then.
-fn later(expr: Expr, is_instant: impl Fn(&Expr) -> bool) -> Transformed<Expr> {
+/// Replaces the sum of a TIMESTAMPTZ and an interval by our function. DataFusion has no result if
+/// adding days lands on a daylight saving transition.
+fn add_interval(expr: Expr, is_instant: impl Fn(&Expr) -> bool) -> Transformed<Expr> {
     let Expr::BinaryExpr(both) = &expr else { return Transformed::no(expr) };
     let (left, right) = (both.left.as_ref().clone(), both.right.as_ref().clone());
     let args = match (is_instant(&left), is_instant(&right), both.op) {
@@ -153,7 +154,7 @@ fn check_range(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         Expr::TryCast(it) => (it.expr.as_ref(), true),
         Expr::ScalarFunction(call) if is_try_cast(call) => (&call.args[0], true),
         Expr::BinaryExpr(both) if is_interval(&both.left) || is_interval(&both.right) => {
-            return Ok(later(expr, |operand| is_narrow(&type_of(operand))));
+            return Ok(add_interval(expr, |operand| is_narrow(&type_of(operand))));
         }
         _ => return Ok(Transformed::no(expr)),
     };

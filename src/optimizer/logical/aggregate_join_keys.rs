@@ -19,7 +19,7 @@ use crate::optimizer::cardinality::estimate;
 /// Moves the equalities with aggregate results from the keys of joins to their filters.
 ///
 /// # Errors
-/// Those of walking a plan.
+/// When traversing the plan fails.
 pub(crate) fn move_to_filters(plan: LogicalPlan) -> Result<LogicalPlan> {
     plan.transform_up_deep(|mut node| {
         let LogicalPlan::Join(join) = &mut node else { return Ok(Transformed::no(node)) };

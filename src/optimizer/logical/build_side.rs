@@ -1,8 +1,8 @@
 //! Build side selection: the smaller input of each join goes on the left.
 //!
 //! DataFusion decides this from the statistics of physical operators, which assume a fixed
-//! selectivity for most filters and so undo the choices of [`super::join_reorder`]. The planner turns
-//! that off if [`crate::optimizer::cardinality`] can estimate every join.
+//! selectivity for most filters and so undo the choices of [`super::join_reorder`]. The planner
+//! turns that off if [`crate::optimizer::cardinality`] can estimate every join.
 
 use std::sync::Arc;
 
@@ -16,13 +16,13 @@ use crate::optimizer::cardinality::estimate;
 /// The plan with its build sides chosen; `None` if it has no join, or one without an estimate.
 ///
 /// # Errors
-/// Those of building a plan.
+/// When the plan cannot be rebuilt.
 pub(crate) fn choose_build_sides(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
     let (mut has_joins, mut is_complete) = (false, true);
     let chosen = plan.clone().transform_up_deep(|node| {
         let LogicalPlan::Join(join) = &node else { return Ok(Transformed::no(node)) };
         has_joins = true;
-        match (weigh(&join.left), weigh(&join.right)) {
+        match (build_cost(&join.left), build_cost(&join.right)) {
             (Some(left), Some(right)) if left > right && !join.null_aware => {
                 return swap(join).map(Transformed::yes);
             }
@@ -35,7 +35,7 @@ pub(crate) fn choose_build_sides(plan: &LogicalPlan) -> Result<Option<LogicalPla
 }
 
 /// The relative cost of building on an input: the index, and a copy of each column.
-fn weigh(input: &LogicalPlan) -> Option<f64> {
+fn build_cost(input: &LogicalPlan) -> Option<f64> {
     const INDEX_WEIGHT: usize = 4;
     Some(estimate(input)?.row_count * (INDEX_WEIGHT + input.schema().fields().len()) as f64)
 }

@@ -19,7 +19,7 @@ use datafusion::logical_expr::{
 
 use crate::functions::registry::{Property, has_property};
 use crate::optimizer::rule::AggregateRule;
-use crate::plan::builders::{add_column, all_rows, column, projected};
+use crate::plan::builders::{add_column, column, count_star, projected};
 use crate::plan::expr_properties::can_fail;
 use crate::plan::inspect::contains_subquery;
 
@@ -46,19 +46,19 @@ fn replacement(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let searched: Vec<_> = aggregate.aggr_expr.iter().map(with_searched_case).collect();
     let mut found: Vec<_> = searched.iter().map(|it| conditional(it, schema)).collect();
     let mut conditions: HashMap<&Expr, Vec<&Expr>> = HashMap::new();
-    for own in found.iter().flatten() {
-        conditions.entry(own.value).or_default().push(own.condition);
+    for case in found.iter().flatten() {
+        conditions.entry(case.value).or_default().push(case.condition);
     }
     // For one aggregate alone, a CASE is the cheapest way to compute a value.
-    for own in &mut found {
-        own.take_if(|own| is_computed(own.value) && conditions[own.value].len() == 1);
+    for case in &mut found {
+        case.take_if(|case| is_computed(case.value) && conditions[case.value].len() == 1);
     }
     if found.iter().flatten().count() < CASES_MIN {
         return Ok(None);
     }
 
     let (mut input, mut computed) = (Arc::clone(&aggregate.input), HashMap::new());
-    for value in found.iter().flatten().map(|own| own.value).filter(|it| is_computed(it)) {
+    for value in found.iter().flatten().map(|case| case.value).filter(|it| is_computed(it)) {
         let Some(conditions) = conditions.remove(value) else { continue };
         let guarded = match can_fail(value, schema) {
             true => when(any_of(&conditions), value.clone()).end()?,
@@ -69,7 +69,7 @@ fn replacement(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
 
     // Three aggregates of a key replace a count for each of its values.
     let is_pivot_key = |key: &Expr| {
-        let keys = found.iter().flatten().filter_map(|own| equality(own.condition));
+        let keys = found.iter().flatten().filter_map(|case| equality(case.condition));
         keys.filter(|(other, _)| *other == key).nth(CASES_MIN).is_some()
             && key.get_type(schema).is_ok_and(|it| it.is_integer() || it.is_string())
     };
@@ -84,21 +84,23 @@ fn replacement(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let columns = aggregate.schema.columns();
     let (keys, results) = columns.split_at(columns.len() - found.len());
     let mut outputs: Vec<Expr> = keys.iter().cloned().map(Expr::Column).collect();
-    for ((original, own), result) in aggregate.aggr_expr.iter().zip(&found).zip(results) {
-        let mut output = add(match own {
-            Some(own) => own.with_filter(computed.get(own.value).unwrap_or(own.value)),
+    for ((original, case), result) in aggregate.aggr_expr.iter().zip(&found).zip(results) {
+        let mut output = add(match case {
+            Some(case) => case.with_filter(computed.get(case.value).unwrap_or(case.value)),
             None => original.clone().unalias(),
         });
-        if let Some(own) = own.as_ref().filter(|own| own.has_zero) {
+        if let Some(case) = case.as_ref().filter(|case| case.has_zero) {
             // The sum is NULL only if no row takes the ELSE branch.
             let zero = ScalarValue::new_zero(&original.get_type(schema)?)?;
-            let has_others = match equality(own.condition).filter(|it| is_pivot_key(it.0)) {
+            let has_others = match equality(case.condition).filter(|it| is_pivot_key(it.0)) {
                 Some((key, value)) => {
-                    let has_no_nulls = add(count(key.clone())).eq(add(all_rows()));
+                    let has_no_nulls = add(count(key.clone())).eq(add(count_star()));
                     let [low, high] = [min, max].map(|it| add(it(key.clone())).eq(value.clone()));
                     !has_no_nulls.and(low).and(high)
                 }
-                None => add(all_rows().filter(own.condition.clone()).build()?).lt(add(all_rows())),
+                None => {
+                    add(count_star().filter(case.condition.clone()).build()?).lt(add(count_star()))
+                }
             };
             output = when(output.clone().is_null().and(has_others), lit(zero)).otherwise(output)?;
         }

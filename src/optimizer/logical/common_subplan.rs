@@ -19,10 +19,10 @@ use crate::common::traverse::TraverseSubqueries;
 use crate::exec::shared_subplan::column_name;
 use crate::plan::inspect::{any_expr, any_node};
 
-/// More constants than this are kept from what stands above them.
+/// An aggregate with more constant outputs than this is hidden from the operators above it.
 const CONSTANTS_MAX: usize = 64;
 
-/// Whether an aggregate gives so many constants that planning with them would take long.
+/// Whether an aggregate has so many constant outputs that planning would be slow.
 pub(crate) fn is_wide(plan: &LogicalPlan) -> bool {
     matches!(plan, LogicalPlan::Aggregate(aggregate)
         if aggregate.group_expr.is_empty() && aggregate.aggr_expr.len() > CONSTANTS_MAX)
@@ -32,20 +32,20 @@ pub(crate) fn is_wide(plan: &LogicalPlan) -> bool {
 /// include a HAVING clause that all uses have in common.
 ///
 /// # Errors
-/// Those of walking a plan.
+/// When traversing the plan fails.
 pub(crate) fn shared_aggregates(plan: &LogicalPlan) -> Result<Vec<LogicalPlan>> {
     let mut counts: HashMap<LogicalPlan, usize> = HashMap::new();
     let mut is_recursive = false;
     plan.apply_deep(|node| {
         is_recursive |= matches!(node, LogicalPlan::RecursiveQuery(_));
-        if aggregate_of(node).is_some() && !depends_on_its_place(node)? {
+        if aggregate_of(node).is_some() && !copies_may_differ(node)? {
             *counts.entry(node.clone()).or_default() += 1;
         }
         Ok(TreeNodeRecursion::Continue)
     })?;
     let mut found = Vec::new();
     counts.retain(|node, count| *count > 1 || is_wide(node));
-    // What a recursion reads is another table each time.
+    // A recursion reads a different work table in each iteration.
     if is_recursive || counts.is_empty() {
         return Ok(found);
     }
@@ -75,8 +75,8 @@ fn aggregate_of(plan: &LogicalPlan) -> Option<&LogicalPlan> {
     matches!(input, LogicalPlan::Aggregate(_)).then_some(input)
 }
 
-/// Whether a plan gives other rows when it is asked again, or elsewhere.
-pub(super) fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
+/// Whether equal copies of a plan may return different rows.
+pub(super) fn copies_may_differ(plan: &LogicalPlan) -> Result<bool> {
     any_node(plan, |node| {
         // Calls of one table function have one name, whatever their arguments: `range()`.
         let is_call =
@@ -90,7 +90,7 @@ pub(super) fn depends_on_its_place(plan: &LogicalPlan) -> Result<bool> {
 /// Replaces each copy of a subplan by a scan of a table.
 ///
 /// # Errors
-/// Those of building a plan.
+/// When the plan cannot be rebuilt.
 pub(crate) fn replace_with_table(
     plan: LogicalPlan,
     subplan: &LogicalPlan,

@@ -20,7 +20,7 @@ use crate::common::units::STRUCT_FIELD;
 /// Splits the projections that compute a struct or map repeatedly.
 ///
 /// # Errors
-/// Those of walking a plan.
+/// When traversing the plan fails.
 pub(crate) fn compute_once(plan: LogicalPlan) -> Result<LogicalPlan> {
     plan.transform_up_deep(|node| {
         let LogicalPlan::Projection(projection) = &node else { return Ok(Transformed::no(node)) };

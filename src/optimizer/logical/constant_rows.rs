@@ -1,9 +1,9 @@
 //! Constant rows: literals and their casts are evaluated straight to a batch.
 //!
-//! The rules visit every cell of a VALUES list, and have a fixed cost that exceeds the rest of a small
-//! statement. Here the cells of a column that have the same casts are converted together, by the
-//! expression that the analyzer makes of those casts. If anything fails, the plan stays as it is, so
-//! that errors are reported in the usual way.
+//! The rules visit every cell of a VALUES list, and have a fixed cost that exceeds the rest of a
+//! small statement. Here the cells of a column that have the same casts are converted together, by
+//! the expression that the analyzer makes of those casts. If anything fails, the plan stays as it
+//! is, so that errors are reported in the usual way.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -145,8 +145,8 @@ fn evaluate_node(plan: &LogicalPlan, state: &SessionState) -> Option<RecordBatch
             let operands = projection.expr.iter().map(|expr| {
                 let mut casts = Vec::new();
                 let values = match split_casts(expr, &mut |target| casts.push(target)) {
-                    Expr::Column(own) => Arc::clone(
-                        input.column(projection.input.schema().maybe_index_of_column(own)?),
+                    Expr::Column(source) => Arc::clone(
+                        input.column(projection.input.schema().maybe_index_of_column(source)?),
                     ),
                     other => other.as_literal()?.to_array_of_size(input.num_rows()).ok()?,
                 };

@@ -30,7 +30,7 @@ use crate::optimizer::rule::AggregateRule;
 pub(crate) const RULE: AggregateRule =
     AggregateRule { name: "distinct_to_group_by", replacement: split_aggregate };
 
-/// The value that is counted once, as a key.
+/// The name of the DISTINCT argument as a group key.
 const VALUE: &str = "distinct value";
 
 fn split_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
@@ -53,8 +53,8 @@ fn split_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let mut results = Vec::with_capacity(calls.len());
     for call in calls {
         let result = match call.params.distinct {
-            true => steps.of_value(call),
-            false => steps.of_parts(call, aggregate.input.schema())?,
+            true => steps.add_distinct_call(call),
+            false => steps.split_call(call, aggregate.input.schema())?,
         };
         let Some(result) = result else { return Ok(None) };
         results.push(result);
@@ -78,15 +78,15 @@ fn split_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let inner = Aggregate::try_new(Arc::clone(&aggregate.input), keys, parts.collect())?;
     let inner = Arc::new(LogicalPlan::Aggregate(inner));
     let outer = Aggregate::try_new(inner, groups.clone(), steps.totals)?;
-    let given = groups.into_iter().chain(results).zip(aggregate.schema.iter());
-    let given = given.map(|(expr, (relation, field))| {
+    let outputs = groups.into_iter().chain(results).zip(aggregate.schema.iter());
+    let outputs = outputs.map(|(expr, (relation, field))| {
         // A sum of decimal sums has more digits than the operators above were planned for.
         let expr = expr.cast_to(field.data_type(), &outer.schema)?;
         Ok(expr.alias_qualified(relation.cloned(), field.name().as_str()))
     });
-    let given = given.collect::<Result<_>>()?;
+    let outputs = outputs.collect::<Result<_>>()?;
     let outer = Arc::new(LogicalPlan::Aggregate(outer));
-    Ok(Some(LogicalPlan::Projection(Projection::try_new(given, outer)?)))
+    Ok(Some(LogicalPlan::Projection(Projection::try_new(outputs, outer)?)))
 }
 
 /// Applies DataFusion's form of the rule, unless that would change the type of a decimal sum, or
@@ -128,27 +128,27 @@ fn part_name(idx: usize) -> String {
     format!("part {idx}")
 }
 
-/// Aggregates of the groups of both steps.
+/// The aggregate calls of the two steps.
 #[derive(Default)]
 struct Steps {
-    /// Of the keys and the value.
+    /// Those of the first step, which groups by the keys and the DISTINCT argument.
     parts: Vec<Expr>,
-    /// Of the keys.
+    /// Those of the second step, which groups by the keys.
     totals: Vec<Expr>,
 }
 
 impl Steps {
-    /// The aggregate of the value, of which each comes once now.
-    fn of_value(&mut self, call: &AggregateFunction) -> Option<Expr> {
+    /// Adds a DISTINCT call to the second step, whose input has each value only once.
+    fn add_distinct_call(&mut self, call: &AggregateFunction) -> Option<Expr> {
         let mut call = call.clone();
         call.params.distinct = false;
         call.params.args = vec![column(VALUE)];
         Some(self.total(Expr::AggregateFunction(call)))
     }
 
-    /// An aggregate from those of parts of its rows; None if it is not that of its parts.
-    fn of_parts(&mut self, call: &AggregateFunction, input: &DFSchema) -> Result<Option<Expr>> {
-        let given = &call.params.args[0];
+    /// Splits a call without DISTINCT between the two steps; `None` if it cannot be split.
+    fn split_call(&mut self, call: &AggregateFunction, input: &DFSchema) -> Result<Option<Expr>> {
+        let argument = &call.params.args[0];
         let part = || Expr::AggregateFunction(call.clone());
         Ok(Some(match call.func.name() {
             "min" | "max" => {
@@ -157,18 +157,19 @@ impl Steps {
                 self.total(Expr::AggregateFunction(total))
             }
             "count" => self.count(part()),
-            "sum" => match given.get_type(input)? {
+            "sum" => match argument.get_type(input)? {
                 // The parts of a DOUBLE would be rounded, and those of a duration could overflow.
                 found if found.is_floating() || found.is_temporal() => return Ok(None),
                 // A part can be out of range although the total is not.
-                DataType::Int64 if !is_widened(given, input)? => {
-                    let total = self.sum(sum_of(cast(given.clone(), DataType::Decimal128(19, 0))));
+                DataType::Int64 if !is_widened(argument, input)? => {
+                    let total =
+                        self.sum(sum_of(cast(argument.clone(), DataType::Decimal128(19, 0))));
                     sum::narrow_total().call(vec![total])
                 }
                 _ => self.sum(part()),
             },
             "avg" => {
-                let Expr::Cast(number) = given else { return Ok(None) };
+                let Expr::Cast(number) = argument else { return Ok(None) };
                 let wide = match number.expr.get_type(input)? {
                     DataType::Int64 => DataType::Decimal128(19, 0),
                     DataType::UInt64 => DataType::Decimal128(20, 0),
@@ -185,7 +186,7 @@ impl Steps {
     }
 
     fn count(&mut self, part: Expr) -> Expr {
-        // Without keys there is a group without parts.
+        // Without group keys, an empty input still has a result row, whose sum is NULL.
         coalesce(vec![self.sum(part), lit(0_i64)])
     }
 
@@ -207,7 +208,7 @@ impl Steps {
     }
 }
 
-/// Where an expression is among others; it is added if it is not there.
+/// The position of an expression in a list, to which it is appended if it is missing.
 fn position_of(exprs: &mut Vec<Expr>, expr: Expr) -> usize {
     exprs.iter().position(|known| *known == expr).unwrap_or_else(|| {
         exprs.push(expr);

@@ -1,5 +1,5 @@
-//! Eager aggregation (Yan and Larson, VLDB 1995): rows are aggregated by their join keys before they
-//! are joined with the tables that supply the group keys.
+//! Eager aggregation (Yan and Larson, VLDB 1995): rows are aggregated by their join keys before
+//! they are joined with the tables that supply the group keys.
 //!
 //! ```text
 //! SELECT name, address, sum(price) FROM sales JOIN customers USING (id) GROUP BY name, address
@@ -9,8 +9,8 @@
 //! GROUP BY name, address
 //! ```
 //!
-//! Every row is then grouped by an integer, and only one row for each group is joined and grouped by
-//! strings. No key needs to be unique: a state that is joined twice is merged twice. The first
+//! Every row is then grouped by an integer, and only one row for each group is joined and grouped
+//! by strings. No key needs to be unique: a state that is joined twice is merged twice. The first
 //! aggregate also sees rows that the join drops, so its arguments must not be able to fail.
 
 use std::collections::{BTreeSet, HashSet};
@@ -43,7 +43,7 @@ const CACHE_MISS_FACTOR: f64 = 3.0;
 /// Splits the aggregates over inner joins for which that is estimated to pay.
 ///
 /// # Errors
-/// Those of building a plan.
+/// When the plan cannot be rebuilt.
 pub(crate) fn aggregate_before_joins(plan: LogicalPlan) -> Result<LogicalPlan> {
     plan.transform_up_deep(|node| {
         let LogicalPlan::Aggregate(aggregate) = &node else { return Ok(Transformed::no(node)) };
@@ -107,7 +107,7 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
             (true, true) => left.row_count >= right.row_count,
             (is_left, _) => is_left,
         };
-        let (input, own, other) =
+        let (input, input_estimate, other) =
             if is_left { (&join.left, left, right) } else { (&join.right, right, left) };
         path.push(is_left);
         let supplied =
@@ -120,12 +120,17 @@ fn choose_placement(aggregate: &Aggregate) -> Option<Placement> {
             let found = Expr::Column(Column::clone(key)).get_type(input.schema());
             found.is_ok_and(|found| found.is_integer() || found == DataType::Date32)
         };
-        if own.row_count >= ROWS_MIN && !needed.is_empty() && needed.iter().all(is_integral) {
-            let groups = own.group_count(needed.iter().copied());
-            let own_keys = group_keys.iter().copied().filter(|key| needed.contains(key));
-            let original = joined_rows * row_cost(width, joined_groups * own.group_count(own_keys));
-            let first = own.row_count * row_cost(state_count + needed.len() as f64, groups);
-            let share = first / original + groups / own.row_count;
+        if input_estimate.row_count >= ROWS_MIN
+            && !needed.is_empty()
+            && needed.iter().all(is_integral)
+        {
+            let groups = input_estimate.group_count(needed.iter().copied());
+            let input_keys = group_keys.iter().copied().filter(|key| needed.contains(key));
+            let original = joined_rows
+                * row_cost(width, joined_groups * input_estimate.group_count(input_keys));
+            let first =
+                input_estimate.row_count * row_cost(state_count + needed.len() as f64, groups);
+            let share = first / original + groups / input_estimate.row_count;
             if share < least {
                 let keys = needed.iter().copied().cloned().collect();
                 (best, least) = (Some(Placement { path: path.clone(), keys }), share);

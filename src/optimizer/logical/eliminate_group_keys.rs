@@ -41,7 +41,7 @@ fn remove_dependent_keys(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let kept = aggregate.group_expr.iter().filter(|key| !depends(key)).cloned().collect();
     let input = Arc::clone(&aggregate.input);
     let groups = Aggregate::try_new(input, kept, aggregate.aggr_expr.clone())?;
-    let given =
+    let outputs =
         aggregate.schema.iter().enumerate().map(|(idx, (relation, field))| {
             match aggregate.group_expr.get(idx).filter(|key| depends(key)) {
                 Some(key) => {
@@ -51,10 +51,11 @@ fn remove_dependent_keys(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
             }
         });
     let groups = Arc::new(LogicalPlan::Aggregate(groups));
-    Ok(Some(LogicalPlan::Projection(Projection::try_new(given.collect(), groups)?)))
+    Ok(Some(LogicalPlan::Projection(Projection::try_new(outputs.collect(), groups)?)))
 }
 
-/// Whether equal values of a type are the same in every respect: 0.0 and -0.0 are one key, and `1 / x` is not.
+/// Whether equal values of a type are indistinguishable. 0.0 and -0.0 are one group key, but differ
+/// in `1 / x`.
 fn has_one_form(data_type: &DataType) -> bool {
     !data_type.is_floating()
         && !data_type.is_nested()

@@ -19,7 +19,7 @@ use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::common::{Column, Result, ScalarValue};
 use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Projection, Union, lit};
 
-use super::common_subplan::depends_on_its_place;
+use super::common_subplan::copies_may_differ;
 use crate::common::traverse::Traverse;
 use crate::functions::aggregate::partial_state::Decomposed;
 use crate::optimizer::cardinality::estimate;
@@ -35,7 +35,7 @@ const GROUP_ROWS_MIN: f64 = 4.0;
 /// Rewrites the outermost aggregates with grouping sets. Also returns their finest aggregates.
 ///
 /// # Errors
-/// Those of building a plan.
+/// When the plan cannot be rebuilt.
 pub(crate) fn derive_from_finest(plan: LogicalPlan) -> Result<(LogicalPlan, Vec<LogicalPlan>)> {
     let mut shared = Vec::new();
     let plan = plan.transform_down(|node| {
@@ -89,7 +89,7 @@ fn derive(aggregate: &Aggregate) -> Result<Option<(LogicalPlan, LogicalPlan)>> {
     let finest = Arc::new(LogicalPlan::Aggregate(finest));
     // Without enough memory to share it, each set computes it again and must get the same rows.
     let is_limit = |node: &LogicalPlan| Ok(matches!(node, LogicalPlan::Limit(_)));
-    if depends_on_its_place(&finest)? || any_node(&finest, is_limit)? {
+    if copies_may_differ(&finest)? || any_node(&finest, is_limit)? {
         return Ok(None);
     }
     let mut branches = Vec::new();
@@ -110,7 +110,7 @@ fn derive(aggregate: &Aggregate) -> Result<Option<(LogicalPlan, LogicalPlan)>> {
     Ok(is_equivalent.then(|| (LogicalPlan::Projection(derived), Arc::unwrap_or_clone(finest))))
 }
 
-/// The value of [`Aggregate::INTERNAL_GROUPING_ID`] for one of the sets, which tell for each key
+/// The value of [`Aggregate::INTERNAL_GROUPING_ID`] for one of the sets, which specify for each key
 /// whether it is grouped by.
 pub(crate) fn grouping_id(sets: &[Vec<bool>], idx: usize) -> u64 {
     let repetition = sets[..idx].iter().filter(|earlier| **earlier == sets[idx]).count() as u64;
@@ -126,7 +126,7 @@ fn is_worthwhile(input: &LogicalPlan, keys: &[&Expr], sets: &[Vec<bool>]) -> boo
     input.unfiltered >= ROWS_MIN && (has_finest || groups * GROUP_ROWS_MIN <= input.row_count)
 }
 
-/// The rows of one set, which tells for each key whether it is grouped by.
+/// The rows of one set, which specifies for each key whether it is grouped by.
 fn branch(
     original: &Aggregate,
     finest: &Arc<LogicalPlan>,

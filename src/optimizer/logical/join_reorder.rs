@@ -29,13 +29,13 @@ use crate::optimizer::cardinality::{self, Estimate};
 use crate::plan::inspect::any_expr;
 use crate::plan::inspect::contains_subquery;
 
-/// Up to this many inputs all orders are weighed.
+/// Up to this many inputs, all orders are considered.
 const ALL_ORDERS_MAX: usize = 8;
 /// More inputs than this stay in their order.
 const INPUTS_MAX: usize = 60;
 /// A new order must cost less than this share of the old one's.
 const GAIN_MIN: f64 = 0.9;
-/// What a row costs that goes into a hash table, against one that is looked up or given.
+/// The cost of inserting a row into a hash table, relative to probing or emitting one.
 const BUILD_COST: f64 = 2.0;
 /// A build side with this many rows may spill, and then both inputs are written and read.
 const LARGE_BUILD_ROWS: f64 = 1e6;
@@ -65,7 +65,7 @@ impl OptimizerRule for JoinReorder {
 }
 
 fn rewrite(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    if !matches!(&plan, LogicalPlan::Join(_)) || !is_of_tree(&plan) {
+    if !matches!(&plan, LogicalPlan::Join(_)) || !is_tree_node(&plan) {
         let plan = plan.map_children(rewrite)?;
         if !any_expr(&plan.data, |expr| Ok(matches!(expr, Expr::ScalarSubquery(_))))? {
             return Ok(plan);
@@ -83,7 +83,7 @@ fn rewrite(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 
 /// Orders the joins within the inputs of a tree.
 fn rewrite_inputs(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    if !is_of_tree(&plan) {
+    if !is_tree_node(&plan) {
         return rewrite(plan);
     }
     let has_reducer = matches!(&plan, LogicalPlan::Join(join) if join.join_type != JoinType::Inner);
@@ -99,42 +99,42 @@ fn rewrite_inputs(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 /// The tree in a better order, if there is one.
 fn reordered(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
     let mut joins = JoinGraph::default();
-    let shape = joins.take_apart(plan);
-    let Some(weighed) = joins.weigh() else { return Ok(None) };
-    let old = weighed.cost_of(&shape);
-    let new = weighed.best();
+    let shape = joins.flatten_tree(plan);
+    let Some(model) = joins.into_cost_model() else { return Ok(None) };
+    let old = model.cost_of(&shape);
+    let new = model.best();
     // Every order reads each input once, so a large input must not hide a difference.
-    let fixed: f64 = (0..weighed.inputs.len()).map(|idx| weighed.input_order(idx).row_count).sum();
+    let fixed: f64 = (0..model.inputs.len()).map(|idx| model.input_order(idx).row_count).sum();
     let is_better =
         |new: &Order| old.is_none_or(|old| new.cost - fixed < (old.cost - fixed) * GAIN_MIN);
     let Some(new) = new.filter(is_better) else {
         return Ok(None);
     };
     let columns = plan.schema().columns().into_iter().map(Expr::Column);
-    let joined = weighed.plan(&new.shape)?.plan;
+    let joined = model.plan(&new.shape)?.plan;
     LogicalPlanBuilder::from(joined).project(columns)?.build().map(Some)
 }
 
-/// Whether a plan belongs to a tree of joins, and is no input of it.
-fn is_of_tree(plan: &LogicalPlan) -> bool {
+/// Whether a plan is an inner node of a join tree, rather than one of its inputs.
+fn is_tree_node(plan: &LogicalPlan) -> bool {
     match plan {
-        LogicalPlan::Join(join) => is_ordered(join),
-        // Columns that nobody wants are left out again later.
+        LogicalPlan::Join(join) => is_reorderable(join),
+        // A later rule prunes the unused columns again.
         LogicalPlan::Projection(projection) => {
             projection.expr.iter().all(|expr| expr.try_as_col().is_some())
-                && is_of_tree(&projection.input)
+                && is_tree_node(&projection.input)
         }
         LogicalPlan::Filter(filter) => {
             !filter.predicate.is_volatile()
                 && !contains_subquery(&filter.predicate)
-                && is_of_tree(&filter.input)
+                && is_tree_node(&filter.input)
         }
         _ => false,
     }
 }
 
-/// Whether a join can change places with others.
-fn is_ordered(join: &Join) -> bool {
+/// Whether a join can be reordered with others.
+fn is_reorderable(join: &Join) -> bool {
     let is_sound = join.null_equality == NullEquality::NullEqualsNothing;
     let is_volatile = join.filter.as_ref().is_some_and(Expr::is_volatile)
         || join.on.iter().any(|(left, right)| left.is_volatile() || right.is_volatile());
@@ -142,10 +142,10 @@ fn is_ordered(join: &Join) -> bool {
     kind && is_sound && !is_volatile
 }
 
-/// Inputs of a tree of joins as bits.
+/// A bit set of the inputs of a join tree.
 type Set = u64;
 
-/// How a tree of joins is made.
+/// The shape of a join tree.
 #[derive(Debug, Clone)]
 enum JoinTree {
     Input(usize),
@@ -154,38 +154,38 @@ enum JoinTree {
     Reduced(Arc<JoinTree>, usize),
 }
 
-/// A tree of joins, taken apart.
+/// A flattened join tree.
 #[derive(Default)]
 struct JoinGraph {
     inputs: Vec<Arc<LogicalPlan>>,
-    /// Semi and anti joins; their left sides are of no use any more.
+    /// The semi and anti joins. Their left inputs are ignored.
     reducers: Vec<Join>,
     equalities: Vec<(Expr, Expr)>,
     conditions: Vec<Expr>,
 }
 
 impl JoinGraph {
-    fn take_apart(&mut self, plan: &LogicalPlan) -> JoinTree {
+    fn flatten_tree(&mut self, plan: &LogicalPlan) -> JoinTree {
         match plan {
-            LogicalPlan::Join(join) if is_of_tree(plan) => {
-                let left = Arc::new(self.take_apart(&join.left));
+            LogicalPlan::Join(join) if is_tree_node(plan) => {
+                let left = Arc::new(self.flatten_tree(&join.left));
                 if join.join_type != JoinType::Inner {
                     self.reducers.push(join.clone());
                     return JoinTree::Reduced(left, self.reducers.len() - 1);
                 }
-                let right = Arc::new(self.take_apart(&join.right));
+                let right = Arc::new(self.flatten_tree(&join.right));
                 self.equalities.extend(join.on.iter().cloned());
                 if let Some(filter) = &join.filter {
                     self.conditions.extend(split_conjunction_owned(filter.clone()));
                 }
                 JoinTree::Join(left, right)
             }
-            LogicalPlan::Projection(projection) if is_of_tree(plan) => {
-                self.take_apart(&projection.input)
+            LogicalPlan::Projection(projection) if is_tree_node(plan) => {
+                self.flatten_tree(&projection.input)
             }
-            LogicalPlan::Filter(filter) if is_of_tree(plan) => {
+            LogicalPlan::Filter(filter) if is_tree_node(plan) => {
                 self.conditions.extend(split_conjunction_owned(filter.predicate.clone()));
-                self.take_apart(&filter.input)
+                self.flatten_tree(&filter.input)
             }
             other => {
                 self.inputs.push(Arc::new(other.clone()));
@@ -194,8 +194,9 @@ impl JoinGraph {
         }
     }
 
-    /// Estimates all inputs; None if one says nothing, or a column is not of one input.
-    fn weigh(self) -> Option<CostModel> {
+    /// Estimates all inputs; `None` if one has no estimate, or a column does not belong to exactly
+    /// one.
+    fn into_cost_model(self) -> Option<CostModel> {
         if self.inputs.len() + self.reducers.len() > INPUTS_MAX {
             return None;
         }
@@ -207,7 +208,7 @@ impl JoinGraph {
                 }
             }
         }
-        let mut weighed = CostModel {
+        let mut model = CostModel {
             estimates: self
                 .inputs
                 .iter()
@@ -222,40 +223,40 @@ impl JoinGraph {
             reducers: Vec::new(),
         };
         for (left, right) in self.equalities {
-            weighed.equate(left, right)?;
+            model.equate(left, right)?;
         }
         for condition in self.conditions {
-            weighed.conditions.push((weighed.needs(&condition)?, condition));
+            model.conditions.push((model.needs(&condition)?, condition));
         }
         for join in self.reducers {
             let estimate = cardinality::estimate(&join.right)?;
             let mut needs = 0;
             for (left, _) in &join.on {
-                needs |= weighed.needs(left)?;
+                needs |= model.needs(left)?;
             }
-            // What a condition takes from the right side is not of ours.
+            // The columns of the right side do not belong to the join graph.
             for column in join.filter.iter().flat_map(Expr::column_refs) {
                 if !join.right.schema().has_column(column) {
-                    needs |= 1 << weighed.owners.get(column)?;
+                    needs |= 1 << model.owners.get(column)?;
                 }
             }
-            // EXISTS of anything has no place of its own.
+            // An uncorrelated EXISTS depends on no input, so it has no position in the tree.
             if needs == 0 {
                 return None;
             }
-            let share = weighed.share_left(&join, &estimate);
-            weighed.reducers.push(EstimatedReducer {
+            let selectivity = model.reducer_selectivity(&join, &estimate);
+            model.reducers.push(EstimatedReducer {
                 row_count: estimate.row_count,
                 join,
                 needs,
-                share,
+                selectivity,
             });
         }
-        Some(weighed)
+        Some(model)
     }
 }
 
-/// A column with the number of the input that it is of.
+/// A column, with the index of its input.
 type Member = (usize, Column);
 
 /// Columns that are equal in the result, at most one of each input.
@@ -264,23 +265,24 @@ struct EquivalenceClass {
     set: Set,
 }
 
-/// A semi or anti join with what is estimated of it.
+/// A semi or anti join with its estimates.
 struct EstimatedReducer {
     join: Join,
     needs: Set,
     row_count: f64,
-    /// The share of rows that it leaves.
-    share: f64,
+    /// The fraction of the rows that it keeps.
+    selectivity: f64,
 }
 
-/// A tree of joins, taken apart, with all that an order is chosen by.
+/// A flattened join tree with the estimates by which its order is chosen.
 struct CostModel {
     inputs: Vec<Arc<LogicalPlan>>,
     estimates: Vec<Estimate>,
     row_bytes: OnceCell<Vec<f64>>,
     owners: HashMap<Column, usize>,
     classes: Vec<EquivalenceClass>,
-    /// Equalities of lists and of expressions that are not columns, with the inputs that each needs.
+    /// Equalities of lists and of expressions that are not columns, with the inputs that each
+    /// needs.
     edges: Vec<(Set, Expr, Set, Expr)>,
     conditions: Vec<(Set, Expr)>,
     reducers: Vec<EstimatedReducer>,
@@ -322,7 +324,7 @@ impl CostModel {
         match expr {
             Expr::Column(column) => (self.owners.get(column))
                 .and_then(|owner| self.type_of(*owner, column))
-                .is_some_and(|own| own.is_list()),
+                .is_some_and(|data_type| data_type.is_list()),
             Expr::ScalarFunction(call) if call.name() == KeyFunction::Equality.name() => {
                 call.args.iter().all(|arg| self.is_list(arg))
             }
@@ -331,12 +333,12 @@ impl CostModel {
     }
 
     fn equate(&mut self, left: Expr, right: Expr) -> Option<()> {
-        let (of_left, of_right) = (self.needs(&left)?, self.needs(&right)?);
+        let (left_inputs, right_inputs) = (self.needs(&left)?, self.needs(&right)?);
         let columns = left.try_as_col().cloned().zip(right.try_as_col().cloned());
         let Some((one, other)) = columns.filter(|_| !self.is_list(&left)) else {
-            match of_left & of_right == 0 && of_left != 0 && of_right != 0 {
-                true => self.edges.push((of_left, left, of_right, right)),
-                false => self.conditions.push((of_left | of_right, left.eq(right))),
+            match left_inputs & right_inputs == 0 && left_inputs != 0 && right_inputs != 0 {
+                true => self.edges.push((left_inputs, left, right_inputs, right)),
+                false => self.conditions.push((left_inputs | right_inputs, left.eq(right))),
             }
             return Some(());
         };
@@ -344,7 +346,7 @@ impl CostModel {
         let same_type = self.type_of(one_owner, &one)? == self.type_of(other_owner, &other)?;
         let find = |classes: &[EquivalenceClass], owner: usize, column: &Column| {
             classes.iter().position(|class| {
-                class.members.iter().any(|(of, name)| *of == owner && name == column)
+                class.members.iter().any(|(input, name)| *input == owner && name == column)
             })
         };
         let mut take = |owner: usize, column: Column| match find(&self.classes, owner, &column) {
@@ -352,7 +354,7 @@ impl CostModel {
             None => EquivalenceClass { members: vec![(owner, column)], set: 1 << owner },
         };
         let mut class = take(one_owner, one.clone());
-        if class.members.iter().any(|(of, name)| *of == other_owner && *name == other) {
+        if class.members.iter().any(|(input, name)| *input == other_owner && *name == other) {
             self.classes.push(class);
             return Some(());
         }
@@ -360,7 +362,7 @@ impl CostModel {
         // One input's columns are compared in that input, not by joins.
         if class.set & also.set != 0 || !same_type {
             let condition = Expr::Column(one).eq(Expr::Column(other));
-            self.conditions.push((of_left | of_right, condition));
+            self.conditions.push((left_inputs | right_inputs, condition));
             self.classes.extend([class, also].into_iter().filter(|class| class.members.len() > 1));
             return Some(());
         }
@@ -370,16 +372,17 @@ impl CostModel {
         Some(())
     }
 
-    /// The share of rows that a semi or anti join leaves.
-    fn share_left(&self, join: &Join, right: &Estimate) -> f64 {
+    /// The fraction of the rows that a semi or anti join keeps.
+    fn reducer_selectivity(&self, join: &Join, right: &Estimate) -> f64 {
         let pairs: Vec<(&Column, &Column)> = join
             .on
             .iter()
             .filter_map(|(left, right)| Some((left.try_as_col()?, right.try_as_col()?)))
             .collect();
         let owner = pairs.first().and_then(|(left, _)| self.owners.get(*left));
-        let matched =
-            owner.map_or(0.5, |owner| cardinality::matched(&self.estimates[*owner], right, &pairs));
+        let matched = owner.map_or(0.5, |owner| {
+            cardinality::match_fraction(&self.estimates[*owner], right, &pairs)
+        });
         let also = if join.filter.is_some() { 0.9 } else { 1.0 };
         match join.join_type {
             JoinType::LeftSemi => matched * also,
@@ -393,10 +396,11 @@ impl CostModel {
 
     fn input_order(&self, idx: usize) -> Order {
         let set = 1 << idx;
-        let own = self.conditions.iter().filter(|(needs, _)| *needs == set);
-        let share: f64 =
-            own.map(|(_, condition)| cardinality::share(condition, &self.estimates[idx])).product();
-        let row_count = (self.estimates[idx].row_count * share).max(1.0);
+        let local = self.conditions.iter().filter(|(needs, _)| *needs == set);
+        let selectivity: f64 = local
+            .map(|(_, condition)| cardinality::selectivity(condition, &self.estimates[idx]))
+            .product();
+        let row_count = (self.estimates[idx].row_count * selectivity).max(1.0);
         Order { set, shape: Arc::new(JoinTree::Input(idx)), row_count, cost: 0.0 }
     }
 
@@ -405,7 +409,7 @@ impl CostModel {
             || self.edges.iter().any(|(left, _, right, _)| crosses(*left, *right, one, other))
     }
 
-    /// Conditions that can be decided by both together and by neither alone.
+    /// The conditions that need columns of both sets, and of no other input.
     fn conditions_between(&self, one: Set, other: Set) -> impl Iterator<Item = &(Set, Expr)> {
         self.conditions.iter().filter(move |(needs, _)| {
             needs & !(one | other) == 0
@@ -415,7 +419,8 @@ impl CostModel {
         })
     }
 
-    /// Of each class on both sides a column of each, the one with the fewest values.
+    /// For each class that spans both sets, the column with the fewest distinct values from each
+    /// set.
     fn links(&self, one: Set, other: Set) -> Vec<(&Member, &Member)> {
         let pick = |class: &'_ EquivalenceClass, set: Set| -> Option<usize> {
             let count = |idx: &usize| {
@@ -440,13 +445,13 @@ impl CostModel {
         let mut row_count = one.row_count * other.row_count;
         // Links between the same two inputs are one key of several columns.
         let mut keys: BTreeMap<(usize, usize), Vec<(&Column, &Column)>> = BTreeMap::new();
-        for ((left, of_left), (right, of_right)) in links {
-            keys.entry((*left, *right)).or_default().push((of_left, of_right));
+        for ((left, left_column), (right, right_column)) in links {
+            keys.entry((*left, *right)).or_default().push((left_column, right_column));
         }
         for ((left, right), pairs) in keys {
             let (left, right) = (&self.estimates[left], &self.estimates[right]);
-            row_count *=
-                cardinality::joined(left, right, &pairs) / (left.row_count * right.row_count);
+            row_count *= cardinality::join_row_count(left, right, &pairs)
+                / (left.row_count * right.row_count);
         }
         for (_, key, ..) in self
             .edges
@@ -459,7 +464,7 @@ impl CostModel {
         }
         let unknown = Estimate::default();
         for (_, condition) in self.conditions_between(one.set, other.set) {
-            row_count *= cardinality::share(condition, &unknown);
+            row_count *= cardinality::selectivity(condition, &unknown);
         }
         let row_count = row_count.max(1.0);
         let (build, probe) =
@@ -486,15 +491,16 @@ impl CostModel {
             self.inputs.iter().map(|input| cardinality::row_bytes(input)).collect()
         });
         let len_bytes = |order: &Order| {
-            let own = widths.iter().enumerate().filter(|(idx, _)| order.set & 1 << idx != 0);
-            order.row_count * own.map(|(_, width)| width).sum::<f64>()
+            let input_widths =
+                widths.iter().enumerate().filter(|(idx, _)| order.set & 1 << idx != 0);
+            order.row_count * input_widths.map(|(_, width)| width).sum::<f64>()
         };
         (len_bytes(build) + len_bytes(probe)) / BYTES_PER_COST
     }
 
     fn reduced(&self, order: &Order, idx: usize) -> Order {
         let reducer = &self.reducers[idx];
-        let row_count = (order.row_count * reducer.share).max(1.0);
+        let row_count = (order.row_count * reducer.selectivity).max(1.0);
         let (build, probe) =
             (order.row_count.min(reducer.row_count), order.row_count.max(reducer.row_count));
         Order {
@@ -505,7 +511,7 @@ impl CostModel {
         }
     }
 
-    /// What a given shape costs; None if it joins what nothing connects.
+    /// The cost of a given shape; `None` if it has a cross join.
     fn cost_of(&self, shape: &JoinTree) -> Option<Order> {
         match shape {
             JoinTree::Input(idx) => Some(self.input_order(*idx)),
@@ -519,12 +525,12 @@ impl CostModel {
 
     fn best(&self) -> Option<Order> {
         match self.inputs.len() + self.reducers.len() {
-            count if count <= ALL_ORDERS_MAX => self.best_of_all(count),
+            count if count <= ALL_ORDERS_MAX => self.best_by_subsets(count),
             _ => self.greedy(),
         }
     }
 
-    fn best_of_all(&self, count: usize) -> Option<Order> {
+    fn best_by_subsets(&self, count: usize) -> Option<Order> {
         let mut best: Vec<Option<Order>> = vec![None; 1 << count];
         for set in 1..best.len() as Set {
             let mut least: Option<Order> = (set.count_ones() == 1
@@ -557,7 +563,7 @@ impl CostModel {
         best.pop().flatten()
     }
 
-    /// Joins those two next that give the fewest rows.
+    /// Repeatedly joins the two inputs with the smallest result.
     fn greedy(&self) -> Option<Order> {
         let mut orders: Vec<Order> =
             (0..self.inputs.len()).map(|idx| self.input_order(idx)).collect();
@@ -567,7 +573,7 @@ impl CostModel {
             if let Some(at) = waiting.iter().position(|idx| {
                 let reducer = &self.reducers[*idx];
                 let ready = orders.iter().any(|order| reducer.needs & !order.set == 0);
-                ready && (reducer.share < 0.5 || orders.len() == 1)
+                ready && (reducer.selectivity < 0.5 || orders.len() == 1)
             }) {
                 let idx = waiting.swap_remove(at);
                 let needs = self.reducers[idx].needs;
@@ -603,11 +609,12 @@ impl CostModel {
         match shape {
             JoinTree::Input(idx) => {
                 let set = 1 << idx;
-                let own = self.conditions.iter().filter(|(needs, _)| *needs == set);
-                let plan = match conjunction(own.map(|(_, condition)| condition.clone())) {
-                    Some(own) => {
-                        LogicalPlan::Filter(Filter::try_new(own, Arc::clone(&self.inputs[*idx]))?)
-                    }
+                let local = self.conditions.iter().filter(|(needs, _)| *needs == set);
+                let plan = match conjunction(local.map(|(_, condition)| condition.clone())) {
+                    Some(predicate) => LogicalPlan::Filter(Filter::try_new(
+                        predicate,
+                        Arc::clone(&self.inputs[*idx]),
+                    )?),
                     None => self.inputs[*idx].as_ref().clone(),
                 };
                 Ok(Built { plan, set })
@@ -635,25 +642,27 @@ impl CostModel {
                         (Expr::Column(left.clone()), Expr::Column(right.clone()))
                     })
                     .collect();
-                for (of_one, one, of_other, other) in &self.edges {
-                    if of_one & !left.set == 0 && of_other & !right.set == 0 {
+                for (one_inputs, one, other_inputs, other) in &self.edges {
+                    if one_inputs & !left.set == 0 && other_inputs & !right.set == 0 {
                         on.push((one.clone(), other.clone()));
-                    } else if of_one & !right.set == 0 && of_other & !left.set == 0 {
+                    } else if one_inputs & !right.set == 0 && other_inputs & !left.set == 0 {
                         on.push((other.clone(), one.clone()));
                     }
                 }
                 let between = self.conditions_between(left.set, right.set);
                 let mut filters: Vec<Expr> =
                     between.map(|(_, condition)| condition.clone()).collect();
-                // Equalities whose sides only both together can tell.
-                filters.extend(self.edges.iter().filter_map(|(of_one, one, of_other, other)| {
-                    let all = of_one | of_other;
-                    let is_here = all & !(left.set | right.set) == 0
-                        && all & !left.set != 0
-                        && all & !right.set != 0
-                        && !crosses(*of_one, *of_other, left.set, right.set);
-                    is_here.then(|| one.clone().eq(other.clone()))
-                }));
+                // Equalities with an operand that needs columns of both inputs cannot be join keys.
+                filters.extend(self.edges.iter().filter_map(
+                    |(one_inputs, one, other_inputs, other)| {
+                        let all = one_inputs | other_inputs;
+                        let is_here = all & !(left.set | right.set) == 0
+                            && all & !left.set != 0
+                            && all & !right.set != 0
+                            && !crosses(*one_inputs, *other_inputs, left.set, right.set);
+                        is_here.then(|| one.clone().eq(other.clone()))
+                    },
+                ));
                 let set = left.set | right.set;
                 let joined = Join::try_new(
                     Arc::new(left.plan),

@@ -89,7 +89,7 @@ fn ordered_list<'a>(expr: &'a Expr, input: &DFSchema) -> Option<&'a AggregateFun
     is_supported.then_some(call)
 }
 
-/// How many items at the start of a list the expressions read; None if they may read others.
+/// How many items at the start of a list the expressions read; `None` if they may read others.
 fn items_read(exprs: &[Expr], list: &Column) -> Result<Option<i64>> {
     let (mut last, mut reads_all) = (None, false);
     for expr in exprs {
@@ -124,5 +124,5 @@ fn last_position(expr: &Expr, list: &Column) -> Option<i64> {
 }
 
 fn is_column(expr: &Expr, column: &Column) -> bool {
-    matches!(expr, Expr::Column(own) if own.name == column.name)
+    matches!(expr, Expr::Column(other) if other.name == column.name)
 }

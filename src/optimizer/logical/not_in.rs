@@ -4,7 +4,8 @@
 //! can be applied by a filter instead, at the price of running the subquery twice:
 //!
 //! ```text
-//! x NOT IN (S)  =  NOT EXISTS (S WHERE y = x) AND (S is empty OR (S has no NULL AND x IS NOT NULL))
+//! x NOT IN (S)  =  NOT EXISTS (S WHERE y = x)
+//!                  AND (S is empty OR (S has no NULL AND x IS NOT NULL))
 //! ```
 
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use datafusion::logical_expr::{
     Expr, Filter, Join, JoinType, LogicalPlan, LogicalPlanBuilder, cast, lit, scalar_subquery, when,
 };
 
-use super::common_subplan::depends_on_its_place;
+use super::common_subplan::copies_may_differ;
 use crate::common::traverse::TraverseSubqueries;
 use crate::optimizer::cardinality::estimate;
 
@@ -29,10 +30,10 @@ const RATIO_MIN: f64 = 4.0;
 /// Replaces null-aware anti joins where that pays.
 ///
 /// # Errors
-/// Those of building a plan.
+/// When the plan cannot be rebuilt.
 pub(crate) fn use_plain_anti_joins(plan: LogicalPlan) -> Result<LogicalPlan> {
     plan.transform_up_deep(|node| match node {
-        LogicalPlan::Join(join) if is_worthwhile(&join) && !depends_on_its_place(&join.right)? => {
+        LogicalPlan::Join(join) if is_worthwhile(&join) && !copies_may_differ(&join.right)? => {
             rewrite(join).map(Transformed::yes)
         }
         other => Ok(Transformed::no(other)),

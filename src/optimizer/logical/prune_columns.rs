@@ -2,8 +2,8 @@
 //!
 //! DataFusion prunes with its last rule, so the analyzer and a whole pass of the optimizer would
 //! build, hash and search schemas with every column of every table. This pass only saves that work.
-//! It compares names without their tables and keeps every computed column, whose errors the analyzer
-//! must still report; DataFusion's rule removes the rest.
+//! It compares names without their tables and keeps every computed column, whose errors the
+//! analyzer must still report; DataFusion's rule removes the rest.
 
 use std::collections::HashSet;
 
@@ -36,7 +36,7 @@ struct Pruner {
 }
 
 impl Pruner {
-    /// `used` has at least the names that the nodes above use; `None` stands for all columns.
+    /// `used` has at least the names that the nodes above use; `None` means all columns.
     fn prune(
         &self,
         plan: LogicalPlan,
@@ -54,9 +54,9 @@ impl Pruner {
             plan =
                 keep_columns(plan, |name| used.contains(name) || self.correlated.contains(name))?;
         }
-        let mut own = Names::new();
+        let mut node_names = Names::new();
         let mut used = match &plan {
-            LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) => Some(&mut own),
+            LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) => Some(&mut node_names),
             LogicalPlan::Filter(_)
             | LogicalPlan::Join(_)
             | LogicalPlan::Limit(_)

@@ -1,8 +1,8 @@
 //! Makes all columns of a recursive CTE nullable.
 //!
 //! Its schema is derived before rules rewrite its terms. If a column of a term is nullable after
-//! that, as with a cast of `row_number()`, the operator would reject it. The rule runs last, because
-//! other rules recompute the schema.
+//! that, as with a cast of `row_number()`, the operator would reject it. The rule runs last,
+//! because other rules recompute the schema.
 
 use std::sync::Arc;
 

@@ -30,7 +30,7 @@ type Match = (Expr, Expr);
 /// Merges the calls in each projection and aggregate of an optimized plan.
 ///
 /// # Errors
-/// Those of building a plan.
+/// When the plan cannot be rebuilt.
 pub(crate) fn extract_together(plan: LogicalPlan) -> Result<LogicalPlan> {
     plan.transform_down_deep(use_columns)
         .data()?
@@ -68,10 +68,10 @@ fn replace_extraction(expr: Expr, values: &HashMap<(Match, i64), Expr>) -> Trans
 fn merge_calls(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let mut matches: Vec<(Match, BTreeSet<i64>)> = Vec::new();
     let mut add = |expr: &Expr, is_new_allowed: bool| {
-        if let Some((own, group)) = extraction(expr) {
-            match matches.iter_mut().find(|(known, _)| *known == own) {
+        if let Some((found, group)) = extraction(expr) {
+            match matches.iter_mut().find(|(known, _)| *known == found) {
                 Some((_, groups)) => drop(groups.insert(group)),
-                None if is_new_allowed => matches.push((own, BTreeSet::from([group]))),
+                None if is_new_allowed => matches.push((found, BTreeSet::from([group]))),
                 None => {}
             }
         }
@@ -90,28 +90,31 @@ fn merge_calls(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
         return Ok(Transformed::no(node));
     }
     let is_merged = |expr: &Expr| {
-        Ok(extraction(expr).is_some_and(|(own, _)| matches.iter().any(|(known, _)| *known == own)))
+        Ok(extraction(expr)
+            .is_some_and(|(found, _)| matches.iter().any(|(known, _)| *known == found)))
     };
     // The conditions from the first one that needs a group are evaluated above the struct.
     let (mut input, mut later) = (node.inputs()[0].clone(), Vec::new());
     if let Some(below) = below {
         let mut earlier = split_conjunction_owned(below.predicate);
-        if let Some(idx) = earlier.iter().position(|own| own.exists(is_merged).unwrap_or(false)) {
+        if let Some(idx) =
+            earlier.iter().position(|condition| condition.exists(is_merged).unwrap_or(false))
+        {
             later = earlier.split_off(idx);
             input = filter(Arc::unwrap_or_clone(below.input), earlier)?;
         }
     }
     let (mut input, mut fields) = (Arc::new(input), HashMap::new());
-    for (own, groups) in &matches {
-        let call = regexp_extract::call_groups(own.0.clone(), own.1.clone(), groups);
+    for (found, groups) in &matches {
+        let call = regexp_extract::call_groups(found.0.clone(), found.1.clone(), groups);
         let record = add_column(&mut input, bound_calls(call)?.data)?;
         for (position, group) in groups.iter().enumerate() {
             let field = get_field(record.clone(), regexp_extract::field_name(position));
-            fields.insert((own.clone(), *group), field);
+            fields.insert((found.clone(), *group), field);
         }
     }
     let use_fields = |expr: Expr| Ok(replace_extraction(expr, &fields));
-    let later = later.into_iter().map(|own| own.transform_up(use_fields).data());
+    let later = later.into_iter().map(|condition| condition.transform_up(use_fields).data());
     let mut input = Some(filter(Arc::unwrap_or_clone(input), later.collect::<Result<_>>()?)?);
     let node = node.map_children(|old| Ok(Transformed::yes(input.take().unwrap_or(old))))?;
     node.transform_data(|node| with_expressions(node, use_fields))
@@ -120,9 +123,11 @@ fn merge_calls(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 /// The filter that is the input of a node, apart from a choice of columns.
 fn filter_below(node: &LogicalPlan) -> Option<&Filter> {
     match node.inputs().first()? {
-        LogicalPlan::Filter(own) => Some(own).filter(|own| !contains_subquery(&own.predicate)),
-        input @ LogicalPlan::Projection(own)
-            if own.expr.iter().all(|it| it.try_as_col().is_some()) =>
+        LogicalPlan::Filter(filter) => {
+            Some(filter).filter(|filter| !contains_subquery(&filter.predicate))
+        }
+        input @ LogicalPlan::Projection(projection)
+            if projection.expr.iter().all(|it| it.try_as_col().is_some()) =>
         {
             filter_below(input)
         }

@@ -22,7 +22,7 @@ use crate::plan::builders::{column, projected};
 /// Merges the quantiles in each aggregate of an optimized plan.
 ///
 /// # Errors
-/// Those of building a plan.
+/// When the plan cannot be rebuilt.
 pub(crate) fn select_together(plan: LogicalPlan) -> Result<LogicalPlan> {
     plan.transform_up_deep(|node| {
         let LogicalPlan::Aggregate(aggregate) = &node else { return Ok(Transformed::no(node)) };
@@ -35,8 +35,8 @@ fn merge_calls(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let schema = aggregate.input.schema();
     let mut found = Vec::from_iter(aggregate.aggr_expr.iter().map(|it| quantile(it, schema)));
     let values = Vec::from_iter(found.iter().flatten().map(|(value, _)| *value));
-    for own in &mut found {
-        own.take_if(|(value, _)| values.iter().filter(|other| *other == value).count() == 1);
+    for candidate in &mut found {
+        candidate.take_if(|(value, _)| values.iter().filter(|other| *other == value).count() == 1);
     }
     if found.iter().all(Option::is_none) {
         return Ok(None);
@@ -46,8 +46,8 @@ fn merge_calls(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
     let mut outputs = Vec::from_iter(keys.iter().cloned().map(Expr::Column));
     // The arguments of each merged call: a value and its fractions.
     let (mut calls, mut merged) = (Vec::new(), Vec::<Vec<Expr>>::new());
-    for ((call, own), result) in aggregate.aggr_expr.iter().zip(found).zip(results) {
-        let Some((value, fraction)) = own else {
+    for ((call, candidate), result) in aggregate.aggr_expr.iter().zip(found).zip(results) {
+        let Some((value, fraction)) = candidate else {
             calls.push(call.clone());
             outputs.push(Expr::Column(result.clone()));
             continue;

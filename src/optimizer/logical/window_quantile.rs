@@ -123,10 +123,10 @@ fn add_call(
             let (mut calls, index) =
                 (window.window_expr.clone(), window.schema.index_of_column(list)?);
             let input = match index.checked_sub(window.input.schema().fields().len()) {
-                Some(own) => {
+                Some(list_idx) => {
                     let is_flat = matches!(window.schema.field(index).data_type(), DataType::List(item)
                         if item.data_type().is_primitive() || item.data_type().is_string());
-                    let Some(call) = quantile_call(&calls[own], fraction).filter(|_| is_flat)
+                    let Some(call) = quantile_call(&calls[list_idx], fraction).filter(|_| is_flat)
                     else {
                         return Ok(None);
                     };

@@ -22,7 +22,7 @@ use crate::optimizer::tree::{Plan, replace_operators};
 /// Divides the row groups of the scans whose tasks call expensive functions.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn divide_for_expensive_calls(plan: Plan) -> Result<Plan> {
     replace_operators(plan, |node| match is_expensive(node)? {
         true => divide(node),

@@ -69,9 +69,9 @@ fn rewrite(plan: &Plan, needs_order: bool) -> Result<Plan> {
 fn replace_window(window: Window, input: &Plan, needs_order: bool) -> Result<Plan> {
     let depends_on_input_order = window.depends_on_input_order();
     let sort = as_sort(input);
-    let own_sort =
+    let input_sort =
         sort.and_then(|(keys, unsorted)| Some((partition_order(&window, keys, input)?, unsorted)));
-    let (order, input) = match (own_sort, needs_order) {
+    let (order, input) = match (input_sort, needs_order) {
         (Some((keys, unsorted)), true) => {
             (OutputOrder::Sorted(keys), rewrite(unsorted, depends_on_input_order)?)
         }

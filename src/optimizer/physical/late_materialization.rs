@@ -31,17 +31,18 @@ use crate::exec::{Expr, column_indices, remap_columns, substitute_columns};
 use crate::formats::parquet::compressed_len;
 use crate::optimizer::rule::OperatorRule;
 
-/// More rows than this lie in so many pages that nothing is spared.
+/// More rows than this lie in so many pages that nothing is saved.
 const COUNT_MAX: usize = 256;
-/// Other columns must be at least so long, in all files as far as the first one tells, ...
+/// The deferred columns must have at least this size in all files, estimated from the first, ...
 const REST_LEN_MIN_BYTES: u64 = 1 << 20;
-/// ... and as many times as long as those that decide.
+/// ... and be this many times as large as the sort and filter columns.
 const REST_SHARE_MIN: u64 = 2;
-/// Where a row is.
+/// The columns that identify a row.
 const FILE: &str = "swath_file";
 const ROW: &str = "swath_row";
 
-/// The rule; it comes before exchanges are put in, and before a top-n tells its bound to the scan.
+/// The rule. It runs before exchanges are inserted, and before the dynamic filter of a top-N is
+/// pushed into the scan.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "late_materialization", replacement };
 
 fn replacement(
@@ -49,12 +50,12 @@ fn replacement(
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     match plan.downcast_ref::<SortExec>() {
-        Some(sort) if sort.fetch().is_some_and(|count| count <= COUNT_MAX) => late(sort),
+        Some(sort) if sort.fetch().is_some_and(|count| count <= COUNT_MAX) => defer_columns(sort),
         _ => Ok(None),
     }
 }
 
-/// What stands between a top-n and its scan, over the columns that the scan gives.
+/// The filters and projections between a top-N and its scan, over the output columns of the scan.
 struct Chain<'a> {
     scan: &'a FileScanConfig,
     source: &'a ParquetSource,
@@ -63,10 +64,10 @@ struct Chain<'a> {
 }
 
 impl<'a> Chain<'a> {
-    /// None if it is something else than filters and columns of one scan.
-    fn of(plan: &'a Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
+    /// `None` unless the plan only filters and projects one Parquet scan.
+    fn from_plan(plan: &'a Arc<dyn ExecutionPlan>) -> Result<Option<Self>> {
         if let Some(filter) = plan.downcast_ref::<FilterExec>() {
-            let Some(mut chain) = Chain::of(filter.input())? else { return Ok(None) };
+            let Some(mut chain) = Chain::from_plan(filter.input())? else { return Ok(None) };
             if filter.fetch().is_some() {
                 return Ok(None);
             }
@@ -77,7 +78,7 @@ impl<'a> Chain<'a> {
             return Ok(Some(chain));
         }
         if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
-            let Some(mut chain) = Chain::of(projection.input())? else { return Ok(None) };
+            let Some(mut chain) = Chain::from_plan(projection.input())? else { return Ok(None) };
             let columns = projection
                 .expr()
                 .iter()
@@ -100,26 +101,26 @@ impl<'a> Chain<'a> {
     }
 }
 
-fn late(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-    let Some(chain) = Chain::of(sort.input())? else { return Ok(None) };
+fn defer_columns(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+    let Some(chain) = Chain::from_plan(sort.input())? else { return Ok(None) };
     let keys = sort.expr().iter().map(|key| substitute_columns(&key.expr, &chain.columns));
     let keys = keys.collect::<Result<Vec<Expr>>>()?;
     let all = chain.filters.iter().chain(&keys).chain(&chain.columns);
     if all.clone().any(is_volatile) {
         return Ok(None);
     }
-    let deciding = column_indices(chain.filters.iter().chain(&keys));
-    let given = column_indices(&chain.columns);
-    if !spares_decoding(&chain, &deciding, &given) {
+    let early = column_indices(chain.filters.iter().chain(&keys));
+    let output = column_indices(&chain.columns);
+    if !saves_decoding(&chain, &early, &output) {
         return Ok(None);
     }
-    let Some((files, groups)) = numbered(chain.scan) else { return Ok(None) };
-    // The rows that are first.
-    let narrow = scan_of(&chain, &deciding, true)?.map(|builder| builder.with_file_groups(groups));
+    let Some((files, groups)) = number_files(chain.scan) else { return Ok(None) };
+    // The first scan finds the top rows.
+    let narrow = build_scan(&chain, &early, true)?.map(|builder| builder.with_file_groups(groups));
     let Some(narrow) = narrow else { return Ok(None) };
     let mut plan: Arc<dyn ExecutionPlan> = DataSourceExec::from_data_source(narrow.build());
     if !chain.filters.is_empty() {
-        let filters = chain.filters.iter().map(|filter| remap_columns(filter, &deciding));
+        let filters = chain.filters.iter().map(|filter| remap_columns(filter, &early));
         let filters = filters.collect::<Result<Vec<Expr>>>()?;
         plan = Arc::new(FilterExec::try_new(conjunction(filters), plan)?);
     }
@@ -128,18 +129,18 @@ fn late(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     for (nth, (key, sorted)) in keys.iter().zip(sort.expr().iter()).enumerate() {
         let alias = format!("swath_key_{nth}");
         order.push(PhysicalSortExpr::new(Arc::new(Column::new(&alias, nth)), sorted.options));
-        columns.push(ProjectionExpr { expr: remap_columns(key, &deciding)?, alias });
+        columns.push(ProjectionExpr { expr: remap_columns(key, &early)?, alias });
     }
     for (nth, name) in [FILE, ROW].into_iter().enumerate() {
-        let expr = Arc::new(Column::new(name, deciding.len() + nth));
+        let expr = Arc::new(Column::new(name, early.len() + nth));
         columns.push(ProjectionExpr { expr, alias: name.to_string() });
     }
     let Some(order) = LexOrdering::new(order) else { return Ok(None) };
-    let named = ProjectionExec::try_new(columns, plan)?;
-    let first = SortExec::new(order.clone(), Arc::new(named)).with_fetch(sort.fetch());
-    // The columns of these.
-    let Some(wide) = scan_of(&chain, &given, false)? else { return Ok(None) };
-    let columns = chain.columns.iter().map(|column| remap_columns(column, &given));
+    let keyed = ProjectionExec::try_new(columns, plan)?;
+    let first = SortExec::new(order.clone(), Arc::new(keyed)).with_fetch(sort.fetch());
+    // The second scan reads their output columns.
+    let Some(wide) = build_scan(&chain, &output, false)? else { return Ok(None) };
+    let columns = chain.columns.iter().map(|column| remap_columns(column, &output));
     let late = LateColumns {
         scan: wide.with_file_groups(Vec::new()).build(),
         files,
@@ -150,25 +151,26 @@ fn late(sort: &SortExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     Ok(Some(Arc::new(LateMaterializationExec::new(Arc::new(first), order, Arc::new(late)))))
 }
 
-/// Whether the columns that do not decide are long.
-fn spares_decoding(chain: &Chain<'_>, deciding: &[usize], given: &[usize]) -> bool {
+/// Whether the columns that are not needed to sort or filter are large enough to defer.
+fn saves_decoding(chain: &Chain<'_>, early: &[usize], output: &[usize]) -> bool {
     let Some(projection) = chain.source.projection() else { return false };
     let read = |indices: &[usize]| -> Vec<String> {
         let exprs = indices.iter().filter_map(|idx| projection.iter().nth(*idx));
         let columns = exprs.flat_map(|column| collect_columns(&column.expr));
         columns.map(|column| column.name().to_string()).collect()
     };
-    let (deciding, given) = (read(deciding), read(given));
+    let (early, output) = (read(early), read(output));
     let Some(layout) = first_layout(chain.scan) else { return false };
     let file_count = chain.scan.file_groups.iter().map(FileGroup::len).sum::<usize>() as u64;
-    let rest = given.iter().filter(|name| !deciding.contains(name));
+    let rest = output.iter().filter(|name| !early.contains(name));
     let rest_len = compressed_len(&layout.metadata, rest) * file_count;
-    let deciding_len = compressed_len(&layout.metadata, &deciding) * file_count;
-    rest_len >= REST_LEN_MIN_BYTES.max(deciding_len * REST_SHARE_MIN)
+    let early_len = compressed_len(&layout.metadata, &early) * file_count;
+    rest_len >= REST_LEN_MIN_BYTES.max(early_len * REST_SHARE_MIN)
 }
 
-/// The files of a scan, each with its number as one more value, and the same in their groups.
-fn numbered(scan: &FileScanConfig) -> Option<(Vec<PartitionedFile>, Vec<FileGroup>)> {
+/// The files of a scan, each with its index as an additional partition value: as a list, and in
+/// their groups.
+fn number_files(scan: &FileScanConfig) -> Option<(Vec<PartitionedFile>, Vec<FileGroup>)> {
     let mut files = Vec::new();
     let groups = scan.file_groups.iter().map(|group| {
         let group = group.files().iter().map(|file| {
@@ -188,8 +190,8 @@ fn numbered(scan: &FileScanConfig) -> Option<(Vec<PartitionedFile>, Vec<FileGrou
     Some((files, groups))
 }
 
-/// A scan of some of the columns that another one gives, and of where each row is.
-fn scan_of(
+/// A scan of some output columns of the original one, plus the file index and row number.
+fn build_scan(
     chain: &Chain<'_>,
     columns: &[usize],
     is_filtered: bool,

@@ -12,7 +12,8 @@ use datafusion::physical_plan::projection::{ProjectionExec, ProjectionExpr};
 use crate::exec::expr::accelerate;
 use crate::optimizer::rule::OperatorRule;
 
-/// The rule; it comes last, as others look into expressions. (Groups see to their own.)
+/// The rule. It runs last, because other rules inspect expressions. Aggregates accelerate their
+/// own.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "memoize_expr", replacement };
 
 fn replacement(

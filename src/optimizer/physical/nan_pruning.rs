@@ -28,48 +28,48 @@ fn replacement(
     plan: &Arc<dyn ExecutionPlan>,
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
-    Ok(plan.downcast_ref::<DataSourceExec>().and_then(relaxing))
+    Ok(plan.downcast_ref::<DataSourceExec>().and_then(relax_scan))
 }
 
-fn relaxing(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>> {
+fn relax_scan(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>> {
     let (config, source) = scan.downcast_to_file_source::<ParquetSource>()?;
-    let relaxed = relaxed(&source.filter()?)?;
+    let relaxed = relax_filter(&source.filter()?)?;
     let source = Arc::new(source.with_predicate(relaxed));
     let config = FileScanConfigBuilder::from(config.clone()).with_source(source).build();
     Some(DataSourceExec::from_data_source(config))
 }
 
-/// A filter that holds wherever `filter` does, and knows more of the file's columns; None if there is
-/// nothing to change.
-fn relaxed(filter: &Arc<dyn PhysicalExpr>) -> Option<Arc<dyn PhysicalExpr>> {
+/// A filter that holds wherever `filter` does, and compares stored columns directly; `None` if
+/// there is nothing to change.
+fn relax_filter(filter: &Arc<dyn PhysicalExpr>) -> Option<Arc<dyn PhysicalExpr>> {
     let binary = filter.downcast_ref::<PhysicalBinaryExpr>()?;
     let (left, right, op) = (binary.left(), binary.right(), *binary.op());
     let with = |left: &Arc<dyn PhysicalExpr>, right: &Arc<dyn PhysicalExpr>| {
         Arc::new(PhysicalBinaryExpr::new(Arc::clone(left), op, Arc::clone(right)))
     };
     match op {
-        Operator::And | Operator::Or => match (relaxed(left), relaxed(right)) {
+        Operator::And | Operator::Or => match (relax_filter(left), relax_filter(right)) {
             (None, None) => None,
             (new_left, new_right) => {
                 Some(with(new_left.as_ref().unwrap_or(left), new_right.as_ref().unwrap_or(right)))
             }
         },
         Operator::Lt | Operator::LtEq | Operator::Eq if is_number(right) => {
-            Some(with(column_in(left)?, right))
+            Some(with(unwrap_column(left)?, right))
         }
         Operator::Gt | Operator::GtEq | Operator::Eq if is_number(left) => {
-            Some(with(left, column_in(right)?))
+            Some(with(left, unwrap_column(right)?))
         }
         _ => None,
     }
 }
 
-/// The column to which nothing but the function is done.
-fn column_in(expr: &Arc<dyn PhysicalExpr>) -> Option<&Arc<dyn PhysicalExpr>> {
+/// The argument of a NaN canonicalization, if it is a column.
+fn unwrap_column(expr: &Arc<dyn PhysicalExpr>) -> Option<&Arc<dyn PhysicalExpr>> {
     canonical_nan::argument(expr).filter(|inner| inner.is::<PhysicalColumn>())
 }
 
-/// Whether an expression is a literal, and no NaN.
+/// Whether an expression is a float literal other than NaN.
 fn is_number(expr: &Arc<dyn PhysicalExpr>) -> bool {
     expr.downcast_ref::<Literal>().is_some_and(|literal| match literal.value() {
         ScalarValue::Float64(Some(value)) => !value.is_nan(),

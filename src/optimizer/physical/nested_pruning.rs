@@ -36,7 +36,7 @@ use crate::optimizer::tree::Plan;
 /// The pass. It follows [`super::parquet_scan`], and knows only DataFusion's aggregates and joins.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn prune_unused_fields(plan: Plan) -> Result<Plan> {
     if !plan.exists(|node| Ok(nested_scan(node).is_some()))? {
         return Ok(plan);

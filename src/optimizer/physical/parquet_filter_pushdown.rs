@@ -32,12 +32,12 @@ use crate::formats::file_source::FilePlan;
 use crate::formats::parquet::{ParquetLayout, compressed_len};
 use crate::optimizer::rule::OperatorRule;
 
-/// The other columns must be so many times as long as the filter's: decoding scattered rows takes
-/// longer than decoding all of them. With columns of equal size, TPC-H q06 is slower.
+/// The other columns must be this many times as large as the filter's: decoding scattered rows
+/// takes longer than decoding all of them. With columns of equal size, TPC-H q06 is slower.
 const REST_SHARE_MIN: f64 = 8.0;
 
-/// Rows that a filter below a top-n keeps back at most.
-const GIVEN_AT_ONCE: usize = 32;
+/// The batch size of a filter below a top-N.
+const TOP_N_FILTER_BATCH_ROWS: usize = 32;
 
 /// The rule.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "parquet_filter_pushdown", replacement };
@@ -47,29 +47,29 @@ fn replacement(
     _: &ConfigOptions,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     match plan.downcast_ref::<SortExec>() {
-        Some(sort) if sort.fetch().is_some() => unhindered(plan),
-        _ => Ok(plan.downcast_ref::<DataSourceExec>().and_then(trying)),
+        Some(sort) if sort.fetch().is_some() => emit_early(plan),
+        _ => Ok(plan.downcast_ref::<DataSourceExec>().and_then(push_adaptive_filters)),
     }
 }
 
-/// A plan whose filter gives its rows at once.
-fn unhindered(plan: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+/// Makes the filter below a top-N emit its rows early.
+fn emit_early(plan: &Arc<dyn ExecutionPlan>) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     if let Some(filter) = plan.downcast_ref::<FilterExec>() {
-        return Ok(Some(Arc::new(filter.with_batch_size(GIVEN_AT_ONCE)?)));
+        return Ok(Some(Arc::new(filter.with_batch_size(TOP_N_FILTER_BATCH_ROWS)?)));
     }
     if !plan.is::<SortExec>() && !plan.is::<ProjectionExec>() {
         return Ok(None);
     }
     let children = plan.children();
     let [input] = children.as_slice() else { return Ok(None) };
-    match unhindered(input)? {
+    match emit_early(input)? {
         Some(input) => replace_children_if_necessary(Arc::clone(plan), vec![input]).map(Some),
         None => Ok(None),
     }
 }
 
-/// The scan with its filters on trial, if it is of Parquet and one of them may spare work.
-fn trying(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>> {
+/// A Parquet scan with adaptive filters, if one of its filters may save work.
+fn push_adaptive_filters(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>> {
     let (config, source) = scan.downcast_to_file_source::<ParquetSource>()?;
     let filter = source.filter()?;
     let (dynamic, fixed): (Vec<_>, Vec<_>) = split_conjunction(&filter)
@@ -79,33 +79,33 @@ fn trying(scan: &DataSourceExec) -> Option<Arc<dyn ExecutionPlan>> {
         .cloned()
         .partition(|filter| DynamicFilterTracking::classify(filter).contains_dynamic_filter());
     let fixed = Some(conjunction(fixed.iter().cloned()))
-        .filter(|filter| !fixed.is_empty() && spares_decoding(config, source, filter));
+        .filter(|filter| !fixed.is_empty() && saves_decoding(config, source, filter));
     if fixed.is_none() && dynamic.is_empty() {
         return None;
     }
-    let tried = fixed
+    let adaptive = fixed
         .into_iter()
         .chain(dynamic)
         .map(|filter| Arc::new(AdaptiveFilterExpr::new(filter)) as Arc<dyn PhysicalExpr>);
-    let source = source.with_predicate(conjunction(tried)).with_pushdown_filters(true);
+    let source = source.with_predicate(conjunction(adaptive)).with_pushdown_filters(true);
     let config = FileScanConfigBuilder::from(config.clone()).with_source(Arc::new(source)).build();
     Some(DataSourceExec::from_data_source(config))
 }
 
-/// What the footer of the first file says: enough to tell which columns are long.
+/// The footer of the first file, which is enough to estimate the sizes of columns.
 pub(crate) fn first_layout(config: &FileScanConfig) -> Option<&ParquetLayout> {
     let first = config.file_groups.iter().find_map(|group| group.files().first())?;
     first.extension::<FilePlan>()?.layout.parquet()
 }
 
-/// Whether columns besides those of the filter are read, and of some length.
-fn spares_decoding(
+/// Whether the other columns that are read are much larger than those of the filter.
+fn saves_decoding(
     config: &FileScanConfig,
     source: &ParquetSource,
     filter: &Arc<dyn PhysicalExpr>,
 ) -> bool {
     let Some(layout) = first_layout(config) else { return false };
-    let of_filter: Vec<String> =
+    let filter_columns: Vec<String> =
         collect_columns(filter).iter().map(|column| column.name().to_string()).collect();
     let read: Vec<String> = source
         .projection()
@@ -113,6 +113,7 @@ fn spares_decoding(
         .flat_map(|projection| projection.iter().flat_map(|expr| collect_columns(&expr.expr)))
         .map(|column| column.name().to_string())
         .collect();
-    let rest = compressed_len(&layout.metadata, read.iter().filter(|it| !of_filter.contains(it)));
-    rest as f64 >= compressed_len(&layout.metadata, &of_filter) as f64 * REST_SHARE_MIN
+    let rest =
+        compressed_len(&layout.metadata, read.iter().filter(|it| !filter_columns.contains(it)));
+    rest as f64 >= compressed_len(&layout.metadata, &filter_columns) as f64 * REST_SHARE_MIN
 }

@@ -27,7 +27,7 @@ use crate::values::canonical_nan;
 /// Replaces the Parquet scans that our decoder supports.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn use_selective_scans(plan: Plan) -> Result<Plan> {
     // Whether the first key of a top-N is descending, by the id of its dynamic filter.
     let mut directions = HashMap::new();

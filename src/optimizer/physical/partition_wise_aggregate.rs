@@ -29,10 +29,10 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 
 use crate::optimizer::rule::OperatorRule;
 
-/// A task may get this much more than its share before an exchange is the better way.
+/// If a task would get more than this many times its share, an exchange is better.
 const SKEW_MAX: f64 = 1.5;
-/// Data so small that no task waits long for another.
-const ALWAYS_DEALT_LEN_MAX_BYTES: u64 = 16 * 1024 * 1024;
+/// Skew is ignored up to this total size, because no task waits long for another.
+const SKEW_IGNORED_MAX_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The rule.
 pub(crate) const RULE: OperatorRule =
@@ -47,12 +47,13 @@ fn replacement(
         return Ok(None);
     }
     let Some(aggregate) = plan.downcast_ref::<AggregateExec>() else { return Ok(None) };
-    let input = regrouped(aggregate, task_count)?;
+    let input = partition_input(aggregate, task_count)?;
     input.map(|input| replace_children_if_necessary(Arc::clone(plan), vec![input])).transpose()
 }
 
-/// The aggregate's input with its files dealt by the group keys, if that spares the exchange.
-fn regrouped(
+/// The input of an aggregate with its files partitioned by the group keys, if that avoids the
+/// exchange.
+fn partition_input(
     aggregate: &AggregateExec,
     task_count: usize,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
@@ -66,45 +67,48 @@ fn regrouped(
         .filter_map(|key| key.downcast_ref::<Column>())
         .map(|column| column.name().to_string())
         .collect();
-    let Some(input) = deal_below(aggregate.input(), &names, task_count)? else { return Ok(None) };
-    // The columns may have been renamed or computed on the way: DataFusion's word counts.
-    let spared = match input.output_partitioning() {
+    let Some(input) = partition_scans(aggregate.input(), &names, task_count)? else {
+        return Ok(None);
+    };
+    // The columns may have been renamed or computed on the way, so the partitioning that DataFusion
+    // derives decides.
+    let avoids_exchange = match input.output_partitioning() {
         Partitioning::Hash(exprs, _) => {
             !exprs.is_empty() && exprs.iter().all(|expr| keys.iter().any(|key| key.eq(expr)))
         }
         _ => false,
     };
-    Ok(spared.then_some(input))
+    Ok(avoids_exchange.then_some(input))
 }
 
-/// Deals the files of the scans below, through operators that have one input, and unions.
-fn deal_below(
+/// Partitions the files of the scans below, through unions and operators with one input.
+fn partition_scans(
     plan: &Arc<dyn ExecutionPlan>,
     names: &[String],
     task_count: usize,
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     if let Some(scan) = plan.downcast_ref::<DataSourceExec>() {
-        return deal_scan(scan, names, task_count);
+        return partition_scan(scan, names, task_count);
     }
     let children = plan.children();
     let is_union = plan.is::<UnionExec>();
     if children.is_empty() || (children.len() > 1 && !is_union) {
         return Ok(None);
     }
-    let mut dealt = Vec::with_capacity(children.len());
+    let mut partitioned = Vec::with_capacity(children.len());
     for child in children {
-        match deal_below(child, names, task_count)? {
-            Some(child) => dealt.push(child),
+        match partition_scans(child, names, task_count)? {
+            Some(child) => partitioned.push(child),
             None => return Ok(None),
         }
     }
     if is_union {
-        return Ok(InterleaveExec::try_new(dealt).ok().map(|union| Arc::new(union) as _));
+        return Ok(InterleaveExec::try_new(partitioned).ok().map(|union| Arc::new(union) as _));
     }
-    replace_children_if_necessary(Arc::clone(plan), dealt).map(Some)
+    replace_children_if_necessary(Arc::clone(plan), partitioned).map(Some)
 }
 
-fn deal_scan(
+fn partition_scan(
     scan: &DataSourceExec,
     names: &[String],
     task_count: usize,
@@ -116,7 +120,7 @@ fn deal_scan(
         return Ok(None);
     }
     let constants = config.table_partition_cols();
-    // In the order of the GROUP BY: a hash of other columns first is another hash.
+    // The columns keep the order of the GROUP BY, because the hash depends on their order.
     let mut used: Vec<usize> = names
         .iter()
         .filter_map(|name| constants.iter().position(|field| field.name() == name))
@@ -129,7 +133,7 @@ fn deal_scan(
     let files: Vec<PartitionedFile> =
         config.file_groups.iter().flat_map(|group| group.files().to_vec()).collect();
     let fields: Vec<&Field> = used.iter().map(|&idx| constants[idx].as_ref()).collect();
-    let Some(groups) = deal(files, &used, &fields, task_count)? else { return Ok(None) };
+    let Some(groups) = partition_files(files, &used, &fields, task_count)? else { return Ok(None) };
     let schema = config.file_source().table_schema().table_schema();
     let exprs = fields
         .iter()
@@ -145,14 +149,14 @@ fn deal_scan(
     Ok(Some(DataSourceExec::from_data_source(config)))
 }
 
-/// Deals files by the hash of their values in `used`; `None` where that would be lopsided.
-fn deal(
+/// Partitions files by the hash of their values in `used`; `None` if the result is too skewed.
+fn partition_files(
     files: Vec<PartitionedFile>,
     used: &[usize],
     fields: &[&Field],
     task_count: usize,
 ) -> Result<Option<Vec<FileGroup>>> {
-    let tasks = tasks_of(&files, used, fields, task_count)?;
+    let tasks = assign_tasks(&files, used, fields, task_count)?;
     let mut groups: Vec<Vec<PartitionedFile>> = vec![Vec::new(); task_count];
     let mut sizes = vec![0_u64; task_count];
     for (file, task) in files.into_iter().zip(tasks) {
@@ -162,14 +166,14 @@ fn deal(
     let total = sizes.iter().sum::<u64>();
     let share = total as f64 / task_count as f64;
     let largest = sizes.iter().max().copied().unwrap_or(0) as f64;
-    if total > ALWAYS_DEALT_LEN_MAX_BYTES && largest > share * SKEW_MAX {
+    if total > SKEW_IGNORED_MAX_BYTES && largest > share * SKEW_MAX {
         return Ok(None);
     }
     Ok(Some(groups.into_iter().map(FileGroup::new).collect()))
 }
 
-/// The task of each file, by DataFusion's own hash exchange.
-fn tasks_of(
+/// The task of each file, according to DataFusion's hash partitioner.
+fn assign_tasks(
     files: &[PartitionedFile],
     used: &[usize],
     fields: &[&Field],

@@ -24,10 +24,10 @@ use crate::common::normalized_key;
 use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
 use crate::optimizer::rule::OperatorRule;
 
-/// More rows than this of each group are better sorted.
+/// For more rows of each group, sorting is faster.
 const COUNT_MAX: usize = 64;
 
-/// The rule; it comes before exchanges are put in.
+/// The rule. It runs before exchanges are inserted.
 pub(crate) const RULE: OperatorRule = OperatorRule { name: "partitioned_top_n", replacement };
 
 fn replacement(
@@ -36,14 +36,14 @@ fn replacement(
 ) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let Some(filter) = plan.downcast_ref::<FilterExec>() else { return Ok(None) };
     for (column, count) in split_conjunction(filter.predicate()).into_iter().filter_map(limit_of) {
-        if let Some(input) = limited(filter.input(), column, count)? {
+        if let Some(input) = push_limit(filter.input(), column, count)? {
             return replace_children_if_necessary(Arc::clone(plan), vec![input]).map(Some);
         }
     }
     Ok(None)
 }
 
-/// A column and what it is at most.
+/// The index of a column and the upper limit that a condition puts on it.
 fn limit_of(condition: &Arc<dyn PhysicalExpr>) -> Option<(usize, usize)> {
     let binary = condition.downcast_ref::<BinaryExpr>()?;
     let (column, value, op) = match (binary.left(), binary.right()) {
@@ -62,7 +62,7 @@ fn limit_of(condition: &Arc<dyn PhysicalExpr>) -> Option<(usize, usize)> {
 }
 
 /// The plan with only the first rows of each group below the window that numbers them.
-fn limited(
+fn push_limit(
     plan: &Arc<dyn ExecutionPlan>,
     column: usize,
     count: usize,
@@ -71,7 +71,7 @@ fn limited(
         let Some(below) = projection.expr()[column].expr.downcast_ref::<Column>() else {
             return Ok(None);
         };
-        let Some(input) = limited(projection.input(), below.index(), count)? else {
+        let Some(input) = push_limit(projection.input(), below.index(), count)? else {
             return Ok(None);
         };
         return replace_children_if_necessary(Arc::clone(plan), vec![input]).map(Some);

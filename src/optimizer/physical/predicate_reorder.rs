@@ -15,7 +15,7 @@ use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
 use crate::exec::expr::conjunction::ConjunctionExpr;
 use crate::exec::property_barrier::PropertyBarrierExec;
 
-/// The rule; it comes last, as others look into conjunctions.
+/// The rule. It runs last, because other rules inspect conjunctions.
 #[derive(Debug)]
 pub(crate) struct PredicateReorder;
 

@@ -24,7 +24,7 @@ use crate::optimizer::tree::{Plan, replace_operators};
 /// Replaces joins by range joins.
 ///
 /// # Errors
-/// Those of putting the plan together.
+/// When the plan cannot be rebuilt.
 pub(crate) fn use_range_joins(plan: Plan) -> Result<Plan> {
     replace_operators(plan, |join| {
         let Some(spec) = JoinSpec::from_join(join)? else { return Ok(None) };

@@ -3,8 +3,8 @@
 //! DataFusion 55 lets a scan skip rows that cannot change `min(a)` or `max(b)` of the columns a and
 //! b. It also does so next to `max(abs(c))`, which needs those rows, and next to an aggregate whose
 //! bound is NULL because a task has seen only NULLs. In a recursive CTE, it keeps the bound of one
-//! iteration for the next. The planner switches the feature off unless each aggregation has a single
-//! function and there is no recursion.
+//! iteration for the next. The planner switches the feature off unless each aggregation has a
+//! single function and there is no recursion.
 
 use datafusion::common::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan};
@@ -13,8 +13,8 @@ use datafusion::logical_expr::{Expr, LogicalPlan};
 /// once, so that its bound is safe.
 ///
 /// # Errors
-/// None of its own.
-pub(crate) fn are_bounds(plan: &LogicalPlan) -> Result<bool> {
+/// When traversing the plan fails.
+pub(crate) fn are_bounds_safe(plan: &LogicalPlan) -> Result<bool> {
     let has_others = crate::plan::inspect::any_node(plan, |node| {
         Ok(matches!(node, LogicalPlan::RecursiveQuery(_))
             || matches!(node, LogicalPlan::Aggregate(aggregate)

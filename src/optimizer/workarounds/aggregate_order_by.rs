@@ -54,7 +54,9 @@ fn effective_keys(call: &AggregateFunction) -> Vec<SortExpr> {
         return keys;
     }
     for key in &call.params.order_by {
-        if !matches!(key.expr, Expr::Literal(..)) && keys.iter().all(|own| own.expr != key.expr) {
+        if !matches!(key.expr, Expr::Literal(..))
+            && keys.iter().all(|earlier| earlier.expr != key.expr)
+        {
             keys.push(key.clone());
         }
     }

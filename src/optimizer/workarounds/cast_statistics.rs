@@ -1,9 +1,9 @@
 //! Workaround: a projection passes the minimum and maximum of a column through any cast.
 //!
-//! DataFusion 55 does so even if the cast changes the order of values, as one from numbers to strings
-//! does. Aggregates are answered from those bounds, and a filter fails on them or takes the column for
-//! a constant. A function around the column hides its statistics. The physical planner also computes
-//! join keys in a projection.
+//! DataFusion 55 does so even if the cast changes the order of values, as one from numbers to
+//! strings does. Aggregates are answered from those bounds, and a filter fails on them or takes the
+//! column for a constant. A function around the column hides its statistics. The physical planner
+//! also computes join keys in a projection.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TransformedResult};

@@ -1,8 +1,8 @@
 //! Workaround: rows that are sorted by `sqrt(x)` or `abs(f(x))` do not count as sorted by it.
 //!
-//! DataFusion 55 derives the range of each part of a key before it looks at the known orderings, and
-//! gives up if a function rejects that range. An operator that needs the order then fails the sanity
-//! check. Such keys of windows and ordered aggregates become columns of the input.
+//! DataFusion 55 derives the range of each part of a key before it looks at the known orderings,
+//! and gives up if a function rejects that range. An operator that needs the order then fails the
+//! sanity check. Such keys of windows and ordered aggregates become columns of the input.
 
 use std::sync::Arc;
 

@@ -13,8 +13,8 @@
 //!
 //! The rule hides such properties with a [`crate::exec::property_barrier`], which describes the
 //! effects. The same barrier fixes another ordering defect of DataFusion 55: a sort above an
-//! OFFSET without LIMIT replaces the sort below it, so that other rows are skipped. The rule must run
-//! before all rules that use orderings.
+//! OFFSET without LIMIT replaces the sort below it, so that other rows are skipped. The rule must
+//! run before all rules that use orderings.
 
 use std::sync::Arc;
 
@@ -77,10 +77,13 @@ fn replacement(
 
 fn has_nested_constant(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let (schema, constants) = (plan.schema(), plan.equivalence_properties().constants());
-    constants.iter().any(|it| it.expr.data_type(&schema).is_ok_and(|own| own.is_nested()))
+    constants
+        .iter()
+        .any(|it| it.expr.data_type(&schema).is_ok_and(|data_type| data_type.is_nested()))
 }
 
-/// An OFFSET that holds on to the order below it. Columns are computed above it: they may lack those of the order.
+/// Makes an OFFSET require the order of its input. Projections move above it, because they may drop
+/// the sort keys.
 fn pin_offset_ordering(limit: &GlobalLimitExec) -> Result<Option<Arc<dyn ExecutionPlan>>> {
     let (mut input, mut projections) = (Arc::clone(limit.input()), Vec::new());
     while let Some(projection) = input.downcast_ref::<ProjectionExec>() {
@@ -96,7 +99,7 @@ fn pin_offset_ordering(limit: &GlobalLimitExec) -> Result<Option<Arc<dyn Executi
     Ok(Some(plan))
 }
 
-/// Whether columns of an input have other values as well in the rows of an operator.
+/// Whether an operator can add other values, such as NULL, to the columns of an input.
 fn adds_other_values(plan: &Arc<dyn ExecutionPlan>, input: usize) -> bool {
     if plan.is::<UnionExec>() || plan.is::<InterleaveExec>() {
         return true;

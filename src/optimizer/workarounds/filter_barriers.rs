@@ -93,10 +93,10 @@ fn count_copies(plan: &Arc<dyn ExecutionPlan>) -> Vec<usize> {
         };
     };
     let below = count_copies(projection.input());
-    let count = |own: &ProjectionExpr| {
-        let mut count = usize::from(!own.expr.is::<Column>());
+    let count = |item: &ProjectionExpr| {
+        let mut count = usize::from(!item.expr.is::<Column>());
         // The closure does not fail.
-        let _ = own.expr.apply(|part| {
+        let _ = item.expr.apply(|part| {
             let column = part.downcast_ref::<Column>().and_then(|it| below.get(it.index()));
             count = count.saturating_add(column.copied().unwrap_or(0));
             Ok(TreeNodeRecursion::Continue)
@@ -112,7 +112,7 @@ fn has_duplicate_names(plan: &Arc<dyn ExecutionPlan>) -> bool {
     !schema.fields().iter().all(|field| names.insert(field.name().as_str()))
 }
 
-/// Stands above a plan while filters are pushed down: by default, none passes.
+/// A temporary operator that blocks filter pushdown, as `ExecutionPlan` does by default.
 #[derive(Debug)]
 struct FilterBarrierExec(Arc<dyn ExecutionPlan>);
 

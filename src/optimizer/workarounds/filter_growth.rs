@@ -27,17 +27,20 @@ pub(crate) fn rewrite(
 ) -> Result<Transformed<LogicalPlan>> {
     // The rule first merges adjacent filters.
     let (mut conditions, mut input) = (Vec::new(), &plan);
-    while let LogicalPlan::Filter(own) = input {
-        conditions.splice(..0, split_conjunction(&own.predicate));
-        input = &own.input;
+    while let LogicalPlan::Filter(filter_node) = input {
+        conditions.splice(..0, split_conjunction(&filter_node.predicate));
+        input = &filter_node.input;
     }
     let projection = match input {
-        LogicalPlan::Projection(it) if conditions.iter().any(|own| grows(own, it)) => it,
+        LogicalPlan::Projection(it) if conditions.iter().any(|condition| grows(condition, it)) => {
+            it
+        }
         _ => return filter_below_global_aggregate::rewrite(rule, plan, config),
     };
     crate::optimizer::trace::record_rule("filter_growth");
     // A condition that can fail must not see the rows that another one rejects.
-    let stays = |own: &Expr| grows(own, projection) || can_fail(own, &projection.schema);
+    let stays =
+        |condition: &Expr| grows(condition, projection) || can_fail(condition, &projection.schema);
     let (kept, pushed): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().cloned().partition(stays);
     if pushed.is_empty() {
         return Ok(Transformed::no(plan));

@@ -28,7 +28,8 @@ impl OptimizerRule for RecomputeDependencies {
     }
 }
 
-/// Rewrites by the rule that leaves out a DISTINCT of what is distinct already: it makes aggregates itself, from below.
+/// Applies the rule that removes a redundant DISTINCT, with corrected dependencies. That rule
+/// creates aggregates itself, bottom-up.
 pub(crate) fn distinct(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,

@@ -1,7 +1,7 @@
 //! Workaround: type coercion renames a key of grouping sets, as it does for `date + 30`.
 //!
-//! DataFusion 55 then puts an alias on the grouping sets as a whole, which hides the keys. This rule
-//! runs before it, and coerces each such key under an alias of its own.
+//! DataFusion 55 then puts an alias on the grouping sets as a whole, which hides the keys. This
+//! rule runs before it, and coerces each such key under an alias of its own.
 
 use datafusion::common::Result;
 use datafusion::common::config::ConfigOptions;

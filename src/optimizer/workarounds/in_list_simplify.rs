@@ -23,18 +23,18 @@ use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 use crate::common::traverse::Traverse;
 use crate::optimizer::tree::map_named_expressions;
 
-/// The name of the function; it stands in no plan that is run.
+/// The name of the identity function, which appears in no executed plan.
 const NAME: &str = "swath_apart";
-/// Stack that is left when more is taken, and how much more.
-const STACK_LEFT_BYTES: usize = 128 * 1024;
-const STACK_MORE_BYTES: usize = 2 * 1024 * 1024;
+/// The remaining stack size at which the stack grows, and by how much.
+const STACK_RED_ZONE_BYTES: usize = 128 * 1024;
+const STACK_GROWTH_BYTES: usize = 2 * 1024 * 1024;
 
 static FUNCTION: LazyLock<Arc<ScalarUDF>> = LazyLock::new(|| {
     let signature = Signature::any(2, Volatility::Immutable);
     Arc::new(ScalarUDF::new_from_impl(IdentityUdf { signature }))
 });
 
-/// Rewrites by a rule that sees lists apart.
+/// Applies the rule while the IN lists look unrelated.
 pub(crate) fn rewrite(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
@@ -44,28 +44,28 @@ pub(crate) fn rewrite(
         return rule.rewrite(plan, config);
     }
     let (preserver, mut names) = (NamePreserver::new(&plan), Vec::new());
-    let sealed = map_named_expressions(plan, |expr| {
+    let wrapped = map_named_expressions(plan, |expr| {
         names.push(preserver.save(&expr));
-        ListCounts::default().sealed(expr)
+        ListCounts::default().wrap_lists(expr)
     })?;
-    if !sealed.transformed {
-        return rule.rewrite(sealed.data, config);
+    if !wrapped.transformed {
+        return rule.rewrite(wrapped.data, config);
     }
     crate::optimizer::trace::record_rule("in_list_simplify");
-    let simplified = rule.rewrite(sealed.data, config)?;
+    let simplified = rule.rewrite(wrapped.data, config)?;
     let is_changed = simplified.transformed;
     let mut names = names.into_iter();
     let plan = map_named_expressions(simplified.data, |expr| {
-        let opened = unnamed(expr).transform_up(|expr| Ok(open(expr)))?;
+        let unwrapped = strip_alias(expr).transform_up(|expr| Ok(unwrap_operand(expr)))?;
         Ok(match names.next() {
-            Some(name) => opened.update_data(|expr| name.restore(expr)),
-            None => opened,
+            Some(name) => unwrapped.update_data(|expr| name.restore(expr)),
+            None => unwrapped,
         })
     })?;
     Ok(Transformed { transformed: is_changed, ..plan })
 }
 
-/// Whether there is a list, or something that may become one.
+/// Whether a node has an IN list, or an OR that may become one.
 fn has_lists(plan: &LogicalPlan) -> Result<bool> {
     crate::plan::inspect::any_expr(plan, |part| {
         let is_or = matches!(part, Expr::BinaryExpr(binary) if binary.op == Operator::Or);
@@ -73,8 +73,8 @@ fn has_lists(plan: &LogicalPlan) -> Result<bool> {
     })
 }
 
-/// An expression without a name that the function has got into.
-fn unnamed(expr: Expr) -> Expr {
+/// Removes an alias whose name contains that of the identity function.
+fn strip_alias(expr: Expr) -> Expr {
     match expr {
         Expr::Alias(alias) if alias.name.contains(NAME) => *alias.expr,
         other => other,
@@ -88,49 +88,52 @@ struct ListCounts(HashMap<BTreeSet<Column>, i64>);
 
 impl ListCounts {
     /// How many lists over the columns of an operand came before.
-    fn next(&mut self, of: &Expr) -> i64 {
-        let count = self.0.entry(of.column_refs().into_iter().cloned().collect()).or_default();
+    fn next(&mut self, operand: &Expr) -> i64 {
+        let count = self.0.entry(operand.column_refs().into_iter().cloned().collect()).or_default();
         *count += 1;
         *count - 1
     }
 
-    fn sealed(&mut self, expr: Expr) -> Result<Transformed<Expr>> {
-        stacker::maybe_grow(STACK_LEFT_BYTES, STACK_MORE_BYTES, || match expr {
+    fn wrap_lists(&mut self, expr: Expr) -> Result<Transformed<Expr>> {
+        stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || match expr {
             Expr::InList(list) => {
                 let nth = self.next(&list.expr);
-                Ok(sealed_list(list, nth))
+                Ok(wrap_list(list, nth))
             }
             Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }) => {
                 let mut counts = HashMap::new();
-                count_sides(&expr, &mut counts);
+                count_disjuncts(&expr, &mut counts);
                 counts.retain(|_, count| *count > 1);
-                let merged: HashMap<Expr, i64> =
-                    counts.into_keys().map(|of| (of.clone(), self.next(&of))).collect();
-                self.sealed_sides(expr, &merged)
+                let merged: HashMap<Expr, i64> = counts
+                    .into_keys()
+                    .map(|operand| (operand.clone(), self.next(&operand)))
+                    .collect();
+                self.wrap_disjuncts(expr, &merged)
             }
-            other => other.map_children(|child| self.sealed(child)),
+            other => other.map_children(|child| self.wrap_lists(child)),
         })
     }
 
-    /// Seals what stands between ORs; what becomes one list has one number.
-    fn sealed_sides(
+    /// Wraps the operands of a disjunction. Terms that will be merged into one list get one number.
+    fn wrap_disjuncts(
         &mut self,
         expr: Expr,
         merged: &HashMap<Expr, i64>,
     ) -> Result<Transformed<Expr>> {
-        stacker::maybe_grow(STACK_LEFT_BYTES, STACK_MORE_BYTES, || {
+        stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || {
             if let Expr::BinaryExpr(BinaryExpr { op: Operator::Or, .. }) = &expr {
-                return expr.map_children(|side| self.sealed_sides(side, merged));
+                return expr.map_children(|side| self.wrap_disjuncts(side, merged));
             }
-            let Some(nth) = listed(&expr).and_then(|of| merged.get(of)).copied() else {
-                return self.sealed(expr);
+            let Some(nth) = list_operand(&expr).and_then(|operand| merged.get(operand)).copied()
+            else {
+                return self.wrap_lists(expr);
             };
             Ok(match expr {
-                Expr::InList(list) => sealed_list(list, nth),
+                Expr::InList(list) => wrap_list(list, nth),
                 Expr::BinaryExpr(BinaryExpr { left, op, right }) if nth > 0 => {
                     let (left, right) = match left.any_column_refs() {
-                        true => (Box::new(sealed_by(*left, nth)), right),
-                        false => (left, Box::new(sealed_by(*right, nth))),
+                        true => (Box::new(wrap_operand(*left, nth)), right),
+                        false => (left, Box::new(wrap_operand(*right, nth))),
                     };
                     Transformed::yes(Expr::BinaryExpr(BinaryExpr { left, op, right }))
                 }
@@ -140,21 +143,21 @@ impl ListCounts {
     }
 }
 
-fn sealed_list(list: InList, nth: i64) -> Transformed<Expr> {
+fn wrap_list(list: InList, nth: i64) -> Transformed<Expr> {
     if nth == 0 {
         return Transformed::no(Expr::InList(list));
     }
-    let expr = Box::new(sealed_by(*list.expr, nth));
+    let expr = Box::new(wrap_operand(*list.expr, nth));
     Transformed::yes(Expr::InList(InList { expr, ..list }))
 }
 
-fn sealed_by(expr: Expr, nth: i64) -> Expr {
+fn wrap_operand(expr: Expr, nth: i64) -> Expr {
     let args = vec![expr, lit(nth)];
     Expr::ScalarFunction(ScalarFunction::new_udf(Arc::clone(&FUNCTION), args))
 }
 
-/// What is looked for in a list, or compared as if in one; DataFusion makes one of those with OR.
-fn listed(expr: &Expr) -> Option<&Expr> {
+/// The operand of an IN list, or of an equality that DataFusion may merge into one below OR.
+fn list_operand(expr: &Expr) -> Option<&Expr> {
     match expr {
         Expr::InList(InList { expr, negated: false, .. }) => Some(expr),
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Eq, right }) => {
@@ -172,20 +175,20 @@ fn listed(expr: &Expr) -> Option<&Expr> {
     }
 }
 
-/// How often each expression is looked for between ORs.
-fn count_sides(expr: &Expr, counts: &mut HashMap<Expr, usize>) {
-    stacker::maybe_grow(STACK_LEFT_BYTES, STACK_MORE_BYTES, || {
+/// Counts the terms of a disjunction that test each operand.
+fn count_disjuncts(expr: &Expr, counts: &mut HashMap<Expr, usize>) {
+    stacker::maybe_grow(STACK_RED_ZONE_BYTES, STACK_GROWTH_BYTES, || {
         if let Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) = expr {
-            count_sides(left, counts);
-            count_sides(right, counts);
-        } else if let Some(of) = listed(expr) {
-            *counts.entry(of.clone()).or_default() += 1;
+            count_disjuncts(left, counts);
+            count_disjuncts(right, counts);
+        } else if let Some(operand) = list_operand(expr) {
+            *counts.entry(operand.clone()).or_default() += 1;
         }
     });
 }
 
-/// The argument of the function.
-fn open(expr: Expr) -> Transformed<Expr> {
+/// Removes the identity function.
+fn unwrap_operand(expr: Expr) -> Transformed<Expr> {
     match expr {
         Expr::ScalarFunction(mut call) if call.func.name() == NAME && call.args.len() == 2 => {
             Transformed::yes(call.args.swap_remove(0))

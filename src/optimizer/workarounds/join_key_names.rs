@@ -27,8 +27,11 @@ pub(crate) fn name_keys(plan: LogicalPlan) -> Result<LogicalPlan> {
             return Ok(Transformed::new_transformed(LogicalPlan::Join(join), is_qualified));
         }
         let columns = [&join.left, &join.right].map(|input| input.schema().columns());
-        let mut names: HashSet<String> =
-            columns.into_iter().flatten().flat_map(|own| [own.flat_name(), own.name]).collect();
+        let mut names: HashSet<String> = columns
+            .into_iter()
+            .flatten()
+            .flat_map(|column| [column.flat_name(), column.name])
+            .collect();
         let keys = join.on.iter_mut().flat_map(|(left, right)| [left, right]);
         for key in keys.filter(|key| is_computed(key)) {
             let mut name =

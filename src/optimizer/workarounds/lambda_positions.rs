@@ -1,8 +1,8 @@
 //! Workaround: a lambda fails once its expression has been moved to a wider input.
 //!
 //! DataFusion 55 numbers the parameters of a lambda after the columns of the input, and does not
-//! renumber them when it merges projections or pushes a filter down. Only their order matters, so this
-//! rule moves them beyond any column. It runs before those rewrites.
+//! renumber them when it merges projections or pushes a filter down. Only their order matters, so
+//! this rule moves them beyond any column. It runs before those rewrites.
 
 use std::sync::Arc;
 
@@ -45,10 +45,9 @@ fn replacement(plan: &Plan, _: &ConfigOptions) -> Result<Option<Plan>> {
 fn renumber(expr: &Arc<dyn PhysicalExpr>) -> Result<Option<Arc<dyn PhysicalExpr>>> {
     let changed = Arc::clone(expr).transform_up(|part| {
         Ok(match part.downcast_ref::<LambdaVariable>() {
-            Some(own) if own.index() < OFFSET => Transformed::yes(Arc::new(LambdaVariable::new(
-                own.index() + OFFSET,
-                Arc::clone(own.field()),
-            )) as _),
+            Some(variable) if variable.index() < OFFSET => Transformed::yes(Arc::new(
+                LambdaVariable::new(variable.index() + OFFSET, Arc::clone(variable.field())),
+            ) as _),
             _ => Transformed::no(part),
         })
     })?;

@@ -1,8 +1,9 @@
-//! Workaround: `extract_leaf_expressions` makes the result column of a mark join lose its qualifier.
+//! Workaround: `extract_leaf_expressions` makes the result column of a mark join lose its
+//! qualifier.
 //!
-//! DataFusion 55 takes that qualifier from the columns of the subquery. The rule moves field accesses
-//! from the join condition into columns without a qualifier, which may be all that the join needs.
-//! A mark join implements EXISTS or IN below OR.
+//! DataFusion 55 takes that qualifier from the columns of the subquery. The rule moves field
+//! accesses from the join condition into columns without a qualifier, which may be all that the
+//! join needs. A mark join implements EXISTS or IN below OR.
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;

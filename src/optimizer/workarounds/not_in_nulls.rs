@@ -18,7 +18,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, Projection, try
 use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::Traverse;
-use crate::optimizer::analyzer::decorrelate::membership;
+use crate::optimizer::analyzer::decorrelate::rewrite_in_as_counts;
 use crate::plan::builders::filter;
 
 /// Applies the rule after such conditions are rewritten.
@@ -37,21 +37,21 @@ fn rewrite_node(
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
-    let LogicalPlan::Filter(own) = &plan else { return rule.rewrite(plan, config) };
-    let schema = own.input.schema();
+    let LogicalPlan::Filter(filter_node) = &plan else { return rule.rewrite(plan, config) };
+    let schema = filter_node.input.schema();
     let is_affected = |condition: &Expr| matches!(condition, Expr::InSubquery(test) if is_constant(test) || hides_nulls(test, schema));
-    if !split_conjunction(&own.predicate).into_iter().any(is_affected) {
+    if !split_conjunction(&filter_node.predicate).into_iter().any(is_affected) {
         return rule.rewrite(plan, config);
     }
     crate::optimizer::trace::record_rule("not_in_nulls");
     let rewrite_condition = |condition: Expr| match condition {
-        Expr::InSubquery(ref test) if is_constant(test) => membership(condition, schema),
+        Expr::InSubquery(ref test) if is_constant(test) => rewrite_in_as_counts(condition, schema),
         Expr::InSubquery(test) if hides_nulls(&test, schema) => with_nullable_subquery(test),
         other => Ok(other),
     };
-    let conditions = split_conjunction_owned(own.predicate.clone()).into_iter();
+    let conditions = split_conjunction_owned(filter_node.predicate.clone()).into_iter();
     let conditions = conditions.map(rewrite_condition).collect::<Result<_>>()?;
-    let plan = filter(own.input.as_ref().clone(), conditions)?;
+    let plan = filter(filter_node.input.as_ref().clone(), conditions)?;
     Ok(Transformed::yes(rule.rewrite(plan, config)?.data))
 }
 

@@ -15,14 +15,14 @@ use datafusion::optimizer::{OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::{Traverse, TraverseSubqueries};
 
-/// Rewrites by a rule that would mix the two.
+/// Applies a rule that would otherwise mix the two kinds of key.
 pub(crate) fn rewrite(
     rule: &dyn OptimizerRule,
     plan: LogicalPlan,
     config: &dyn OptimizerConfig,
 ) -> Result<Transformed<LogicalPlan>> {
     if rule.apply_order().is_some() {
-        // It looks at one join at a time.
+        // This rule rewrites one join at a time.
         return match equates_nulls(&plan) {
             true => Ok(Transformed::no(plan)),
             false => rule.rewrite(plan, config),
@@ -43,8 +43,8 @@ fn equates_nulls(plan: &LogicalPlan) -> bool {
     matches!(plan, LogicalPlan::Join(join) if join.null_equality == NullEquality::NullEqualsNull)
 }
 
-/// Puts identity projections between a join and its neighbours, because the rule combines only adjacent
-/// joins and filters. Later rules remove them.
+/// Puts identity projections between a join and its neighbours, because the rule combines only
+/// adjacent joins and filters. Later rules remove them.
 pub(super) fn isolate_join(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let is_inner = |plan: &LogicalPlan| matches!(plan, LogicalPlan::Join(join) if join.join_type == JoinType::Inner);
     let joined = plan.map_children(|input| {

@@ -10,10 +10,13 @@ use crate::functions::struct_map::field;
 use crate::optimizer::rule::ExprRule;
 
 /// The rule.
-pub(crate) const RULE: ExprRule =
-    ExprRule { name: "null_struct_fields", is_wanted: is_field_access, change: use_own_function };
+pub(crate) const RULE: ExprRule = ExprRule {
+    name: "null_struct_fields",
+    is_wanted: is_field_access,
+    change: use_custom_function,
+};
 
-fn use_own_function(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+fn use_custom_function(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     let Expr::ScalarFunction(call) = &expr else { return Ok(Transformed::no(expr)) };
     let Some((value, path)) = call.args.split_first().filter(|_| is_field_access(&expr)) else {
         return Ok(Transformed::no(expr));

@@ -1,7 +1,8 @@
 //! Workarounds for the regular expressions that `simplify_expressions` rewrites incorrectly.
 //!
 //! It turns a match of `.*` into IS NOT NULL, which is false instead of NULL for a NULL string. The
-//! empty pattern matches the same strings and is simplified correctly, so it takes the place of `.*`.
+//! empty pattern matches the same strings and is simplified correctly, so it takes the place of
+//! `.*`.
 //!
 //! It also turns literal text into a LIKE pattern, in which a backslash escapes the next character.
 //! A pattern that may match a backslash gets an empty group, which prevents that rewrite.
@@ -64,7 +65,7 @@ fn has_backslash(pattern: &str) -> bool {
 }
 
 fn can_repeat(pattern: &Expr, schema: &DFSchema) -> Result<bool> {
-    Ok(pattern.get_type(schema).is_ok_and(|given| given.is_string())
+    Ok(pattern.get_type(schema).is_ok_and(|data_type| data_type.is_string())
         && !pattern.is_volatile()
         && !pattern.exists(|part| Ok(matches!(part, Expr::ScalarSubquery(_))))?)
 }

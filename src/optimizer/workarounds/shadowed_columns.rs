@@ -1,12 +1,12 @@
 //! Workaround: `push_down_leaf_projections` drops a computed column that has the name of an input.
 //!
-//! After it has moved a field access below a projection, DataFusion 55 keeps that projection only if
-//! its column names differ from those of the new input. With `x + 1 AS x` they do not, and `x` is
-//! returned unchanged. The rule goes on into the projections below by itself, so field accesses stay
-//! above such a projection at any depth.
+//! After it has moved a field access below a projection, DataFusion 55 keeps that projection only
+//! if its column names differ from those of the new input. With `x + 1 AS x` they do not, and `x`
+//! is returned unchanged. The rule goes on into the projections below by itself, so field accesses
+//! stay above such a projection at any depth.
 //!
-//! The same comparison ignores qualifiers, so the rule can also lose one of `a.x` and `b.x`. A result
-//! that lacks a column is discarded.
+//! The same comparison ignores qualifiers, so the rule can also lose one of `a.x` and `b.x`. A
+//! result that lacks a column is discarded.
 
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{Column, Result};
@@ -38,7 +38,8 @@ pub(crate) fn rewrite(
     }
 }
 
-/// Whether a plan has the columns of the `original`, and each of its nodes finds those that it reads.
+/// Whether a plan has the columns of the `original`, and each of its nodes finds those that it
+/// reads.
 fn has_all_columns(plan: &LogicalPlan, original: &LogicalPlan) -> Result<bool> {
     let lacks_input = |node: &LogicalPlan| {
         let inputs = node.inputs();

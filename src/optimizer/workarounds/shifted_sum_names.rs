@@ -1,8 +1,9 @@
 //! Workaround: rewriting `sum(x + 1), sum(x + 2)` in terms of `sum(x)` loses the aliases of an
 //! aggregate.
 //!
-//! DataFusion 55 builds the new aggregate from the bare calls, and names them by their display names.
-//! Those omit casts, so `sum(x)` and `sum(x::DOUBLE)` collide. It rewrites no call that has an alias.
+//! DataFusion 55 builds the new aggregate from the bare calls, and names them by their display
+//! names. Those omit casts, so `sum(x)` and `sum(x::DOUBLE)` collide. It rewrites no call that has
+//! an alias.
 
 use std::collections::HashMap;
 

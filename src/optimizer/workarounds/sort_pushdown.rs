@@ -2,8 +2,8 @@
 //!
 //! Below a LIMIT, the sort changes which rows the limit takes, and it keeps too few of them if
 //! there is an OFFSET (apache/datafusion#24958). Below an aggregate of sorted input, a top-N counts
-//! rows instead of groups (apache/datafusion#24932). A [`crate::exec::property_barrier`] stops both.
-//! The rule must run before sorts are enforced.
+//! rows instead of groups (apache/datafusion#24932). A [`crate::exec::property_barrier`] stops
+//! both. The rule must run before sorts are enforced.
 
 use std::sync::Arc;
 

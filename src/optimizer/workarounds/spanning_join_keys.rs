@@ -1,8 +1,8 @@
 //! Workaround: `eliminate_cross_join` loses a join key that is computed from several tables.
 //!
-//! DataFusion 55 takes adjacent inner joins apart and joins their tables in a new order. A key such as
-//! `a.x + b.y = c.z` fits no join if `a` is joined with `c` first, and is dropped. Such a join is
-//! separated from its neighbours, so the rule keeps its inputs.
+//! DataFusion 55 takes adjacent inner joins apart and joins their tables in a new order. A key such
+//! as `a.x + b.y = c.z` fits no join if `a` is joined with `c` first, and is dropped. Such a join
+//! is separated from its neighbours, so the rule keeps its inputs.
 
 use datafusion::common::Result;
 use datafusion::common::tree_node::Transformed;

@@ -1,6 +1,6 @@
-//! DataFusion can lose track of the partitioning when a key turns out to be constant, and then builds
-//! a plan that its own sanity check rejects. This rule finds such a plan first, so that the planner
-//! can use a single partition.
+//! DataFusion can lose track of the partitioning when a key turns out to be constant, and then
+//! builds a plan that its own sanity check rejects. This rule finds such a plan first, so that the
+//! planner can use a single partition.
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::{DataFusionError, Result};
@@ -28,7 +28,7 @@ fn check(plan: &Plan, _: &ConfigOptions) -> Result<Option<Plan>> {
 /// Whether [`RULE`] has rejected the plan.
 pub(crate) fn is_unmet(error: &DataFusionError) -> bool {
     let DataFusionError::External(cause) = error.find_root() else { return false };
-    cause.downcast_ref::<Error>().is_some_and(|own| own.has_detail(&Detail::UnmetDistribution))
+    cause.downcast_ref::<Error>().is_some_and(|inner| inner.has_detail(&Detail::UnmetDistribution))
 }
 
 #[cfg(test)]

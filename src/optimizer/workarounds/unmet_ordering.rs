@@ -1,6 +1,6 @@
 //! DataFusion drops a constant expression from a sort. If it then moves a projection into a join
-//! below, it forgets that the expression is constant, and its own sanity check rejects the plan. This
-//! rule sorts such an input again.
+//! below, it forgets that the expression is constant, and its own sanity check rejects the plan.
+//! This rule sorts such an input again.
 
 use std::sync::Arc;
 

@@ -22,9 +22,10 @@ pub(crate) const RULE: ExprRule = ExprRule {
 
 fn hide_lossy_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     if let Expr::AggregateFunction(call) = &mut expr {
-        // What is aggregated is no condition. Sums of `x + 1` and `x + 2` are to be known as such.
-        let amounts = std::mem::take(&mut call.params.args).into_iter();
-        let bare = amounts.map(|amount| amount.transform_down(bare).data());
+        // Aggregate arguments are not predicates, and the sums of `x + 1` and `x + 2` must stay
+        // recognizable to the simplifier.
+        let arguments = std::mem::take(&mut call.params.args).into_iter();
+        let bare = arguments.map(|argument| argument.transform_down(unhide_casts).data());
         call.params.args = bare.collect::<Result<_>>()?;
         return Ok(Transformed::yes(expr));
     }
@@ -38,9 +39,9 @@ fn hide_lossy_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr
     })
 }
 
-/// An amount without the functions around its casts.
-fn bare(expr: Expr) -> Result<Transformed<Expr>> {
-    let is_amount = match &expr {
+/// Removes the identity functions from the casts and arithmetic of an aggregate argument.
+fn unhide_casts(expr: Expr) -> Result<Transformed<Expr>> {
+    let is_arithmetic = match &expr {
         Expr::Cast(_) => true,
         Expr::BinaryExpr(both) => {
             matches!(both.op, Operator::Plus | Operator::Minus | Operator::Multiply)
@@ -51,12 +52,12 @@ fn bare(expr: Expr) -> Result<Transformed<Expr>> {
         Expr::ScalarFunction(mut call) if call.name() == range_check::kept().name() => {
             Transformed::yes(call.args.remove(0))
         }
-        expr if is_amount => Transformed::no(expr),
+        expr if is_arithmetic => Transformed::no(expr),
         expr => Transformed::new(expr, false, TreeNodeRecursion::Jump),
     })
 }
 
-/// Whether several values become one, or lose their order, or some have no counterpart.
+/// Whether a cast merges or reorders values, or cannot represent some of them.
 fn is_lossy(from: &DataType, into: &DataType) -> bool {
     match into {
         DataType::Time32(_) | DataType::Time64(_) => matches!(from, DataType::Timestamp(..)),
@@ -70,12 +71,12 @@ fn is_lossy(from: &DataType, into: &DataType) -> bool {
     }
 }
 
-/// What numbers a type has.
+/// The range and scale of a numeric type.
 struct NumericRange {
     least: i128,
-    /// The greatest whole number.
+    /// The greatest integer.
     greatest: i128,
-    /// Digits behind the point.
+    /// The number of decimal places.
     scale: i8,
 }
 

@@ -18,7 +18,7 @@ use crate::common::traverse::Traverse;
 ///
 /// # Errors
 /// When the plan cannot be rebuilt.
-pub(crate) fn copied(plan: LogicalPlan) -> Result<LogicalPlan> {
+pub(crate) fn copy_window_strings(plan: LogicalPlan) -> Result<LogicalPlan> {
     let is_unpartitioned = |expr: &Expr| {
         let is_over_all = |part: &Expr| {
             Ok(matches!(part, Expr::WindowFunction(call) if call.params.partition_by.is_empty()))

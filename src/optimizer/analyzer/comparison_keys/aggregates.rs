@@ -3,7 +3,8 @@
 //! ```text
 //! GROUP BY x                         GROUP BY key(x), returning the key or first_value(x)
 //! min(x)                             decode(min(encode(x)))
-//! list(DISTINCT x), ROLLUP (x)       of first_value(x) OVER (PARTITION BY key(x)), if x has intervals
+//! list(DISTINCT x), ROLLUP (x)       of first_value(x) OVER (PARTITION BY key(x)),
+//!                                    if x has intervals
 //! ```
 //!
 //! A projection above the node restores its columns.
@@ -189,7 +190,8 @@ fn add_representative(input: &mut Arc<LogicalPlan>, value: Expr, groups: &[Expr]
     // DataFusion cannot plan the same call in adjacent window nodes.
     let mut node = input.as_ref();
     while let LogicalPlan::Window(window) = node {
-        if let Some(known) = window.window_expr.iter().find(|own| (*own).clone().unalias() == first)
+        if let Some(known) =
+            window.window_expr.iter().find(|existing| (*existing).clone().unalias() == first)
         {
             return Ok(column(&known.qualified_name().1));
         }

@@ -16,7 +16,7 @@ use crate::common::units::HIDDEN;
 use crate::functions::comparison::keyed::{self, Comparison};
 use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::analyzer::decorrelate::of_a_table;
+use crate::optimizer::analyzer::decorrelate::qualify_output;
 use crate::plan::builders::{columns_of, projected};
 use crate::plan::inspect::compares;
 use crate::plan::outer_refs::subquery_from;
@@ -70,20 +70,22 @@ fn comparison_of(op: Operator) -> Comparison {
 }
 
 fn operand_needs_key(operand: &Expr, comparison: Comparison, schema: &DFSchema) -> bool {
-    operand.get_type(schema).is_ok_and(|own| needs_key_unless_float(&own, comparison))
+    operand.get_type(schema).is_ok_and(|data_type| needs_key_unless_float(&data_type, comparison))
 }
 
 /// A list of float literals gets both zeros instead of keys, so that it can still prune.
 fn rewrite_in_list(test: &mut InList, schema: &DFSchema) -> bool {
     let InList { expr, list, .. } = test;
     match expr.get_type(schema) {
-        Ok(own) if has_nan(&own) && list.iter().all(|item| matches!(item, Expr::Literal(..))) => {
+        Ok(data_type)
+            if has_nan(&data_type) && list.iter().all(|item| matches!(item, Expr::Literal(..))) =>
+        {
             let other = list.iter().find_map(other_zero);
             let is_changed = other.is_some();
             list.extend(other.map(lit));
             is_changed
         }
-        Ok(own) if needs_key(&own, Comparison::Equality) => {
+        Ok(data_type) if needs_key(&data_type, Comparison::Equality) => {
             use_keys(once(&mut **expr).chain(list), Comparison::Equality, schema)
         }
         _ => false,
@@ -116,7 +118,7 @@ fn rewrite_subquery(
     let mut member = columns_of(rows.schema()).swap_remove(0);
     use_key(&mut member, comparison, rows.schema());
     let keys = projected(rows, vec![member.alias(format!("{HIDDEN}member"))])?;
-    *subquery = of_a_table(subquery_from(keys))?;
+    *subquery = qualify_output(subquery_from(keys))?;
     Ok(true)
 }
 
@@ -126,7 +128,9 @@ fn check_map_keys(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
     let is_checked =
         matches!(keys, Expr::ScalarFunction(inner) if inner.name() == KeyFunction::Unique.name());
     let is_needed = !is_checked
-        && keys.get_type(schema).is_ok_and(|own| element_of(&own).is_some_and(needs_equality_key));
+        && keys
+            .get_type(schema)
+            .is_ok_and(|data_type| element_of(&data_type).is_some_and(needs_equality_key));
     if is_needed {
         *keys = KeyFunction::Unique.call(vec![std::mem::take(keys)]);
     }
@@ -139,11 +143,11 @@ fn rewrite_scalar_call(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
     };
     let Some(Ok(first)) = call.args.first().map(|arg| arg.get_type(schema)) else { return false };
     let compared = if definition.compares_elements { element_of(&first) } else { Some(&first) };
-    let is_needed = compared.is_some_and(|own| match definition.comparison {
+    let is_needed = compared.is_some_and(|data_type| match definition.comparison {
         // DataFusion has no reliable equality for nested elements.
-        Comparison::Equality => needs_key(own, Comparison::Order),
+        Comparison::Equality => needs_key(data_type, Comparison::Order),
         // Either zero may come first.
-        Comparison::Order => needs_key_unless_float(own, Comparison::Order),
+        Comparison::Order => needs_key_unless_float(data_type, Comparison::Order),
     });
     if is_needed {
         call.func = Arc::new(definition.function());
@@ -156,7 +160,8 @@ fn rewrite_search(call: &mut ScalarFunction, schema: &DFSchema) -> bool {
     let takes_two_lists = matches!(call.name(), "array_has_all" | "array_has_any");
     let [list, wanted, ..] = &mut call.args[..] else { return false };
     let has_nested = |list: &Expr| {
-        list.get_type(schema).is_ok_and(|own| element_of(&own).is_some_and(DataType::is_nested))
+        list.get_type(schema)
+            .is_ok_and(|data_type| element_of(&data_type).is_some_and(DataType::is_nested))
     };
     // The second list may be an untyped NULL.
     if !has_nested(list) || takes_two_lists && !has_nested(wanted) {
@@ -184,13 +189,13 @@ fn rewrite_aggregate_call(call: &mut AggregateFunction, schema: &DFSchema) -> bo
     order_changed | rewrite_arguments(func.name(), params.distinct, &mut params.args, schema)
 }
 
-/// Rewrites the arguments of an aggregate that tells its values apart.
+/// Rewrites the arguments of an aggregate that compares its values.
 fn rewrite_arguments(name: &str, is_distinct: bool, args: &mut [Expr], schema: &DFSchema) -> bool {
     match (name, args) {
         ("approx_distinct", [value]) => {
             let is_changed = use_key(value, Comparison::Equality, schema);
             // It accepts no floats, but each float has its own string.
-            if is_changed && value.get_type(schema).is_ok_and(|own| has_nan(&own)) {
+            if is_changed && value.get_type(schema).is_ok_and(|data_type| has_nan(&data_type)) {
                 *value = cast(std::mem::take(value), DataType::Utf8);
             }
             is_changed
@@ -205,7 +210,7 @@ fn rewrite_arguments(name: &str, is_distinct: bool, args: &mut [Expr], schema: &
 /// [`super::aggregates`] handles the others.
 fn use_value_keys<'a>(values: impl IntoIterator<Item = &'a mut Expr>, schema: &DFSchema) -> bool {
     let values = values.into_iter();
-    let values =
-        values.filter(|value| value.get_type(schema).is_ok_and(|own| !has_intervals(&own)));
+    let values = values
+        .filter(|value| value.get_type(schema).is_ok_and(|data_type| !has_intervals(&data_type)));
     use_keys(values, Comparison::Equality, schema)
 }

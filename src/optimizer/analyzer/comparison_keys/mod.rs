@@ -1,14 +1,14 @@
 //! Comparison keys: wherever a plan compares values, it compares their
 //! [keys](crate::common::comparison_key) instead.
 //!
-//! | Place | What it gets | Module |
+//! | Comparison | What it uses | Module |
 //! |---|---|---|
 //! | `=`, `<`, BETWEEN, IN, ANY, ALL, `CASE x WHEN`, searches in lists | The keys of the operands | [`expressions`] |
 //! | `nullif`, `greatest`, `array_sort`, `array_union` and the like | A keyed function | [`expressions`] |
 //! | ORDER BY, PARTITION BY and DISTINCT in a call | Keys | [`expressions`] |
 //! | ORDER BY, DISTINCT ON, join keys, INTERSECT, EXCEPT | Keys | [`operators`] |
 //! | GROUP BY, grouping sets, DISTINCT, UNION | Keys, and one value of each group | [`aggregates`] |
-//! | `min`, `max` | Each value behind its key | [`aggregates`] |
+//! | `min`, `max` | Each value appended to its key | [`aggregates`] |
 //!
 //! swath's own functions and operators, such as `mode`, the quantiles and recursive CTEs, compute
 //! keys themselves.
@@ -17,8 +17,8 @@
 //! filters usable for pruning: DataFusion treats the two zeros alike there, and [`nan`] leaves only
 //! one NaN.
 //!
-//! The rule runs after type coercion, so operands have one type, and after decorrelation, which adds
-//! comparisons. It may run again on its own result.
+//! The rule runs after type coercion, so operands have one type, and after decorrelation, which
+//! adds comparisons. It may run again on its own result.
 
 mod aggregates;
 mod expressions;
@@ -84,8 +84,12 @@ fn use_key(expr: &mut Expr, comparison: Comparison, schema: &DFSchema) -> bool {
         return use_key(&mut alias.expr, comparison, schema);
     }
     let function = match expr.get_type(schema) {
-        Ok(own) if comparison == Comparison::Order && own.is_nested() => KeyFunction::Sort,
-        Ok(own) if needs_equality_key(&own) && !is_equality_key(expr) => KeyFunction::Equality,
+        Ok(data_type) if comparison == Comparison::Order && data_type.is_nested() => {
+            KeyFunction::Sort
+        }
+        Ok(data_type) if needs_equality_key(&data_type) && !is_equality_key(expr) => {
+            KeyFunction::Equality
+        }
         _ => return false,
     };
     nan::strip_wrapper(expr);
@@ -106,11 +110,12 @@ fn use_keys<'a>(
     exprs.into_iter().fold(false, |is_changed, expr| use_key(expr, comparison, schema) | is_changed)
 }
 
-/// [`use_keys`] for a sort in which ties may come in any order. If its last key is a float, the order
-/// of the two zeros does not matter.
+/// [`use_keys`] for a sort in which ties may come in any order. If its last key is a float, the
+/// order of the two zeros does not matter.
 fn use_sort_keys(order: &mut [SortExpr], schema: &DFSchema) -> bool {
-    let ends_with_float =
-        order.last().is_some_and(|key| key.expr.get_type(schema).is_ok_and(|own| has_nan(&own)));
+    let ends_with_float = order
+        .last()
+        .is_some_and(|key| key.expr.get_type(schema).is_ok_and(|data_type| has_nan(&data_type)));
     let count = order.len() - usize::from(ends_with_float);
     use_keys(order[..count].iter_mut().map(|key| &mut key.expr), Comparison::Order, schema)
 }

@@ -1,9 +1,9 @@
-//! NaN canonicalization: a column of plain floats has only the NaN of the comparison key, so that it
-//! can be compared, joined and grouped without one.
+//! NaN canonicalization: a column of plain floats has only the NaN of the comparison key, so that
+//! it can be compared, joined and grouped without one.
 //!
 //! The readers produce that NaN ([`crate::values::canonical_nan`]). This module wraps whatever can
-//! create another one or take it out of a nested value. The wrapper is omitted inside arithmetic and
-//! sums, where it makes no difference.
+//! create another one or take it out of a nested value. The wrapper is omitted inside arithmetic
+//! and sums, where it makes no difference.
 
 use std::sync::Arc;
 
@@ -73,7 +73,9 @@ pub(super) fn canonicalize_elements(mut unnest: Unnest) -> Result<Transformed<Lo
 fn may_create_nan(expr: &Expr, schema: &DFSchema) -> bool {
     use Operator::{Divide, Minus, Modulo, Multiply, Plus};
     let is_decoded = |source: &Expr| {
-        let is_encoded = |own: DataType| own.is_string() || matches!(own, DataType::Dictionary(..));
+        let is_encoded = |data_type: DataType| {
+            data_type.is_string() || matches!(data_type, DataType::Dictionary(..))
+        };
         source.get_type(schema).is_ok_and(is_encoded)
     };
     match expr {
@@ -104,7 +106,7 @@ fn wrap_float_list(list: &mut Expr, schema: &DFSchema) -> bool {
     let is_canonical = matches!(list, Expr::ScalarFunction(call) if call.name() == "make_array");
     let is_needed = !is_canonical
         && !is_wrapped(list)
-        && list.get_type(schema).is_ok_and(|own| element_of(&own).is_some_and(has_nan));
+        && list.get_type(schema).is_ok_and(|data_type| element_of(&data_type).is_some_and(has_nan));
     if is_needed {
         *list = wrap(std::mem::take(list));
     }

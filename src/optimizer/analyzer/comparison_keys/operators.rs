@@ -24,7 +24,11 @@ pub(super) fn rewrite(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
         LogicalPlan::Join(join) => Ok(rewrite_join(join)),
         LogicalPlan::Distinct(Distinct::On(distinct)) => rewrite_distinct_on(distinct),
         LogicalPlan::Distinct(Distinct::All(input))
-            if !input.schema().fields().iter().all(|own| is_compared_directly(own.data_type())) =>
+            if !input
+                .schema()
+                .fields()
+                .iter()
+                .all(|field| is_compared_directly(field.data_type())) =>
         {
             let keys = columns_of(input.schema());
             aggregates::rewrite_aggregate(Aggregate::try_new(input, keys, Vec::new())?)
@@ -39,7 +43,10 @@ pub(super) fn rewrite(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
 fn rewrite_join(mut join: Join) -> Transformed<LogicalPlan> {
     let mut is_changed = false;
     for (left, right) in &mut join.on {
-        if left.get_type(join.left.schema()).is_ok_and(|own| !is_compared_directly(&own)) {
+        if left
+            .get_type(join.left.schema())
+            .is_ok_and(|data_type| !is_compared_directly(&data_type))
+        {
             is_changed |= use_key(left, Comparison::Equality, join.left.schema());
             is_changed |= use_key(right, Comparison::Equality, join.right.schema());
         }
@@ -77,7 +84,7 @@ fn rewrite_distinct_on(mut distinct: DistinctOn) -> Result<Transformed<LogicalPl
 /// bits of its keys, if it has several.
 ///
 /// # Errors
-/// None of its own.
+/// When traversing the plan fails.
 pub(crate) fn joins_floats(plan: &LogicalPlan) -> Result<bool> {
     any_node(plan, |node| {
         let LogicalPlan::Join(join) = node else { return Ok(false) };

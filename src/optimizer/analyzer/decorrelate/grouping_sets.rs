@@ -10,7 +10,7 @@ use datafusion::logical_expr::{Aggregate, Expr, GroupingSet, LogicalPlan, Union,
 
 use super::unsupported_in_subquery;
 use crate::optimizer::logical::grouping_sets::{SETS_MAX, grouping_id};
-use crate::plan::builders::{all_rows, column, columns_of, projected};
+use crate::plan::builders::{column, columns_of, count_star, projected};
 use crate::plan::inspect::{any_expr, any_node};
 
 /// A plan with the same rows and columns as an aggregate with grouping sets.
@@ -42,12 +42,12 @@ pub(super) fn as_union(aggregate: &Aggregate) -> Result<LogicalPlan> {
     projected(rows, items.collect())
 }
 
-/// The rows of one set, which tells for each key whether it is grouped by.
+/// The rows of one set. `set` specifies for each key whether it is grouped by.
 fn one_set(aggregate: &Aggregate, keys: &[&Expr], set: &[bool], id: u64) -> Result<LogicalPlan> {
     let name = |idx: usize| format!("output {idx}");
     let type_of = |idx: usize| aggregate.schema.field(idx).data_type();
     let (mut groups, mut calls, mut items) =
-        (Vec::new(), vec![all_rows().alias("rows")], Vec::new());
+        (Vec::new(), vec![count_star().alias("rows")], Vec::new());
     for (idx, (key, is_in_set)) in keys.iter().zip(set).enumerate() {
         if *is_in_set {
             groups.push(Expr::clone(key).unalias().alias(name(idx)));

@@ -1,5 +1,5 @@
-//! Subqueries in join conditions. DataFusion evaluates only uncorrelated scalar subqueries there, so
-//! the others move into filters.
+//! Subqueries in join conditions. DataFusion evaluates only uncorrelated scalar subqueries there,
+//! so the others move into filters.
 
 use std::sync::Arc;
 
@@ -11,45 +11,49 @@ use datafusion::logical_expr::{Expr, Join, JoinType, LogicalPlan, Union, lit};
 use super::{Decorrelator, is_constant};
 use crate::common::traverse::Traverse;
 use crate::optimizer::analyzer::volatile_calls::{contains_call, join_subquery_error};
-use crate::plan::builders::{column, columns_of, filter, projected, seen_from_within};
+use crate::plan::builders::{column, columns_of, filter, projected, to_outer_refs};
 use crate::plan::outer_refs::{outer_columns, subquery_from, subquery_of};
 
 impl Decorrelator {
-    /// Takes subqueries out of the condition of a join: into a filter above it, or of the side that may have no partner.
-    pub(super) fn conditions(&mut self, mut join: Join) -> Result<Transformed<LogicalPlan>> {
+    /// Moves subqueries out of a join condition, into a filter above an inner join or on the input
+    /// whose unmatched rows are dropped.
+    pub(super) fn rewrite_join_condition(
+        &mut self,
+        mut join: Join,
+    ) -> Result<Transformed<LogicalPlan>> {
         let parts = join.filter.clone().map(split_conjunction_owned).unwrap_or_default();
-        let (asking, plain): (Vec<Expr>, Vec<Expr>) =
-            parts.into_iter().partition(|part| asks(part).unwrap_or(false));
-        if asking.is_empty() {
+        let (with_subqueries, plain): (Vec<Expr>, Vec<Expr>) =
+            parts.into_iter().partition(|part| has_subquery(part).unwrap_or(false));
+        if with_subqueries.is_empty() {
             return Ok(Transformed::no(LogicalPlan::Join(join)));
         }
         let side = match join.join_type {
             JoinType::Inner => {
                 join.filter = conjunction(plain);
-                return self.expressions(filter(LogicalPlan::Join(join), asking)?);
+                return self.rewrite_expressions(filter(LogicalPlan::Join(join), with_subqueries)?);
             }
             JoinType::Left | JoinType::LeftSemi | JoinType::LeftAnti => &mut join.right,
             JoinType::Right | JoinType::RightSemi | JoinType::RightAnti => &mut join.left,
             JoinType::Full if !has_only_constant_subqueries(&join)? => {
-                return self.full_join(&join).map(Transformed::yes);
+                return self.rewrite_full_join(&join).map(Transformed::yes);
             }
             _ => return Ok(Transformed::no(LogicalPlan::Join(join))),
         };
-        let is_own = |column: &Column| side.schema().has_column(column);
-        let is_of_others = |part: &Expr| {
+        let is_in_side = |column: &Column| side.schema().has_column(column);
+        let refers_to_other_side = |part: &Expr| {
             Ok(match (part, subquery_of(part)) {
-                (Expr::Column(column), _) => !is_own(column),
-                (_, Some(subquery)) => !outer_columns(&subquery.subquery)?.iter().all(is_own),
+                (Expr::Column(column), _) => !is_in_side(column),
+                (_, Some(subquery)) => !outer_columns(&subquery.subquery)?.iter().all(is_in_side),
                 _ => false,
             })
         };
-        let mut is_about_side = true;
-        for part in &asking {
-            is_about_side &= !part.exists(is_of_others)?;
+        let mut refers_only_to_side = true;
+        for part in &with_subqueries {
+            refers_only_to_side &= !part.exists(refers_to_other_side)?;
         }
-        if is_about_side {
-            let asked = filter(side.as_ref().clone(), asking)?;
-            *side = Arc::new(self.expressions(asked)?.data);
+        if refers_only_to_side {
+            let filtered_side = filter(side.as_ref().clone(), with_subqueries)?;
+            *side = Arc::new(self.rewrite_expressions(filtered_side)?.data);
             join.filter = conjunction(plain);
             return Ok(Transformed::yes(LogicalPlan::Join(join)));
         }
@@ -57,11 +61,11 @@ impl Decorrelator {
         if !is_outer && has_only_constant_subqueries(&join)? {
             return Ok(Transformed::no(LogicalPlan::Join(join)));
         }
-        self.of_both_sides(join)
+        self.rewrite_as_lateral(join)
     }
 
-    /// A full join as the union of a left join and the right rows that have no partner.
-    fn full_join(&mut self, join: &Join) -> Result<LogicalPlan> {
+    /// A full join as the union of a left join and the unmatched right rows.
+    fn rewrite_full_join(&mut self, join: &Join) -> Result<LogicalPlan> {
         check_not_volatile(join)?;
         let mut part = |join_type: JoinType| -> Result<LogicalPlan> {
             let part = Join::try_new(
@@ -74,7 +78,7 @@ impl Decorrelator {
                 join.null_equality,
                 join.null_aware,
             )?;
-            Ok(self.conditions(part)?.data)
+            Ok(self.rewrite_join_condition(part)?.data)
         };
         let (matched, unmatched) = (part(JoinType::Left)?, part(JoinType::RightAnti)?);
         let mut padded = Vec::new();
@@ -82,24 +86,24 @@ impl Decorrelator {
             padded.push(lit(ScalarValue::try_from(field.data_type())?));
         }
         padded.extend(columns_of(join.right.schema()));
-        // The columns of a union have no tables, so they need distinct names.
-        let prefix = self.name("full");
-        let name = |place: usize| format!("{prefix}_{place}");
+        // The columns of a union are unqualified, so they need distinct names.
+        let prefix = self.unique_name("full");
+        let name = |idx: usize| format!("{prefix}_{idx}");
         let numbered = |rows: LogicalPlan, items: Vec<Expr>| {
-            let items = items.into_iter().enumerate().map(|(place, item)| item.alias(name(place)));
+            let items = items.into_iter().enumerate().map(|(idx, item)| item.alias(name(idx)));
             projected(rows, items.collect()).map(Arc::new)
         };
         let parts =
             vec![numbered(matched, columns_of(&join.schema))?, numbered(unmatched, padded)?];
-        let items = join.schema.iter().enumerate().map(|(place, (table, field))| {
-            column(&name(place)).alias_qualified(table.cloned(), field.name())
+        let items = join.schema.iter().enumerate().map(|(idx, (table, field))| {
+            column(&name(idx)).alias_qualified(table.cloned(), field.name())
         });
         projected(LogicalPlan::Union(Union::try_new_with_loose_types(parts)?), items.collect())
     }
 
-    /// An outer, semi or anti join with subqueries about both of its sides: a LATERAL query has those
-    /// rows that its condition lets through.
-    fn of_both_sides(&mut self, mut join: Join) -> Result<Transformed<LogicalPlan>> {
+    /// Rewrites an outer, semi or anti join whose subqueries refer to both inputs. One input
+    /// becomes a LATERAL subquery that is filtered by the join condition.
+    fn rewrite_as_lateral(&mut self, mut join: Join) -> Result<Transformed<LogicalPlan>> {
         check_not_volatile(&join)?;
         if matches!(join.join_type, JoinType::Right | JoinType::RightSemi | JoinType::RightAnti) {
             std::mem::swap(&mut join.left, &mut join.right);
@@ -107,12 +111,12 @@ impl Decorrelator {
             join.join_type = join.join_type.swap();
         }
         let condition = join.filter.take();
-        let condition = condition.map(|given| seen_from_within(given, join.left.schema()));
+        let condition = condition.map(|predicate| to_outer_refs(predicate, join.left.schema()));
         let condition = condition.transpose()?.into_iter().collect();
         let rows = filter(join.right.as_ref().clone(), condition)?;
         join.right = Arc::new(LogicalPlan::Subquery(subquery_from(rows)));
-        // Its schema still has the columns as they were written.
-        self.lateral(join, true)
+        // The schema of the join still has the columns in their original order.
+        self.rewrite_lateral(join, true)
     }
 }
 
@@ -124,7 +128,7 @@ fn check_not_volatile(join: &Join) -> Result<()> {
 }
 
 /// Whether a condition has subqueries.
-pub(super) fn asks(condition: &Expr) -> Result<bool> {
+pub(super) fn has_subquery(condition: &Expr) -> Result<bool> {
     condition.exists(|part| Ok(subquery_of(part).is_some()))
 }
 

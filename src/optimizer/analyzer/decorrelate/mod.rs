@@ -4,9 +4,9 @@
 //! ```text
 //! t, LATERAL (SELECT u.x FROM u WHERE u.at < t.at ORDER BY u.x LIMIT 2) l
 //!   becomes
-//! t JOIN (SELECT u.x, d.at, row_number() OVER (PARTITION BY d.at ORDER BY u.x) AS place
+//! t JOIN (SELECT u.x, d.at, row_number() OVER (PARTITION BY d.at ORDER BY u.x) AS rank
 //!         FROM u, (SELECT DISTINCT at FROM t) d WHERE u.at < d.at) l
-//!   ON t.at IS NOT DISTINCT FROM l.at AND l.place <= 2
+//!   ON t.at IS NOT DISTINCT FROM l.at AND l.rank <= 2
 //! ```
 //!
 //! The method is that of Neumann and Kemper, "Unnesting Arbitrary Queries" (BTW 2015). Simple
@@ -51,12 +51,12 @@ use crate::plan::inspect::{any_expr, any_node, schema_within};
 use crate::plan::outer_refs::{
     lateral_of, outer_columns, subquery_from, subquery_of, with_subquery,
 };
-use join_conditions::asks;
-use outer_refs::{has_plain_filters, is_plain_value};
-pub(crate) use scalar_subquery::membership;
-use scalar_subquery::{always_has_a_row, counted, decided, one_row};
+use join_conditions::has_subquery;
+use outer_refs::{has_plain_filters, is_simple_scalar_subquery};
+pub(crate) use scalar_subquery::rewrite_in_as_counts;
+use scalar_subquery::{always_has_a_row, enforce_single_row, rewrite_as_counts, rewrite_predicate};
 
-/// The rule. It runs behind type coercion: what it compares is of one type already.
+/// The rule. It runs after type coercion, so the operands of comparisons already have one type.
 #[derive(Debug)]
 pub(crate) struct Decorrelate;
 
@@ -72,16 +72,16 @@ impl AnalyzerRule for Decorrelate {
         if !any_node(&plan, |node| any_expr(node, is_any))? {
             return Ok(plan);
         }
-        let mut joiner = Decorrelator { made_count: 0 };
-        plan.transform_up_deep(|node| joiner.node(node.recompute_schema()?)).data()
+        let mut decorrelator = Decorrelator { name_count: 0 };
+        plan.transform_up_deep(|node| decorrelator.rewrite_node(node.recompute_schema()?)).data()
     }
 }
 
-/// The different values that a subquery takes from outside.
+/// The distinct values of the outer references of a subquery.
 struct Domain {
-    /// Their rows; the columns have no table.
+    /// The plan that computes them. Its columns are unqualified.
     rows: LogicalPlan,
-    /// What the subquery calls each column, and its name here.
+    /// Each outer column, and its name in `rows`.
     keys: Vec<(Column, String)>,
 }
 
@@ -90,27 +90,28 @@ impl Domain {
         self.keys.iter().map(|(_, name)| column(name)).collect()
     }
 
-    fn is_named_in(&self, plan: &LogicalPlan) -> Result<bool> {
-        let outside = outer_columns(plan)?;
-        Ok(self.keys.iter().any(|(given, _)| outside.contains(given)))
+    fn is_referenced_in(&self, plan: &LogicalPlan) -> Result<bool> {
+        let outer_refs = outer_columns(plan)?;
+        Ok(self.keys.iter().any(|(outer_ref, _)| outer_refs.contains(outer_ref)))
     }
 
-    /// Whether the columns outside have the values of a row here.
+    /// The conditions that join the outer rows with the domain.
     fn conditions(&self) -> Vec<Expr> {
-        let same =
-            |(given, name): &(Column, String)| same(Expr::Column(given.clone()), column(name));
+        let same = |(outer_ref, name): &(Column, String)| {
+            same(Expr::Column(outer_ref.clone()), column(name))
+        };
         self.keys.iter().map(same).collect()
     }
 
-    /// An expression of a node with the columns from outside as those of the domain.
-    fn put(&self, expr: Expr, node: &LogicalPlan) -> Result<Expr> {
+    /// Replaces the outer references in an expression of `node` by the columns of the domain.
+    fn replace_outer_refs(&self, expr: Expr, node: &LogicalPlan) -> Result<Expr> {
         let within = schema_within(node)?;
-        let key = |given: &Column| self.keys.iter().find(|(known, _)| known == given);
-        // To what is nested deeper they are still columns from outside, unless nearer ones have their names.
-        let put_nested = |part: Expr| {
+        let key = |outer_ref: &Column| self.keys.iter().find(|(known, _)| known == outer_ref);
+        // In nested subqueries they remain outer references, unless nearer columns shadow them.
+        let replace_nested = |part: Expr| {
             Ok(match &part {
-                Expr::OuterReferenceColumn(field, given) if !within.has_column(given) => {
-                    let key = key(given).map(|(_, name)| Column::new_unqualified(name));
+                Expr::OuterReferenceColumn(field, outer_ref) if !within.has_column(outer_ref) => {
+                    let key = key(outer_ref).map(|(_, name)| Column::new_unqualified(name));
                     key.map_or(Transformed::no(part.clone()), |key| {
                         Transformed::yes(Expr::OuterReferenceColumn(Arc::clone(field), key))
                     })
@@ -119,8 +120,8 @@ impl Domain {
             })
         };
         expr.transform_up(|part| {
-            if let Expr::OuterReferenceColumn(_, given) = &part {
-                return Ok(match key(given) {
+            if let Expr::OuterReferenceColumn(_, outer_ref) = &part {
+                return Ok(match key(outer_ref) {
                     Some((_, name)) => Transformed::yes(column(name)),
                     None => Transformed::no(part),
                 });
@@ -129,11 +130,12 @@ impl Domain {
             let plan = subquery.subquery.as_ref();
             if outer_columns(plan)?
                 .iter()
-                .all(|given| within.has_column(given) || key(given).is_none())
+                .all(|outer_ref| within.has_column(outer_ref) || key(outer_ref).is_none())
             {
                 return Ok(Transformed::no(part));
             }
-            let plan = plan.clone().transform_up_deep(|node| with_expressions(node, put_nested));
+            let plan =
+                plan.clone().transform_up_deep(|node| with_expressions(node, replace_nested));
             Ok(Transformed::yes(with_subquery(part, plan.data()?)))
         })
         .data()
@@ -141,16 +143,16 @@ impl Domain {
 }
 
 struct Decorrelator {
-    /// How many names are given.
-    made_count: usize,
+    /// The number of generated names.
+    name_count: usize,
 }
 
 impl Decorrelator {
-    fn node(&mut self, plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    fn rewrite_node(&mut self, plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
         match plan {
-            LogicalPlan::Join(join) => match self.lateral(join, false)? {
+            LogicalPlan::Join(join) => match self.rewrite_lateral(join, false)? {
                 Transformed { data: LogicalPlan::Join(join), transformed: false, .. } => {
-                    self.conditions(join)
+                    self.rewrite_join_condition(join)
                 }
                 joined => Ok(joined),
             },
@@ -159,43 +161,45 @@ impl Decorrelator {
             | LogicalPlan::Aggregate(_)
             | LogicalPlan::Window(_)
             | LogicalPlan::Distinct(Distinct::On(_))
-            | LogicalPlan::Sort(_) => self.expressions(plan),
+            | LogicalPlan::Sort(_) => self.rewrite_expressions(plan),
             other => Ok(Transformed::no(other)),
         }
     }
 
     /// Joins the subqueries in the expressions of a node with its input.
-    fn expressions(&mut self, plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    fn rewrite_expressions(&mut self, plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
         if !any_expr(&plan, |part| Ok(subquery_of(part).is_some()))? {
             return Ok(Transformed::no(plan));
         }
         let (is_filter, schema) =
             (matches!(plan, LogicalPlan::Filter(_)), Arc::clone(plan.schema()));
         let can_stay = is_filter || matches!(plan, LogicalPlan::Projection(_));
-        // No others know subqueries at all.
-        let knows_any = can_stay || matches!(plan, LogicalPlan::Aggregate(_));
+        // DataFusion supports subqueries in no other nodes.
+        let supports_subqueries = can_stay || matches!(plan, LogicalPlan::Aggregate(_));
         let base = plan.inputs()[0].clone();
         let mut input = base.clone();
         let names = NamePreserver::new(&plan);
         let changed = plan.map_expressions(|expr| {
             let name = names.save(&expr);
             let expr = match is_filter {
-                true => decided(expr, base.schema())?,
-                false => counted(expr, base.schema())?,
+                true => rewrite_predicate(expr, base.schema())?,
+                false => rewrite_as_counts(expr, base.schema())?,
             };
             let expr = expr.transform_up(|part| match part {
                 Expr::ScalarSubquery(subquery) => {
-                    if knows_any && is_constant(&subquery)? {
+                    if supports_subqueries && is_constant(&subquery)? {
                         return Ok(Transformed::yes(constant(subquery)));
                     }
-                    self.value(subquery, &base, &mut input, can_stay).map(Transformed::yes)
+                    self.rewrite_scalar_subquery(subquery, &base, &mut input, can_stay)
+                        .map(Transformed::yes)
                 }
                 Expr::Exists(Exists { subquery, negated }) => {
-                    let subquery = self.filtered(subquery, &base)?;
+                    let subquery = self.rewrite_predicate_subquery(subquery, &base)?;
                     Ok(Transformed::yes(Expr::Exists(Exists { subquery, negated })))
                 }
                 Expr::InSubquery(InSubquery { expr, subquery, negated }) => {
-                    let subquery = of_a_table(self.filtered(subquery, &base)?)?;
+                    let subquery =
+                        qualify_output(self.rewrite_predicate_subquery(subquery, &base)?)?;
                     Ok(Transformed::yes(Expr::InSubquery(InSubquery { expr, subquery, negated })))
                 }
                 other => Ok(Transformed::no(other)),
@@ -214,26 +218,27 @@ impl Decorrelator {
         }))
     }
 
-    /// A subquery that stands for a value: itself, or the column of what is joined with the input.
-    fn value(
+    /// Returns a scalar subquery itself if DataFusion can decorrelate it. Otherwise joins it with
+    /// `input`, and returns the column that has its value.
+    fn rewrite_scalar_subquery(
         &mut self,
         subquery: Subquery,
         base: &LogicalPlan,
         input: &mut LogicalPlan,
         can_stay: bool,
     ) -> Result<Expr> {
-        let given = outer_columns(&subquery.subquery)?;
-        let plan = one_row(subquery.subquery.as_ref().clone())?;
+        let outer_refs = outer_columns(&subquery.subquery)?;
+        let plan = enforce_single_row(subquery.subquery.as_ref().clone())?;
         if can_stay
-            && !given.is_empty()
-            && given.iter().all(|given| base.schema().has_column(given))
-            && is_plain_value(&plan)?
+            && !outer_refs.is_empty()
+            && outer_refs.iter().all(|outer_ref| base.schema().has_column(outer_ref))
+            && is_simple_scalar_subquery(&plan)?
         {
             return Ok(Expr::ScalarSubquery(subquery_from(plan)));
         }
-        let domain = self.domain(&given, base)?;
-        let rows = self.dependent(&plan, &domain)?;
-        let value = self.name("value");
+        let domain = self.build_domain(&outer_refs, base)?;
+        let rows = self.push_dependent_join(&plan, &domain)?;
+        let value = self.unique_name("value");
         let mut items = vec![columns_of(rows.schema()).swap_remove(0).alias(&value)];
         items.extend(domain.columns());
         let (left, right) = (std::mem::take(input), projected(rows, items)?);
@@ -241,52 +246,60 @@ impl Decorrelator {
         Ok(column(&value))
     }
 
-    /// A subquery of which only a filter at its end names columns from outside.
-    fn filtered(&mut self, subquery: Subquery, base: &LogicalPlan) -> Result<Subquery> {
+    /// Rewrites an IN or EXISTS subquery so that only a filter at its top has outer references.
+    fn rewrite_predicate_subquery(
+        &mut self,
+        subquery: Subquery,
+        base: &LogicalPlan,
+    ) -> Result<Subquery> {
         let plan = subquery.subquery.as_ref();
-        let given = outer_columns(plan)?;
-        let own = |given: &&Column| base.schema().has_column(given);
-        if given.is_empty() || given.iter().filter(own).count() == 0 {
+        let outer_refs = outer_columns(plan)?;
+        let is_in_base = |outer_ref: &&Column| base.schema().has_column(outer_ref);
+        if outer_refs.is_empty() || outer_refs.iter().filter(is_in_base).count() == 0 {
             return Ok(subquery);
         }
-        if given.iter().all(|given| own(&given)) && has_plain_filters(plan, &|_, _| true)? {
+        if outer_refs.iter().all(|outer_ref| is_in_base(&outer_ref))
+            && has_plain_filters(plan, &|_, _| true)?
+        {
             return Ok(subquery_from(plan.clone()));
         }
-        let domain = self.domain(&given, base)?;
-        // Its columns may be those from outside, and would have their names.
-        let name = self.name("item");
-        let rows = self.dependent(plan, &domain)?;
-        let own = columns_of(plan.schema()).into_iter().enumerate();
-        let own = own.map(|(place, item)| item.alias(format!("{name}_{place}")));
-        let rows = projected(rows, own.chain(domain.columns()).collect())?;
+        let domain = self.build_domain(&outer_refs, base)?;
+        // Its output columns may be outer columns, and would then have the same names.
+        let name = self.unique_name("item");
+        let rows = self.push_dependent_join(plan, &domain)?;
+        let outputs = columns_of(plan.schema()).into_iter().enumerate();
+        let outputs = outputs.map(|(idx, item)| item.alias(format!("{name}_{idx}")));
+        let rows = projected(rows, outputs.chain(domain.columns()).collect())?;
         let items = columns_of(rows.schema()).into_iter().take(plan.schema().fields().len());
         let items = items.collect();
-        let same =
-            |(given, name): &(Column, String)| Ok(same(outer(given, base.schema())?, column(name)));
+        let same = |(outer_ref, name): &(Column, String)| {
+            Ok(same(outer(outer_ref, base.schema())?, column(name)))
+        };
         let conditions = domain.keys.iter().map(same).collect::<Result<Vec<_>>>()?;
         let rows = filter(rows, conditions)?;
         Ok(subquery_from(projected(rows, items)?))
     }
 
-    /// A LATERAL query joined with the tables before it.
-    fn lateral(&mut self, join: Join, is_forced: bool) -> Result<Transformed<LogicalPlan>> {
+    /// Decorrelates the join of a LATERAL subquery with the tables before it.
+    fn rewrite_lateral(&mut self, join: Join, is_forced: bool) -> Result<Transformed<LogicalPlan>> {
         let Some((plan, alias)) = lateral_of(&join.right) else {
             return Ok(Transformed::no(LogicalPlan::Join(join)));
         };
-        let given = outer_columns(plan)?;
+        let outer_refs = outer_columns(plan)?;
         let left = join.left.schema();
         let is_plain = matches!(join.join_type, JoinType::Inner | JoinType::Left)
-            && !given.is_empty()
-            && given.iter().all(|given| left.has_column(given))
+            && !outer_refs.is_empty()
+            && outer_refs.iter().all(|outer_ref| left.has_column(outer_ref))
             && has_plain_filters(plan, &|_, _| true)?;
-        let is_asking = join.filter.as_ref().map(asks).transpose()?.unwrap_or(false);
-        if is_plain && !is_forced && !is_asking {
+        let filter_has_subquery =
+            join.filter.as_ref().map(has_subquery).transpose()?.unwrap_or(false);
+        if is_plain && !is_forced && !filter_has_subquery {
             return Ok(Transformed::no(LogicalPlan::Join(join)));
         }
-        let domain = self.domain(&given, &join.left)?;
-        let mut right = self.dependent(plan, &domain)?;
+        let domain = self.build_domain(&outer_refs, &join.left)?;
+        let mut right = self.push_dependent_join(plan, &domain)?;
         if let Some(alias) = alias {
-            right = aliased(right, alias, &domain, &self.name("key"))?;
+            right = aliased(right, alias, &domain, &self.unique_name("key"))?;
         }
         let schema = Arc::clone(&join.schema);
         let mut conditions = domain.conditions();
@@ -302,24 +315,30 @@ impl Decorrelator {
             join.null_equality,
             join.null_aware,
         )?;
-        projected(self.conditions(join)?.data, columns_of(&schema)).map(Transformed::yes)
+        projected(self.rewrite_join_condition(join)?.data, columns_of(&schema))
+            .map(Transformed::yes)
     }
 
-    /// The different values of those of these columns that a plan has.
-    fn domain(&mut self, given: &[Column], base: &LogicalPlan) -> Result<Domain> {
-        let given: Vec<Column> =
-            given.iter().filter(|given| base.schema().has_column(given)).cloned().collect();
-        if given.is_empty() {
+    /// The domain of those outer columns that `base` provides.
+    fn build_domain(&mut self, outer_refs: &[Column], base: &LogicalPlan) -> Result<Domain> {
+        let outer_refs: Vec<Column> = outer_refs
+            .iter()
+            .filter(|outer_ref| base.schema().has_column(outer_ref))
+            .cloned()
+            .collect();
+        if outer_refs.is_empty() {
             let rows = LogicalPlanBuilder::empty(true).build()?;
             return Ok(Domain { rows, keys: Vec::new() });
         }
         // Volatile columns that the subquery does not use are no part of its domain.
         let base = match base {
-            LogicalPlan::Projection(own)
-                if own.expr.iter().any(Expr::is_volatile)
-                    && given.iter().all(|used| own.expr.contains(&Expr::Column(used.clone()))) =>
+            LogicalPlan::Projection(projection)
+                if projection.expr.iter().any(Expr::is_volatile)
+                    && outer_refs
+                        .iter()
+                        .all(|used| projection.expr.contains(&Expr::Column(used.clone()))) =>
             {
-                own.input.as_ref()
+                projection.input.as_ref()
             }
             other => other,
         };
@@ -329,29 +348,31 @@ impl Decorrelator {
             );
             return Err(error.hint("store the outer rows first: CREATE TABLE t AS ...").into());
         }
-        let name = self.name("outer");
-        let keys: Vec<(Column, String)> = given
+        let name = self.unique_name("outer");
+        let keys: Vec<(Column, String)> = outer_refs
             .into_iter()
             .enumerate()
-            .map(|(place, given)| (given, format!("{name}_{place}")))
+            .map(|(idx, outer_ref)| (outer_ref, format!("{name}_{idx}")))
             .collect();
-        let items = keys.iter().map(|(given, name)| Expr::Column(given.clone()).alias(name));
+        let items =
+            keys.iter().map(|(outer_ref, name)| Expr::Column(outer_ref.clone()).alias(name));
         let rows = projected(base.clone(), items.collect())?;
         let rows = LogicalPlan::Distinct(Distinct::All(Arc::new(rows)));
         Ok(Domain { rows, keys })
     }
 
-    fn name(&mut self, what: &str) -> String {
-        self.made_count += 1;
-        format!("{HIDDEN}{what}{}", self.made_count)
+    fn unique_name(&mut self, what: &str) -> String {
+        self.name_count += 1;
+        format!("{HIDDEN}{what}{}", self.name_count)
     }
 
-    /// The rows of a plan for each of the values that it takes from outside: its columns, and then those.
-    fn dependent(&mut self, plan: &LogicalPlan, domain: &Domain) -> Result<LogicalPlan> {
+    /// The dependent join: the rows of a plan for each row of the domain. The result has the
+    /// columns of the plan, followed by those of the domain.
+    fn push_dependent_join(&mut self, plan: &LogicalPlan, domain: &Domain) -> Result<LogicalPlan> {
         if domain.keys.is_empty() {
             return Ok(plan.clone());
         }
-        if !domain.is_named_in(plan)? {
+        if !domain.is_referenced_in(plan)? {
             return match plan {
                 LogicalPlan::EmptyRelation(empty) if empty.produce_one_row => {
                     Ok(domain.rows.clone())
@@ -359,58 +380,67 @@ impl Decorrelator {
                 _ => joined(plan.clone(), domain.rows.clone(), JoinType::Inner, Vec::new()),
             };
         }
-        let put = |expr: Expr| domain.put(expr, plan);
+        let replace_outer_refs = |expr: Expr| domain.replace_outer_refs(expr, plan);
         let names = NamePreserver::new(plan);
-        let put_named = |expr: &Expr| Ok(names.save(expr).restore(put(expr.clone())?));
+        let replace_keeping_name =
+            |expr: &Expr| Ok(names.save(expr).restore(replace_outer_refs(expr.clone())?));
         let rows = match plan {
-            LogicalPlan::Subquery(subquery) => return self.dependent(&subquery.subquery, domain),
+            LogicalPlan::Subquery(subquery) => {
+                return self.push_dependent_join(&subquery.subquery, domain);
+            }
             LogicalPlan::SubqueryAlias(named) => {
-                let rows = self.dependent(&named.input, domain)?;
-                return aliased(rows, &named.alias, domain, &self.name("key"));
+                let rows = self.push_dependent_join(&named.input, domain)?;
+                return aliased(rows, &named.alias, domain, &self.unique_name("key"));
             }
             LogicalPlan::Projection(projection) => {
                 let mut items =
-                    projection.expr.iter().map(put_named).collect::<Result<Vec<_>>>()?;
+                    projection.expr.iter().map(replace_keeping_name).collect::<Result<Vec<_>>>()?;
                 items.extend(domain.columns());
-                projected(self.dependent(&projection.input, domain)?, items)?
+                projected(self.push_dependent_join(&projection.input, domain)?, items)?
             }
-            LogicalPlan::Filter(given) => {
-                let condition = put(given.predicate.clone())?;
-                filter(self.dependent(&given.input, domain)?, vec![condition])?
+            LogicalPlan::Filter(filter_node) => {
+                let condition = replace_outer_refs(filter_node.predicate.clone())?;
+                filter(self.push_dependent_join(&filter_node.input, domain)?, vec![condition])?
             }
-            // Only a limit asks for the order.
+            // The order matters only below a limit.
             LogicalPlan::Sort(sort) if sort.fetch.is_none() => {
-                return self.dependent(&sort.input, domain);
+                return self.push_dependent_join(&sort.input, domain);
             }
-            LogicalPlan::Limit(limit) => self.limited(limit, domain)?,
-            LogicalPlan::Distinct(Distinct::All(input)) => {
-                LogicalPlan::Distinct(Distinct::All(Arc::new(self.dependent(input, domain)?)))
-            }
+            LogicalPlan::Limit(limit) => self.push_through_limit(limit, domain)?,
+            LogicalPlan::Distinct(Distinct::All(input)) => LogicalPlan::Distinct(Distinct::All(
+                Arc::new(self.push_dependent_join(input, domain)?),
+            )),
             LogicalPlan::Aggregate(aggregate)
                 if aggregate
                     .group_expr
                     .iter()
                     .any(|group| matches!(group, Expr::GroupingSet(_))) =>
             {
-                return self.dependent(&grouping_sets::as_union(aggregate)?, domain);
+                return self.push_dependent_join(&grouping_sets::as_union(aggregate)?, domain);
             }
             LogicalPlan::Aggregate(aggregate) => {
-                let aggregates =
-                    aggregate.aggr_expr.iter().map(put_named).collect::<Result<Vec<_>>>()?;
-                let mut groups =
-                    aggregate.group_expr.iter().map(put_named).collect::<Result<Vec<_>>>()?;
-                let input = Arc::new(self.dependent(&aggregate.input, domain)?);
-                let is_of_all = groups.is_empty();
+                let aggregates = aggregate
+                    .aggr_expr
+                    .iter()
+                    .map(replace_keeping_name)
+                    .collect::<Result<Vec<_>>>()?;
+                let mut groups = aggregate
+                    .group_expr
+                    .iter()
+                    .map(replace_keeping_name)
+                    .collect::<Result<Vec<_>>>()?;
+                let input = Arc::new(self.push_dependent_join(&aggregate.input, domain)?);
+                let is_ungrouped = groups.is_empty();
                 groups.extend(domain.columns());
                 let grouped = Aggregate::try_new(input, groups, aggregates)?;
-                match is_of_all {
+                match is_ungrouped {
                     true => with_defaults(aggregate, LogicalPlan::Aggregate(grouped), domain)?,
                     false => LogicalPlan::Aggregate(grouped),
                 }
             }
             LogicalPlan::Window(window) => {
                 let by_key = |expr: &Expr| -> Result<Expr> {
-                    let parts = put(expr.clone())?.transform_up(|part| {
+                    let parts = replace_outer_refs(expr.clone())?.transform_up(|part| {
                         Ok(match part {
                             Expr::WindowFunction(mut call) => {
                                 call.params.partition_by.extend(domain.columns());
@@ -422,17 +452,17 @@ impl Decorrelator {
                     Ok(names.save(expr).restore(parts.data()?))
                 };
                 let calls = window.window_expr.iter().map(by_key).collect::<Result<Vec<_>>>()?;
-                let input = Arc::new(self.dependent(&window.input, domain)?);
+                let input = Arc::new(self.push_dependent_join(&window.input, domain)?);
                 LogicalPlan::Window(Window::try_new(calls, input)?)
             }
             LogicalPlan::Union(union) => {
                 let inputs = union.inputs.iter().map(|input| {
-                    let rows = self.dependent(input, domain)?;
-                    in_order(rows, input.schema(), domain).map(Arc::new)
+                    let rows = self.push_dependent_join(input, domain)?;
+                    project_with_domain(rows, input.schema(), domain).map(Arc::new)
                 });
                 let inputs = inputs.collect::<Result<Vec<_>>>()?;
                 let rows = LogicalPlan::Union(Union::try_new_with_loose_types(inputs)?);
-                // By their places: a union has names of its own.
+                // Columns are matched by position, because a union has its own names.
                 let found = columns_of(rows.schema());
                 let names =
                     union.schema.iter().map(|(table, field)| (table.cloned(), field.name()));
@@ -441,17 +471,18 @@ impl Decorrelator {
                 let items = items.map(|(item, (table, name))| item.alias_qualified(table, name));
                 projected(rows, items.collect())?
             }
-            LogicalPlan::Join(join) => return self.inner_join(join, domain),
+            LogicalPlan::Join(join) => return self.push_through_join(join, domain),
             LogicalPlan::Unnest(unnest) => {
-                let input = Arc::new(self.dependent(&unnest.input, domain)?);
+                let input = Arc::new(self.push_dependent_join(&unnest.input, domain)?);
                 let columns = unnest.exec_columns.clone();
                 LogicalPlan::Unnest(Unnest::try_new(input, columns, unnest.options.clone())?)
             }
             LogicalPlan::Values(values) => {
                 let rows = values.values.iter().map(|row| {
                     let items = row.iter().zip(values.schema.fields());
-                    let items =
-                        items.map(|(value, field)| Ok(put(value.clone())?.alias(field.name())));
+                    let items = items.map(|(value, field)| {
+                        Ok(replace_outer_refs(value.clone())?.alias(field.name()))
+                    });
                     let mut items = items.collect::<Result<Vec<_>>>()?;
                     items.extend(domain.columns());
                     projected(domain.rows.clone(), items).map(Arc::new)
@@ -471,93 +502,97 @@ impl Decorrelator {
                 ));
             }
         };
-        let rows = in_order(rows, plan.schema(), domain)?;
-        // Subqueries within it that only it could join know its columns now.
-        self.node(rows).data()
+        let rows = project_with_domain(rows, plan.schema(), domain)?;
+        // Nested subqueries that refer to the domain can now be decorrelated.
+        self.rewrite_node(rows).data()
     }
 
-    /// So many rows for each of the values from outside.
-    fn limited(&mut self, limit: &Limit, domain: &Domain) -> Result<LogicalPlan> {
+    /// Applies a limit separately for each row of the domain.
+    fn push_through_limit(&mut self, limit: &Limit, domain: &Domain) -> Result<LogicalPlan> {
         let below = |input: &Arc<LogicalPlan>| {
             Arc::new(LogicalPlan::Limit(Limit { input: Arc::clone(input), ..limit.clone() }))
         };
         let (order, input) = match limit.input.as_ref() {
             LogicalPlan::Sort(sort) if sort.fetch.is_none() => (&sort.expr[..], &sort.input),
-            // The order is known below: it may be by columns that are not shown.
-            LogicalPlan::Projection(given) => {
-                let input = below(&given.input);
-                let plan = Projection::try_new(given.expr.clone(), input)?;
-                return self.dependent(&LogicalPlan::Projection(plan), domain);
+            // The limit moves below the projection, which may drop the sort keys.
+            LogicalPlan::Projection(projection) => {
+                let input = below(&projection.input);
+                let plan = Projection::try_new(projection.expr.clone(), input)?;
+                return self.push_dependent_join(&LogicalPlan::Projection(plan), domain);
             }
             LogicalPlan::SubqueryAlias(named) => {
                 let plan = SubqueryAlias::try_new(below(&named.input), named.alias.clone())?;
-                return self.dependent(&LogicalPlan::SubqueryAlias(plan), domain);
+                return self.push_dependent_join(&LogicalPlan::SubqueryAlias(plan), domain);
             }
             _ => (&[][..], &limit.input),
         };
-        let put = |expr: &Expr| domain.put(expr.clone(), &limit.input);
-        let order = order.iter().map(|key| Ok(SortKey { expr: put(&key.expr)?, ..key.clone() }));
+        let replace_outer_refs =
+            |expr: &Expr| domain.replace_outer_refs(expr.clone(), &limit.input);
+        let order = order
+            .iter()
+            .map(|key| Ok(SortKey { expr: replace_outer_refs(&key.expr)?, ..key.clone() }));
         let order = order.collect::<Result<Vec<_>>>()?;
-        let place = self.name("place");
+        let rank = self.unique_name("place");
         let number = row_number().partition_by(domain.columns());
         let number = match order.is_empty() {
             true => number.build()?,
             false => number.order_by(order).build()?,
         };
-        let rows = Arc::new(self.dependent(input, domain)?);
-        let rows = LogicalPlan::Window(Window::try_new(vec![number.alias(&place)], rows)?);
-        // The per-group top-N recognizes only a comparison of the row number itself with a constant.
+        let rows = Arc::new(self.push_dependent_join(input, domain)?);
+        let rows = LogicalPlan::Window(Window::try_new(vec![number.alias(&rank)], rows)?);
+        // The per-group top-N recognizes only a comparison of the row number itself with a
+        // constant.
         if let Some(skipped) = limit.skip.as_deref().map_or(Some(0), literal_count)
             && let Some(count) = limit.fetch.as_deref().and_then(literal_count)
         {
             let last = lit(skipped.saturating_add(count));
-            return filter(rows, vec![column(&place).gt(lit(skipped)), column(&place).lt_eq(last)]);
+            return filter(rows, vec![column(&rank).gt(lit(skipped)), column(&rank).lt_eq(last)]);
         }
         let count = |expr: &Option<Box<Expr>>| -> Result<Option<Expr>> {
-            let count = expr.as_ref().map(|expr| put(expr)).transpose()?;
+            let count = expr.as_ref().map(|expr| replace_outer_refs(expr)).transpose()?;
             Ok(count.map(|count| cast(count, DataType::Int64)))
         };
-        let place = cast(column(&place), DataType::Int64);
+        let rank = cast(column(&rank), DataType::Int64);
         let skipped = count(&limit.skip)?.unwrap_or_else(|| lit(0_i64));
-        let mut conditions = vec![place.clone().gt(skipped.clone())];
+        let mut conditions = vec![rank.clone().gt(skipped.clone())];
         if let Some(count) = count(&limit.fetch)? {
-            conditions.push((place - skipped).lt_eq(count));
+            conditions.push((rank - skipped).lt_eq(count));
         }
         filter(rows, conditions)
     }
 
-    /// A join in a subquery. One side has the values from outside; where rows without a partner matter, the side that they
-    /// come from.
-    fn inner_join(&mut self, join: &Join, domain: &Domain) -> Result<LogicalPlan> {
+    /// The dependent join of a join within a subquery. One input always gets the domain columns:
+    /// the one whose unmatched rows are preserved, if there is one.
+    fn push_through_join(&mut self, join: &Join, domain: &Domain) -> Result<LogicalPlan> {
         use JoinType::{Full, Inner, Right, RightAnti, RightMark, RightSemi};
-        let join = match self.lateral(join.clone(), true)?.data {
+        let join = match self.rewrite_lateral(join.clone(), true)?.data {
             LogicalPlan::Join(join) => join,
-            other => return self.dependent(&other, domain),
+            other => return self.push_dependent_join(&other, domain),
         };
         let plan = LogicalPlan::Join(join.clone());
         let (in_left, in_right) =
-            (domain.is_named_in(&join.left)?, domain.is_named_in(&join.right)?);
+            (domain.is_referenced_in(&join.left)?, domain.is_referenced_in(&join.right)?);
         let is_right = match join.join_type {
             Right | RightAnti | RightMark | RightSemi => true,
             Inner => in_right && !in_left,
             _ => false,
         };
         let is_full = join.join_type == Full;
-        let has_values = |is_main: bool, is_named: bool| is_main || is_named || is_full;
+        let has_values = |is_main: bool, is_referenced: bool| is_main || is_referenced || is_full;
         let mut sides = Vec::new();
-        // The same values by other names, where both sides have them.
+        // The renamed domain columns of the other input, if both inputs have them.
         let mut others: Vec<Expr> = Vec::new();
-        for (side, is_main, is_named) in
+        for (side, is_main, is_referenced) in
             [(&join.left, !is_right, in_left), (&join.right, is_right, in_right)]
         {
-            if !has_values(is_main, is_named) {
+            if !has_values(is_main, is_referenced) {
                 sides.push(side.as_ref().clone());
                 continue;
             }
-            let mut rows = self.dependent(side, domain)?;
+            let mut rows = self.push_dependent_join(side, domain)?;
             if !is_main {
-                let name = self.name("same");
-                let names = (0..domain.keys.len()).map(|place| format!("{name}_{place}"));
+                let name = self.unique_name("same");
+                let names = (0..domain.keys.len()).map(|idx| format!("{name}_{idx}"));
                 let mut items = columns_of(side.schema());
                 for (key, name) in domain.columns().into_iter().zip(names) {
                     items.push(key.alias(&name));
@@ -567,13 +602,18 @@ impl Decorrelator {
             }
             sides.push(rows);
         }
-        let put = |expr: &Expr| domain.put(expr.clone(), &plan);
-        let on = join.on.iter().map(|(left, right)| Ok((put(left)?, put(right)?)));
+        let replace_outer_refs = |expr: &Expr| domain.replace_outer_refs(expr.clone(), &plan);
+        let on = join
+            .on
+            .iter()
+            .map(|(left, right)| Ok((replace_outer_refs(left)?, replace_outer_refs(right)?)));
         let on = on.collect::<Result<Vec<_>>>()?;
-        let own = join.filter.as_ref().map(put).transpose()?;
+        let join_filter = join.filter.as_ref().map(replace_outer_refs).transpose()?;
         let same = domain.columns().into_iter().zip(others.clone());
         let filter = conjunction(
-            own.into_iter().chain(same.map(|(one, other)| crate::plan::builders::same(one, other))),
+            join_filter
+                .into_iter()
+                .chain(same.map(|(one, other)| crate::plan::builders::same(one, other))),
         );
         let right = sides.pop().map(Arc::new).unwrap_or_default();
         let left = sides.pop().map(Arc::new).unwrap_or_default();
@@ -588,7 +628,7 @@ impl Decorrelator {
             join.null_aware,
         )?);
         if !is_full {
-            return in_order(rows, plan.schema(), domain);
+            return project_with_domain(rows, plan.schema(), domain);
         }
         let mut items = columns_of(plan.schema());
         let keys = domain.keys.iter().zip(others);
@@ -607,8 +647,9 @@ fn literal_count(expr: &Expr) -> Option<u64> {
     }
 }
 
-/// The subquery of an IN with a table for its column: of one without, DataFusion (55) takes two below OR.
-pub(super) fn of_a_table(subquery: Subquery) -> Result<Subquery> {
+/// Qualifies the output column of an IN subquery. Below OR, DataFusion (55) takes an unqualified
+/// one for two columns.
+pub(super) fn qualify_output(subquery: Subquery) -> Result<Subquery> {
     let (table, field) = subquery.subquery.schema().qualified_field(0);
     if table.is_some() {
         return Ok(subquery);
@@ -626,33 +667,38 @@ fn is_constant(subquery: &Subquery) -> Result<bool> {
     Ok(outer_columns(&subquery.subquery)?.is_empty() && !reads_work_table(&subquery.subquery))
 }
 
-/// A subquery without columns from outside.
+/// The expression for an uncorrelated scalar subquery.
 fn constant(subquery: Subquery) -> Expr {
     let may_be_null =
         !subquery.subquery.schema().field(0).is_nullable() && !always_has_a_row(&subquery.subquery);
     let value = Expr::ScalarSubquery(subquery);
-    // The planner takes 1 for no NULL, and knows of no other way to say that it may be one.
+    // DataFusion considers `(SELECT 1 ...)` non-nullable even if it may have no row. A function
+    // call is the only way to make it nullable.
     match may_be_null {
         true => single_row_check::function().call(vec![value, lit(1_i64)]),
         false => value,
     }
 }
 
-/// An aggregate of all rows for each of the values from outside, also for those without any row.
-fn with_defaults(of_all: &Aggregate, grouped: LogicalPlan, domain: &Domain) -> Result<LogicalPlan> {
+/// Completes an ungrouped aggregate with its default values for the domain rows that have no input.
+fn with_defaults(
+    ungrouped: &Aggregate,
+    grouped: LogicalPlan,
+    domain: &Domain,
+) -> Result<LogicalPlan> {
     let found = format!("{}found", domain.keys[0].1);
     let same_name = |name: &str| format!("{name}_same");
-    let mut items = columns_of(&of_all.schema);
+    let mut items = columns_of(&ungrouped.schema);
     let (mut conditions, mut results) = (Vec::new(), Vec::new());
     for (_, key) in &domain.keys {
         items.push(column(key).alias(same_name(key)));
         conditions.push(same(column(key), column(&same_name(key))));
     }
     items.push(lit(true).alias(&found));
-    for (result, expr) in columns_of(&of_all.schema).into_iter().zip(&of_all.aggr_expr) {
+    for (result, expr) in columns_of(&ungrouped.schema).into_iter().zip(&ungrouped.aggr_expr) {
         let default = match expr.clone().unalias() {
             Expr::AggregateFunction(call) => {
-                let data_type = expr.get_type(of_all.input.schema())?;
+                let data_type = expr.get_type(ungrouped.input.schema())?;
                 call.func.default_value(&data_type)?
             }
             _ => ScalarValue::Null,
@@ -662,8 +708,8 @@ fn with_defaults(of_all: &Aggregate, grouped: LogicalPlan, domain: &Domain) -> R
             continue;
         }
         let (table, name) = result.qualified_name();
-        let given = when(column(&found).is_null(), lit(default)).otherwise(result)?;
-        results.push(given.alias_qualified(table, name));
+        let or_default = when(column(&found).is_null(), lit(default)).otherwise(result)?;
+        results.push(or_default.alias_qualified(table, name));
     }
     results.extend(domain.columns());
     let right = projected(grouped, items)?;
@@ -680,14 +726,14 @@ fn aliased(
     prefix: &str,
 ) -> Result<LogicalPlan> {
     let rename = |rows: LogicalPlan, from: &str, to: &str| {
-        let items = rows.schema().columns().into_iter().map(|own| {
+        let items = rows.schema().columns().into_iter().map(|output| {
             let key = domain
                 .keys
                 .iter()
-                .find(|(_, key)| own.name.strip_prefix(from) == Some(key.as_str()));
+                .find(|(_, key)| output.name.strip_prefix(from) == Some(key.as_str()));
             match key {
-                Some((_, key)) => Expr::Column(own).alias(format!("{to}{key}")),
-                None => Expr::Column(own),
+                Some((_, key)) => Expr::Column(output).alias(format!("{to}{key}")),
+                None => Expr::Column(output),
             }
         });
         let items = items.collect();
@@ -697,8 +743,12 @@ fn aliased(
     rename(LogicalPlan::SubqueryAlias(rows), prefix, "")
 }
 
-/// The columns of a plan, and then the values from outside.
-fn in_order(rows: LogicalPlan, schema: &DFSchemaRef, domain: &Domain) -> Result<LogicalPlan> {
+/// Projects the columns of `schema`, followed by those of the domain.
+fn project_with_domain(
+    rows: LogicalPlan,
+    schema: &DFSchemaRef,
+    domain: &Domain,
+) -> Result<LogicalPlan> {
     let mut items = columns_of(schema);
     items.extend(domain.columns());
     match columns_of(rows.schema()) == items {

@@ -1,5 +1,5 @@
-//! Decides from the outer references of a subquery whether DataFusion (55) decorrelates it correctly
-//! by itself.
+//! Decides from the outer references of a subquery whether DataFusion (55) decorrelates it
+//! correctly by itself.
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -13,7 +13,8 @@ use crate::optimizer::analyzer::volatile_calls::contains_call;
 use crate::plan::inspect::{any_expr, schema_within};
 use crate::plan::outer_refs::{lateral_of, outer_columns, subquery_of};
 
-/// Whether only filters above inner joins name columns from outside, in conditions of a kind.
+/// Whether all outer references are in filters above inner joins, in conjuncts that `is_plain`
+/// accepts.
 pub(super) fn has_plain_filters(
     plan: &LogicalPlan,
     is_plain: &dyn Fn(&Expr, &DFSchema) -> bool,
@@ -23,7 +24,7 @@ pub(super) fn has_plain_filters(
     }
     Ok(match plan {
         LogicalPlan::Projection(projection) => {
-            !names_outside(plan)?
+            !has_outer_refs(plan)?
                 && !has_name_clash(plan)?
                 && has_plain_filters(&projection.input, is_plain)?
         }
@@ -31,7 +32,9 @@ pub(super) fn has_plain_filters(
             let within = filter.input.schema();
             let is_nested = any_expr(plan, |part| {
                 let Some(subquery) = subquery_of(part) else { return Ok(false) };
-                Ok(outer_columns(&subquery.subquery)?.iter().any(|given| !within.has_column(given)))
+                Ok(outer_columns(&subquery.subquery)?
+                    .iter()
+                    .any(|outer_ref| !within.has_column(outer_ref)))
             })?;
             let conditions = split_conjunction(&filter.predicate);
             !is_nested
@@ -42,7 +45,7 @@ pub(super) fn has_plain_filters(
         }
         LogicalPlan::Join(join) => {
             join.join_type == JoinType::Inner
-                && !names_outside(plan)?
+                && !has_outer_refs(plan)?
                 && lateral_of(&join.right).is_none()
                 && has_plain_filters(&join.left, is_plain)?
                 && has_plain_filters(&join.right, is_plain)?
@@ -80,21 +83,22 @@ fn has_name_clash(plan: &LogicalPlan) -> Result<bool> {
     }))
 }
 
-/// Whether expressions of a node itself name columns from outside it, those of subqueries included.
-pub(super) fn names_outside(node: &LogicalPlan) -> Result<bool> {
+/// Whether the expressions of a node, including their subqueries, have outer references.
+pub(super) fn has_outer_refs(node: &LogicalPlan) -> Result<bool> {
     let within = schema_within(node)?;
     any_expr(node, |part| {
         Ok(match subquery_of(part) {
-            Some(subquery) => {
-                outer_columns(&subquery.subquery)?.iter().any(|given| !within.has_column(given))
-            }
+            Some(subquery) => outer_columns(&subquery.subquery)?
+                .iter()
+                .any(|outer_ref| !within.has_column(outer_ref)),
             None => matches!(part, Expr::OuterReferenceColumn(..)),
         })
     })
 }
 
-/// Whether DataFusion joins a subquery of one row rightly: an aggregate of all rows for which columns are equal to those outside.
-pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
+/// Whether DataFusion decorrelates a scalar subquery correctly: an ungrouped aggregate whose
+/// correlated predicates equate columns with outer values.
+pub(super) fn is_simple_scalar_subquery(plan: &LogicalPlan) -> Result<bool> {
     let is_equality = |condition: &Expr, schema: &DFSchema| {
         let Expr::BinaryExpr(both) = condition else { return false };
         let is_column = |expr: &Expr| match expr {
@@ -106,8 +110,10 @@ pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
                         .get_type(schema)
                         .is_ok_and(|from| is_widening(&from, cast.field.data_type()))
             }
-            // A column that will be compared by its key is then no column.
-            Expr::Column(_) => expr.get_type(schema).is_ok_and(|own| is_compared_directly(&own)),
+            // A column that will be replaced by its comparison key does not count as a column.
+            Expr::Column(_) => {
+                expr.get_type(schema).is_ok_and(|data_type| is_compared_directly(&data_type))
+            }
             _ => false,
         };
         let (left, right) = (&both.left, &both.right);
@@ -117,15 +123,16 @@ pub(super) fn is_plain_value(plan: &LogicalPlan) -> Result<bool> {
     };
     match plan {
         LogicalPlan::Projection(projection) => {
-            // Of what a value is without rows it knows too little.
+            // DataFusion does not derive the result of a NULL test for an outer row without
+            // matches.
             let is_tested = |part: &Expr| Ok(matches!(part, Expr::IsNull(_) | Expr::IsNotNull(_)));
-            Ok(!names_outside(plan)?
+            Ok(!has_outer_refs(plan)?
                 && !has_name_clash(plan)?
                 && !any_expr(plan, is_tested)?
-                && is_plain_value(&projection.input)?)
+                && is_simple_scalar_subquery(&projection.input)?)
         }
         LogicalPlan::Aggregate(aggregate) => Ok(aggregate.group_expr.is_empty()
-            && !names_outside(plan)?
+            && !has_outer_refs(plan)?
             && !has_name_clash(plan)?
             && has_plain_filters(&aggregate.input, &is_equality)?),
         _ => Ok(false),

@@ -5,8 +5,9 @@
 //! below joins and aggregates. That is safe for a column, but not for the call. Calls that
 //! the binder has annotated with the same id share a column, also between WHERE,
 //! QUALIFY and the select list. A call in a lambda runs once per element, and one in a join
-//! condition once per pair of rows ([`parameters`]). One in a correlated subquery runs again for each
-//! outer row ([`outer_rows`]). `nextval` is hoisted only where it would be copied ([`sequences`]).
+//! condition once per pair of rows ([`parameters`]). One in a correlated subquery runs again for
+//! each outer row ([`outer_rows`]). `nextval` is hoisted only where it would be copied
+//! ([`sequences`]).
 
 mod outer_rows;
 mod parameters;
@@ -242,12 +243,12 @@ fn with_columns_below(node: LogicalPlan, calls: &[Hoisted]) -> Result<LogicalPla
     if shares_calls(&input, calls)? {
         return node.with_new_exprs(node.expressions(), vec![with_columns_below(input, calls)?]);
     }
-    let LogicalPlan::Filter(own) = node else {
+    let LogicalPlan::Filter(filter_node) = node else {
         return node.with_new_exprs(node.expressions(), vec![with_columns(input, calls)?]);
     };
     // The other conditions stay next to the tables, where they may become join keys.
     let is_hoisted = |used: &Column| calls.iter().any(|call| call.name == used.name);
-    let (above, below): (Vec<_>, Vec<_>) = split_conjunction_owned(own.predicate)
+    let (above, below): (Vec<_>, Vec<_>) = split_conjunction_owned(filter_node.predicate)
         .into_iter()
         .partition(|part| part.is_volatile() || part.column_refs().into_iter().any(is_hoisted));
     filter(with_columns(filter(input, below)?, calls)?, above)

@@ -33,7 +33,8 @@ pub(crate) fn is_per_outer_row(expr: &Expr) -> bool {
     annotation::parts(expr, CALL_SITE).is_some_and(|(_, args)| args.len() > 3)
 }
 
-/// Makes the calls in the subqueries of one node depend on its input rows. The schema stays the same.
+/// Makes the calls in the subqueries of one node depend on its input rows. The schema stays the
+/// same.
 pub(super) fn correlate_calls(
     node: LogicalPlan,
     name_count: &mut usize,
@@ -126,19 +127,24 @@ fn correlate(
 fn number_rows(rows: LogicalPlan, keys: Vec<Expr>, name: &str) -> Result<LogicalPlan> {
     match rows {
         // Hoisted calls stay on top, where decorrelation leaves them out of the outer values.
-        LogicalPlan::Projection(mut own)
-            if own.expr.iter().any(Expr::is_volatile)
-                && keys.iter().all(|key| own.expr.contains(key)) =>
+        LogicalPlan::Projection(mut projection)
+            if projection.expr.iter().any(Expr::is_volatile)
+                && keys.iter().all(|key| projection.expr.contains(key)) =>
         {
-            own.expr.push(column(name));
-            projected(number_rows(Arc::unwrap_or_clone(own.input), keys, name)?, own.expr)
+            projection.expr.push(column(name));
+            projected(
+                number_rows(Arc::unwrap_or_clone(projection.input), keys, name)?,
+                projection.expr,
+            )
         }
         other => {
             let number = row_number().partition_by(keys).build()?;
             // DataFusion would move equal calls of adjacent window nodes into a projection.
             if let LogicalPlan::Window(below) = &other
-                && let Some(known) =
-                    below.window_expr.iter().find(|own| (*own).clone().unalias() == number)
+                && let Some(known) = below
+                    .window_expr
+                    .iter()
+                    .find(|existing| (*existing).clone().unalias() == number)
             {
                 let mut items = columns_of(other.schema());
                 items.push(column(&known.schema_name().to_string()).alias(name));

@@ -58,7 +58,8 @@ pub(super) fn bind_calls(
     })
 }
 
-/// Decorrelation would evaluate such a condition for each distinct value, not for each pair of rows.
+/// Decorrelation would evaluate such a condition for each distinct value, not for each pair of
+/// rows.
 pub(crate) fn join_subquery_error() -> DataFusionError {
     Error::unsupported(
         "a volatile function with a subquery in the condition of an outer, semi or anti join",
@@ -85,8 +86,8 @@ fn with_parameters(expr: Expr, name_count: &mut usize) -> Result<Expr> {
         return Ok(body);
     }
     let body = body.transform_up(|part| {
-        let own = part.try_as_col().map(|column| column.name.as_str());
-        let name = own.or_else(|| shared_column(&part, &calls));
+        let column_name = part.try_as_col().map(|column| column.name.as_str());
+        let name = column_name.or_else(|| shared_column(&part, &calls));
         let Some(found) = calls.iter().find(|call| Some(call.name.as_str()) == name) else {
             return Ok(Transformed::no(part));
         };

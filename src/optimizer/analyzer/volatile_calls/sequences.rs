@@ -1,5 +1,6 @@
 //! Calls of `nextval` that stay where they are written. A hoisted call draws a value for every row,
-//! also for those that take another branch of CASE or `coalesce`, which leaves gaps in the sequence.
+//! also for those that take another branch of CASE or `coalesce`, which leaves gaps in the
+//! sequence.
 
 use std::collections::HashMap;
 

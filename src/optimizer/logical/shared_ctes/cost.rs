@@ -58,7 +58,7 @@ fn multiplies_copies(plan: &LogicalPlan) -> Result<bool> {
         input.apply_deep(|node| {
             let is_cte = match node {
                 LogicalPlan::TableScan(scan) => is_shared(scan),
-                other => Marker::of(other).is_some(),
+                other => Marker::from_plan(other).is_some(),
             };
             count += usize::from(is_cte);
             Ok(if count > 1 { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
@@ -101,7 +101,7 @@ fn scanned_rows(plan: &LogicalPlan) -> Result<Option<f64>> {
     let mut sum = Some(0.0);
     plan.apply_deep(|node| {
         if matches!(node, LogicalPlan::TableScan(_)) {
-            sum = sum.zip(estimate(node)).map(|(sum, own)| sum + own.row_count);
+            sum = sum.zip(estimate(node)).map(|(sum, scan)| sum + scan.row_count);
         }
         Ok(TreeNodeRecursion::Continue)
     })?;

@@ -56,13 +56,13 @@ pub(crate) struct SharedCte {
 
 /// Whether [`optimize`] could share anything.
 pub(crate) fn has_markers(plan: &LogicalPlan) -> Result<bool> {
-    any_node(plan, |node| Ok(Marker::of(node).is_some()))
+    any_node(plan, |node| Ok(Marker::from_plan(node).is_some()))
 }
 
 /// The optimized statement and its shared CTEs, each of which scans only earlier ones.
 ///
 /// # Errors
-/// Those of the optimizer.
+/// When an optimizer rule fails.
 pub(crate) fn optimize(
     plan: &LogicalPlan,
     optimizers: &Optimizers<'_>,
@@ -80,21 +80,24 @@ pub(crate) fn optimize(
         let (mut scans, mut shared, rejected_count) = (Vec::new(), Vec::new(), rejected.len());
         collect_scans(&statement, &mut scans)?;
         for mut cte in extractor.shared.into_iter().rev() {
-            let is_own = |scan: &&TableScan| scan.table_name == cte.name && cost::is_shared(scan);
-            let own: Vec<_> = scans.iter().filter(is_own).collect();
-            if own.is_empty() {
+            let reads_cte =
+                |scan: &&TableScan| scan.table_name == cte.name && cost::is_shared(scan);
+            let cte_scans: Vec<_> = scans.iter().filter(reads_cte).collect();
+            if cte_scans.is_empty() {
                 continue;
             }
             let keeps_copies = match cte.marker.sharing {
                 Sharing::Required => false,
-                _ if pushdown::may_lose_guard(&cte, &own)? => true,
+                _ if pushdown::may_lose_guard(&cte, &cte_scans)? => true,
                 Sharing::Requested => false,
-                Sharing::Optional => cost::are_copies_cheaper(&cte, &own, optimizers.cte_state)?,
+                Sharing::Optional => {
+                    cost::are_copies_cheaper(&cte, &cte_scans, optimizers.cte_state)?
+                }
             };
             if keeps_copies {
                 rejected.insert(cte.marker.id);
             }
-            pushdown::restrict(&mut cte, &own, optimizers.cte_state)?;
+            pushdown::restrict(&mut cte, &cte_scans, optimizers.cte_state)?;
             collect_scans(&cte.plan, &mut scans)?;
             shared.push(cte);
         }
@@ -134,7 +137,9 @@ impl References {
                 || any_expr(node, |expr| {
                     Ok(matches!(expr, Expr::InSubquery(_) | Expr::SetComparison(_)))
                 })?;
-            let Some(marker) = Marker::of(node) else { return Ok(TreeNodeRecursion::Continue) };
+            let Some(marker) = Marker::from_plan(node) else {
+                return Ok(TreeNodeRecursion::Continue);
+            };
             let count = counts.entry(marker.id).or_insert(0);
             *count += 1;
             Ok(if *count > 1 { TreeNodeRecursion::Jump } else { TreeNodeRecursion::Continue })
@@ -152,7 +157,7 @@ struct Extractor<'a> {
     references: &'a References,
     /// The CTEs for which an earlier round found that copies are safer or cheaper.
     rejected: &'a HashSet<usize>,
-    /// What stands for each marked plan: a scan, or the plan itself.
+    /// The replacement of each marked plan: a scan, or the plan itself.
     replacements: HashMap<usize, LogicalPlan>,
     shared: Vec<SharedCte>,
 }
@@ -161,7 +166,7 @@ impl Extractor<'_> {
     /// `may_be_copied` is set within a CTE that has several references and need not be shared.
     fn replace_copies(&mut self, plan: LogicalPlan, may_be_copied: bool) -> Result<LogicalPlan> {
         plan.transform_down_deep(|node| {
-            let Some(marker) = Marker::of(&node) else { return Ok(Transformed::no(node)) };
+            let Some(marker) = Marker::from_plan(&node) else { return Ok(Transformed::no(node)) };
             if !self.replacements.contains_key(&marker.id) {
                 let replace = || self.replacement(node, marker, may_be_copied);
                 let replacement = stacker::maybe_grow(1 << 20, 8 << 20, replace)?;

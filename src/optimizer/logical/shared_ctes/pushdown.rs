@@ -40,9 +40,11 @@ pub(super) fn restrict(
 }
 
 /// Whether the shared plan could fail on a row that the filters of every copy would have rejected:
-/// only filtered scans read some column, and the plan has an expression that may need those filters.
+/// only filtered scans read some column, and the plan has an expression that may need those
+/// filters.
 pub(super) fn may_lose_guard(cte: &SharedCte, scans: &[&TableScan]) -> Result<bool> {
-    let is_complete = |scan: &&TableScan| scan.filters.iter().all(|own| is_in_all(own, scans));
+    let is_complete =
+        |scan: &&TableScan| scan.filters.iter().all(|predicate| is_in_all(predicate, scans));
     let complete = Vec::from_iter(scans.iter().copied().filter(is_complete));
     if !complete.is_empty() && columns_read(cte, &complete) == columns_read(cte, scans) {
         return Ok(false);
@@ -73,7 +75,7 @@ pub(super) fn with_filters(
     state: &SessionState,
 ) -> Result<LogicalPlan> {
     let numbered = columns_of(cte.analyzed.schema()).into_iter().enumerate();
-    let numbered = numbered.map(|(idx, own)| own.alias(column_name(idx))).collect();
+    let numbered = numbered.map(|(idx, output)| output.alias(column_name(idx))).collect();
     let rows = LogicalPlanBuilder::from(projected(cte.analyzed.clone(), numbered)?);
     let rows = filter(rows.alias(cte.name.clone())?.build()?, filters)?;
     let column = |idx: &usize| Column::new(Some(cte.name.clone()), column_name(*idx));
@@ -82,15 +84,16 @@ pub(super) fn with_filters(
     state.optimizer().optimize(plan, state, |_, _| {})
 }
 
-/// Conditions that hold for every row that any of the scans keeps. Each is a filter of all scans, or
-/// has one column, so that it can pass the aggregates and joins that its column passes.
+/// Conditions that hold for every row that any of the scans keeps. Each is a filter of all scans,
+/// or has one column, so that it can pass the aggregates and joins that its column passes.
 pub(super) fn common_filters(scans: &[&TableScan]) -> Vec<Expr> {
     let Some(first) = scans.first() else { return Vec::new() };
     let mut common = first.filters.clone();
-    common.retain(|own| is_in_all(own, scans));
+    common.retain(|predicate| is_in_all(predicate, scans));
     let by_column: Vec<_> = scans.iter().map(|scan| filters_by_column(scan, &common)).collect();
     for column in by_column[0].keys() {
-        let alternatives = by_column.iter().map(|own| conjunction(own.get(column)?.clone()));
+        let alternatives =
+            by_column.iter().map(|scan_filters| conjunction(scan_filters.get(column)?.clone()));
         let Some(alternatives) = alternatives.collect::<Option<Vec<_>>>() else { continue };
         // A repeated alternative would count twice in the estimate of the rows.
         let mut seen = HashSet::new();
@@ -104,9 +107,13 @@ pub(super) fn common_filters(scans: &[&TableScan]) -> Vec<Expr> {
 fn filters_by_column<'a>(scan: &'a TableScan, common: &[Expr]) -> BTreeMap<&'a Column, Vec<Expr>> {
     let mut by_column: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let schema: &DFSchema = &scan.projected_schema;
-    for own in scan.filters.iter().filter(|own| !common.contains(own) && !can_fail(own, schema)) {
-        if let [column] = Vec::from_iter(own.column_refs())[..] {
-            by_column.entry(column).or_default().push(own.clone());
+    for predicate in scan
+        .filters
+        .iter()
+        .filter(|predicate| !common.contains(predicate) && !can_fail(predicate, schema))
+    {
+        if let [column] = Vec::from_iter(predicate.column_refs())[..] {
+            by_column.entry(column).or_default().push(predicate.clone());
         }
     }
     by_column

@@ -19,7 +19,7 @@ mod topk_aggregation;
 type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
 /// Wraps a rule with known defects so that it skips the affected plans. Others are returned as is.
-pub(crate) fn where_wrong(rule: Rule) -> Rule {
+pub(crate) fn guard_rule(rule: Rule) -> Rule {
     match rule.name() {
         "aggregate_statistics" => Arc::new(GuardedRule {
             rule,

@@ -74,12 +74,12 @@ fn split_filter_projections(plan: Plan) -> Result<Plan> {
         let Some(filter) = node.downcast_ref::<FilterExec>() else {
             return Ok(Transformed::no(node));
         };
-        let given = filter.projection().as_deref().unwrap_or_default();
-        if given.iter().copied().eq(0..given.len()) {
+        let embedded = filter.projection().as_deref().unwrap_or_default();
+        if embedded.iter().copied().eq(0..embedded.len()) {
             return Ok(Transformed::no(node));
         }
         let schema = filter.input().schema();
-        let columns = given.iter().map(|&idx| {
+        let columns = embedded.iter().map(|&idx| {
             let name = schema.field(idx).name();
             ProjectionExpr::new(Arc::new(Column::new(name, idx)), name)
         });
