@@ -14,13 +14,13 @@ const KEPT_MS: std::ffi::c_long = 10_000;
 /// Under a memory limit, only long enough for the next batch or partition to reuse it.
 const KEPT_UNDER_LIMIT_MS: std::ffi::c_long = 25;
 
-/// Huge pages speed up large hash tables and buffers, but the first use of each clears 2 MB. So they
-/// are enabled only once this much is allocated in blocks of at least `COUNTED_BLOCK_BYTES`.
+/// Huge pages speed up large hash tables and buffers, but the first use of each clears 2 MB. So
+/// they are enabled only once this much is allocated in blocks of at least `COUNTED_BLOCK_BYTES`.
 const HUGE_PAGES_FROM_BYTES: isize = 40 << 20;
 const COUNTED_BLOCK_BYTES: usize = 16 << 10;
 
-/// Every block of mimalloc has this alignment. Asking for it explicitly takes a slower path that pads
-/// the block, so that a buffer of 64 KiB takes 80 KiB.
+/// Every block of mimalloc has this alignment. Asking for it explicitly takes a slower path that
+/// pads the block, so that a buffer of 64 KiB takes 80 KiB.
 const NATURAL_ALIGNMENT: usize = size_of::<usize>();
 
 static MINIMIZES_MEMORY: AtomicBool = AtomicBool::new(false);
@@ -110,7 +110,7 @@ fn release_free_memory() {
     }
 }
 
-/// Has the allocator return memory when it has been free for so many milliseconds.
+/// Makes the allocator return memory to the system after it has been free for `for_ms`.
 fn keep_free_memory(for_ms: std::ffi::c_long) {
     /// `mi_option_purge_delay` and `mi_option_arena_purge_mult` of mimalloc.
     const PURGE_DELAY: libmimalloc_sys::mi_option_t = 15;
@@ -123,17 +123,18 @@ fn keep_free_memory(for_ms: std::ffi::c_long) {
     }
 }
 
-/// mimalloc; a statement that asks it for more at once than the machine has fails alone.
+/// mimalloc, except that an allocation which the machine cannot supply fails only its statement.
 #[derive(Debug)]
 pub struct Allocator;
 
 #[expect(unsafe_code, reason = "allocators are")]
-// SAFETY: each call is handed to mimalloc, and gives its result or does not return; nothing unwinds.
+// SAFETY: each call is forwarded to mimalloc, and either returns its result or does not return.
+// Nothing unwinds.
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count_block(0, layout.size());
-        // SAFETY: by the promises of the caller.
+        // SAFETY: guaranteed by the caller.
         granted(layout.size(), 0, || unsafe {
             match layout.align() <= NATURAL_ALIGNMENT {
                 true => libmimalloc_sys::mi_malloc(layout.size()).cast::<u8>(),
@@ -145,7 +146,7 @@ unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count_block(0, layout.size());
-        // SAFETY: by the promises of the caller.
+        // SAFETY: guaranteed by the caller.
         granted(layout.size(), 0, || unsafe {
             match layout.align() <= NATURAL_ALIGNMENT {
                 true => libmimalloc_sys::mi_zalloc(layout.size()).cast::<u8>(),
@@ -157,14 +158,14 @@ unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn realloc(&self, old: *mut u8, layout: Layout, len_bytes: usize) -> *mut u8 {
         count_block(layout.size(), len_bytes);
-        // SAFETY: by the promises of the caller.
+        // SAFETY: guaranteed by the caller.
         granted(len_bytes, layout.size(), || unsafe { MiMalloc.realloc(old, layout, len_bytes) })
     }
 
     #[inline]
     unsafe fn dealloc(&self, old: *mut u8, layout: Layout) {
         count_block(layout.size(), 0);
-        // SAFETY: by the promises of the caller.
+        // SAFETY: guaranteed by the caller.
         unsafe {
             #[cfg(target_os = "linux")]
             discard_foreign_block(old, layout.size());

@@ -2,8 +2,8 @@
 //!
 //! - `-0.0` equals `0.0`. All NaNs are equal, and greater than any number.
 //! - Intervals compare by their length: a day has 24 hours, and a month 30 days.
-//! - Lists, structs and maps compare element by element. A NULL inside one equals another NULL and is
-//!   greater than any value, whatever the direction of a sort and its `NULLS FIRST`.
+//! - Lists, structs and maps compare element by element. A NULL inside one equals another NULL and
+//!   is greater than any value, whatever the direction of a sort and its `NULLS FIRST`.
 //!
 //! Arrow compares and hashes bit patterns, and orders nested NULLs by the options of a sort. Given
 //! keys instead of values, it follows the rules above. The key of NULL is NULL.

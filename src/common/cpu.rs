@@ -3,7 +3,7 @@
 
 use wide::u8x16;
 
-/// The bytes that one `u64` has a bit for.
+/// The number of bytes that one `u64` bitmask covers.
 pub(crate) const BLOCK_LEN: usize = 64;
 
 /// Runs `work` compiled for AVX2 and the bit manipulation instructions, if the processor has them.
@@ -130,7 +130,7 @@ fn find_bytes_with_avx2<const N: usize>(block: &[u8; BLOCK_LEN], wanted: [u8; N]
     masks
 }
 
-/// Bit `i` becomes the XOR of the bits up to and with `i`.
+/// Bit `i` becomes the XOR of bits 0 to `i`, inclusive.
 #[inline(always)]
 pub(crate) fn prefix_xor_by_steps(mut bits: u64) -> u64 {
     for shift in [1, 2, 4, 8, 16, 32] {

@@ -1,4 +1,4 @@
-//! Keeps the generated sections of the manual equal to what the code says.
+//! Keeps the generated sections of the manual in sync with the code.
 //!
 //! A section lies between `<!-- begin generated NAME -->` and `<!-- end generated NAME -->`.
 //! `SWATH_UPDATE_DOCS=1 cargo test --lib` rewrites the sections that differ.

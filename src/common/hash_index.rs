@@ -16,11 +16,11 @@ pub(crate) const UNKNOWN: u32 = u32::MAX;
 pub(crate) const STRIDE: usize = 256;
 const COUNT_MIN: usize = 1024;
 /// Larger tables do not fit in the processor's cache.
-const COUNT_NEAR: usize = 1 << 15;
+const SLOTS_IN_CACHE_MAX: usize = 1 << 15;
 /// The minimum number of slots per entry.
-const SPARE_FAR: usize = 2;
+const SLOTS_PER_ENTRY: usize = 2;
 /// The same for a table that fits in the cache.
-const SPARE_NEAR: usize = 4;
+const SLOTS_PER_ENTRY_IN_CACHE: usize = 4;
 /// The most slots that the upper half of a hash can address.
 const COUNT_MAX: usize = 1 << 32;
 const UPPER: u64 = !(u32::MAX as u64);
@@ -41,7 +41,7 @@ pub(crate) struct HashIndex {
     /// The upper half of a hash, followed by the entry number plus one. Zero marks an empty
     /// slot.
     slots: Vec<u64>,
-    taken: usize,
+    entry_count: usize,
 }
 
 /// Entry numbers plus one; 0 for no entry.
@@ -66,8 +66,8 @@ impl HashIndex {
 
     /// Whether the table exceeds the cache, so that batched lookups pay off.
     #[inline]
-    pub(crate) fn are_far(&self) -> bool {
-        self.slots.len() > COUNT_NEAR
+    pub(crate) fn exceeds_cache(&self) -> bool {
+        self.slots.len() > SLOTS_IN_CACHE_MAX
     }
 
     /// Makes sure that there is a slot.
@@ -79,8 +79,12 @@ impl HashIndex {
 
     /// Reserves room for this many entries.
     pub(crate) fn reserve(&mut self, count: usize) {
-        let len = (count * SPARE_FAR).next_power_of_two();
-        let len = if len <= COUNT_NEAR { (count * SPARE_NEAR).next_power_of_two() } else { len };
+        let len = (count * SLOTS_PER_ENTRY).next_power_of_two();
+        let len = if len <= SLOTS_IN_CACHE_MAX {
+            (count * SLOTS_PER_ENTRY_IN_CACHE).next_power_of_two()
+        } else {
+            len
+        };
         if len.max(COUNT_MIN) > self.slots.len() {
             self.resize(len.max(COUNT_MIN));
         }
@@ -106,21 +110,21 @@ impl HashIndex {
             let home = hash.wrapping_shr(shift) as usize & mask;
             let (first, second) = (slots[home], slots[home.wrapping_add(1) & mask]);
             // With branches the processor would wait for one slot after the other.
-            let is_it = |slot: u64| (slot ^ hash) & UPPER == 0;
-            let second = select_unpredictable(is_it(second), second as u32, 0);
-            *candidate = select_unpredictable(is_it(first), first as u32, second);
+            let is_match = |slot: u64| (slot ^ hash) & UPPER == 0;
+            let second = select_unpredictable(is_match(second), second as u32, 0);
+            *candidate = select_unpredictable(is_match(first), first as u32, second);
         }
     }
 
     /// The matching entry with this hash.
     #[inline]
-    pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<u32> {
-        self.probe(hash, is_it).ok()
+    pub(crate) fn find(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Option<u32> {
+        self.probe(hash, is_match).ok()
     }
 
     /// The matching entry with this hash, or else the slot for [`HashIndex::add_at`].
     #[inline(always)]
-    pub(crate) fn probe(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Result<u32, usize> {
+    pub(crate) fn probe(&self, hash: u64, is_match: impl Fn(usize) -> bool) -> Result<u32, usize> {
         let (mut at, mask) = ((hash >> self.shift()) as usize, self.slots.len().wrapping_sub(1));
         loop {
             let slot = self.slots[at];
@@ -128,7 +132,7 @@ impl HashIndex {
                 return Err(at);
             }
             let number = (slot as u32).wrapping_sub(1);
-            if (slot ^ hash) & UPPER == 0 && is_it(number as usize) {
+            if (slot ^ hash) & UPPER == 0 && is_match(number as usize) {
                 return Ok(number);
             }
             at = at.wrapping_add(1) & mask;
@@ -148,9 +152,14 @@ impl HashIndex {
     #[inline(always)]
     pub(crate) fn add_at(&mut self, at: usize, hash: u64, number: usize) -> Result<()> {
         self.slots[at] = (hash & UPPER) | u64::from((number as u32).wrapping_add(1));
-        self.taken = self.taken.wrapping_add(1);
-        let spare = if self.are_far() { SPARE_FAR } else { SPARE_NEAR };
-        if self.taken.wrapping_mul(spare) > self.slots.len() { self.grow() } else { Ok(()) }
+        self.entry_count = self.entry_count.wrapping_add(1);
+        let slots_per_entry =
+            if self.exceeds_cache() { SLOTS_PER_ENTRY } else { SLOTS_PER_ENTRY_IN_CACHE };
+        if self.entry_count.wrapping_mul(slots_per_entry) > self.slots.len() {
+            self.grow()
+        } else {
+            Ok(())
+        }
     }
 
     #[cold]
@@ -164,10 +173,12 @@ impl HashIndex {
     }
 
     fn resize(&mut self, len: usize) {
-        // Pages that the kernel zeroes would fault twice: when they are probed, and when they are written.
+        // Pages that the kernel zeroes would fault twice: when they are probed, and when they are
+        // written.
         let empty = std::iter::repeat_n(black_box(0), len).collect();
         let mut old = std::mem::replace(&mut self.slots, empty);
-        // Whether a slot is taken cannot be predicted, so the entries are gathered without a branch.
+        // Whether a slot is taken cannot be predicted, so the entries are gathered without a
+        // branch.
         let mut count = 0_usize;
         for at in 0..old.len() {
             let slot = old[at];

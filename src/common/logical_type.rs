@@ -1,5 +1,5 @@
-//! The definition of the logical types: JSON, UUID and ENUM, whose values are Arrow strings, and the
-//! nested types that contain them. `sql/types/logical.rs` has their meaning in SQL.
+//! The definition of the logical types: JSON, UUID and ENUM, whose values are Arrow strings, and
+//! the nested types that contain them. `sql/types/logical.rs` has their meaning in SQL.
 
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ impl LogicalType {
     ) -> Option<Self> {
         let mut fields: Vec<(String, Self)> = fields
             .into_iter()
-            .filter_map(|(name, own)| own.map(|own| (name.into(), own)))
+            .filter_map(|(name, logical)| logical.map(|logical| (name.into(), logical)))
             .collect();
         fields.sort_by(|(one, _), (other, _)| one.cmp(other));
         (!fields.is_empty()).then_some(Self::Struct(fields))
@@ -50,7 +50,7 @@ impl LogicalType {
 
     pub(crate) fn field(&self, name: &str) -> Option<&Self> {
         let Self::Struct(fields) = self else { return None };
-        fields.iter().find(|(own, _)| own == name).map(|(_, own)| own)
+        fields.iter().find(|(field, _)| field == name).map(|(_, logical)| logical)
     }
 
     /// The field names that lead to each JSON value, except for the keys of maps, which are
@@ -65,8 +65,8 @@ impl LogicalType {
             }
             Self::Struct(fields) => {
                 let mut paths = Vec::new();
-                for (name, own) in fields {
-                    for mut path in own.json_paths() {
+                for (name, logical) in fields {
+                    for mut path in logical.json_paths() {
                         path.insert(0, name.as_str());
                         paths.push(path);
                     }

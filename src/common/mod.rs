@@ -1,4 +1,4 @@
-//! Types that every layer uses: errors, notes, units, SQL type names and the commit gate.
+//! Types that every layer uses: errors, notes, units, SQL type names and the commit point.
 
 pub(crate) mod calendar;
 pub(crate) mod command_line;

@@ -9,15 +9,16 @@ use datafusion::common::{Result, internal_err};
 
 use super::logical_type::KEY;
 
-/// Converts the values that a path of field names leads to. The path omits lists, and a map counts as
-/// a list of structs. `convert` may change the type, and sees only values that some row has.
+/// Converts the values that a path of field names leads to. The path omits lists, and a map counts
+/// as a list of structs. `convert` may change the type, and sees only values that some row has.
 pub(crate) fn map_values_at(
     values: &ArrayRef,
     path: &[String],
     convert: &dyn Fn(&ArrayRef) -> Result<ArrayRef>,
 ) -> Result<ArrayRef> {
     if let (Some(rows), [name, rest @ ..]) = (values.as_struct_opt(), path) {
-        let similar = || rows.fields().iter().position(|own| own.name().eq_ignore_ascii_case(name));
+        let similar =
+            || rows.fields().iter().position(|field| field.name().eq_ignore_ascii_case(name));
         let Some(position) = rows.fields().find(name).map(|(at, _)| at).or_else(similar) else {
             return internal_err!("the struct has no field {name}");
         };

@@ -57,8 +57,9 @@ pub(crate) fn normalize(array: &dyn Array, options: SortOptions) -> Result<Vec<V
     Ok(columns)
 }
 
-/// One word for each value of any type, which is never greater than that of a value that sorts after
-/// it, also in another array. Also returns whether equal words in this array mean equal values.
+/// One word for each value of any type, which is never greater than that of a value that sorts
+/// after it, also in another array. Also returns whether equal words in this array mean equal
+/// values.
 pub(crate) fn prefix_words(array: &dyn Array, options: SortOptions) -> (Vec<u64>, bool) {
     fn strings<'a>(values: impl Iterator<Item = Option<&'a str>>) -> (Vec<u64>, bool) {
         (values.map(|value| leading_bytes(value.unwrap_or_default().as_bytes())).collect(), false)

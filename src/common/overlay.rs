@@ -2,7 +2,7 @@
 
 use datafusion::arrow::buffer::BooleanBuffer;
 
-/// Sets the results of some rows to their values, or to the only one.
+/// Overwrites the selected rows of `results` with mapped `values`. A single value is broadcast.
 pub(crate) fn overwrite<T: Copy>(
     results: &mut [T],
     rows: &BooleanBuffer,

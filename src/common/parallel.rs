@@ -7,23 +7,23 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-/// Does work for each of `count` things on some threads, in no order. The result is `None` where it
-/// panicked, so that the caller can name the file.
+/// Runs `work` for each index below `count` on up to `thread_count` threads, and returns the
+/// results by index. A result is `None` if `work` panicked, so that the caller can name the file.
 pub(crate) fn in_parallel<T: Send>(
     count: usize,
     thread_count: usize,
     work: impl Fn(usize) -> T + Sync,
 ) -> Vec<Option<T>> {
-    let one = |idx| std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(idx))).ok();
+    let run_one = |idx| std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(idx))).ok();
     let next = AtomicUsize::new(0);
-    let some = || {
+    let drain = || {
         let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        Vec::from_iter(indices.take_while(|idx| *idx < count).map(|idx| (idx, one(idx))))
+        Vec::from_iter(indices.take_while(|idx| *idx < count).map(|idx| (idx, run_one(idx))))
     };
     let mut done: Vec<(usize, Option<T>)> = match thread_count.min(count) {
-        0 | 1 => some(),
+        0 | 1 => drain(),
         thread_count => std::thread::scope(|scope| {
-            let workers: Vec<_> = (0..thread_count).map(|_| scope.spawn(some)).collect();
+            let workers: Vec<_> = (0..thread_count).map(|_| scope.spawn(drain)).collect();
             workers.into_iter().filter_map(|worker| worker.join().ok()).flatten().collect()
         }),
     };
@@ -56,14 +56,15 @@ pub(crate) fn map_in_parallel<T: Send, R: Send>(
     done.into_iter().map(|(_, result)| result).collect()
 }
 
-/// Divides rows into at least one range and at most `thread_count`, each worth starting a thread for.
+/// Divides rows into at least one range and at most `thread_count`, each worth starting a thread
+/// for.
 pub(crate) fn split_rows(row_count: usize, thread_count: usize) -> Vec<Range<usize>> {
     const ROWS_MIN: usize = 1 << 15;
     let count = thread_count.min(row_count / ROWS_MIN).max(1);
     (0..count).map(|idx| row_count * idx / count..row_count * (idx + 1) / count).collect()
 }
 
-/// Fills a vector on several threads. `fill` gets the range of the values that it is given.
+/// Fills a slice on several threads. `fill` receives a part of the slice and its range.
 pub(crate) fn fill_in_parallel<T: Send, E: Send>(
     values: &mut [T],
     thread_count: usize,

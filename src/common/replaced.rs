@@ -1,7 +1,7 @@
-//! What a write has replaced, and the note that says so.
+//! The note that reports what a write has replaced.
 //!
-//! The result of COPY counts only the new rows, which does not show that ten rows took the place of
-//! a thousand.
+//! The result of COPY counts only the new rows, which does not show that ten rows replaced a
+//! thousand.
 
 use super::notes::{NoteKind, Notes};
 use super::units::{format_bytes, format_counted};

@@ -1,7 +1,8 @@
 //! The limit on the bytes that a plan reads from files, `--max-scan-bytes`.
 //!
-//! The scans of datasets know their files when they are planned, and are charged before the plan runs.
-//! Other readers find the budget in their task context, and charge it before they open a file.
+//! The scans of datasets know their files when they are planned, and are charged before the plan
+//! runs. Other readers find the budget in their task context, and charge it before they open a
+//! file.
 
 use parking_lot::Mutex;
 

@@ -13,7 +13,7 @@ static SECRET: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(pattern).expect("a valid pattern")
 });
 
-/// SQL in which the values of TOKEN and CLIENT_SECRET are asterisks. Lines and columns stay.
+/// Replaces the values of TOKEN and CLIENT_SECRET by asterisks, preserving lines and columns.
 pub fn mask_secrets(sql: &str) -> Cow<'_, str> {
     let Some((before, rest)) = ATTACH.find(sql).map(|found| sql.split_at(found.start())) else {
         return sql.into();

@@ -7,7 +7,7 @@ use datafusion::arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use super::cpu::prefetch;
 use super::string_view::{INLINE_LEN_MAX, array_from_valid_views};
 
-/// Stands for NULL. No string has this length.
+/// The view that represents NULL. No string has this length.
 pub(crate) const NULL_VIEW: u128 = u128::MAX;
 
 /// The first block of long strings has this length, and each further one twice that of the last.
@@ -91,7 +91,8 @@ impl StringStore {
             NullBuffer::new(valid)
         });
         #[expect(unsafe_code, reason = "validating each string again costs as much as hashing it")]
-        // SAFETY: each view is empty, or is that of a valid array and points to a copy of its string.
+        // SAFETY: each view is empty, or is that of a valid array and points to a copy of its
+        // string.
         unsafe {
             array_from_valid_views(
                 views.into(),

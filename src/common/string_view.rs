@@ -31,7 +31,7 @@ pub(crate) unsafe fn array_from_valid_views<T: ByteViewType>(
 ) -> GenericByteViewArray<T> {
     debug_assert!(T::validate(&views, &buffers).is_ok());
     debug_assert!(nulls.as_ref().is_none_or(|nulls| nulls.len() == views.len()));
-    // SAFETY: by the promise of the caller.
+    // SAFETY: guaranteed by the caller.
     unsafe { GenericByteViewArray::new_unchecked(views, buffers, nulls) }
 }
 
@@ -65,17 +65,17 @@ pub(crate) fn overlay_strings(
     {
         return None;
     }
-    // SAFETY: each view is empty or that of a valid array, whose buffers start at the index that was
-    // added to it.
+    // SAFETY: each view is empty or that of a valid array, whose buffers start at the index that
+    // was added to it.
     Some(unsafe { array_from_valid_views(views.into(), buffers.into(), nulls) })
 }
 
-/// The same values. Texts or bytes are copied into buffers of their own if those that they point into hold more than
-/// `waste_max` times what they use.
+/// Copies the strings or bytes of a view array into new buffers if the current ones are more than
+/// `waste_max` times as large as the bytes in use.
 pub(crate) fn compact(array: &ArrayRef, waste_max: f64) -> ArrayRef {
     match array.data_type() {
-        DataType::Utf8View => own_buffers::<StringViewType>(array, waste_max),
-        DataType::BinaryView => own_buffers::<BinaryViewType>(array, waste_max),
+        DataType::Utf8View => compact_views::<StringViewType>(array, waste_max),
+        DataType::BinaryView => compact_views::<BinaryViewType>(array, waste_max),
         _ => Arc::clone(array),
     }
 }
@@ -90,14 +90,14 @@ pub(crate) fn release_unused_buffers(array: ArrayRef) -> ArrayRef {
     }
 }
 
-/// The same rows, without buffers that are more than twice as long as what is used of them.
+/// Compacts the columns that use less than half of their buffers.
 pub(crate) fn compact_batch(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
     let columns = batch.columns().iter().map(|column| compact(column, 2.0)).collect();
     let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
     RecordBatch::try_new_with_options(batch.schema(), columns, &options)
 }
 
-fn own_buffers<T: ByteViewType>(array: &ArrayRef, waste_max: f64) -> ArrayRef {
+fn compact_views<T: ByteViewType>(array: &ArrayRef, waste_max: f64) -> ArrayRef {
     let values = array.as_byte_view::<T>();
     let held: usize = values.data_buffers().iter().map(|buffer| buffer.capacity()).sum();
     match held as f64 > waste_max * values.total_buffer_bytes_used() as f64 {
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_few_strings_do_not_take_all_others_along() {
+    fn compaction_releases_unused_strings() {
         let strings: StringViewArray =
             (0..1000).map(|number| Some(format!("a text that is long: {number}"))).collect();
         let few: ArrayRef = Arc::new(strings.slice(500, 2));

@@ -149,7 +149,8 @@ pub(crate) fn is_sentence(cell: &str) -> bool {
         || ideograph_count >= 8
 }
 
-/// Whether a cell has several words, as the question of a survey has, whatever numbers are among them.
+/// Whether a cell has several words, as the question of a survey has, whatever numbers are among
+/// them.
 pub(crate) fn is_description(cell: &str) -> bool {
     cell.split_whitespace().filter(|word| word.starts_with(char::is_alphabetic)).count() >= 3
 }
@@ -159,7 +160,7 @@ pub(crate) fn is_dashes(text: &str) -> bool {
     text.contains(['-', '=', '_', '─']) && text.chars().all(|c| "-=_─+┼|: \t".contains(c))
 }
 
-/// Whether a cell stands for a missing value, as it may in a column of any type.
+/// Whether a cell denotes a missing value, as it may in a column of any type.
 pub(crate) fn is_missing(cell: &str) -> bool {
     const WORD_LEN_MAX_BYTES: usize = 7;
     const WORDS: [&str; 13] = [

@@ -21,7 +21,9 @@ pub(crate) const UTC: &str = "+00:00";
 pub(crate) fn in_time_zone(data_type: &DataType, zone: &str) -> DataType {
     map_scalar_types(data_type, &|scalar| match scalar {
         // Most files have this other name for the default, and are read without a cast.
-        DataType::Timestamp(_, Some(own)) if zone == UTC && own.as_ref() == "UTC" => scalar.clone(),
+        DataType::Timestamp(_, Some(current)) if zone == UTC && current.as_ref() == "UTC" => {
+            scalar.clone()
+        }
         DataType::Timestamp(unit, Some(_)) => DataType::Timestamp(*unit, Some(zone.into())),
         other => other.clone(),
     })

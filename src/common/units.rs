@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use super::error::{Error, Result};
 
-/// Columns that only rewritten statements need begin so; neither `*` nor a hint shows them.
+/// The prefix of the columns that rewrites add. Neither `*` nor a hint shows them.
 pub(crate) const HIDDEN: &str = "__swath_hidden_";
 /// The name of the function that reads a field of a struct. Parquet scans recognize it.
 pub(crate) const STRUCT_FIELD: &str = "swath_field";
-/// What some editors begin a text with, to say that it is Unicode.
+/// The Unicode byte order mark, which some editors write at the start of a file.
 pub(crate) const BOM: char = '\u{feff}';
 
-/// Whether a word stands for NULL in a column of numbers, dates or booleans of a text file.
+/// Whether a word means NULL in a numeric, date or boolean column of a text file.
 #[inline]
 pub(crate) fn is_usual_null_word(word: &str) -> bool {
     matches!(word, "NA" | "N/A" | "n/a" | "NULL" | "null" | "Null" | "-" | "." | "\\N" | "#N/A")
 }
 
-/// Names that are there once, whatever their case: those that come again end with `_1`, `_2`.
+/// Makes names unique, ignoring case, by appending `_1`, `_2` and so on to duplicates.
 pub(crate) fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<String> {
     let mut taken = HashSet::new();
     let unique = names.into_iter().map(|name| {
@@ -29,10 +29,10 @@ pub(crate) fn unique_names(names: impl IntoIterator<Item = String>) -> Vec<Strin
     unique.collect()
 }
 
-/// Reads a size: `512MB`, `2GiB`, `1.5 gb`, `4096`. MB is 10^6 bytes, MiB is 2^20.
+/// Parses a size: `512MB`, `2GiB`, `1.5 gb`, `4096`. MB is 10^6 bytes, MiB is 2^20.
 ///
 /// # Errors
-/// When the text is not a number with a known unit.
+/// When the string is not a number with a known unit.
 pub(crate) fn parse_bytes(text: &str) -> Result<usize> {
     let trimmed = text.trim();
     let split = trimmed.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(trimmed.len());
@@ -47,20 +47,20 @@ pub(crate) fn parse_bytes(text: &str) -> Result<usize> {
         "mib" => 1024.0 * 1024.0,
         "gib" => 1024.0 * 1024.0 * 1024.0,
         "tib" => 1024.0f64.powi(4),
-        _ => return Err(bad("size", text, "512MB, 2GB or 1GiB")),
+        _ => return Err(invalid_quantity("size", text, "512MB, 2GB or 1GiB")),
     };
     match number.parse::<f64>() {
         Ok(number) if number * factor >= 1.0 && number * factor <= 1e18 => {
             Ok((number * factor) as usize)
         }
-        _ => Err(bad("size", text, "512MB, 2GB or 1GiB")),
+        _ => Err(invalid_quantity("size", text, "512MB, 2GB or 1GiB")),
     }
 }
 
-/// Reads a duration: `30s`, `1.5m`, `250ms`, `2h`; a bare number counts seconds.
+/// Parses a duration: `30s`, `1.5m`, `250ms`, `2h`. The default unit is seconds.
 ///
 /// # Errors
-/// When the text is not a number with a known unit.
+/// When the string is not a number with a known unit.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration> {
     let trimmed = text.trim();
     let split = trimmed.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(trimmed.len());
@@ -70,19 +70,19 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration> {
         "" | "s" => 1.0,
         "m" | "min" => 60.0,
         "h" => 3600.0,
-        _ => return Err(bad("duration", text, "30s, 250ms or 2m")),
+        _ => return Err(invalid_quantity("duration", text, "30s, 250ms or 2m")),
     };
     match number.parse::<f64>() {
         Ok(number) if number * seconds <= 1e9 => Ok(Duration::from_secs_f64(number * seconds)),
-        _ => Err(bad("duration", text, "30s, 250ms or 2m")),
+        _ => Err(invalid_quantity("duration", text, "30s, 250ms or 2m")),
     }
 }
 
-fn bad(what: &str, text: &str, examples: &str) -> Error {
+fn invalid_quantity(what: &str, text: &str, examples: &str) -> Error {
     Error::usage(format!("invalid {what}: {text:?}")).hint(format!("examples: {examples}"))
 }
 
-/// Shows a size with three digits: `1.23 GB`.
+/// Formats a size with three significant digits: `1.23 GB`.
 pub(crate) fn format_bytes(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["kB", "MB", "GB", "TB", "PB"];
     if bytes < 1000 {
@@ -98,8 +98,8 @@ pub(crate) fn format_bytes(bytes: u64) -> String {
     format!("{value:.decimals$} {}", UNITS[unit_idx])
 }
 
-/// Shows a count with thousands set apart: `1,234,567`.
-pub(crate) fn show_count(count: u64) -> String {
+/// Formats a count with thousands separators: `1,234,567`.
+pub(crate) fn format_count(count: u64) -> String {
     let digits = count.to_string();
     let mut shown = String::with_capacity(digits.len() + digits.len() / 3);
     for (idx, digit) in digits.chars().enumerate() {
@@ -111,18 +111,18 @@ pub(crate) fn show_count(count: u64) -> String {
     shown
 }
 
-/// Shows a count with its noun: `1 file`, `2 files`.
+/// Formats a count with its noun: `1 file`, `2 files`.
 pub(crate) fn format_counted(count: u64, noun: &str) -> String {
     let ending = if count == 1 { "" } else { "s" };
-    format!("{} {noun}{ending}", show_count(count))
+    format!("{} {noun}{ending}", format_count(count))
 }
 
-/// Shows a duration in seconds with three decimals: `1.234 s`.
-pub(crate) fn show_seconds(duration: Duration) -> String {
+/// Formats a duration in seconds with three decimals: `1.234 s`.
+pub(crate) fn format_seconds(duration: Duration) -> String {
     format!("{:.3} s", duration.as_secs_f64())
 }
 
-/// A text as SQL writes it, in single quotes.
+/// Quotes a string as a SQL literal.
 pub(crate) fn quote_literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
@@ -143,11 +143,11 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_shown_for_people() {
+    fn sizes_and_counts_are_formatted() {
         assert_eq!(format_bytes(999), "999 B");
         assert_eq!(format_bytes(1_234_567), "1.23 MB");
         assert_eq!(format_bytes(999_999), "1.00 MB");
-        assert_eq!(show_count(1_234_567), "1,234,567");
+        assert_eq!(format_count(1_234_567), "1,234,567");
         assert_eq!(format_counted(1, "file"), "1 file");
     }
 }

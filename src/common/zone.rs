@@ -73,9 +73,10 @@ fn day_in_tables(day: NaiveDate) -> NaiveDate {
         return day;
     }
     let march = |year: i32| NaiveDate::from_ymd_opt(year, 3, 1);
-    let equivalent = march(day.year() - i32::from(day.month() < 3)).and_then(|own| {
-        let other = REGULAR_YEARS.filter_map(march).find(|it| it.weekday() == own.weekday())?;
-        other.checked_add_signed(day - own)
+    let equivalent = march(day.year() - i32::from(day.month() < 3)).and_then(|march_start| {
+        let other =
+            REGULAR_YEARS.filter_map(march).find(|it| it.weekday() == march_start.weekday())?;
+        other.checked_add_signed(day - march_start)
     });
     equivalent.unwrap_or(day)
 }
@@ -129,8 +130,8 @@ fn ticks_of(times: &dyn Array) -> Result<Int64Array, ArrowError> {
     Ok(cast(times, &DataType::Int64)?.as_primitive::<Int64Type>().clone())
 }
 
-/// Arrow's formatter, with the right offsets for timestamps at any depth: those after 2099, and those
-/// whose offset has seconds.
+/// Arrow's formatter, with the right offsets for timestamps at any depth: those after 2099, and
+/// those whose offset has seconds.
 ///
 /// # Errors
 /// When Arrow cannot format the type, or its time zone is unknown.
@@ -188,8 +189,8 @@ impl DisplayIndex for ZonedTimes<'_> {
         let time = DateTime::from_timestamp(tick.div_euclid(self.per_second), nanos as u32)
             .ok_or_else(|| ArrowError::CastError(format!("timestamp {tick} is out of range")))?
             .with_timezone(&self.zone);
-        // ISO 8601 has no seconds in an offset. The time of day moves with the rounded offset, so that
-        // the string still denotes the instant.
+        // ISO 8601 has no seconds in an offset. The time of day moves with the rounded offset, so
+        // that the string still denotes the instant.
         let mut offset = time.offset().fix().local_minus_utc();
         if self.format.is_none_or(|format| format.ends_with("%:z")) {
             offset = (offset + offset.signum() * 30) / 60 * 60;

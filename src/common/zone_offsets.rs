@@ -15,7 +15,7 @@ use super::calendar::SECONDS_PER_DAY;
 use super::time_zone::{self, ticks_per_second};
 use super::zone::Zone;
 
-/// A period has two to this power of seconds.
+/// The base-2 logarithm of the length of a period in seconds.
 const PERIOD_BITS: u32 = 18;
 const PERIOD_COUNT: usize = 1 << 14;
 /// Each table takes 64 KiB.

@@ -42,34 +42,34 @@ pub(crate) fn has_nan(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Float32 | DataType::Float64)
 }
 
-/// The expression with one NaN; `expr` is of a type that has NaN, and its field is `field`.
+/// Wraps `expr` in a call of the function. `expr` has a type with NaN, and the field `field`.
 pub(crate) fn physical(expr: Arc<dyn PhysicalExpr>, field: FieldRef) -> Arc<dyn PhysicalExpr> {
     let options = Arc::new(ConfigOptions::default());
     Arc::new(ScalarFunctionExpr::new(NAME, function(), vec![expr], field, options))
 }
 
-/// The argument of a call of the function, if an expression is one.
+/// The argument of an expression, if it is a call of the function.
 pub(crate) fn argument(expr: &Arc<dyn PhysicalExpr>) -> Option<&Arc<dyn PhysicalExpr>> {
     let call = expr.downcast_ref::<ScalarFunctionExpr>().filter(|call| call.name() == NAME)?;
     call.args().first()
 }
 
-/// The same floats or lists of floats, with one NaN.
+/// Replaces every NaN in an array of floats, or of lists of floats, by the canonical one.
 pub fn one_nan(array: &ArrayRef) -> ArrayRef {
     match array.data_type() {
-        DataType::Float64 => canonical::<Float64Type>(array, f64::NAN, |value| {
+        DataType::Float64 => canonicalize::<Float64Type>(array, f64::NAN, |value| {
             if value.is_nan() { value.to_bits() ^ f64::NAN.to_bits() } else { 0 }
         }),
-        DataType::Float32 => canonical::<Float32Type>(array, f32::NAN, |value| {
+        DataType::Float32 => canonicalize::<Float32Type>(array, f32::NAN, |value| {
             let bits = value.to_bits() ^ f32::NAN.to_bits();
             if value.is_nan() { u64::from(bits) } else { 0 }
         }),
-        list if element_of(list).is_some_and(has_nan) => in_elements(array),
+        list if element_of(list).is_some_and(has_nan) => canonicalize_elements(array),
         _ => Arc::clone(array),
     }
 }
 
-fn in_elements(lists: &ArrayRef) -> ArrayRef {
+fn canonicalize_elements(lists: &ArrayRef) -> ArrayRef {
     fn replace<O: OffsetSizeTrait>(lists: &GenericListArray<O>) -> ArrayRef {
         let (field, offsets, elements, nulls) = lists.clone().into_parts();
         let (offsets, elements) = trim_elements(&offsets, elements.as_ref());
@@ -86,8 +86,9 @@ fn in_elements(lists: &ArrayRef) -> ArrayRef {
     }
 }
 
-/// `nan` is the one; `other_bits` gives those that differ from it in a NaN, and none else.
-fn canonical<T: ArrowPrimitiveType>(
+/// `nan` is the canonical NaN. `other_bits` returns the bits in which a NaN differs from it, and 0
+/// for any other value.
+fn canonicalize<T: ArrowPrimitiveType>(
     array: &ArrayRef,
     nan: T::Native,
     other_bits: impl Fn(T::Native) -> u64,
@@ -119,7 +120,7 @@ impl ScalarUDFImpl for NormalizeNan {
         &self.signature
     }
 
-    // Columns keep the names that they have without it.
+    // The wrapper must not change the name of a column.
     fn display_name(&self, args: &[Expr]) -> Result<String> {
         Ok(args.iter().map(ToString::to_string).collect())
     }
@@ -135,7 +136,7 @@ impl ScalarUDFImpl for NormalizeNan {
         }
     }
 
-    // NULL only where the argument is.
+    // The result is nullable only if the argument is.
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
         match args.arg_fields {
             [field] => Ok(Arc::clone(field)),

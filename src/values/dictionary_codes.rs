@@ -89,7 +89,7 @@ impl Codes {
         (has_same_nulls && codes.rows.len() == strings.len()).then(|| codes.clone())
     }
 
-    /// Returns `array`, which must have the values that the codes stand for, with the codes.
+    /// Attaches the codes to `array`, which must have the values that they encode.
     pub(crate) fn attach(self, array: ArrayRef) -> ArrayRef {
         let Some(strings) = array.as_string_view_opt().filter(|strings| strings.len() >= ROWS_MIN)
         else {
@@ -141,7 +141,7 @@ impl Codes {
             .then(|| Codes { dictionary: Arc::clone(&codes.dictionary), rows })
     }
 
-    /// The values that the codes stand for, with the codes.
+    /// Decodes the values, and attaches the codes to them.
     ///
     /// # Errors
     /// When the type of the dictionary cannot be gathered.

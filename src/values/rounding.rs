@@ -17,10 +17,10 @@ pub(crate) fn may_round(from: &DataType, to: &DataType) -> bool {
         _ if from == to => false,
         _ if from.is_string() => to.is_decimal() || matches!(to, Date32 | Float32),
         (Timestamp(..), Date32) => true,
-        (Timestamp(own, _), Timestamp(unit, _)) => own > unit,
+        (Timestamp(source, _), Timestamp(unit, _)) => source > unit,
         (_, Float32 | Float64) => from.is_numeric(),
         _ => scale_of(to).is_some_and(|scale| {
-            from.is_floating() || scale_of(from).is_some_and(|own| own > scale)
+            from.is_floating() || scale_of(from).is_some_and(|source| source > scale)
         }),
     }
 }
@@ -38,8 +38,8 @@ fn scale_of(data_type: &DataType) -> Option<i8> {
     }
 }
 
-/// A number as the unscaled value of an integer or DECIMAL type, and whether it was rounded. Ties go
-/// to the even integer, and away from zero in a DECIMAL. The range of the type is not checked.
+/// A number as the unscaled value of an integer or DECIMAL type, and whether it was rounded. Ties
+/// go to the even integer, and away from zero in a DECIMAL. The range of the type is not checked.
 pub(crate) fn round_number(text: &[u8], decimal: u8, to: &DataType) -> Option<(i128, bool)> {
     let (is_negative, unsigned) = match text {
         [sign @ (b'-' | b'+'), rest @ ..] => (*sign == b'-', rest),

@@ -106,11 +106,11 @@ impl fmt::Display for Place {
 /// If no row has been returned yet, the session widens the column and runs the statement again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TypeMismatch {
-    /// The dataset, by its number in the statement's bindings.
+    /// The number of the dataset in the statement's bindings.
     pub dataset: u64,
     /// The column's name.
     pub column: String,
-    /// The text that was found.
+    /// The value that was found.
     pub text: String,
 }
 
@@ -145,11 +145,11 @@ pub(crate) enum Detail {
     WiderType(String, String),
 }
 
-/// Around an error in a word.
+/// The delimiters of an error that is encoded as a token; see [`Error::to_token`].
 #[cfg(any(test, feature = "cluster"))]
-const WORD_BEGIN: &str = "swath-error<";
+const TOKEN_BEGIN: &str = "swath-error<";
 #[cfg(any(test, feature = "cluster"))]
-const WORD_END: char = '>';
+const TOKEN_END: char = '>';
 
 /// What went wrong, where, and what to type next.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -256,25 +256,25 @@ impl Error {
 
     /// An I/O error on a file. `what` is a verb, such as "read".
     pub fn io(what: &str, path: &str, error: &std::io::Error) -> Self {
-        if let Some(own) = Self::within(error) {
-            return own;
+        if let Some(wrapped) = Self::from_wrapped(error) {
+            return wrapped;
         }
-        let mut own = Self::data(format!("cannot {what}: {error}")).at(Place::file(path));
-        // It was there when it was listed.
-        own.0.is_transient = error.kind() == std::io::ErrorKind::NotFound;
-        own.with_code(ErrorCode::for_io(error))
+        let mut converted = Self::data(format!("cannot {what}: {error}")).at(Place::file(path));
+        // The file existed when it was listed, so another process has deleted it since.
+        converted.0.is_transient = error.kind() == std::io::ErrorKind::NotFound;
+        converted.with_code(ErrorCode::for_io(error))
     }
 
-    /// What was to be written cannot be.
+    /// An I/O error while writing a file.
     pub(crate) fn cannot_write(path: &Path, error: &std::io::Error) -> Self {
-        Self::within(error).unwrap_or_else(|| {
+        Self::from_wrapped(error).unwrap_or_else(|| {
             Self::data(format!("cannot write {}: {error}", path.display()))
                 .with_code(ErrorCode::for_io(error))
         })
     }
 
-    /// An error of ours that has travelled through a reader or a writer.
-    fn within(error: &std::io::Error) -> Option<Self> {
+    /// Extracts a swath error that a reader or a writer has wrapped in an I/O error.
+    fn from_wrapped(error: &std::io::Error) -> Option<Self> {
         error.get_ref()?.downcast_ref().cloned()
     }
 
@@ -368,7 +368,7 @@ impl Error {
         self
     }
 
-    /// Takes the place away.
+    /// Removes the position.
     #[must_use]
     pub(crate) fn without_place(mut self) -> Self {
         self.0.place = None;
@@ -408,21 +408,21 @@ impl Error {
         self
     }
 
-    /// Marks the error as one that widening a column would cure.
+    /// Marks the error as a type mismatch, which widening the column would fix.
     #[must_use]
     pub fn misfit(mut self, misfit: TypeMismatch) -> Self {
         self.0.misfit = Some(misfit);
         self
     }
 
-    /// Marks the error as one that running the statement again may cure.
+    /// Marks the error as transient: the statement may succeed if it is retried.
     #[must_use]
     pub(crate) fn transient(mut self) -> Self {
         self.0.is_transient = true;
         self
     }
 
-    /// The same error, after which the statement does not run again.
+    /// Marks the error as not retryable, and keeps its code.
     #[must_use]
     pub(crate) fn permanent(mut self) -> Self {
         let code = self.code();
@@ -440,8 +440,8 @@ impl Error {
         self.0.code == Some(ErrorCode::SerializationFailure)
     }
 
-    /// Whether a decoder may have given it, which does not know what file it decodes.
-    pub(crate) fn is_nameless(&self) -> bool {
+    /// Whether the error may come from a decoder, which does not know the name of its file.
+    pub(crate) fn lacks_file_name(&self) -> bool {
         matches!(self.kind(), ErrorKind::Data | ErrorKind::Internal) && self.place().is_none()
     }
 
@@ -467,24 +467,24 @@ impl Error {
 
     /// Encodes the whole error as one token that survives being embedded in other messages.
     #[cfg(any(test, feature = "cluster"))]
-    pub(crate) fn to_word(&self) -> String {
+    pub(crate) fn to_token(&self) -> String {
         let bytes = postcard::to_stdvec(self).unwrap_or_default();
         let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        format!("{WORD_BEGIN}{digits}{WORD_END}")
+        format!("{TOKEN_BEGIN}{digits}{TOKEN_END}")
     }
 
-    /// Decodes the first error that [`Error::to_word`] embedded in a string.
+    /// Decodes the first error that [`Error::to_token`] embedded in a string.
     #[cfg(any(test, feature = "cluster"))]
-    pub(crate) fn from_word(text: &str) -> Option<Self> {
-        let (_, rest) = text.split_once(WORD_BEGIN)?;
-        let (digits, _) = rest.split_once(WORD_END)?;
+    pub(crate) fn from_token(text: &str) -> Option<Self> {
+        let (_, rest) = text.split_once(TOKEN_BEGIN)?;
+        let (digits, _) = rest.split_once(TOKEN_END)?;
         let bytes = (0..digits.len() / 2)
             .map(|idx| u8::from_str_radix(digits.get(2 * idx..2 * idx + 2)?, 16).ok())
             .collect::<Option<Vec<u8>>>()?;
         postcard::from_bytes(&bytes).ok()
     }
 
-    /// The column that would have to be read wider, if that is the cure.
+    /// The type mismatch, if widening a column would fix the error.
     pub(crate) fn type_mismatch(&self) -> Option<&TypeMismatch> {
         self.0.misfit.as_ref()
     }
@@ -528,13 +528,13 @@ pub(crate) fn nearest<'a>(
     wrong: &str,
     names: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {
-    const LIKENESS_MIN: f64 = 0.72;
+    const SIMILARITY_MIN: f64 = 0.72;
     let lower = wrong.to_lowercase();
-    let likeness = |name: &str| strsim::jaro_winkler(&name.to_lowercase(), &lower);
-    // Of two that are as near it is always the same.
+    let similarity = |name: &str| strsim::jaro_winkler(&name.to_lowercase(), &lower);
+    // Ties are broken by name, so that the result is deterministic.
     let nearest =
-        names.into_iter().max_by(|a, b| likeness(a).total_cmp(&likeness(b)).then(b.cmp(a)))?;
-    (likeness(nearest) > LIKENESS_MIN).then_some(nearest)
+        names.into_iter().max_by(|a, b| similarity(a).total_cmp(&similarity(b)).then(b.cmp(a)))?;
+    (similarity(nearest) > SIMILARITY_MIN).then_some(nearest)
 }
 
 #[cfg(test)]
@@ -542,16 +542,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_own_error_survives_the_way_through_datafusion() {
-        let own = Error::data("cannot read").at(Place::file("a.csv")).hint("try");
+    fn an_error_passes_through_datafusion_unchanged() {
+        let original = Error::data("cannot read").at(Place::file("a.csv")).hint("try");
         let wrapped = DataFusionError::Shared(std::sync::Arc::new(
-            DataFusionError::from(own.clone()).context("while scanning"),
+            DataFusionError::from(original.clone()).context("while scanning"),
         ));
-        assert_eq!(Error::from(wrapped).to_string(), own.to_string());
-        let io = std::io::Error::from(own.clone());
-        assert_eq!(Error::io("read", "b.csv", &io).to_string(), own.to_string());
-        let arrow = datafusion::arrow::error::ArrowError::ExternalError(Box::new(own.clone()));
-        assert_eq!(Error::from(DataFusionError::from(arrow)).to_string(), own.to_string());
+        assert_eq!(Error::from(wrapped).to_string(), original.to_string());
+        let io = std::io::Error::from(original.clone());
+        assert_eq!(Error::io("read", "b.csv", &io).to_string(), original.to_string());
+        let arrow = datafusion::arrow::error::ArrowError::ExternalError(Box::new(original.clone()));
+        assert_eq!(Error::from(DataFusionError::from(arrow)).to_string(), original.to_string());
     }
 
     #[test]
@@ -563,16 +563,17 @@ mod tests {
     }
 
     #[test]
-    fn an_error_crosses_processes_within_the_messages_of_others() {
+    fn an_error_token_survives_inside_other_messages() {
         let misfit = TypeMismatch { dataset: 7, column: "x".into(), text: "\"n/a\"".into() };
         let place = Place::File { path: "a\\b.csv".into(), line: Some(3), column: None };
-        let own = Error::data("no number").at(place).hint("try").misfit(misfit.clone());
-        let text = format!("{:?}", DataFusionError::Execution(format!("task: {}", own.to_word())));
-        let back = Error::from_word(&text).expect("it is in there");
-        assert_eq!(back.to_string(), own.to_string());
+        let original = Error::data("no number").at(place).hint("try").misfit(misfit.clone());
+        let text =
+            format!("{:?}", DataFusionError::Execution(format!("task: {}", original.to_token())));
+        let back = Error::from_token(&text).expect("it is in there");
+        assert_eq!(back.to_string(), original.to_string());
         assert_eq!((back.kind(), back.type_mismatch()), (ErrorKind::Data, Some(&misfit)));
-        assert!(Error::from_word("swath-error<zz>").is_none());
-        assert!(Error::from_word("nothing of ours").is_none());
+        assert!(Error::from_token("swath-error<zz>").is_none());
+        assert!(Error::from_token("nothing of ours").is_none());
     }
 
     #[test]

@@ -120,7 +120,7 @@ impl NoteKind {
 pub struct Note {
     /// What it is about.
     pub kind: NoteKind,
-    /// The sentence, lower case, without a full stop.
+    /// The message, in lower case and without a full stop.
     pub message: String,
 }
 
@@ -179,23 +179,23 @@ impl FileNote {
 /// How much was read: the numbers of the summary line.
 #[derive(Debug, Default)]
 pub struct Counts {
-    /// Files that the locations hold.
+    /// Files in the locations.
     pub files_total: AtomicU64,
     /// Files that were read.
     pub files_read: AtomicU64,
-    /// Partitions (distinct folders of `key=value`) that the locations hold.
+    /// Partitions (distinct `key=value` directories) in the locations.
     pub partitions_total: AtomicU64,
     /// Partitions that were left after pruning.
     pub partitions_read: AtomicU64,
-    /// Rows that came out of the files.
+    /// Rows that were read from the files.
     pub rows_read: AtomicU64,
-    /// Bytes that were read, as they lie on disk.
+    /// Bytes that were read, as stored on disk.
     pub bytes_read: AtomicU64,
-    /// Files that were not read because their partial aggregates were kept.
+    /// Files that were not read because their partial aggregates were cached.
     pub files_reused: AtomicU64,
-    /// Bytes of `bytes_read` that tasks have come past.
+    /// The part of `bytes_read` that scans have processed so far, for progress reports.
     pub bytes_passed: AtomicU64,
-    /// Bytes of files that were not read because what stands in them was still in memory.
+    /// Bytes of files that were not read because their contents were cached in memory.
     pub bytes_in_memory: AtomicU64,
 }
 
@@ -239,18 +239,19 @@ struct Tally {
     file: Option<Arc<str>>,
 }
 
-/// What a part of a statement that ran elsewhere has to say; goes with a number.
+/// A note or a counter that another process reports for its part of a statement. It is sent
+/// together with a count.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Record {
     /// A note.
     Note(NoteKind, String),
-    /// Something that was counted; what, and where it was first seen.
+    /// A repeated event: its subject, and the position of its first occurrence.
     Tally(NoteKind, String, String),
-    /// So many files, rows, bytes were read, and bytes passed.
+    /// One of the scan counters.
     Read(Quantity),
 }
 
-/// What is counted while files are read.
+/// A counter that scans update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Quantity {
     /// [`Counts::files_read`].
@@ -267,7 +268,7 @@ impl Quantity {
     const ALL: [Quantity; 4] =
         [Quantity::Files, Quantity::Rows, Quantity::Bytes, Quantity::BytesPassed];
 
-    fn of(self, counts: &Counts) -> &AtomicU64 {
+    fn counter(self, counts: &Counts) -> &AtomicU64 {
         match self {
             Quantity::Files => &counts.files_read,
             Quantity::Rows => &counts.rows_read,
@@ -279,12 +280,12 @@ impl Quantity {
 
 impl Notes {
     /// A handle to the same notes, whose additions are about one dataset.
-    pub(crate) fn of_dataset(&self, dataset: u64) -> Self {
+    pub(crate) fn for_dataset(&self, dataset: u64) -> Self {
         Notes { dataset: Some(dataset), ..self.clone() }
     }
 
     /// A handle to the same notes, whose additions are about one file of the dataset.
-    pub(crate) fn of_file(&self, name: &str) -> Self {
+    pub(crate) fn for_file(&self, name: &str) -> Self {
         Notes { file: Some(name.into()), ..self.clone() }
     }
 
@@ -329,8 +330,8 @@ impl Notes {
         notes.filter(|scoped| scoped.tags.contains(tag)).map(|scoped| scoped.note).collect()
     }
 
-    /// Counts something that happens per row. `subject` says what; `first` gives its first
-    /// position.
+    /// Counts an event that can occur in every row. `subject` describes it, and `first` returns the
+    /// position of its first occurrence.
     pub fn tally(&self, kind: NoteKind, subject: &str, count: u64, first: impl FnOnce() -> String) {
         self.tally_in_order(kind, subject, count, None, first);
     }
@@ -393,18 +394,18 @@ impl Notes {
     /// Adds the counts of a nested statement, which has listed its own files.
     pub(crate) fn absorb_statement_counts(&self, nested: &Notes) {
         self.absorb_counts(nested);
-        let [own, nested] = [self, nested].map(Notes::counts).map(|it| {
+        let [total, nested] = [self, nested].map(Notes::counts).map(|it| {
             [&it.files_total, &it.files_reused, &it.partitions_total, &it.partitions_read]
         });
-        for (own, nested) in own.into_iter().zip(nested) {
-            Counts::bump(own, nested.load(Ordering::Relaxed));
+        for (total, nested) in total.into_iter().zip(nested) {
+            Counts::bump(total, nested.load(Ordering::Relaxed));
         }
     }
 
     fn absorb_counts(&self, part: &Notes) {
         for quantity in Quantity::ALL {
-            let count = quantity.of(part.counts()).swap(0, Ordering::Relaxed);
-            Counts::bump(quantity.of(self.counts()), count);
+            let count = quantity.counter(part.counts()).swap(0, Ordering::Relaxed);
+            Counts::bump(quantity.counter(self.counts()), count);
         }
     }
 
@@ -417,7 +418,7 @@ impl Notes {
             (Record::Tally(kind, subject, tally.first), tally.count)
         });
         let read = Quantity::ALL.into_iter().map(|quantity| {
-            (Record::Read(quantity), quantity.of(self.counts()).load(Ordering::Relaxed))
+            (Record::Read(quantity), quantity.counter(self.counts()).load(Ordering::Relaxed))
         });
         notes.chain(tallies).chain(read).filter(|(_, count)| *count > 0).collect()
     }
@@ -427,17 +428,17 @@ impl Notes {
         match record {
             Record::Note(kind, message) => self.add(kind, message),
             Record::Tally(kind, subject, first) => self.tally(kind, &subject, count, || first),
-            Record::Read(quantity) => Counts::bump(quantity.of(self.counts()), count),
+            Record::Read(quantity) => Counts::bump(quantity.counter(self.counts()), count),
         }
     }
 
-    /// Whether two are clones of one.
+    /// Whether two handles share the same notes.
     #[cfg(feature = "cluster")]
     pub(crate) fn is_same(&self, other: &Notes) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
 
-    /// Says in words what the statement did to tables or files.
+    /// Records a description of what the statement did to tables or files.
     pub(crate) fn set_outcome(&self, outcome: String) {
         *self.shared.outcome.lock() = Some(outcome);
     }
@@ -456,7 +457,8 @@ impl Notes {
         similar::merge(self.scoped()).into_iter().map(|scoped| scoped.note).collect()
     }
 
-    /// The notes of [`Notes::list`] before those of many files are merged, each with what it is about.
+    /// The notes of [`Notes::list`] before those of many files are merged, each with what it is
+    /// about.
     pub(crate) fn scoped(&self) -> Vec<ScopedNote> {
         let mut list = self.shared.notes.lock().relevant();
         let tallies = self.shared.tallies.lock();
@@ -512,12 +514,12 @@ impl Counts {
         count.fetch_add(by, Ordering::Relaxed);
     }
 
-    /// Files that were read, each once: a statement that names a location twice reads it twice.
+    /// The number of distinct files read. A statement that names a location twice reads it twice.
     pub fn distinct_files_read(&self) -> u64 {
         self.files_read.load(Ordering::Relaxed).min(self.files_total.load(Ordering::Relaxed))
     }
 
-    /// Partitions that were read, each once.
+    /// The number of distinct partitions read.
     pub fn distinct_partitions_read(&self) -> u64 {
         let total = self.partitions_total.load(Ordering::Relaxed);
         self.partitions_read.load(Ordering::Relaxed).min(total)
@@ -529,7 +531,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tallies_keep_the_first_place_and_the_count() {
+    fn tallies_keep_the_first_position_and_the_count() {
         let notes = Notes::default();
         notes.tally(NoteKind::NullWord, "`NA` read as NULL in `x`", 2, || "a.csv:3".into());
         notes.tally(NoteKind::NullWord, "`NA` read as NULL in `x`", 1, || "b.csv:9".into());
@@ -551,16 +553,16 @@ mod tests {
     #[test]
     fn notes_about_unused_columns_and_pruned_files_are_hidden() {
         let notes = Notes::default();
-        let (one, other) = (notes.of_dataset(1), notes.of_dataset(2));
+        let (one, other) = (notes.for_dataset(1), notes.for_dataset(2));
         let about = |message: &str, column| {
             FileNote::new(NoteKind::Widened, message.to_string()).about([column])
         };
         one.add_file_note(&about("x", "X"));
         one.add_file_note(&about("y", "y"));
         other.add_file_note(&about("y of the other", "y"));
-        one.of_file("a").add(NoteKind::Dialect, "a");
-        one.of_file("b").add(NoteKind::Dialect, "b");
-        one.of_file("b").add_file_note(&about("x in b", "x"));
+        one.for_file("a").add(NoteKind::Dialect, "a");
+        one.for_file("b").add(NoteKind::Dialect, "b");
+        one.for_file("b").add_file_note(&about("x in b", "x"));
         one.add(NoteKind::Layout, "all");
         let listed = || notes.list().iter().map(Note::to_string).collect::<Vec<_>>().join(", ");
         assert_eq!(listed(), "x, y, y of the other, a, b, x in b, all");

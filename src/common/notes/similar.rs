@@ -1,4 +1,4 @@
-//! Merges the notes that many files get alike, such as the total at the end of each daily export.
+//! Merges similar notes about many files, such as the total at the end of each daily export.
 
 use std::collections::HashMap;
 

@@ -29,10 +29,10 @@ pub(crate) fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::
 #[cfg(target_os = "linux")]
 pub(crate) fn read_ahead(file: &File, range: &Range<u64>) {
     use rustix::fs::{Advice, fadvise};
-    /// The kernel takes no longer pieces.
-    const PIECE_LEN_BYTES: usize = 1 << 20;
-    for start in range.clone().step_by(PIECE_LEN_BYTES) {
-        let len = (range.end - start).min(PIECE_LEN_BYTES as u64);
+    /// The kernel does not honor advice for a longer range in one call.
+    const CHUNK_LEN_BYTES: usize = 1 << 20;
+    for start in range.clone().step_by(CHUNK_LEN_BYTES) {
+        let len = (range.end - start).min(CHUNK_LEN_BYTES as u64);
         let _ = fadvise(file, start, std::num::NonZeroU64::new(len), Advice::WillNeed);
     }
 }

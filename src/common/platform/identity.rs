@@ -1,12 +1,12 @@
 //! File identity: which file a name leads to, and when anything about it last changed.
 //!
-//! Unix has both in the metadata. Windows tells them only for an open handle.
+//! Unix has both in the metadata. Windows reports them only for an open handle.
 
 use std::fs::{File, Metadata};
 use std::path::Path;
 use std::time::SystemTime;
 
-/// Each field is zero where the file system does not say.
+/// A field is zero if the file system does not report it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Inode {
     /// The numbers of the device and of the file.
@@ -80,7 +80,7 @@ pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
     one.created().ok() == other.created().ok()
 }
 
-/// Tells a directory from one that replaces it.
+/// Distinguishes a directory from one that replaces it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DirectoryId((u64, u64), Option<SystemTime>);
 

@@ -19,7 +19,7 @@ pub(crate) struct OpenFiles(HashSet<(u64, u64)>);
 
 #[cfg(unix)]
 impl OpenFiles {
-    /// Looks at the descriptors of all processes that are visible, including this one.
+    /// Scans the descriptors of all visible processes, including this one.
     pub(crate) fn scan() -> Self {
         OpenFiles(find_written_files())
     }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::windows_syntax as windows;
 
-/// Whether the usual file system takes names that differ in case for the same name.
+/// Whether the platform's usual file system is case-insensitive.
 pub(crate) const FOLDS_NAMES: bool = cfg!(any(target_os = "macos", windows));
 
 /// A local path with `/` as its only separator.
@@ -66,7 +66,7 @@ pub(crate) fn has_drive(location: &str) -> bool {
     cfg!(windows) && windows::has_drive(location)
 }
 
-/// Whether merely looking at a path may contact another machine or open a device.
+/// Whether merely resolving a path may contact another machine or open a device.
 pub(crate) fn is_share_or_device(path: &Path) -> bool {
     cfg!(windows) && windows::is_share_or_device(&path_text(path))
 }

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use tempfile::NamedTempFile;
 
-/// Whether a directory can take the place of another. Windows has no call for that, and cannot
-/// move a directory aside while any file in it is open.
+/// Whether a directory can replace another. Windows has no call for that, and cannot move a
+/// directory aside while any file in it is open.
 pub(crate) const REPLACES_DIRECTORIES: bool = cfg!(unix);
 
-/// [`fs::rename`]. On Windows, it waits about a second for programs that have the file open, because
-/// virus scanners and indexers briefly open every new file.
+/// [`fs::rename`]. On Windows, it waits about a second for programs that have the file open,
+/// because virus scanners and indexers briefly open every new file.
 pub(crate) fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     /// `ERROR_ACCESS_DENIED` and `ERROR_SHARING_VIOLATION`.
     const IN_USE: [Option<i32>; 2] = [Some(5), Some(32)];
@@ -47,7 +47,7 @@ pub(crate) fn persist(file: NamedTempFile, to: &Path, may_replace: bool) -> io::
     Ok(())
 }
 
-/// Gives two directories each other's name: in one step if the file system can, else in three.
+/// Swaps the names of two directories: atomically if the file system can, else in three steps.
 pub(crate) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
     #[cfg(any(target_os = "linux", target_os = "macos"))]
     {

@@ -1,4 +1,4 @@
-//! Access below a root of the sandbox, by paths whose links have been resolved.
+//! Access to files in an allowed directory of the sandbox, by paths whose links have been resolved.
 //!
 //! Linux goes through open directories, so a link that appears after the check is never followed.
 //! Other systems use the checked path, because they have no name for an open directory.
@@ -29,7 +29,7 @@ impl AsRef<Path> for Pinned {
     }
 }
 
-/// Held open: what bears its name later does not count.
+/// An allowed directory. It is held open, so replacing it under the same name has no effect.
 #[cfg(target_os = "linux")]
 #[derive(Debug)]
 pub(crate) struct RootDirectory(File);
@@ -40,7 +40,7 @@ impl RootDirectory {
         File::open(path).map(RootDirectory)
     }
 
-    /// Opens a path step by step: a link that has come since it was resolved is an error.
+    /// Opens a path one component at a time. A link created since it was resolved is an error.
     pub(crate) fn open(&self, inner: &Path) -> io::Result<File> {
         use rustix::fs::{Mode, OFlags, openat};
         let flags = OFlags::NOFOLLOW | OFlags::CLOEXEC;
@@ -77,7 +77,7 @@ impl RootDirectory {
     }
 
     pub(crate) fn open(&self, inner: &Path) -> io::Result<File> {
-        refuse_link(File::options().read(true)).open(self.0.join(inner))
+        no_follow(File::options().read(true)).open(self.0.join(inner))
     }
 
     pub(crate) fn pin(&self, inner: &Path, name: &Path) -> io::Result<Pinned> {
@@ -86,7 +86,7 @@ impl RootDirectory {
 }
 
 /// On Unix, makes opening fail if the last component is a link.
-pub(crate) fn refuse_link(options: &mut OpenOptions) -> &mut OpenOptions {
+pub(crate) fn no_follow(options: &mut OpenOptions) -> &mut OpenOptions {
     #[cfg(unix)]
     {
         use std::os::unix::fs::OpenOptionsExt;

@@ -1,4 +1,4 @@
-//! Memory and CPU readings. Each is `None` where the system does not tell.
+//! Memory and CPU readings. Each is `None` if the system does not report it.
 
 pub(crate) use self::system::{cpu_time, resident_bytes};
 

@@ -8,10 +8,10 @@ use datafusion::arrow::json::writer::{Encoder, EncoderFactory, EncoderOptions, N
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use super::scalar_text::{Scalars, TimestampStyle};
-use super::{span_at, span_text};
+use super::{format_interval, interval_at};
 use crate::common::zone::{array_formatter, has_irregular_offsets};
 
-/// The only field of a struct that stands for its text: JSON within JSON.
+/// The only field of a struct that wraps raw JSON, which is written without quotes.
 pub(crate) const JSON_WITHIN: &str = "__swath_json";
 
 /// Writes intervals and dates as the other formats do, and embeds JSON without quotes.
@@ -28,7 +28,7 @@ impl EncoderFactory for JsonEncoders {
         struct Spans<'a>(&'a dyn Array);
         impl Encoder for Spans<'_> {
             fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
-                let text = span_at(self.0, row).map(span_text).unwrap_or_default();
+                let text = interval_at(self.0, row).map(format_interval).unwrap_or_default();
                 out.extend_from_slice(format!("\"{text}\"").as_bytes());
             }
         }

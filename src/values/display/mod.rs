@@ -19,7 +19,7 @@ use crate::common::zone::array_formatter;
 fn format_options() -> FormatOptions<'static> {
     FormatOptions::default()
         .with_display_error(false)
-        // Within lists and structs; a NULL of its own is for the format to show.
+        // Only for NULLs inside lists and structs. Each output format writes a top-level NULL.
         .with_null("NULL")
         .with_timestamp_format(Some("%Y-%m-%d %H:%M:%S%.f"))
         .with_timestamp_tz_format(Some("%Y-%m-%d %H:%M:%S%.f%:z"))
@@ -32,7 +32,7 @@ pub(crate) struct Values<'a> {
     shape: Shape<'a>,
 }
 
-/// What values are made of.
+/// The formatter of a scalar type, or those of the children of a nested type.
 enum Shape<'a> {
     Plain(ArrayFormatter<'a>),
     List(Box<Values<'a>>, &'a [i32]),
@@ -61,18 +61,18 @@ impl<'a> Values<'a> {
         Ok(Values { array, shape })
     }
 
-    /// All columns of a batch.
-    pub(crate) fn of(batch: &'a RecordBatch) -> io::Result<Vec<Self>> {
+    /// Creates a formatter for each column of a batch.
+    pub(crate) fn for_columns(batch: &'a RecordBatch) -> io::Result<Vec<Self>> {
         batch.columns().iter().map(Values::new).collect()
     }
 
-    /// The text of a row's value; `None` is NULL.
+    /// Formats the value of a row; `None` is NULL.
     pub(crate) fn get(&self, row: usize) -> io::Result<Option<String>> {
         if self.array.is_null(row) || *self.array.data_type() == DataType::Null {
             return Ok(None);
         }
-        if let Some(span) = span_at(self.array, row) {
-            return Ok(Some(span_text(span)));
+        if let Some(span) = interval_at(self.array, row) {
+            return Ok(Some(format_interval(span)));
         }
         if let Some(text) = infinite_at(self.array, row) {
             return Ok(Some(text.to_string()));
@@ -87,18 +87,19 @@ impl<'a> Values<'a> {
                     self.array.data_type(),
                     DataType::Timestamp(..) | DataType::Time32(_) | DataType::Time64(_)
                 );
-                if is_time { without_zeros(text) } else { text }
+                if is_time { trim_fraction(text) } else { text }
             }
             Shape::List(items, offsets) => {
-                let places = offsets[row] as usize..offsets[row + 1] as usize;
-                let items =
-                    places.map(|place| items.within(place)).collect::<io::Result<Vec<_>>>()?;
+                let positions = offsets[row] as usize..offsets[row + 1] as usize;
+                let items = positions
+                    .map(|position| items.format_nested(position))
+                    .collect::<io::Result<Vec<_>>>()?;
                 format!("[{}]", items.join(", "))
             }
             Shape::Struct(fields) => {
                 let fields = fields
                     .iter()
-                    .map(|(name, values)| Ok(format!("{name}: {}", values.within(row)?)))
+                    .map(|(name, values)| Ok(format!("{name}: {}", values.format_nested(row)?)))
                     .collect::<io::Result<Vec<_>>>()?;
                 format!("{{{}}}", fields.join(", "))
             }
@@ -106,20 +107,21 @@ impl<'a> Values<'a> {
         Ok(Some(text))
     }
 
-    /// The text of a value within a list or struct: in quotes if it could be taken for several, or for NULL.
-    fn within(&self, row: usize) -> io::Result<String> {
+    /// Formats a value inside a list or struct. A string is quoted if it could be mistaken for
+    /// several values or for NULL.
+    fn format_nested(&self, row: usize) -> io::Result<String> {
         let Some(text) = self.get(row)? else { return Ok("NULL".into()) };
-        let is_clear = !self.array.data_type().is_string()
+        let is_unambiguous = !self.array.data_type().is_string()
             || !text.is_empty()
                 && text.trim() == text
                 && !text.eq_ignore_ascii_case("null")
                 && !text.contains([',', ':', '[', ']', '{', '}', '\'', '"']);
-        Ok(if is_clear { text } else { format!("'{}'", text.replace('\'', "''")) })
+        Ok(if is_unambiguous { text } else { format!("'{}'", text.replace('\'', "''")) })
     }
 }
 
 /// The interval or duration in a row: months, days and nanoseconds.
-pub(crate) fn span_at(array: &dyn Array, row: usize) -> Option<(i32, i64, i64)> {
+pub(crate) fn interval_at(array: &dyn Array, row: usize) -> Option<(i32, i64, i64)> {
     const NANOS_PER_DAY: i64 = 86_400_000_000_000;
     match array.data_type() {
         DataType::Interval(IntervalUnit::MonthDayNano) => {
@@ -142,7 +144,7 @@ pub(crate) fn span_at(array: &dyn Array, row: usize) -> Option<(i32, i64, i64)> 
     }
 }
 
-/// What PostgreSQL and DuckDB call the dates and times at both ends of their range.
+/// `infinity` or `-infinity` for the extreme dates and timestamps, as in PostgreSQL and DuckDB.
 fn infinite_at(array: &dyn Array, row: usize) -> Option<&'static str> {
     let (value, end) = match array.data_type() {
         DataType::Date32 => {
@@ -183,7 +185,7 @@ fn bytes_text(bytes: &[u8]) -> String {
 }
 
 /// `1 year 2 months 3 days 04:05:06.5`, as PostgreSQL and DuckDB write it.
-pub(crate) fn span_text((months, days, nanos): (i32, i64, i64)) -> String {
+pub(crate) fn format_interval((months, days, nanos): (i32, i64, i64)) -> String {
     let mut parts = Vec::new();
     let units =
         [(i64::from(months / 12), "year"), (i64::from(months % 12), "month"), (days, "day")];
@@ -201,14 +203,14 @@ pub(crate) fn span_text((months, days, nanos): (i32, i64, i64)) -> String {
     parts.join(" ")
 }
 
-/// `10:00:00.5` and not `10:00:00.500`.
-fn without_zeros(text: String) -> String {
+/// Removes the trailing zeros of a fraction: `10:00:00.500` becomes `10:00:00.5`.
+fn trim_fraction(text: String) -> String {
     let Some((whole, fraction)) = text.split_once('.') else { return text };
     let end = fraction.find(|c: char| !c.is_ascii_digit()).unwrap_or(fraction.len());
     format!("{whole}.{}{}", fraction[..end].trim_end_matches('0'), &fraction[end..])
 }
 
-/// Whether all numbers of a batch are some, and neither NaN nor infinite.
+/// Whether a batch has no NaN and no infinity in its floating-point columns.
 pub(crate) fn is_finite(batch: &RecordBatch) -> bool {
     batch.columns().iter().all(|column| match column.data_type() {
         DataType::Float64 => {
@@ -231,7 +233,7 @@ pub(crate) fn has_empty_string(column: &ArrayRef) -> bool {
     }
 }
 
-/// Whether a column's values stand to the right.
+/// Whether a type is numeric, so that its values are right-aligned.
 pub(crate) fn is_number(data_type: &DataType) -> bool {
     data_type.is_numeric()
 }
@@ -248,7 +250,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_in_lists_can_be_told_apart() {
+    fn list_items_are_unambiguous() {
         let mut lists = ListBuilder::new(StringBuilder::new());
         for items in
             [vec![Some("a"), Some("b")], vec![Some("a, b")], vec![None, Some("NULL"), Some("")]]
@@ -263,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_and_infinite_times_as_others_write_them() {
+    fn blobs_and_infinite_dates_match_duckdb() {
         assert_eq!(bytes_text(b"a b\\\0\xe9"), r"a b\x5C\x00\xE9");
         let dates: ArrayRef = std::sync::Arc::new(Date32Array::from(vec![i32::MAX, -i32::MAX, 0]));
         let values = Values::new(&dates).expect("shown");
@@ -272,11 +274,14 @@ mod tests {
     }
 
     #[test]
-    fn spans_as_others_write_them() {
+    fn intervals_match_postgresql() {
         const HOUR: i64 = 3_600_000_000_000;
-        assert_eq!(span_text((14, 3, 4 * HOUR + 500_000_000)), "1 year 2 months 3 days 04:00:00.5");
-        assert_eq!(span_text((0, 1, 10 * HOUR)), "1 day 10:00:00");
-        assert_eq!(span_text((0, -2, -HOUR)), "-2 days -01:00:00");
-        assert_eq!(span_text((0, 0, 0)), "00:00:00");
+        assert_eq!(
+            format_interval((14, 3, 4 * HOUR + 500_000_000)),
+            "1 year 2 months 3 days 04:00:00.5"
+        );
+        assert_eq!(format_interval((0, 1, 10 * HOUR)), "1 day 10:00:00");
+        assert_eq!(format_interval((0, -2, -HOUR)), "-2 days -01:00:00");
+        assert_eq!(format_interval((0, 0, 0)), "00:00:00");
     }
 }

@@ -1,5 +1,6 @@
-//! Splitting of the string forms of lists, structs and maps into their elements: `[1, 'a, b', NULL]`
-//! and `{name: x}`, as swath writes them, and also as JSON, DuckDB and Python do.
+//! Splitting of the string forms of lists, structs and maps into their elements:
+//! `[1, 'a, b', NULL]` and `{name: x}`, as swath writes them, and also as JSON, DuckDB and Python
+//! do.
 
 use std::borrow::Cow;
 

@@ -22,7 +22,7 @@ pub enum DateOrder {
     DayFirst,
     /// `12/31/2024` or `12-31-2024`.
     MonthFirst,
-    /// As the user's format says.
+    /// In the format that the user specified.
     Given,
     /// `31/12/99`, of the years 1970 to 2039.
     DayFirstShort,
@@ -35,7 +35,7 @@ pub enum DateOrder {
 }
 
 impl DateOrder {
-    /// What comes first, where that had to be found out.
+    /// The name of the first field, if the order had to be inferred.
     pub(crate) fn first(self) -> Option<&'static str> {
         match self {
             DateOrder::DayFirst | DateOrder::DayFirstShort => Some("day"),
@@ -61,7 +61,7 @@ impl DateOrder {
     }
 
     /// Whether years have two digits, so that their century is a guess.
-    pub(crate) fn is_short(self) -> bool {
+    pub(crate) fn has_two_digit_year(self) -> bool {
         matches!(
             self,
             DateOrder::DayFirstShort | DateOrder::MonthFirstShort | DateOrder::MonthNameShort
@@ -80,7 +80,7 @@ pub(crate) fn parse_date(text: &[u8], order: DateOrder) -> Option<i32> {
 
 fn named_date(text: &[u8], order: DateOrder) -> Option<NamedDate> {
     let date = order.has_month_names().then(|| NamedDate::parse(text))??;
-    (order.is_short() || !date.has_short_year).then_some(date)
+    (order.has_two_digit_year() || !date.has_short_year).then_some(date)
 }
 
 #[inline(always)]
@@ -103,7 +103,7 @@ fn any_date_prefix(text: &[u8], order: DateOrder) -> Option<(i32, &[u8])> {
     };
     let (separators, digits): (&[u8], _) = match order {
         DateOrder::DayFirst | DateOrder::Given => (b"-/.", 4),
-        // With other marks it may be a version or a score.
+        // With other separators it may be a version or a score.
         DateOrder::DayFirstShort | DateOrder::MonthFirstShort => (b"/", 2),
         _ => (b"-/", 4),
     };
@@ -134,10 +134,10 @@ pub(super) fn full_year(year: Counted) -> Option<u32> {
     }
 }
 
-/// A number and how many digits it was written in.
+/// A number, and the count of digits that it was written with.
 pub(super) type Counted = (u32, usize);
 
-/// Three numbers with one separator twice, and what follows.
+/// Parses three numbers with the same separator between them. Also returns the rest.
 fn three_numbers(text: &[u8]) -> Option<(Counted, u8, Counted, Counted, &[u8])> {
     let (first, rest) = number_prefix(text, 4)?;
     let (&separator, rest) = rest.split_first()?;
@@ -147,15 +147,15 @@ fn three_numbers(text: &[u8]) -> Option<(Counted, u8, Counted, Counted, &[u8])> 
     Some((first, separator, second, third, rest))
 }
 
-/// `2024-12-31`, as nearly all dates are written, and what follows.
+/// The fast path for `2024-12-31`, the most common form. Also returns the rest.
 #[inline(always)]
 fn iso_prefix(text: &[u8]) -> Option<(i32, &[u8])> {
     let (&[y1, y2, y3, y4, b'-', m1, m2, b'-', d1, d2], rest) = text.split_first_chunk()? else {
         return None;
     };
     let [century, year, month, day] = digits::pairs([y1, y2, y3, y4, m1, m2, d1, d2])?;
-    let is_whole = !rest.first().is_some_and(u8::is_ascii_digit);
-    is_whole.then_some((days_of(century * 100 + year, month, day)?, rest))
+    let is_complete = !rest.first().is_some_and(u8::is_ascii_digit);
+    is_complete.then_some((days_of(century * 100 + year, month, day)?, rest))
 }
 
 #[inline(always)]
@@ -163,7 +163,7 @@ pub(super) fn days_of(year: u32, month: u32, day: u32) -> Option<i32> {
     Some(NaiveDate::from_ymd_opt(i32::try_from(year).ok()?, month, day)?.to_epoch_days())
 }
 
-/// One to `len_max` digits, their number and count, and what follows.
+/// Parses one to `len_max` digits. Returns their value and count, and the rest.
 pub(super) fn number_prefix(text: &[u8], len_max: usize) -> Option<(Counted, &[u8])> {
     let len = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     if len == 0 || len > len_max {
@@ -178,20 +178,20 @@ pub(super) fn number_prefix(text: &[u8], len_max: usize) -> Option<(Counted, &[u
 pub(crate) struct Moment {
     nanos: i128,
     pub(crate) fraction_digits: u32,
-    /// The text named a zone or offset; the moment is in UTC then.
+    /// Whether the string had a zone or an offset. The value is then in UTC.
     pub(crate) zoned: bool,
 }
 
 impl Moment {
-    /// A time of day, in nanoseconds, on a day since 1970-01-01.
+    /// From days since 1970-01-01 and a time of day in nanoseconds.
     pub(super) fn new(
         days: i32,
-        clock: i64,
+        time_of_day: i64,
         fraction_digits: u32,
         offset_seconds: Option<i32>,
     ) -> Self {
         let seconds = i128::from(days) * 86_400 - i128::from(offset_seconds.unwrap_or(0));
-        let nanos = seconds * 1_000_000_000 + i128::from(clock);
+        let nanos = seconds * 1_000_000_000 + i128::from(time_of_day);
         Moment { nanos, fraction_digits, zoned: offset_seconds.is_some() }
     }
 
@@ -199,7 +199,7 @@ impl Moment {
         Moment { nanos: self.nanos - self.nanos.rem_euclid(1000), ..self }
     }
 
-    /// The moment in a unit since 1970, if it is whole in that unit and fits 64 bits.
+    /// The time since 1970 in a unit, if it is exact in that unit and fits in 64 bits.
     pub(crate) fn in_unit(self, unit: TimeUnit) -> Option<i64> {
         let divisor = match unit {
             TimeUnit::Second => 1_000_000_000,
@@ -221,35 +221,36 @@ pub(super) fn parse_timestamp(text: &[u8], order: DateOrder) -> Option<Moment> {
         return Some(Moment::new(days, 0, 0, None));
     }
     let rest = rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" "))?;
-    let (clock, fraction_digits, rest) = clock_prefix(rest)?;
+    let (time_of_day, fraction_digits, rest) = time_prefix(rest)?;
     let offset_seconds = if rest.is_empty() { None } else { Some(parse_offset(rest)?) };
-    Some(Moment::new(days, clock, fraction_digits, offset_seconds))
+    Some(Moment::new(days, time_of_day, fraction_digits, offset_seconds))
 }
 
-/// `2024/1/5 9:30+02` as `2024-01-05 09:30:00`: what a clock there shows; `None` if it is no such text.
-pub(crate) fn with_all_parts(text: &str) -> Option<String> {
+/// Normalizes `2024/1/5 9:30+02` to its local time `2024-01-05 09:30:00`. `None` if the string is
+/// not a date or a timestamp.
+pub(crate) fn normalize_local_time(text: &str) -> Option<String> {
     let (days, rest) = date_prefix(text.as_bytes(), DateOrder::Iso)?;
-    let (clock, rest) = match rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" ")) {
-        Some(rest) => clock_prefix(rest).map(|(clock, _, rest)| (clock, rest))?,
+    let (time_of_day, rest) = match rest.strip_prefix(b"T").or_else(|| rest.strip_prefix(b" ")) {
+        Some(rest) => time_prefix(rest).map(|(time_of_day, _, rest)| (time_of_day, rest))?,
         None => (0, rest),
     };
     if !rest.is_empty() {
         parse_offset(rest)?;
     }
     let midnight = DateTime::from_timestamp(i64::from(days) * 86_400, 0)?;
-    let time = midnight + chrono::TimeDelta::nanoseconds(clock);
+    let time = midnight + chrono::TimeDelta::nanoseconds(time_of_day);
     Some(time.format("%Y-%m-%d %H:%M:%S%.f").to_string())
 }
 
 /// A time of day in nanoseconds: `9:30`, `23:59:59.999`, `3:04 PM`.
 pub(crate) fn parse_time(text: &[u8]) -> Option<i64> {
-    let (clock, _, rest) = clock_prefix(text)?;
-    rest.is_empty().then_some(clock)
+    let (time_of_day, _, rest) = time_prefix(text)?;
+    rest.is_empty().then_some(time_of_day)
 }
 
-/// A time of day in nanoseconds, the digits of its fraction of a second, and what follows.
-pub(super) fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
-    // As nearly all are written.
+/// Parses a time of day. Returns its nanoseconds, the number of fractional digits, and the rest.
+pub(super) fn time_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
+    // The fast path for `HH:MM:SS`.
     if let &[h1, h2, b':', m1, m2, b':', s1, s2] = text
         && let Some([_, hour @ ..24, minute @ ..60, second @ ..60]) =
             digits::pairs([b'0', b'0', h1, h2, m1, m2, s1, s2])
@@ -260,7 +261,7 @@ pub(super) fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
     let (minutes, rest) = number_prefix(rest.strip_prefix(b":")?, 2)?;
     let (seconds, rest) = match rest.strip_prefix(b":") {
         Some(rest) => number_prefix(rest, 2)?,
-        // `1:23.456` is a lap, and no time of day.
+        // `1:23.456` is a lap time, not a time of day.
         None if rest.starts_with(b".") => return None,
         None => ((0, 2), rest),
     };
@@ -271,7 +272,7 @@ pub(super) fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
         }
         None => (0, 0, rest),
     };
-    let (hour, rest) = match half_day(rest) {
+    let (hour, rest) = match parse_am_pm(rest) {
         Some((half, rest)) if (1..=12).contains(&hours.0) => (hours.0 % 12 + 12 * half, rest),
         Some(_) => return None,
         None => (hours.0, rest),
@@ -279,12 +280,12 @@ pub(super) fn clock_prefix(text: &[u8]) -> Option<(i64, u32, &[u8])> {
     if hour > 23 || minutes.0 > 59 || seconds.0 > 59 || minutes.1 != 2 || seconds.1 != 2 {
         return None;
     }
-    let clock = i64::from(hour * 3600 + minutes.0 * 60 + seconds.0);
-    Some((clock * 1_000_000_000 + fraction, fraction_digits, rest))
+    let time_of_day = i64::from(hour * 3600 + minutes.0 * 60 + seconds.0);
+    Some((time_of_day * 1_000_000_000 + fraction, fraction_digits, rest))
 }
 
-/// ` AM` as 0, ` PM` as 1, and what follows.
-fn half_day(text: &[u8]) -> Option<(u32, &[u8])> {
+/// Parses ` AM` as 0 and ` PM` as 1. Also returns the rest.
+fn parse_am_pm(text: &[u8]) -> Option<(u32, &[u8])> {
     let [half, b'M' | b'm', rest @ ..] = text.strip_prefix(b" ").unwrap_or(text) else {
         return None;
     };
@@ -332,8 +333,8 @@ pub(super) fn formatted_date(text: &[u8], format: &str) -> Option<i32> {
     i32::try_from(date.signed_duration_since(NaiveDate::default()).num_days()).ok()
 }
 
-/// The parts of a date or time in a format. Years of two digits are those from 1969 to 2068, as in POSIX.
-pub(crate) fn parts_by(text: &str, format: &str) -> Option<Parsed> {
+/// Parses the fields of a date or time in a format. Two-digit years are 1969 to 2068, as in POSIX.
+pub(crate) fn parse_fields(text: &str, format: &str) -> Option<Parsed> {
     let mut parts = Parsed::new();
     chrono::format::parse(&mut parts, text, StrftimeItems::new(format)).ok()?;
     if let (None, None, Some(69)) = (parts.year(), parts.year_div_100(), parts.year_mod_100()) {
@@ -342,23 +343,23 @@ pub(crate) fn parts_by(text: &str, format: &str) -> Option<Parsed> {
     Some(parts)
 }
 
-/// Like [`parts_by`], but `%Y` does not read `24` as a year of the first century.
+/// Like [`parse_fields`], but `%Y` does not read `24` as a year of the first century.
 fn parts_with_full_year(text: &str, format: &str) -> Option<Parsed> {
-    parts_by(text, format).filter(|parts| match parts.year() {
+    parse_fields(text, format).filter(|parts| match parts.year() {
         Some(year @ 0..1000) => text.contains(&format!("{year:04}")),
         _ => true,
     })
 }
 
-/// Whether times in a format have an offset from UTC.
-pub(crate) fn names_offset(format: &str) -> bool {
+/// Whether a format has a UTC offset.
+pub(crate) fn format_has_offset(format: &str) -> bool {
     ["%z", "%:z", "%::z", "%#z", "%+"].iter().any(|code| format.contains(code))
 }
 
-/// A moment in the user's format, which may also be one of dates.
+/// Parses a timestamp in the user's format, which may also be a date format.
 pub(super) fn formatted_moment(text: &[u8], format: &str) -> Option<Moment> {
     let text = std::str::from_utf8(text).ok()?;
-    let zoned = names_offset(format);
+    let zoned = format_has_offset(format);
     let parts = parts_with_full_year(text, format)?;
     let moment = if zoned {
         parts.to_datetime().ok()?.to_utc()
@@ -371,7 +372,7 @@ pub(super) fn formatted_moment(text: &[u8], format: &str) -> Option<Moment> {
             .and_utc()
     };
     let fraction = moment.timestamp_subsec_nanos();
-    // A leap second has no place on this scale.
+    // A leap second cannot be represented.
     if fraction >= 1_000_000_000 {
         return None;
     }
@@ -388,7 +389,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_are_the_same_at_once_and_in_parts() {
+    fn the_iso_fast_path_agrees_with_the_general_parser() {
         for year in ["0000", "1900", "1969", "2000", "2024", "9999", "20:4"] {
             for (month, day) in (0..14).flat_map(|month| (0..33).map(move |day| (month, day))) {
                 for rest in ["", "1", " 1"] {

@@ -9,34 +9,34 @@
 //! vary, such a loop spends most of its time on branch mispredictions. (Eight digits in three
 //! multiplications: Lemire, "Quickly parsing eight digits", 2018.)
 
-/// The most characters that are read at once, the sign not among them.
+/// The longest number that is parsed, not counting its sign.
 pub(crate) const LEN_MAX: usize = 16;
-/// So many stand in one register.
+/// The number of characters in one word.
 const HALF: usize = LEN_MAX / 2;
 
-/// 0x30 in each byte: taken off the character of a digit by XOR, it leaves the digit.
+/// 0x30 in each byte. XOR with it turns an ASCII digit into its value.
 pub(crate) const ZEROS: u64 = u64::from_ne_bytes([b'0'; HALF]);
-/// Brings each byte above 9 to its highest bit.
+/// Adding this sets the highest bit of each byte that is above 9.
 pub(crate) const ABOVE_NINE: u64 = u64::from_ne_bytes([0x7f - 9; HALF]);
 pub(crate) const HIGHEST_BITS: u64 = u64::from_ne_bytes([0x80; HALF]);
 
-/// A number as it was written.
+/// The digits and the notation of a parsed number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Digits {
-    /// All digits as one number.
+    /// All digits as one integer, without the decimal separator.
     pub(crate) number: u64,
-    /// How many of them stand behind the decimal mark.
+    /// The number of digits after the decimal separator.
     pub(crate) fraction_len: u32,
-    /// Whether there is a decimal mark.
+    /// Whether there is a decimal separator.
     pub(crate) has_mark: bool,
     pub(crate) negative: bool,
-    /// Whether a zero stands before another digit, as in identifiers.
+    /// Whether it has a leading zero before another digit, as identifiers do.
     pub(crate) zero_first: bool,
 }
 
 impl Digits {
-    /// Reads `text[start..end]`: digits, a minus sign before and a decimal mark among them; None of
-    /// anything else, also if it is a number.
+    /// Parses `text[start..end]`: digits with an optional minus sign and decimal separator. Returns
+    /// `None` for anything else, even if it is a valid number.
     #[inline(always)]
     pub(crate) fn read(text: &[u8], start: usize, end: usize, mark: u8) -> Option<Self> {
         let field = text.get(start..end)?;
@@ -47,10 +47,13 @@ impl Digits {
         }
         let last = match end.checked_sub(HALF) {
             Some(before) => u64::from_le_bytes(*text[before..end].first_chunk::<HALF>()?),
-            None => at_front(&text[..end]),
+            None => load_padded(&text[..end]),
         };
-        let (number, point) =
-            if len <= HALF { half(last, len, mark)? } else { long(text, end, len, last, mark)? };
+        let (number, point) = if len <= HALF {
+            parse_word(last, len, mark)?
+        } else {
+            parse_two_words(text, end, len, last, mark)?
+        };
         let first = &field[usize::from(negative)..];
         let zero_first = first[0] == b'0' && first.get(1).is_some_and(u8::is_ascii_digit);
         let has_mark = point != NO_MARK;
@@ -62,7 +65,7 @@ impl Digits {
     }
 }
 
-/// Eight digits as four numbers of two.
+/// Parses eight digits as four two-digit numbers.
 #[inline(always)]
 pub(crate) fn pairs(characters: [u8; HALF]) -> Option<[u32; 4]> {
     let digits = u64::from_le_bytes(characters) ^ ZEROS;
@@ -72,16 +75,17 @@ pub(crate) fn pairs(characters: [u8; HALF]) -> Option<[u32; 4]> {
     are_digits.then_some([first.into(), second.into(), third.into(), fourth.into()])
 }
 
-/// Instead of the count of digits behind a decimal mark.
+/// The length of the fraction if there is no decimal separator.
 const NO_MARK: u32 = u32::MAX;
 
-/// The digits among the last `len` of eight characters as one number, and how many stand behind the mark.
+/// Parses the last `len` of eight characters. Returns the digits as one integer, and the length of
+/// the fraction.
 #[inline(always)]
-fn half(characters: u64, len: usize, mark: u8) -> Option<(u64, u32)> {
-    // The first character is the lowest byte; what stands before the number becomes zeros.
+fn parse_word(characters: u64, len: usize, mark: u8) -> Option<(u64, u32)> {
+    // The first character is the lowest byte. The bytes before the number are cleared.
     let before_bits = (HALF as u32).wrapping_sub(len as u32).wrapping_mul(u8::BITS);
     let mut digits = ((characters ^ ZEROS) >> before_bits) << before_bits;
-    // A byte that is no digit may carry into the next: then that one is refused as well.
+    // A byte that is not a digit may carry into the next one, which is then rejected as well.
     let others = (digits.wrapping_add(ABOVE_NINE) | digits) & HIGHEST_BITS;
     let mut point = NO_MARK;
     if others != 0 {
@@ -89,27 +93,27 @@ fn half(characters: u64, len: usize, mark: u8) -> Option<(u64, u32)> {
         if others & others.wrapping_sub(1) != 0 || (digits >> mark_bits) as u8 != mark ^ b'0' {
             return None;
         }
-        // The digits before the mark move up by one byte, into its place.
-        let ahead = digits & !(u64::MAX << mark_bits);
-        let behind = digits & (u64::MAX << mark_bits << (u8::BITS - 1) << 1);
-        digits = behind | (ahead << u8::BITS);
+        // Shifting the integer digits up by one byte removes the separator.
+        let integer_part = digits & !(u64::MAX << mark_bits);
+        let fraction_part = digits & (u64::MAX << mark_bits << (u8::BITS - 1) << 1);
+        digits = fraction_part | (integer_part << u8::BITS);
         point = (HALF as u32 - 1).wrapping_sub(mark_bits / u8::BITS);
     }
-    Some((eight(digits), point))
+    Some((combine_digits(digits), point))
 }
 
-/// The same for nine to sixteen characters, the last eight of which are given.
+/// Like [`parse_word`] for nine to sixteen characters. `last` holds the last eight.
 #[inline]
-fn long(text: &[u8], end: usize, len: usize, last: u64, mark: u8) -> Option<(u64, u32)> {
+fn parse_two_words(text: &[u8], end: usize, len: usize, last: u64, mark: u8) -> Option<(u64, u32)> {
     const POWERS: [u64; HALF + 1] =
         [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
     let before = match end.checked_sub(LEN_MAX) {
         Some(before) => u64::from_le_bytes(*text[before..end].first_chunk::<HALF>()?),
-        None => at_front(&text[..end - HALF]),
+        None => load_padded(&text[..end - HALF]),
     };
-    let (high, high_point) = half(before, len - HALF, mark)?;
-    let (low, low_point) = half(last, HALF, mark)?;
-    // A mark in the second half takes a digit's place.
+    let (high, high_point) = parse_word(before, len - HALF, mark)?;
+    let (low, low_point) = parse_word(last, HALF, mark)?;
+    // A separator in the second word leaves it with one digit less.
     let low_len = HALF - usize::from(low_point != NO_MARK);
     let point = match (high_point, low_point) {
         (NO_MARK, point) => point,
@@ -119,17 +123,17 @@ fn long(text: &[u8], end: usize, len: usize, last: u64, mark: u8) -> Option<(u64
     Some((high.wrapping_mul(POWERS[low_len]).wrapping_add(low), point))
 }
 
-/// The last eight characters of a text that may have fewer, behind zeros.
+/// Loads the last eight characters of a string, left-padded with zeros if it is shorter.
 #[inline]
-fn at_front(text: &[u8]) -> u64 {
+fn load_padded(text: &[u8]) -> u64 {
     text.iter().fold(ZEROS, |characters, byte| (characters >> 8) | (u64::from(*byte) << 56))
 }
 
-/// Eight digits, the first in the lowest byte, as a number.
+/// Combines eight digits, the first in the lowest byte, into an integer.
 #[inline(always)]
-fn eight(digits: u64) -> u64 {
+fn combine_digits(digits: u64) -> u64 {
     const PAIRS: u64 = 0x0000_00ff_0000_00ff;
-    // Tens and ones of each pair, then hundreds of pairs, then both fours.
+    // Combines the digits into pairs, and then all four pairs with two multiplications.
     let pairs = digits.wrapping_mul(10).wrapping_add(digits >> 8);
     let first = (pairs & PAIRS).wrapping_mul(100 + (1_000_000 << 32));
     let second = ((pairs >> 16) & PAIRS).wrapping_mul(1 + (10_000 << 32));
@@ -140,8 +144,8 @@ fn eight(digits: u64) -> u64 {
 mod tests {
     use super::*;
 
-    /// One character after the other.
-    fn slowly(text: &str, mark: char) -> Option<Digits> {
+    /// The reference implementation.
+    fn parse_reference(text: &str, mark: char) -> Option<Digits> {
         let unsigned = text.strip_prefix('-').unwrap_or(text);
         let (whole, fraction) = unsigned.split_once(mark).unwrap_or((unsigned, ""));
         let digits = format!("{whole}{fraction}");
@@ -156,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn at_once_or_one_by_one_a_number_is_the_same() {
+    fn swar_parsing_agrees_with_the_reference() {
         let mut state = 5_u64;
         let mut random = |below: u64| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -175,9 +179,9 @@ mod tests {
                     digit => char::from(b'0' + (digit % 10) as u8),
                 })
                 .collect();
-            let expected = slowly(&text, mark);
+            let expected = parse_reference(&text, mark);
             number_count += u32::from(expected.is_some());
-            // Whatever stands around it is no part of it.
+            // The surrounding bytes must not affect the result.
             for before in ["", "7", "-99,a\"b;0.1,", "123456789012345678"] {
                 let line = format!("{before}{text}55.5");
                 let (start, end) = (before.len(), before.len() + text.len());

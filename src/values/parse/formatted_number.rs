@@ -201,7 +201,7 @@ impl<'a> FormattedNumber<'a> {
     }
 }
 
-/// What stands on one side of the digits: a unit and a sign, in any order and with any padding.
+/// The text on one side of the digits: a unit and a sign, in any order and with any padding.
 struct Affix<'a> {
     unit: &'a str,
     sign: Option<char>,
@@ -264,7 +264,7 @@ fn group_features(
     }
 }
 
-/// The features that tell a quantity from an identifier, a list or a footnote.
+/// The features that distinguish a quantity from an identifier, a list or a footnote.
 fn classify(features: Features, integer: &[u8], digit_count: usize, fraction: &[u8]) -> Features {
     let is_bare = features.has_any(Features::UNSIGNED) && !features.has_any(Features::UNIT);
     let is_grouped = integer.len() > digit_count;

@@ -25,8 +25,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::date_formats::{format_option, format_options};
 pub(crate) use self::datetime::{
-    DateOrder, Moment, fits_short_year_first, names_offset, parse_date, parse_time, parts_by,
-    with_all_parts,
+    DateOrder, Moment, fits_short_year_first, format_has_offset, normalize_local_time, parse_date,
+    parse_fields, parse_time,
 };
 use self::datetime::{formatted_date, formatted_moment, parse_timestamp};
 pub(crate) use self::formatted_number::{Features, FormattedNumber, NumberFormat};
@@ -41,13 +41,13 @@ pub(crate) use self::number::{
 pub(crate) use self::spelling::{Spelling, SpellingRule};
 use crate::common::logical_type::LogicalType;
 
-/// More digits than this do not survive in a DOUBLE.
+/// A DOUBLE never preserves more significant digits than this.
 pub(crate) const DOUBLE_DIGITS_MAX: u32 = 17;
 
-/// Fifteen digits: so many survive in a DOUBLE, whatever they are.
+/// The largest number of fifteen digits. A DOUBLE preserves any fifteen digits.
 pub(crate) const EXACT_MAX: u64 = 999_999_999_999_999;
 
-/// What type inference found out about how one column is written, beyond the user's [`Notation`].
+/// The notation of one column as type inference detected it, beyond the user's [`Notation`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conversion {
     /// The format of numbers with separators, a currency or an unusual sign.
@@ -65,25 +65,26 @@ pub struct Conversion {
     pub(crate) leading_zeros: LeadingZeros,
 }
 
-/// What a value such as `01234` is in a column whose numeric type is not inferred from its file.
+/// How `01234` is read in a column whose numeric type is not inferred from its file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum LeadingZeros {
     #[default]
     Accept,
-    /// A number, with a note.
+    /// As a number, with a note.
     Report,
-    /// A code that does not fit the type, like `12E4` and a telephone number.
+    /// As an identifier that does not fit the type, like `12E4` or a telephone number.
     Reject,
 }
 
-/// How numbers, dates and timestamps are written in a file; what is `None` is found or not used.
+/// How numbers, dates and timestamps are written in a file. A field that is `None` is inferred or
+/// not used.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notation {
-    /// The decimal mark.
+    /// The decimal separator.
     pub decimal: u8,
-    /// The byte between groups of three digits.
+    /// The thousands separator.
     pub thousands: Option<u8>,
-    /// What may stand before or behind a number, such as `$` or `%`.
+    /// The prefixes and suffixes that a number may have, such as `$` or `%`.
     pub units: Vec<String>,
     /// The format of dates, with `%d`, `%m`, `%Y` and the like.
     pub date_format: Option<Arc<str>>,
@@ -104,7 +105,7 @@ impl Default for Notation {
 }
 
 impl Notation {
-    /// The order for a column whose type the user named.
+    /// The date order of a column whose type the user specified.
     pub fn order_of(&self, data_type: &DataType) -> DateOrder {
         let (date, timestamp) = (self.date_format.is_some(), self.timestamp_format.is_some());
         match data_type {
@@ -140,13 +141,13 @@ impl Notation {
         }
     }
 
-    /// Whether numbers may hold more than their sign, digits and decimal mark.
-    pub(crate) fn adorns_numbers(&self) -> bool {
+    /// Whether numbers may have thousands separators or units.
+    pub(crate) fn has_number_formatting(&self) -> bool {
         self.thousands.is_some() || !self.units.is_empty()
     }
 
-    /// A number without its unit and the bytes between its groups: `-$1,200` is -1200, `5 %` is 5.
-    pub(crate) fn bare<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
+    /// Removes the unit and the thousands separators: `-$1,200` becomes -1200, and `5 %` becomes 5.
+    pub(crate) fn strip_formatting<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
         let (sign, rest) = text.split_at(usize::from(text.starts_with(b"-")));
         let mut units = self.units.iter().map(String::as_bytes);
         match units.find_map(|unit| rest.strip_prefix(unit).or_else(|| rest.strip_suffix(unit))) {
@@ -155,12 +156,12 @@ impl Notation {
         }
     }
 
-    /// A number without the bytes between its groups; `None` if they do not part groups of three.
+    /// Removes the thousands separators; `None` if they do not separate groups of three digits.
     #[inline]
     pub(crate) fn ungrouped<'a>(&self, text: &'a [u8]) -> Option<Cow<'a, [u8]>> {
         match self.thousands {
             Some(mark) if text.contains(&mark) => ungroup(text, mark, self.decimal).map(Cow::Owned),
-            // Spreadsheets write blanks at which no line breaks.
+            // Spreadsheets write no-break spaces.
             Some(b' ') if !text.is_ascii() => {
                 let text = std::str::from_utf8(text).ok()?.replace(['\u{a0}', '\u{202f}'], " ");
                 ungroup(text.as_bytes(), b' ', self.decimal).map(Cow::Owned)
@@ -183,7 +184,8 @@ pub(crate) fn starts_with_plain_word(text: &str) -> bool {
         && !currency::may_start_currency(*start)
 }
 
-/// `true` and `false` in three spellings; where the user named the type, all words that SQL casts.
+/// Parses `true` or `false` in lower, title or upper case. If the user specified the type, it
+/// accepts every word that CAST does.
 pub(crate) fn parse_boolean(text: &[u8], guessed: bool) -> Option<bool> {
     match text {
         b"true" | b"True" | b"TRUE" => Some(true),

@@ -9,7 +9,7 @@
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use super::datetime::{Moment, clock_prefix, days_of, full_year, number_prefix, parse_offset};
+use super::datetime::{Moment, days_of, full_year, number_prefix, parse_offset, time_prefix};
 
 const LEN_MAX_BYTES: usize = 100;
 
@@ -178,7 +178,7 @@ impl<'a> Cursor<'a> {
 
     /// Parses all that is left as a time of day with an optional zone.
     fn time(&mut self) -> Option<Time> {
-        let (nanos, fraction_digits, rest) = clock_prefix(self.0.as_bytes())?;
+        let (nanos, fraction_digits, rest) = time_prefix(self.0.as_bytes())?;
         let zone = std::str::from_utf8(rest).ok()?;
         let offset_seconds = if zone.is_empty() { None } else { Some(parse_zone(zone)?) };
         self.0 = "";

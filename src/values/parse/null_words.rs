@@ -1,4 +1,4 @@
-//! Values that stand for NULL in a column that is not VARCHAR.
+//! Values that mean NULL in a column that is not VARCHAR.
 
 use crate::common::units::is_usual_null_word;
 

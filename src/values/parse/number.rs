@@ -10,7 +10,7 @@ use super::EXACT_MAX;
 use super::digits;
 use super::digits::Digits;
 
-/// What a number looks like, in digits.
+/// The digit counts and the notation of a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct NumberShape {
     pub(crate) significant: u32,
@@ -21,8 +21,8 @@ pub(crate) struct NumberShape {
     pub(crate) special: bool,
 }
 
-/// A whole number of 64 bits. A guessed one (`guessed`) has neither `+` nor leading zeros, which
-/// mark identifiers and telephone numbers.
+/// Parses a BIGINT. If the type was inferred (`guessed`), a `+` or a leading zero is rejected,
+/// because they indicate identifiers and telephone numbers.
 #[inline]
 pub(crate) fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
     let (negative, digits) = match text {
@@ -35,7 +35,7 @@ pub(crate) fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
     }
     let mut number: u64 = 0;
     if digits.len() < 19 {
-        // Cannot overflow: the common case does without checks.
+        // The common case cannot overflow, so it needs no checks.
         for &byte in digits {
             let digit = byte.wrapping_sub(b'0');
             if digit > 9 {
@@ -55,9 +55,9 @@ pub(crate) fn parse_integer(text: &[u8], guessed: bool) -> Option<i64> {
     if negative { 0_i64.checked_sub_unsigned(number) } else { i64::try_from(number).ok() }
 }
 
-/// A DOUBLE of at most sixteen characters in `text[start..end]`: both it and the power of ten are exact
-/// in a DOUBLE, so that one division rounds correctly (Clinger, "How to Read Floating Point Numbers
-/// Accurately", PLDI 1990).
+/// The fast path for a DOUBLE of at most sixteen characters in `text[start..end]`. Both its digits
+/// and the power of ten are exact in a DOUBLE, so one division rounds correctly (Clinger, "How to
+/// Read Floating Point Numbers Accurately", PLDI 1990).
 #[inline(always)]
 pub(crate) fn double_within(
     text: &[u8],
@@ -73,20 +73,20 @@ pub(crate) fn double_within(
         return None;
     }
     let number = digits.number as f64 / POWERS[digits.fraction_len as usize % POWERS.len()];
-    // Without a branch: signs come as they like.
+    // Branchless, because signs are unpredictable.
     Some(f64::from_bits(number.to_bits() ^ (u64::from(digits.negative) << 63)))
 }
 
-/// What a DECIMAL holds.
+/// The range and the scale of a DECIMAL type.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DecimalShape {
     /// Unscaled numbers are less than this.
     pub(crate) limit: i128,
-    /// Digits behind the decimal mark.
+    /// The number of digits after the decimal separator.
     pub(crate) scale: u32,
 }
 
-/// [`parse_decimal`] of `text[start..end]` where that is short, else None.
+/// The fast path of [`parse_decimal`] for `text[start..end]`; `None` unless that is short.
 #[inline(always)]
 pub(crate) fn decimal_within(
     text: &[u8],
@@ -106,7 +106,7 @@ pub(crate) fn decimal_within(
         powers
     };
     let digits = Digits::read(text, start, end, decimal)?;
-    // Both are less than ten to the 16th.
+    // Both factors are less than 10^16, so the product cannot overflow.
     let power = POWERS.get(shape.scale.checked_sub(digits.fraction_len)? as usize)?;
     let number = i128::from(digits.number).wrapping_mul(*power);
     if number >= shape.limit || (guessed && digits.zero_first) {
@@ -115,7 +115,7 @@ pub(crate) fn decimal_within(
     Some(if digits.negative { number.wrapping_neg() } else { number })
 }
 
-/// Looks at a number without reading it; `None` if it is none.
+/// Counts the digits of a number without computing its value; `None` if it is not a number.
 pub(crate) fn number_shape(text: &[u8], decimal: u8) -> Option<NumberShape> {
     let mut shape = NumberShape::default();
     let unsigned = text.strip_prefix(b"-").unwrap_or(text);
@@ -157,7 +157,7 @@ pub(crate) fn number_shape(text: &[u8], decimal: u8) -> Option<NumberShape> {
     (position == unsigned.len()).then_some(shape)
 }
 
-/// Digits between the first and the last that are not zero.
+/// The number of digits from the first to the last one that is not zero.
 fn significant_digits(mantissa: &[u8], decimal: u8) -> u32 {
     let digits = mantissa.iter().filter(|byte| **byte != decimal);
     let leading = digits.clone().take_while(|byte| **byte == b'0').count();
@@ -165,7 +165,7 @@ fn significant_digits(mantissa: &[u8], decimal: u8) -> u32 {
     digits.count().saturating_sub(leading + trailing) as u32
 }
 
-/// A DOUBLE, and whether it has more digits than a DOUBLE holds.
+/// Parses a DOUBLE. Also returns whether it has more digits than a DOUBLE holds.
 #[inline]
 pub(crate) fn parse_double(text: &[u8], decimal: u8, guessed: bool) -> Option<(f64, bool)> {
     let first = *text.first()?;
@@ -194,7 +194,7 @@ pub(crate) fn parse_double(text: &[u8], decimal: u8, guessed: bool) -> Option<(f
     }
     let rounded = !round_trips(number, text) && loses_digits(text, b'.')
         || number == 0.0 && is_not_zero(text);
-    // There is one NaN, whatever sign a text gives it.
+    // NaN is canonicalized, whatever its sign.
     Some((if number.is_nan() { f64::NAN } else { number }, rounded))
 }
 
@@ -204,10 +204,10 @@ fn is_not_zero(text: &[u8]) -> bool {
     mantissa.into_iter().any(|byte| matches!(byte, b'1'..=b'9'))
 }
 
-/// Whether a number has digits that are gone once it is a DOUBLE: those of 0.8414709848078965 come back,
-/// those of 9007199254740993.5 do not.
+/// Whether a number loses digits as a DOUBLE: 0.8414709848078965 round-trips, but
+/// 9007199254740993.5 does not.
 pub(crate) fn loses_digits(text: &[u8], decimal: u8) -> bool {
-    /// So many survive whatever they are.
+    /// A DOUBLE always preserves this many digits.
     const SAFE: usize = f64::DIGITS as usize;
     if text.len() <= SAFE {
         return false;
@@ -219,7 +219,7 @@ pub(crate) fn loses_digits(text: &[u8], decimal: u8) -> bool {
     if shape.significant > DOUBLE_DIGITS_MAX {
         return true;
     }
-    // Written with as many digits, the DOUBLE has the same ones, if they survived.
+    // If no digit was lost, printing the DOUBLE with as many digits reproduces them.
     let plain: String =
         text.iter().map(|byte| if *byte == decimal { '.' } else { char::from(*byte) }).collect();
     let Ok(number) = plain.parse::<f64>() else { return false };
@@ -232,8 +232,9 @@ pub(crate) fn loses_digits(text: &[u8], decimal: u8) -> bool {
     !round_trips(number, plain.as_bytes()) && digits(&format!("{number:.last$e}")) != digits(&plain)
 }
 
-/// Whether whole numbers show that a DOUBLE is less than half of the last digit away from a text, as with all that
-/// programs write of one. Printing it to find that out takes ten times as long as reading it.
+/// Whether integer arithmetic proves that a DOUBLE differs from a string by less than half a unit
+/// of its last digit. That holds for every DOUBLE that a program has printed. Checking it by
+/// printing would take ten times as long as parsing.
 fn round_trips(number: f64, text: &[u8]) -> bool {
     const MANTISSA_BITS: u32 = f64::MANTISSA_DIGITS - 1;
     const WRITTEN_LIMIT: u64 = 10_u64.pow(DOUBLE_DIGITS_MAX);
@@ -260,7 +261,7 @@ fn round_trips(number: f64, text: &[u8]) -> bool {
         < 1 << (shift - 1)
 }
 
-/// Whether a number has a zero before its first digit, as identifiers have.
+/// Whether a number has a leading zero before another digit, as identifiers do.
 #[inline]
 pub(crate) fn has_leading_zero(text: &[u8]) -> bool {
     match text {
@@ -269,7 +270,7 @@ pub(crate) fn has_leading_zero(text: &[u8]) -> bool {
     }
 }
 
-/// A DECIMAL as its unscaled number; digits beyond `scale` must be zeros.
+/// Parses a DECIMAL as its unscaled value. Digits beyond `scale` must be zeros.
 pub(crate) fn parse_decimal(
     text: &[u8],
     precision: u8,
@@ -346,7 +347,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn integers_are_whole_or_not_at_all() {
+    fn integers_parse_exactly_or_fail() {
         let parse = |text: &str| parse_integer(text.as_bytes(), true);
         assert_eq!(parse("-9223372036854775808"), Some(i64::MIN));
         assert_eq!(parse("9223372036854775807"), Some(i64::MAX));
@@ -368,9 +369,9 @@ mod tests {
         assert_eq!(parse_decimal(b"0012,50", 10, 2, b',', false), Some(1250));
     }
 
-    /// Whatever is read within a line is what it is by itself.
+    /// A field inside a line must have the same value as on its own.
     #[test]
-    fn short_numbers_are_what_long_ones_are() {
+    fn the_decimal_fast_path_agrees_with_the_general_parser() {
         let strings = [
             "0",
             "-0",
@@ -434,7 +435,7 @@ mod tests {
     }
 
     #[test]
-    fn digits_that_are_said_to_come_back_do() {
+    fn the_round_trip_check_has_no_false_positives() {
         let (mut state, mut back_count) = (1_u64, 0);
         for round in 0..50_000 {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

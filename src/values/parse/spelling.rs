@@ -19,7 +19,7 @@ pub(crate) struct Spelling {
 
 impl Spelling {
     /// `None` for a value that codes do not look like, such as `-1.5`, `.5`, `1e-7` or `$1`.
-    pub(crate) fn of(text: &[u8]) -> Option<Self> {
+    pub(crate) fn parse(text: &[u8]) -> Option<Self> {
         let unsigned = text.strip_prefix(b"+").unwrap_or(text);
         let (integer, rest) = split_digits(unsigned)?;
         let (fraction, rest) = match rest {
@@ -56,7 +56,7 @@ pub(crate) struct SpellingRule {
 
 impl SpellingRule {
     pub(crate) fn allows(self, text: &[u8]) -> bool {
-        Spelling::of(text).is_none_or(|spelling| {
+        Spelling::parse(text).is_none_or(|spelling| {
             let has_scale = match spelling.is_padded {
                 true => spelling.scale == self.scale_min,
                 false => spelling.scale >= self.scale_min,

@@ -27,13 +27,13 @@ impl From<ArrowError> for Error {
 
 impl From<DataFusionError> for Error {
     fn from(error: DataFusionError) -> Self {
-        if let Some(own) = find_own(&error) {
-            return own;
+        if let Some(swath_error) = find_swath_error(&error) {
+            return swath_error;
         }
         let root = error.find_root();
         let text = first_paragraph(&root.strip_backtrace());
         let text = trim_prefixes(&text);
-        let mut own = match root {
+        let mut swath_error = match root {
             DataFusionError::ResourcesExhausted(_) => memory::out_of_memory(text),
             DataFusionError::SchemaError(error, _) => schema_error(error, text),
             DataFusionError::ArrowError(..)
@@ -56,12 +56,14 @@ impl From<DataFusionError> for Error {
             }),
             _ => planning::translate(text).unwrap_or_else(|| Error::sql(lower_first(text))),
         };
-        if own.kind() == ErrorKind::Sql && type_names::mentions_string(text) {
-            own = own.with_detail(Detail::StringOperand);
+        if swath_error.kind() == ErrorKind::Sql && type_names::mentions_string(text) {
+            swath_error = swath_error.with_detail(Detail::StringOperand);
         }
         match error.diagnostic().and_then(|diagnostic| diagnostic.span) {
-            Some(span) => own.at(Place::Sql { line: span.start.line, column: span.start.column }),
-            None => own,
+            Some(span) => {
+                swath_error.at(Place::Sql { line: span.start.line, column: span.start.column })
+            }
+            None => swath_error,
         }
     }
 }
@@ -70,19 +72,19 @@ impl From<DataFusionError> for Error {
 impl Error {
     /// The swath error among the causes of a DataFusion error, if there is one.
     pub(crate) fn found_in(error: &DataFusionError) -> Option<Self> {
-        find_own(error)
+        find_swath_error(error)
     }
 }
 
 /// Searches the chain of causes for a swath error.
-fn find_own(error: &DataFusionError) -> Option<Error> {
+fn find_swath_error(error: &DataFusionError) -> Option<Error> {
     let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(error);
     while let Some(current) = cause {
-        if let Some(own) = current.downcast_ref::<Error>() {
-            return Some(own.clone());
+        if let Some(swath_error) = current.downcast_ref::<Error>() {
+            return Some(swath_error.clone());
         }
         if let Some(DataFusionError::Shared(inner)) = current.downcast_ref::<DataFusionError>() {
-            return find_own(inner);
+            return find_swath_error(inner);
         }
         if let Some(io) = current.downcast_ref::<std::io::Error>()
             && let Some(inner) = io.get_ref()

@@ -5,7 +5,8 @@ use datafusion::config::ConfigOptions;
 use super::type_names::in_sql;
 use super::{Detail, Error, ErrorCode, Translation, between, lower_first, nearest};
 
-/// Messages that need nothing from DataFusion's text: its beginning, the code, our message, a hint.
+/// Translations to a fixed message: the prefix of DataFusion's message, the code, our message and a
+/// hint.
 const FIXED: &[(&str, ErrorCode, &str, &str)] = &[
     (
         "Aggregate functions are not allowed in the WHERE clause",
