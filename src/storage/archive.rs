@@ -19,7 +19,8 @@ pub(crate) fn archive_prefixes(path: &str) -> impl Iterator<Item = &str> {
     ends.filter(move |end| *end > start).map(|end| &path[..end]).filter(|up| is_archive_name(up))
 }
 
-/// Refuses to create, replace or add to an archive. A directory that is named like one is accepted.
+/// Rejects a write that would create, replace or add to an archive. A directory that is named like
+/// one is accepted.
 ///
 /// # Errors
 /// When the target is an archive or is in one, or its object store fails.
@@ -31,7 +32,7 @@ pub(super) fn check_outside_archive(
     for prefix in archive_prefixes(target) {
         let is_archive = match object_store::is_url(target) {
             true => prefix == target || objects.is_known_to_exist(prefix)?,
-            false => sandbox.holds(Path::new(prefix)) && !Path::new(prefix).is_dir(),
+            false => sandbox.allows(Path::new(prefix)) && !Path::new(prefix).is_dir(),
         };
         if is_archive {
             let target = object_store::shown(target);

@@ -33,7 +33,8 @@ pub(crate) struct MappedField {
     pub default: Option<FieldDefault>,
 }
 
-/// A field with one value, as an Arrow IPC stream in Base64, which the metadata of a field can hold.
+/// A field with one value, as an Arrow IPC stream in Base64, which the metadata of a field can
+/// hold.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct FieldDefault(pub String);
 

@@ -1,10 +1,12 @@
 //! The load record: which files COPY INTO has loaded into a target, and how their values were
 //! written.
 //!
-//! It is a set of parts. Each part is a prefix and the URL-safe Base64 form of some entries, so that
-//! it can be stored as a name: that of an empty file in a journal, or of a transaction in a Delta log.
+//! It is a set of parts. Each part is a prefix and the URL-safe Base64 form of some entries, so
+//! that it can be stored as a name: that of an empty file in a journal, or of a transaction in a
+//! Delta log.
 //!
-//! The hashes and their encoding are a stored format, which `docs/internals/load-record.md` describes.
+//! The hashes and their encoding are a stored format, which `docs/internals/load-record.md`
+//! describes.
 
 use std::collections::HashSet;
 use std::fmt::Display;
@@ -44,7 +46,7 @@ pub(crate) struct FileEntry {
     pub(crate) stamp: u64,
     /// Its decompressed bytes, its partition keys and the name of its sheet.
     pub(crate) content: u64,
-    /// The key by which a file that swath writes in its place refers to it.
+    /// The key by which a file that swath writes to replace it refers to it.
     pub(crate) origin: u64,
     /// Its path below the directory of the source, without the extensions of formats.
     pub(crate) place: u32,

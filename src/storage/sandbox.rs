@@ -1,12 +1,12 @@
-//! File system sandbox: restricts statements to the allowed directories and URL prefixes (the
-//! roots), for programs that run untrusted SQL.
+//! File system sandbox: restricts statements to the allowed directories and URL prefixes, for
+//! programs that run untrusted SQL.
 //!
-//! Invariant: in a sandbox, every path that is opened, created, renamed or deleted is inside a root
-//! at that moment; on Linux, even if a directory is concurrently replaced by a symbolic link. Links
-//! may point from one place inside the roots to another.
+//! Invariant: in a sandbox, every path that is opened, created, renamed or deleted is inside an
+//! allowed directory at that moment; on Linux, even if a directory is concurrently replaced by a
+//! symbolic link. Links may point from one allowed path to another.
 //!
-//! A sandbox may exclude the hidden entries below its local roots. Statements can then name none of
-//! them, and swath itself opens only the metadata of tables.
+//! A sandbox may exclude the hidden entries below its local directories. Statements can then name
+//! none of them, and swath itself opens only the metadata of tables.
 
 use std::ffi::OsStr;
 use std::fs::{File, OpenOptions};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::files::{sync_directory, sync_file};
 use crate::common::platform::paths::{canonicalize, has_drive, is_share_or_device};
-use crate::common::platform::root::{PINS_DIRECTORIES, Pinned, RootDirectory, refuse_link};
+use crate::common::platform::root::{PINS_DIRECTORIES, Pinned, RootDirectory, no_follow};
 
 /// The directories that statements may access. The default allows everything.
 ///
@@ -28,7 +28,7 @@ pub struct Sandbox(Option<Arc<Allowed>>);
 #[derive(Debug, Default)]
 struct Allowed {
     directories: Vec<Root>,
-    /// Folders in object stores.
+    /// Prefixes in object stores.
     urls: Vec<String>,
     excludes_hidden: bool,
 }
@@ -47,7 +47,7 @@ impl Allowed {
             && !(origin == Origin::Engine && is_metadata(name))
     }
 
-    /// The root that allows a path without links, and the rest of the path.
+    /// The allowed directory that contains a resolved path, and the path relative to it.
     fn locate<'a>(&self, path: &'a Path, origin: Origin) -> Option<(&Root, &'a Path)> {
         self.directories.iter().find_map(|root| {
             let inner = path.strip_prefix(&root.path).ok()?;
@@ -66,7 +66,7 @@ fn is_metadata(name: &OsStr) -> bool {
 struct Root {
     /// As the user wrote it.
     name: String,
-    /// Without links.
+    /// With symbolic links resolved.
     path: PathBuf,
     directory: RootDirectory,
 }
@@ -101,12 +101,13 @@ impl Sandbox {
         Ok(Sandbox(Some(allowed.into())))
     }
 
-    /// The folders of `--allow-dir`: without any, all.
-    pub(crate) fn of_flags(directories: &[PathBuf]) -> Result<Self> {
+    /// The sandbox for the `--allow-dir` flags. Without any, it allows everything.
+    pub(crate) fn from_flags(directories: &[PathBuf]) -> Result<Self> {
         if directories.is_empty() { Ok(Sandbox::default()) } else { Sandbox::new(directories) }
     }
 
-    /// The folders, by names that mean the same to a process that works elsewhere.
+    /// The allowed directories as absolute paths or URLs, which mean the same to a process with
+    /// another working directory.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &Path> {
         self.0.iter().flat_map(|allowed| {
             let directories = allowed.directories.iter().map(|root| root.path.as_path());
@@ -129,29 +130,33 @@ impl Sandbox {
         self.0.as_ref().is_some_and(|allowed| allowed.excludes(name.as_ref(), Origin::Statement))
     }
 
-    /// Rejects a path outside the roots. A path that does not exist is judged by its directory.
+    /// Rejects a path outside the sandbox. A path that does not exist is judged by its directory.
     ///
     /// # Errors
-    /// When the path is outside the roots, whether or not it exists.
+    /// When the path is outside the sandbox, whether or not it exists.
     pub fn check(&self, path: &Path) -> Result<()> {
-        if self.holds(path) { Ok(()) } else { Err(self.outside(&path.display().to_string())) }
+        if self.allows(path) { Ok(()) } else { Err(self.access_error(&path.display().to_string())) }
     }
 
-    /// Rejects a URL outside the roots.
+    /// Rejects a URL outside the sandbox.
     ///
     /// # Errors
-    /// When it does not begin with one of them.
+    /// When it does not begin with an allowed prefix.
     pub fn check_url(&self, url: &str) -> Result<()> {
         let Some(allowed) = &self.0 else { return Ok(()) };
-        let lies_in = |root: &String| {
+        let is_under = |root: &String| {
             url.strip_prefix(root.as_str())
                 .is_some_and(|below| below.is_empty() || below.starts_with('/'))
         };
-        let holds = !climbs(url) && allowed.urls.iter().any(lies_in);
-        if holds { Ok(()) } else { Err(self.outside(&crate::storage::object_store::shown(url))) }
+        let is_allowed = !may_escape(url) && allowed.urls.iter().any(is_under);
+        if is_allowed {
+            Ok(())
+        } else {
+            Err(self.access_error(&crate::storage::object_store::shown(url)))
+        }
     }
 
-    /// Refuses a path or a URL outside the roots.
+    /// Rejects a path or a URL outside the sandbox.
     pub(crate) fn check_target(&self, target: &Path) -> Result<()> {
         match target.to_str().filter(|text| crate::storage::object_store::is_url(text)) {
             Some(url) => self.check_url(url),
@@ -159,41 +164,42 @@ impl Sandbox {
         }
     }
 
-    /// Whether a path is inside one of the roots.
-    pub fn holds(&self, path: &Path) -> bool {
-        self.holds_for(path, Origin::Statement)
+    /// Whether a path is inside the sandbox.
+    pub fn allows(&self, path: &Path) -> bool {
+        self.allows_for(path, Origin::Statement)
     }
 
-    /// [`Sandbox::holds`] for the metadata of a table, which may be hidden.
-    pub(crate) fn holds_metadata(&self, path: &Path) -> bool {
-        self.holds_for(path, Origin::Engine)
+    /// [`Sandbox::allows`] for the metadata of a table, which may be hidden.
+    pub(crate) fn allows_metadata(&self, path: &Path) -> bool {
+        self.allows_for(path, Origin::Engine)
     }
 
-    fn holds_for(&self, path: &Path, origin: Origin) -> bool {
+    fn allows_for(&self, path: &Path, origin: Origin) -> bool {
         let Some(allowed) = &self.0 else { return true };
-        let sandbox = || allowed.directories.iter().map(|root| &root.path);
+        let directories = || allowed.directories.iter().map(|root| &root.path);
         // Resolving the path of a share would send the user's credentials to its server.
         if is_share_or_device(path)
-            && !sandbox().any(|root| is_share_or_device(root) && path.starts_with(root))
+            && !directories().any(|root| is_share_or_device(root) && path.starts_with(root))
         {
             return false;
         }
         let is_inside = |path: &PathBuf| allowed.locate(path, origin).is_some();
-        // A way through another folder and back would tell whether that is there.
+        // A path that enters another directory and leaves it by `..` would reveal that it exists.
         let is_known = |directory: PathBuf| {
             is_inside(&directory)
-                || sandbox().any(|root| root.starts_with(&directory))
-                || std::env::current_dir().is_ok_and(|here| here.starts_with(&directory))
+                || directories().any(|root| root.starts_with(&directory))
+                || std::env::current_dir().is_ok_and(|current| current.starts_with(&directory))
         };
-        let mut left = path.ancestors().filter(|way| way.ends_with("..")).filter_map(Path::parent);
-        left.all(|directory| without_links(&directory.join(".")).is_some_and(is_known))
-            && without_links(path).is_some_and(|path| is_inside(&path))
+        let mut exited =
+            path.ancestors().filter(|ancestor| ancestor.ends_with("..")).filter_map(Path::parent);
+        exited.all(|directory| resolve_links(&directory.join(".")).is_some_and(is_known))
+            && resolve_links(path).is_some_and(|path| is_inside(&path))
     }
 
     /// Opens a file for reading.
     ///
     /// # Errors
-    /// As [`File::open`]; permission is denied outside the roots.
+    /// As [`File::open`]; permission is denied outside the sandbox.
     pub fn open(&self, path: &Path) -> io::Result<File> {
         let Some(allowed) = &self.0 else { return File::open(path) };
         let path = canonicalize(path)?;
@@ -206,15 +212,16 @@ impl Sandbox {
         if PINS_DIRECTORIES { sync_file(&self.open(path)?) } else { sync_directory(path) }
     }
 
-    /// Opens or makes a file for writing; fails as [`Sandbox::open`] does.
+    /// Opens or creates a file for writing. Fails as [`Sandbox::open`] does.
     pub(crate) fn open_with(&self, path: &Path, options: &mut OpenOptions) -> io::Result<File> {
         if self.is_confined() {
-            return refuse_link(options).open(self.pin(&without_links(path).ok_or_else(denied)?)?);
+            return no_follow(options).open(self.pin(&resolve_links(path).ok_or_else(denied)?)?);
         }
         options.open(path)
     }
 
-    /// A path for calls that do not follow a link at its end, such as to rename; fails as [`Sandbox::open`] does.
+    /// Pins a path for a call that does not follow a link in the last component, such as a rename.
+    /// Fails as [`Sandbox::open`] does.
     pub(crate) fn pin(&self, path: &Path) -> io::Result<Pinned> {
         let Some(allowed) = &self.0 else { return Ok(Pinned::by_name(path.to_path_buf())) };
         let (directory, name) = path.parent().zip(path.file_name()).ok_or_else(denied)?;
@@ -227,7 +234,7 @@ impl Sandbox {
         root.directory.pin(inner, Path::new(name))
     }
 
-    fn outside(&self, location: &str) -> Error {
+    fn access_error(&self, location: &str) -> Error {
         let allowed = self.0.iter();
         let names: Vec<_> = allowed
             .flat_map(|allowed| {
@@ -247,9 +254,9 @@ fn denied() -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, "the path is outside the allowed directories")
 }
 
-/// Whether a URL may lead up from where it seems to lie: no store follows `..`, but addresses of the
-/// web are read with escapes undone, backslashes for slashes, and without control characters.
-fn climbs(url: &str) -> bool {
+/// Whether a URL may escape its prefix. Object stores do not resolve `..`, but web URLs are
+/// percent-decoded, with backslashes read as slashes and control characters removed.
+fn may_escape(url: &str) -> bool {
     let decoded = percent_encoding::percent_decode_str(url).decode_utf8_lossy();
     decoded.contains(char::is_control)
         || decoded.split(['/', '\\', '?', '#', ';']).any(|part| matches!(part.trim(), "." | ".."))
@@ -269,14 +276,15 @@ impl Root {
     }
 }
 
-/// A path with its links followed as far as it exists; `..` behind that is not known, so none.
-pub(crate) fn without_links(path: &Path) -> Option<PathBuf> {
+/// Resolves the symbolic links in the part of a path that exists. `None` if the rest has `..`,
+/// whose target cannot be known.
+pub(crate) fn resolve_links(path: &Path) -> Option<PathBuf> {
     let path = std::path::absolute(path).ok()?;
     let mut rest = Vec::new();
     for directory in path.ancestors() {
         match canonicalize(directory) {
             Ok(found) => return Some(rest.iter().rev().fold(found, |path, name| path.join(name))),
-            // A link to nothing: what is written through it goes who knows where.
+            // A dangling link: a write through it could create a file anywhere.
             Err(_) if directory.is_symlink() => return None,
             Err(_) => rest.push(directory.file_name()?.to_os_string()),
         }
@@ -291,8 +299,8 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     #[test]
-    fn what_lies_outside_is_refused_whichever_way_it_is_named() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn outside_paths_are_rejected_however_they_are_named() {
+        let dir = tempfile::tempdir().expect("a directory");
         let (inside, outside) = (dir.path().join("in"), dir.path().join("inner"));
         fs::create_dir_all(inside.join("deep")).expect("made");
         fs::create_dir_all(&outside).expect("made");
@@ -301,31 +309,31 @@ mod tests {
         symlink(&outside, inside.join("out")).expect("linked");
         symlink("../inner/new", inside.join("new")).expect("linked");
         symlink(inside.join("deep/f"), inside.join("link")).expect("linked");
-        let sandbox = Sandbox::new(std::slice::from_ref(&inside)).expect("a folder");
+        let sandbox = Sandbox::new(std::slice::from_ref(&inside)).expect("a directory");
         for path in ["deep/f", "link", "deep/../link", "."] {
             assert!(sandbox.open(&inside.join(path)).is_ok(), "{path}");
             assert!(sandbox.check(&inside.join(path)).is_ok(), "{path}");
         }
         assert!(sandbox.check(&inside.join("deep/new/file")).is_ok());
-        let strays = ["out/f", "../inner/f", "deep/../../inner/f", "new", "..", "gone/../../x"];
-        for path in strays {
+        let escapes = ["out/f", "../inner/f", "deep/../../inner/f", "new", "..", "gone/../../x"];
+        for path in escapes {
             assert!(sandbox.open(&inside.join(path)).is_err(), "{path}");
             assert!(sandbox.check(&inside.join(path)).is_err(), "{path}");
         }
         assert!(sandbox.check(Path::new("/nothing/here")).is_err());
     }
 
-    /// A folder that turns into a link between two looks never lets anything out.
+    /// Replacing a directory by a link between the check and the open must not expose other files.
     #[test]
-    fn swapping_a_directory_for_a_link_lets_nothing_out() {
-        let dir = tempfile::tempdir().expect("a folder");
+    fn swapping_a_directory_for_a_link_cannot_escape() {
+        let dir = tempfile::tempdir().expect("a directory");
         let inside = dir.path().join("in");
         for directory in ["in/a", "in/b", "out"] {
             fs::create_dir_all(dir.path().join(directory)).expect("made");
             fs::write(dir.path().join(directory).join("f"), directory).expect("written");
         }
         symlink(dir.path().join("out"), inside.join("link")).expect("linked");
-        let sandbox = Sandbox::new(std::slice::from_ref(&inside)).expect("a folder");
+        let sandbox = Sandbox::new(std::slice::from_ref(&inside)).expect("a directory");
         let done = std::sync::atomic::AtomicBool::new(false);
         let swap = || {
             use rustix::fs::{CWD, RenameFlags, renameat_with};

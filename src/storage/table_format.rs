@@ -1,8 +1,8 @@
 //! Table format detection: finds the Delta Lake, Iceberg or Hudi table that a location belongs to.
 //!
-//! In these tables a log, not the directory, says which files count. Readers ignore a plain file
-//! that is added, and fail if one is replaced or deleted, so plain writes are refused. Files with
-//! deleted rows stay in the directory, so plain reads are refused too.
+//! In these tables a log, not the directory, defines the set of files. Readers ignore a plain file
+//! that is added, and fail if one is replaced or deleted, so plain writes are rejected. Files with
+//! deleted rows stay in the directory, so plain reads are rejected too.
 //!
 //! Invariant: detection needs no more access than the statement does. A directory that cannot be
 //! read, or that is outside the sandbox, is not a table.
@@ -70,8 +70,8 @@ impl TableFormat {
         Self::ALL.into_iter().find(|format| format.is_root(directory, sandbox))
     }
 
-    /// The first of some formats of which a path or URL is the root of a table. A directory that
-    /// may not be listed is none.
+    /// The first of `formats` that has a table whose root is this path or URL. A directory that may
+    /// not be listed is not a table.
     ///
     /// # Errors
     /// When an object store fails.
@@ -88,8 +88,8 @@ impl TableFormat {
             return Ok(formats.iter().copied().find(|it| it.is_root(Path::new(location), sandbox)));
         }
         let (_, key) = object_store::bucket_and_key(location)?;
-        let own = format!("{}/", key.trim_end_matches('/'));
-        let candidates = formats.iter().map(|format| (own.trim_start_matches('/'), *format));
+        let as_prefix = format!("{}/", key.trim_end_matches('/'));
+        let candidates = formats.iter().map(|format| (as_prefix.trim_start_matches('/'), *format));
         Ok(Table::probe(location, candidates.collect(), objects)?.map(|table| table.format))
     }
 
@@ -119,7 +119,7 @@ impl TableFormat {
     /// Whether a local directory is the root of a table of this format.
     pub(crate) fn is_root(self, directory: &Path, sandbox: &Sandbox) -> bool {
         let log = directory.join(self.log_directory());
-        if !sandbox.holds_metadata(&log) || !log.is_dir() {
+        if !sandbox.allows_metadata(&log) || !log.is_dir() {
             return false;
         }
         let mut entries = fs::read_dir(log).into_iter().flatten().flatten();
@@ -166,14 +166,14 @@ impl Table {
     /// Finds the table that an object is in, or whose root has its name. The object need not exist.
     ///
     /// # Errors
-    /// When the store fails. A listing that it refuses is not an error.
+    /// When the store fails. A listing that is denied is not an error.
     fn enclosing_object(url: &str, objects: &Objects) -> Result<Option<Self>> {
         let (_, key) = object_store::bucket_and_key(url)?;
-        let own = format!("{}/", key.trim_end_matches('/'));
+        let as_prefix = format!("{}/", key.trim_end_matches('/'));
         let candidates = parents(key)
             .take(PREFIXES_MAX)
             .flat_map(|parent| TableFormat::ALL.map(|format| (parent, format)))
-            .chain([TableFormat::Delta, TableFormat::Iceberg].map(|it| (own.as_str(), it)));
+            .chain([TableFormat::Delta, TableFormat::Iceberg].map(|it| (as_prefix.as_str(), it)));
         Table::probe(url, candidates.collect(), objects)
     }
 
@@ -287,7 +287,7 @@ impl LocalSearch {
     }
 }
 
-/// Refuses a write to a path or URL in a table, an archive or a catalog.
+/// Rejects a write to a path or URL in a table, an archive or a catalog.
 ///
 /// # Errors
 /// When the target is in one of those, or its object store fails.
@@ -308,7 +308,7 @@ pub(crate) fn check_outside_table(
     table.map_or(Ok(()), |table| Err(refusal(target, "it is part of", &table)))
 }
 
-/// Refuses to replace the contents of a local directory that contains a table.
+/// Rejects replacing the contents of a local directory that contains a table.
 ///
 /// # Errors
 /// When there is a table at any depth.

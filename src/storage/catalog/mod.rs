@@ -46,7 +46,7 @@ const DATA: &str = "data";
 const WORK: &str = ".work";
 const CACHE: &str = ".cache";
 const JOURNAL: &str = "journal";
-/// A file that changed more recently could change again without getting other times.
+/// A file that changed more recently could change again without getting new timestamps.
 const SETTLED: Duration = Duration::from_secs(2);
 
 /// The content of a definition file, or why it cannot be read.
@@ -206,9 +206,9 @@ impl Store {
                 return Ok(());
             }
             let rules = self.read_text(&ignore).unwrap_or_default();
-            let own = format!("/{WORK}/\n/{CACHE}/\n");
-            if !rules.contains(&own) {
-                self.write_atomically(&ignore, &(own + &rules))?;
+            let required = format!("/{WORK}/\n/{CACHE}/\n");
+            if !rules.contains(&required) {
+                self.write_atomically(&ignore, &(required + &rules))?;
             }
             self.write_atomically(&version, &format!("{FIRST_VERSION}\n"))
         };

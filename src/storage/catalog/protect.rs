@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use super::names::mentioned_data_files;
 use super::{DATA, Kind, VERSION_FILE, WORK, list};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::storage::sandbox::{Sandbox, without_links};
+use crate::storage::sandbox::{Sandbox, resolve_links};
 
 /// The subdirectories that only a catalog has. A clone of its git repository lacks the empty ones.
 fn marker_directories() -> impl Iterator<Item = &'static str> {
@@ -22,7 +22,7 @@ fn marker_directories() -> impl Iterator<Item = &'static str> {
 fn is_catalog(directory: &Path, sandbox: &Sandbox) -> bool {
     let version = directory.join(VERSION_FILE);
     version.is_file()
-        && sandbox.holds(&version)
+        && sandbox.allows(&version)
         && marker_directories().any(|name| directory.join(name).is_dir())
 }
 
@@ -56,13 +56,13 @@ fn find_user<'a>(file: &'a Path, sandbox: &Sandbox) -> Option<&'a Path> {
     is_needed.then_some(catalog)
 }
 
-/// Refuses a write to a catalog, to one of its own directories, or over one of its files.
+/// Rejects a write to a catalog, to one of its own directories, or over one of its files.
 ///
 /// # Errors
 /// When the local path is one of those.
 pub(crate) fn check_outside_catalog(target: &Path, sandbox: &Sandbox) -> Result<()> {
     // The directory of the data files may be a link to another disk.
-    for path in std::path::absolute(target).ok().into_iter().chain(without_links(target)) {
+    for path in std::path::absolute(target).ok().into_iter().chain(resolve_links(target)) {
         if is_catalog(&path, sandbox) {
             return Err(refusal(target, "it is", &path));
         }
@@ -75,8 +75,8 @@ pub(crate) fn check_outside_catalog(target: &Path, sandbox: &Sandbox) -> Result<
     Ok(())
 }
 
-/// Refuses to replace the contents of a directory below `target`, or of `target` itself, if there
-/// is a catalog in it. Links are not followed, because deleting one leaves its target unchanged.
+/// Rejects replacing the contents of a directory below `target`, or of `target` itself, if there is
+/// a catalog in it. Links are not followed, because deleting one leaves its target unchanged.
 ///
 /// # Errors
 /// When there is a catalog at any depth.

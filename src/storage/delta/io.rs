@@ -168,7 +168,7 @@ fn child(directory: &Url, name: &str) -> Url {
 }
 
 impl StorageHandler for Storage {
-    /// Subdirectories are left out: the kernel reads sidecars and staged commits by name.
+    /// Subdirectories are skipped: the kernel reads sidecars and staged commits by name.
     fn list_from(&self, start: &Url) -> KernelResult<KernelResultIteratorStatic<FileMeta>> {
         let directory = start.join("./")?;
         let after = start.path().rsplit('/').next().unwrap_or_default();

@@ -67,7 +67,7 @@ impl DeltaLog {
         } else {
             sandbox.check(Path::new(location))?;
             // URLs resolve `..` without regard to symbolic links.
-            let path = super::sandbox::without_links(Path::new(location)).ok_or_else(invalid)?;
+            let path = super::sandbox::resolve_links(Path::new(location)).ok_or_else(invalid)?;
             Url::from_directory_path(path).map_err(|()| invalid())?
         };
         let (objects, sandbox) = (objects.clone(), sandbox.clone());
@@ -174,7 +174,7 @@ impl DeltaLog {
         let (code, message) = match error {
             KernelError::Backtraced { source, .. } => return self.error(*source),
             KernelError::GenericError { source } => match source.downcast::<Error>() {
-                Ok(own) => return *own,
+                Ok(swath_error) => return *swath_error,
                 Err(other) => {
                     (ErrorCode::BadFileFormat, format!("invalid Delta Lake log: {other}"))
                 }

@@ -21,8 +21,9 @@ use url::Url;
 use super::DeltaLog;
 use crate::common::error::Result;
 
-/// What is escaped in a path: only what a URI does not allow. Some programs decode a path and encode
-/// it again in this way before they log its removal, so they cannot remove one that escapes more.
+/// What is escaped in a path: only what a URI does not allow. Some programs decode a path and
+/// encode it again in this way before they log its removal, so they cannot remove one that escapes
+/// more.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'!')
     .remove(b'$')
@@ -107,7 +108,8 @@ struct FileHistory {
 enum Change {
     Add(String),
     Remove(String),
-    /// A RESTORE of this version. Its writer logs no action for a file that it has failed to remove.
+    /// A RESTORE of this version. Its writer logs no action for a file that it has failed to
+    /// remove.
     Restore(u64),
 }
 
@@ -166,7 +168,8 @@ type Histories = HashMap<String, FileHistory>;
 
 impl DeltaLog {
     /// Takes the paths that the kernel lists for a snapshot, and returns a set that contains those
-    /// of them that are superseded. Most tables have only plain paths, and nothing is read for them.
+    /// of them that are superseded. Most tables have only plain paths, and nothing is read for
+    /// them.
     pub(super) fn find_superseded<'a>(
         &self,
         snapshot: &Snapshot,

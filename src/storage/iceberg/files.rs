@@ -1,7 +1,7 @@
 //! The paths in Iceberg metadata, which are absolute and not percent-encoded.
 //!
-//! A table that was copied or moved still names the place where it was written. Paths below that
-//! place are read below the directory in which the metadata was found.
+//! A table that was copied or moved still names the location where it was written. Paths below that
+//! location are read below the directory in which the metadata was found.
 
 use std::ops::Range;
 
@@ -53,7 +53,7 @@ impl TableFiles {
     pub(crate) fn objects_for(&self, location: &FileLocation) -> &Objects {
         let FileLocation::Object(url) = location else { return &self.objects };
         let matching = self.vended.iter().filter(|(prefix, _)| url.starts_with(prefix));
-        matching.max_by_key(|(prefix, _)| prefix.len()).map_or(&self.objects, |(_, own)| own)
+        matching.max_by_key(|(prefix, _)| prefix.len()).map_or(&self.objects, |(_, stores)| stores)
     }
 
     /// The contents and the name of a file; `None` if it does not exist.

@@ -185,9 +185,9 @@ fn build_array(field_type: &Type, data_type: &DataType, values: &[&Value]) -> Op
     let flatten = |field: &Field, data_type: &DataType, pick: fn(&Value) -> &Value| {
         let (mut lengths, mut items) = (Vec::new(), Vec::new());
         for value in values {
-            let own = if value.is_null() { &[][..] } else { pick(value).as_array()? };
-            lengths.push(own.len());
-            items.extend(own);
+            let children = if value.is_null() { &[][..] } else { pick(value).as_array()? };
+            lengths.push(children.len());
+            items.extend(children);
         }
         let items = build_array(&field.field_type, data_type, &items)?;
         Some((OffsetBuffer::<i32>::from_lengths(lengths), items))
@@ -197,8 +197,9 @@ fn build_array(field_type: &Type, data_type: &DataType, values: &[&Value]) -> Op
         (Type::Struct(fields), DataType::Struct(arrow_fields)) => {
             let columns = fields.iter().zip(arrow_fields).map(|(field, arrow_field)| {
                 let key = field.id.to_string();
-                let own = values.iter().map(|it| it.get(&key).unwrap_or(&field.initial_default));
-                build_array(&field.field_type, arrow_field.data_type(), &Vec::from_iter(own))
+                let children =
+                    values.iter().map(|it| it.get(&key).unwrap_or(&field.initial_default));
+                build_array(&field.field_type, arrow_field.data_type(), &Vec::from_iter(children))
             });
             let columns = columns.collect::<Option<_>>()?;
             Arc::new(StructArray::try_new(arrow_fields.clone(), columns, nulls).ok()?)

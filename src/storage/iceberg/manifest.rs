@@ -86,7 +86,7 @@ impl ContentFile {
 }
 
 fn find_metric<T>(metrics: &[(i32, T)], id: i32) -> Option<&T> {
-    metrics.iter().find(|(own, _)| *own == id).map(|(_, metric)| metric)
+    metrics.iter().find(|(candidate, _)| *candidate == id).map(|(_, metric)| metric)
 }
 
 /// An Avro record, from which fields are taken by name.
@@ -98,12 +98,12 @@ impl Record {
     }
 
     fn has(&self, name: &str) -> bool {
-        self.0.iter().any(|(own, _)| own == name)
+        self.0.iter().any(|(field_name, _)| field_name == name)
     }
 
     /// `None` if the field is missing or NULL.
     fn take(&mut self, name: &str) -> Option<Value> {
-        let (_, value) = self.0.iter_mut().find(|(own, _)| own == name)?;
+        let (_, value) = self.0.iter_mut().find(|(field_name, _)| field_name == name)?;
         without_union(std::mem::replace(value, Value::Null))
     }
 
@@ -288,7 +288,8 @@ impl TableState {
         let fields = fields.ok_or_else(|| invalid(&name, "its partition spec is missing"))?;
         let ids = find_partition_ids(reader.writer_schema()).unwrap_or_default();
         let by_id = fields.iter().map(|field| {
-            ids.iter().position(|id| field.field_id.is_some_and(|own| i64::from(own) == *id))
+            ids.iter()
+                .position(|id| field.field_id.is_some_and(|candidate| i64::from(candidate) == *id))
         });
         let positions =
             by_id.collect::<Option<_>>().unwrap_or_else(|| Vec::from_iter(0..fields.len()));
@@ -306,7 +307,7 @@ impl TableState {
                 files.push(Arc::new(file.ok_or_else(malformed)?));
             }
         }
-        // Either alone is a mistake of some writer.
+        // Either one alone is the result of a bug in the writer.
         if (bytes.len() as u64) < manifest.len_bytes
             && Some(files.len() as u64) < manifest.file_count
         {

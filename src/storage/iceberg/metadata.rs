@@ -129,28 +129,31 @@ impl TableMetadata {
         if !(1..=FORMAT_VERSION_MAX).contains(&header.format_version) {
             return Err(unsupported(file, format!("format version {}", header.format_version)));
         }
-        let mut own: Self = serde_json::from_slice(json).map_err(|error| invalid(file, error))?;
-        if let Some(schema) = own.schema.take().filter(|_| own.schemas.is_empty()) {
-            own.current_schema_id = Some(schema.schema_id);
-            own.schemas.push(schema);
+        let mut metadata: Self =
+            serde_json::from_slice(json).map_err(|error| invalid(file, error))?;
+        if let Some(schema) = metadata.schema.take().filter(|_| metadata.schemas.is_empty()) {
+            metadata.current_schema_id = Some(schema.schema_id);
+            metadata.schemas.push(schema);
         }
-        own.schemas.sort_by_key(|schema| schema.schema_id);
-        if let Some(fields) = own.partition_spec.take().filter(|_| own.partition_specs.is_empty()) {
-            own.partition_specs.push(PartitionSpec { spec_id: 0, fields });
+        metadata.schemas.sort_by_key(|schema| schema.schema_id);
+        if let Some(fields) =
+            metadata.partition_spec.take().filter(|_| metadata.partition_specs.is_empty())
+        {
+            metadata.partition_specs.push(PartitionSpec { spec_id: 0, fields });
         }
-        for spec in &mut own.partition_specs {
+        for spec in &mut metadata.partition_specs {
             for (field, id) in spec.fields.iter_mut().zip(FIRST_PARTITION_FIELD_ID..) {
                 field.field_id.get_or_insert(id);
             }
         }
         // Java writes -1 for none.
-        own.current_snapshot_id.take_if(|id| *id == -1);
-        let main = own.refs.get(MAIN_BRANCH).map(|branch| branch.snapshot_id);
-        if main.zip(own.current_snapshot_id).is_some_and(|(main, current)| main != current) {
+        metadata.current_snapshot_id.take_if(|id| *id == -1);
+        let main = metadata.refs.get(MAIN_BRANCH).map(|branch| branch.snapshot_id);
+        if main.zip(metadata.current_snapshot_id).is_some_and(|(main, current)| main != current) {
             return Err(invalid(file, "the current snapshot is not that of the branch main"));
         }
-        own.current_snapshot_id = own.current_snapshot_id.or(main);
-        Ok(own)
+        metadata.current_snapshot_id = metadata.current_snapshot_id.or(main);
+        Ok(metadata)
     }
 
     pub(super) fn property(&self, key: &str) -> Option<&str> {

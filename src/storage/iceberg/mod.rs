@@ -11,7 +11,7 @@
 //! files            the paths in all of these, also for a table that was moved
 //! ```
 //!
-//! Invariant: a feature that could change the rows is either applied or refused by name. All calls
+//! Invariant: a feature that could change the rows is either applied or rejected by name. All calls
 //! block.
 
 mod deletion_vector;

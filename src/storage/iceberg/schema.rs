@@ -180,13 +180,14 @@ impl Type {
 
     /// The type within a column, where a UUID is a BLOB as in plain Parquet files.
     pub(crate) fn nested_type(&self, zone: &Arc<str>) -> DataType {
-        let field =
-            |name: &str, own: &Field| ArrowField::new(name, own.field_type.nested_type(zone), true);
+        let field = |name: &str, child: &Field| {
+            ArrowField::new(name, child.field_type.nested_type(zone), true)
+        };
         match self {
             Type::Primitive(primitive) => primitive.arrow_type(zone),
             Type::Variant => DataType::Utf8View,
             Type::Struct(fields) => {
-                DataType::Struct(fields.iter().map(|own| field(&own.name, own)).collect())
+                DataType::Struct(fields.iter().map(|child| field(&child.name, child)).collect())
             }
             Type::List(element) => DataType::List(Arc::new(field("item", element))),
             Type::Map(parts) => {
@@ -200,8 +201,9 @@ impl Type {
 
     /// The logical type of a column.
     pub(crate) fn logical_type(&self) -> Option<LogicalType> {
-        let nested =
-            |field: &Field| field.field_type.logical_type().filter(|own| *own != LogicalType::Uuid);
+        let nested = |field: &Field| {
+            field.field_type.logical_type().filter(|logical| *logical != LogicalType::Uuid)
+        };
         match self {
             Type::Primitive(Primitive::Uuid) => Some(LogicalType::Uuid),
             Type::Variant => Some(LogicalType::Json),

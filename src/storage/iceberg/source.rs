@@ -19,7 +19,7 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::units::{format_bytes, quote_literal};
 use crate::storage::file_location::FileLocation;
 use crate::storage::object_store::{Objects, Scope, is_web, shown};
-use crate::storage::sandbox::{Sandbox, without_links};
+use crate::storage::sandbox::{Sandbox, resolve_links};
 use crate::storage::table_format::is_iceberg_metadata;
 
 /// The limit for table metadata, after decompression.
@@ -74,7 +74,7 @@ impl TableSource {
         match self {
             TableSource::Catalog(table) => table.url(),
             TableSource::Directory(path) | TableSource::MetadataFile(path) => {
-                let local = without_links(path.as_ref()).filter(|_| !path.contains("://"));
+                let local = resolve_links(path.as_ref()).filter(|_| !path.contains("://"));
                 local.map_or_else(|| path.clone(), |path| path.display().to_string())
             }
         }
@@ -87,8 +87,8 @@ fn find_root(file: &str) -> Option<&str> {
     if directory == "metadata" { Some(".") } else { directory.strip_suffix("/metadata") }
 }
 
-/// Whether a table is configured to keep its metadata apart, so that the place of that says nothing
-/// about the place of its data.
+/// Whether a table is configured to store its metadata separately, so that the location of its data
+/// cannot be derived from that of the metadata.
 fn has_separate_metadata(metadata: &TableMetadata) -> bool {
     metadata.property("write.metadata.path").is_some_and(|path| {
         path_below(path.trim_end_matches('/'), &metadata.location) != Some("metadata")

@@ -21,7 +21,7 @@ pub(crate) enum Transform {
     Hour,
     /// Always NULL.
     Void,
-    /// It prunes nothing, but still tells partitions apart.
+    /// It prunes nothing, but still distinguishes partitions.
     Unknown,
 }
 

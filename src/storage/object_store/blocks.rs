@@ -12,13 +12,13 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::{Charge, Object, Pending};
+use super::{Charge, Object, PendingRequest};
 use crate::common::error::{Error, Result};
 
 /// One range request and its response.
 pub(super) struct Block {
     pub(super) range: Range<u64>,
-    request: Mutex<Option<Pending<Result<Vec<Bytes>>>>>,
+    request: Mutex<Option<PendingRequest<Result<Vec<Bytes>>>>>,
     /// The body in the chunks in which it arrived; joining them would cost a copy.
     chunks: OnceLock<Result<Vec<Bytes>>>,
     _charge: Charge,
@@ -122,7 +122,7 @@ impl Object {
         };
         let Some(charge) = charge else { return Ok(None) };
         let (object, slots) = (Arc::clone(self), self.budget.request_slots(&self.url));
-        let request = Pending::begin(async move {
+        let request = PendingRequest::begin(async move {
             let _slot = slots.acquire_owned().await;
             object.range_chunks(start..start + len).await
         })?;

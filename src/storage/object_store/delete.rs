@@ -9,11 +9,11 @@ impl Objects {
     /// Deletes objects of one bucket. An object that does not exist is not an error.
     ///
     /// # Errors
-    /// When the store fails or refuses. The other objects are still deleted.
+    /// When a request fails or is denied. The other objects are still deleted.
     pub(crate) fn delete_all(&self, urls: &[String]) -> Result<()> {
         let Some(first) = urls.first() else { return Ok(()) };
-        let (store, _) = self.place(first)?;
-        let keys = urls.iter().map(|url| Ok(self.place(url)?.1)).collect::<Result<Vec<_>>>()?;
+        let (store, _) = self.resolve(first)?;
+        let keys = urls.iter().map(|url| Ok(self.resolve(url)?.1)).collect::<Result<Vec<_>>>()?;
         let results: Vec<_> = wait(async move {
             store.delete_stream(futures::stream::iter(keys).map(Ok).boxed()).collect().await
         })?;

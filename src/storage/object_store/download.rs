@@ -16,7 +16,7 @@ use object_store::{GetOptions, GetResult, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
 use tempfile::SpooledTempFile;
 
-use super::{Action, Object, ReadBudget, failed, own_cause, shown};
+use super::{Action, Object, ReadBudget, failed, find_swath_error, shown};
 use crate::common::error::{Error, Result};
 
 /// A copy up to this length stays in memory, so that many small files need no file descriptors.
@@ -48,7 +48,7 @@ pub(super) async fn find(
         Ok(Response::Whole(_)) | Err(NotFound { .. }) => false,
         Ok(Response::Partial(meta)) => !identifies_version(meta),
         // Some servers reject every range, and all reject a range of an empty file.
-        Err(error) => own_cause(error).is_none(),
+        Err(error) => find_swath_error(error).is_none(),
     };
     let response = if needs_whole { get(store.as_ref(), &key, None).await } else { first };
     match response {

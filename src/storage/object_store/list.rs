@@ -8,13 +8,13 @@ use futures::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use object_store::{ListResult, ObjectMeta, ObjectStore};
 
-use super::{Action, Object, Objects, bucket_and_key, failed, is_refused, shown, wait};
+use super::{Action, Object, Objects, bucket_and_key, failed, is_permanent, shown, wait};
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, Result};
 
 /// How many prefixes are listed at once.
 const CONCURRENT_LISTINGS_MAX: usize = 32;
-/// Nobody waits longer to see what is in a folder.
-const LOOK_WAIT: Duration = Duration::from_secs(2);
+/// The timeout of an interactive listing.
+const INTERACTIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How much of a directory is listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,10 +33,10 @@ pub(crate) struct Entries {
     pub objects: Vec<Object>,
 }
 
-/// What lies directly under a prefix.
+/// The direct children of a prefix.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// The names of the folders.
+    /// The names of the subdirectories.
     pub directories: Vec<String>,
     /// The names of the objects.
     pub objects: Vec<String>,
@@ -64,7 +64,7 @@ impl Objects {
         requests: &[(String, Scope)],
         count_max: usize,
     ) -> Result<Vec<Result<Entries>>> {
-        let ((store, _), (bucket, _)) = (self.place(url)?, bucket_and_key(url)?);
+        let ((store, _), (bucket, _)) = (self.resolve(url)?, bucket_and_key(url)?);
         let count = Arc::new(AtomicUsize::new(0));
         let mut listings = Vec::with_capacity(requests.len());
         for (directory, scope) in requests {
@@ -101,12 +101,12 @@ impl Objects {
         Ok(listed.into_iter().map(|listed| listed.map(entries)).collect())
     }
 
-    /// Empty objects that stand for directories at or below `url`. Their URLs end with `/`.
+    /// Empty objects that represent directories at or below `url`. Their URLs end with `/`.
     ///
     /// # Errors
     /// When there is no store for the URL.
     pub(crate) fn placeholders(&self, url: &str, directories: &[String]) -> Result<Vec<Object>> {
-        let (store, _) = self.place(url)?;
+        let (store, _) = self.resolve(url)?;
         let meta = ObjectMeta {
             location: Path::default(),
             last_modified: chrono::DateTime::UNIX_EPOCH,
@@ -124,13 +124,13 @@ impl Objects {
     ///
     /// # Errors
     /// When the request fails, is denied or times out.
-    pub fn look_into(&self, url: &str) -> Result<Directory> {
-        let (store, prefix) = self.place(url)?;
-        let looked = async move {
+    pub fn list_children(&self, url: &str) -> Result<Directory> {
+        let (store, prefix) = self.resolve(url)?;
+        let request = async move {
             let listing = store.list_with_delimiter(Some(&prefix));
-            tokio::time::timeout(LOOK_WAIT, listing).await
+            tokio::time::timeout(INTERACTIVE_TIMEOUT, listing).await
         };
-        let listed = wait(looked)?
+        let listed = wait(request)?
             .map_err(|_| {
                 Error::data("the request to the object store timed out")
                     .with_code(ErrorCode::ConnectionFailure)
@@ -154,7 +154,7 @@ impl Objects {
         prefixes: &[String],
         count_max: usize,
     ) -> Result<Vec<Vec<String>>> {
-        let ((store, _), (bucket, _)) = (self.place(url)?, bucket_and_key(url)?);
+        let ((store, _), (bucket, _)) = (self.resolve(url)?, bucket_and_key(url)?);
         let probe = |prefix: &String| {
             let is_allowed = self.0.sandbox.check_url(&format!("{bucket}/{prefix}")).is_ok();
             let path = Path::parse(prefix).ok().filter(|_| is_allowed);
@@ -170,7 +170,7 @@ impl Objects {
                             let name = key.get(path.as_ref().len() + 1..).unwrap_or_default();
                             names.push(name.to_string());
                         }
-                        Err(error) if is_refused(&error) => break,
+                        Err(error) if is_permanent(&error) => break,
                         Err(error) => return Err(error),
                     }
                 }

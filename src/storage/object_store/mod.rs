@@ -52,12 +52,12 @@ use budget::ReadBudget;
 #[cfg(feature = "iceberg")]
 pub(crate) use connect::service::{ServiceClient, ServiceRequest};
 pub(crate) use list::{Entries, Scope};
-pub(crate) use read::{Object, is_same_state};
+pub(crate) use read::{Object, is_same_version};
 pub(crate) use sequential::ObjectReader;
 use trace::{Trace, Traced};
 pub(crate) use write::already_exists;
 
-/// Requests run here, whatever runs the code that waits for them.
+/// The runtime of all requests, which is independent of the runtime or thread that waits for them.
 static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_multi_thread().worker_threads(2).thread_name("swath-requests").enable_all().build()
 });
@@ -66,7 +66,7 @@ static REQUESTS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
 #[derive(Clone, Default)]
 pub struct Objects(Arc<Inner>);
 
-/// Names in lower case, and values, which may be secret.
+/// Values by their lower-case names. They may be secret.
 type Settings = BTreeMap<String, String>;
 
 type Lookup = fn() -> Vec<(String, String)>;
@@ -74,7 +74,7 @@ type Lookup = fn() -> Vec<(String, String)>;
 #[derive(Default)]
 struct Inner {
     settings: Settings,
-    /// Gives further settings when a store is connected.
+    /// Supplies further settings when a store is connected.
     lookup: Option<Lookup>,
     /// Whether the environment and the files of the cloud vendors' tools supply the rest.
     reads_env: bool,
@@ -95,12 +95,13 @@ impl fmt::Debug for Objects {
     }
 }
 
-/// Whether a location names an object or a folder of them.
+/// Whether a location is the URL of an object or a prefix.
 pub(crate) fn is_url(location: &str) -> bool {
     split(location).is_some()
 }
 
-/// A URL as its store (`s3://bucket`) and the key within it; None for what is none, and for `file://`.
+/// Splits a URL into its store (`s3://bucket`) and its key. `None` for a local path and for
+/// `file://`.
 fn split(url: &str) -> Option<(&str, &str)> {
     let (scheme, rest) = url.split_once("://")?;
     let is_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
@@ -112,10 +113,10 @@ fn split(url: &str) -> Option<(&str, &str)> {
     Some((&url[..root_len], url[root_len..].trim_start_matches('/')))
 }
 
-/// The same of what must be a URL.
+/// Like [`split`], for a location that must be a URL.
 ///
 /// # Errors
-/// When it is none, or names no store.
+/// When it is not a URL, or has no bucket.
 pub(crate) fn bucket_and_key(url: &str) -> Result<(&str, &str)> {
     let error = match split(url) {
         Some((root, key)) if !root.ends_with("://") => return Ok((root, key)),
@@ -127,19 +128,20 @@ pub(crate) fn bucket_and_key(url: &str) -> Result<(&str, &str)> {
     Err(error.at(Place::file(shown(url))))
 }
 
-/// Whether an address is one of the web, whose servers tell of what they are asked for only.
+/// Whether a URL is HTTP(S). Web servers cannot list their files.
 pub(crate) fn is_web(url: &str) -> bool {
     url.starts_with("http://") || url.starts_with("https://")
 }
 
-/// An address as it is shown: what stands in a query may open doors.
+/// A URL for display, without the user information of a web URL and with a hash instead of the
+/// query string, because both may contain credentials.
 pub(crate) fn shown(url: &str) -> String {
     let Some((root, _)) = split(url) else { return url.to_string() };
     let (address, query) = url.split_once('?').unwrap_or((url, ""));
-    // Elsewhere a question mark is a glob, unless somebody took it for a query.
+    // In other schemes `?` is a wildcard, unless a signature follows it.
     let is_query = is_web(url) || query.to_lowercase().contains("sig=");
     let address = match root.split_once("://").and_then(|(_, host)| host.rsplit_once('@')) {
-        // Whose container it is is no secret; a password is.
+        // In other schemes this is the name of a container, which is not secret.
         Some((user, _)) if is_web(url) => address.replacen(user, "...", 1),
         _ => address.to_string(),
     };
@@ -151,10 +153,11 @@ pub(crate) fn shown(url: &str) -> String {
 }
 
 impl Objects {
-    /// Creates a registry with settings such as `aws_region`, `aws_access_key_id`, `google_application_credentials`,
-    /// `azure_storage_account_name`. The names are those of the environment variables.
+    /// Creates a registry with settings such as `aws_region`, `aws_access_key_id`,
+    /// `google_application_credentials`, `azure_storage_account_name`. The names are those of the
+    /// environment variables.
     pub fn new(settings: impl IntoIterator<Item = (String, String)>) -> Self {
-        Objects(Arc::new(Inner { settings: lower(settings), ..Inner::default() }))
+        Objects(Arc::new(Inner { settings: lowercase_names(settings), ..Inner::default() }))
     }
 
     /// Creates a registry that looks up its settings when a store is first used.
@@ -198,7 +201,7 @@ impl Objects {
         self.0.temp_dir.clone().unwrap_or_else(std::env::temp_dir)
     }
 
-    /// These, as far as they lie in some roots.
+    /// Returns this registry restricted to the URLs that a sandbox allows.
     #[must_use]
     pub(crate) fn within(&self, sandbox: &Sandbox) -> Self {
         Objects(Arc::new(Inner { sandbox: sandbox.clone(), ..self.copy() }))
@@ -231,7 +234,7 @@ impl Objects {
     /// # Errors
     /// When the request fails or is denied.
     pub fn find(&self, url: &str) -> Result<Option<Object>> {
-        let (store, key) = self.place(url)?;
+        let (store, key) = self.resolve(url)?;
         if is_web(url) {
             let find = download::find(url.to_string(), store, key, self.temp_dir(), self.budget());
             return wait(find)?;
@@ -239,8 +242,8 @@ impl Objects {
         if key.as_ref().is_empty() {
             return Ok(None);
         }
-        let asked = Arc::clone(&store);
-        let found = wait(async move { asked.head(&key).await })?;
+        let client = Arc::clone(&store);
+        let found = wait(async move { client.head(&key).await })?;
         match found {
             Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta, self.budget()))),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
@@ -275,7 +278,7 @@ impl Objects {
     }
 
     /// The store of a URL, and the key within it.
-    fn place(&self, url: &str) -> Result<(Arc<dyn ObjectStore>, Path)> {
+    fn resolve(&self, url: &str) -> Result<(Arc<dyn ObjectStore>, Path)> {
         let at = |error: Error| error.at(Place::file(shown(url)));
         let (root, key) = bucket_and_key(url)?;
         self.0.sandbox.check_url(url)?;
@@ -284,8 +287,8 @@ impl Objects {
                 .with_code(ErrorCode::FeatureNotSupported)
                 .hint("download the file first and query the local copy")));
         }
-        // A web address is written with escapes, which may mean something to its server: it is asked for
-        // as it is. A key is a key.
+        // The escapes in a web URL may be significant to its server, so it is requested verbatim.
+        // An object key is never percent-decoded.
         let url = if is_web(url) { url.split('#').next().unwrap_or(url) } else { url };
         let (root, path) = match (is_web(url), url.contains(['?', '%']) || url.ends_with('/')) {
             (true, true) => (url, Ok(Path::default())),
@@ -304,41 +307,41 @@ impl Objects {
     }
 }
 
-fn lower(settings: impl IntoIterator<Item = (String, String)>) -> Settings {
+fn lowercase_names(settings: impl IntoIterator<Item = (String, String)>) -> Settings {
     settings.into_iter().map(|(name, value)| (name.to_lowercase(), value)).collect()
 }
 
 /// Runs a request and waits for it.
 fn wait<T: Send + 'static>(request: impl Future<Output = T> + Send + 'static) -> Result<T> {
-    Pending::begin(request)?.wait()
+    PendingRequest::begin(request)?.wait()
 }
 
-/// A request that is under way; dropping it gives it up.
-struct Pending<T> {
+/// A request in flight. Dropping it cancels the request.
+struct PendingRequest<T> {
     receiver: Receiver<T>,
-    _given_up: GivenUp,
+    _abort: AbortOnDrop,
 }
 
-/// Stops a task when it is dropped.
-struct GivenUp(tokio::task::AbortHandle);
+/// Aborts a task when it is dropped.
+struct AbortOnDrop(tokio::task::AbortHandle);
 
-impl Drop for GivenUp {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
-impl<T: Send + 'static> Pending<T> {
+impl<T: Send + 'static> PendingRequest<T> {
     fn begin(request: impl Future<Output = T> + Send + 'static) -> Result<Self> {
         let (sender, receiver) = sync_channel(1);
         let task = requests()?.spawn(async move {
-            // Nobody waits for it any more.
+            // This fails only if the caller no longer waits.
             let _ = sender.send(request.await);
         });
-        Ok(Pending { receiver, _given_up: GivenUp(task.abort_handle()) })
+        Ok(PendingRequest { receiver, _abort: AbortOnDrop(task.abort_handle()) })
     }
 
-    /// Waits, as blocking code may: other tasks of the thread go on elsewhere.
+    /// Blocks until the request completes. Other tasks of this worker thread move to another one.
     fn wait(self) -> Result<T> {
         if let Ok(done) = self.receiver.try_recv() {
             return Ok(done);
@@ -390,9 +393,9 @@ impl fmt::Display for Action {
 fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
     use object_store::Error as Store;
     let place = Place::file(shown(url));
-    if let Some(own) = own_cause(error) {
-        let message = format!("cannot {action}: {}", own.message());
-        return own.clone().reworded(message, str::to_string).at(place);
+    if let Some(swath_error) = find_swath_error(error) {
+        let message = format!("cannot {action}: {}", swath_error.message());
+        return swath_error.clone().reworded(message, str::to_string).at(place);
     }
     let is_denied = matches!(error, Store::PermissionDenied { .. } | Store::Unauthenticated { .. })
         || matches!(http_status(error), Some(401 | 403));
@@ -417,13 +420,13 @@ fn failed(action: Action, url: &str, error: &object_store::Error) -> Error {
         }
         _ => {
             let reason = reason(error);
-            let refused = Error::data(format!("cannot {action}: {reason}"))
+            let io_error = Error::data(format!("cannot {action}: {reason}"))
                 .with_code(ErrorCode::IoError)
                 .at(place);
             if reason.contains("region") {
-                return refused.hint("set AWS_REGION to the region of the bucket");
+                return io_error.hint("set AWS_REGION to the region of the bucket");
             }
-            refused
+            io_error
         }
     }
 }
@@ -436,12 +439,12 @@ fn causes<'e>(
 }
 
 /// The error with which our transport or credential provider ended a request, if one of them did.
-fn own_cause(error: &object_store::Error) -> Option<&Error> {
+fn find_swath_error(error: &object_store::Error) -> Option<&Error> {
     causes(error).find_map(|cause| cause.downcast_ref())
 }
 
 /// Whether a request can never succeed, as opposed to a failure of the store or the network.
-fn is_refused(error: &object_store::Error) -> bool {
+fn is_permanent(error: &object_store::Error) -> bool {
     use object_store::Error as Store;
     matches!(
         error,
@@ -473,11 +476,12 @@ fn changed(url: &str) -> Error {
         .transient()
 }
 
-/// The cause at the bottom of an error: what the store says, where it says something.
+/// The message of the root cause of an error, or the code and message of the store's XML response
+/// if it has one.
 fn reason(error: &(dyn std::error::Error + 'static)) -> String {
     let cause = causes(error).last().unwrap_or(error);
-    if let Some(own) = cause.downcast_ref::<Error>() {
-        return own.message().to_string();
+    if let Some(swath_error) = cause.downcast_ref::<Error>() {
+        return swath_error.message().to_string();
     }
     let text = cause.to_string();
     let element = |name: &str| {
@@ -491,7 +495,7 @@ fn reason(error: &(dyn std::error::Error + 'static)) -> String {
     }
 }
 
-/// A text in which URLs end at their query: signatures and tokens stand in it.
+/// Removes the query strings of the URLs in a message, because they hold signatures and tokens.
 fn without_queries(text: &str) -> String {
     let words = text.split(' ').map(|word| match word.split_once('?') {
         Some((address, _)) if address.contains("://") => address,
@@ -500,18 +504,18 @@ fn without_queries(text: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// A number for what a store says about the state of an object.
-fn digest(of: &(impl Hash + ?Sized)) -> (u64, u64) {
+/// A 128-bit hash, for ETags, versions and query strings.
+fn digest(value: &(impl Hash + ?Sized)) -> (u64, u64) {
     let half = |seed: u64| {
         let mut hasher = DefaultHasher::new();
         seed.hash(&mut hasher);
-        of.hash(&mut hasher);
+        value.hash(&mut hasher);
         hasher.finish()
     };
     (half(0), half(1))
 }
 
-/// A store in memory with objects, for tests.
+/// An in-memory store with these objects, for tests.
 #[cfg(test)]
 pub(crate) fn in_memory(objects: &[(&str, &[u8])]) -> Arc<object_store::memory::InMemory> {
     let store = Arc::new(object_store::memory::InMemory::new());
@@ -537,7 +541,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_secret_is_not_shown() {
+    fn secrets_are_not_displayed() {
         let text = "GET https://a.blob.core.windows.net/c/x?sv=1&sig=SECRET failed, why?";
         assert_eq!(without_queries(text), "GET https://a.blob.core.windows.net/c/x failed, why?");
         let address = "https://me:SECRET@host/x.csv?sig=SECRET";

@@ -15,28 +15,30 @@ use super::blocks::Blocks;
 use super::budget::ReadBudget;
 use super::connect::is_azure;
 use super::download::copy_body;
-use super::{Action, GivenUp, ObjectReader, changed, digest, failed, is_web, reason, shown, wait};
+use super::{
+    AbortOnDrop, Action, ObjectReader, changed, digest, failed, is_web, reason, shown, wait,
+};
 use crate::common::error::{Error, Place, Result};
 
 /// A long range is fetched in requests of this length, ...
 const BLOCK_LEN_BYTES: u64 = 4 << 20;
 /// ... this many at a time.
 const AHEAD_MAX: usize = 8;
-/// Ranges that lie nearer to one another are read as one.
+/// Ranges with a smaller gap between them are coalesced into one request.
 const GAP_LEN_MAX_BYTES: u64 = 1 << 20;
 
-/// An object as it was when it was found.
+/// One version of an object: the one that a lookup or a listing found.
 pub struct Object {
     /// Its URL.
     pub url: String,
-    /// What the user knows it by: the URL, without what may be secret.
+    /// The URL for display, without credentials.
     pub name: String,
     store: Arc<dyn ObjectStore>,
     meta: ObjectMeta,
-    /// The tag of the first answer: not every store lists them.
+    /// The ETag of the first response, because not every store has ETags in its listings.
     first_tag: OnceLock<String>,
-    /// All of it, where a server cannot give parts.
-    whole: OnceLock<Mutex<SpooledTempFile>>,
+    /// A local copy of the whole object, if it cannot be read in ranges.
+    local_copy: OnceLock<Mutex<SpooledTempFile>>,
     fetching: tokio::sync::Mutex<()>,
     pub(super) blocks: Mutex<Blocks>,
     pub(super) budget: Arc<ReadBudget>,
@@ -56,13 +58,13 @@ impl Object {
         budget: Arc<ReadBudget>,
     ) -> Self {
         let name = shown(&url);
-        let (first_tag, whole, fetching, blocks) = Default::default();
-        Object { url, name, store, meta, first_tag, whole, fetching, blocks, budget }
+        let (first_tag, local_copy, fetching, blocks) = Default::default();
+        Object { url, name, store, meta, first_tag, local_copy, fetching, blocks, budget }
     }
 
     /// Returns this object with a local copy of its bytes, from which all reads are served.
     pub(super) fn with_copy(self, copy: SpooledTempFile) -> Self {
-        Object { whole: Mutex::new(copy).into(), ..self }
+        Object { local_copy: Mutex::new(copy).into(), ..self }
     }
 
     /// Length in bytes.
@@ -70,15 +72,15 @@ impl Object {
         self.meta.size
     }
 
-    /// Time of modification in nanoseconds since 1970, as far as the store tells.
+    /// The modification time in nanoseconds since 1970, truncated to seconds.
     pub fn modified_ns(&self) -> i128 {
         modified_ns(&self.meta)
     }
 
-    /// A number for its state: the same state, the same number, in any process.
+    /// A hash that identifies this version of the object, and is the same in every process.
     pub fn state(&self) -> (u64, u64) {
         match &self.meta.e_tag {
-            Some(tag) => digest(bare(tag)),
+            Some(tag) => digest(unquote_tag(tag)),
             None => digest(&self.meta.version),
         }
     }
@@ -93,17 +95,18 @@ impl Object {
 
     /// The ETag with which it was found.
     pub(crate) fn listed_tag(&self) -> Option<&str> {
-        self.meta.e_tag.as_deref().map(bare)
+        self.meta.e_tag.as_deref().map(unquote_tag)
     }
 
-    /// Whether the store names each state differently, however soon one follows another.
+    /// Whether the store gives each version a different ETag, however soon one follows another.
     pub fn has_tag(&self) -> bool {
-        // On the web a tag may be a length and a second; one that came later is not in `state`.
+        // A web server may derive its ETag from the length and the second of the last change. An
+        // ETag that only a later response had is not part of `state`.
         self.meta.e_tag.as_deref().is_some_and(is_strong) && !is_web(&self.url)
     }
 
-    /// Whether a later statement or another process can tell this version from others. On the web
-    /// that takes a strong ETag, because many servers send a fixed date.
+    /// Whether a later statement or another process can distinguish this version from others. On
+    /// the web that takes a strong ETag, because many servers send a fixed date.
     pub fn has_state(&self) -> bool {
         match is_web(&self.url) {
             true => self.meta.e_tag.as_deref().is_some_and(is_strong),
@@ -111,21 +114,21 @@ impl Object {
         }
     }
 
-    /// Whether responses carry anything by which a change between two of them is noticed.
+    /// Whether responses have an ETag or a date by which a change between two of them is detected.
     pub(crate) fn has_validator(&self) -> bool {
         self.meta.e_tag.is_some() || self.meta.last_modified.timestamp() != 0
     }
 
-    /// A number for its content, where the store tells states apart by what they hold.
-    pub fn content_print(&self) -> Option<u32> {
-        // On the web a tag may be a length and a second.
+    /// A hash of the strong ETag, as a fingerprint for stores that derive ETags from the content.
+    pub fn content_fingerprint(&self) -> Option<u32> {
+        // A web server may derive its ETag from the length and the second of the last change.
         let tag = self.strong_tag().filter(|_| !is_web(&self.url))?;
         Some(digest(tag).0 as u32)
     }
 
     /// Its ETag, if that has the form of the MD5 checksum of its content or of its parts.
     pub(crate) fn checksum(&self) -> Option<&str> {
-        let tag = bare(self.strong_tag().filter(|_| !is_web(&self.url))?);
+        let tag = unquote_tag(self.strong_tag().filter(|_| !is_web(&self.url))?);
         let digits = tag.split('-').next()?;
         (digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(tag)
     }
@@ -134,24 +137,24 @@ impl Object {
         self.tag().filter(|tag| is_strong(tag))
     }
 
-    /// A tag as a condition is written with it.
+    /// Formats an ETag for `If-Match`.
     fn condition(&self, tag: &str) -> String {
-        // Azure wants the quotes that its lists leave out.
+        // Azure requires the quotes that its listings omit.
         match is_azure(&self.url) {
-            true => format!("\"{}\"", bare(tag)),
+            true => format!("\"{}\"", unquote_tag(tag)),
             false => tag.to_string(),
         }
     }
 
-    /// What the store calls this state, if it says.
+    /// The ETag of this version, if the store has reported one.
     pub fn tag(&self) -> Option<&str> {
         self.meta.e_tag.as_deref().or_else(|| self.first_tag.get().map(String::as_str))
     }
 
-    /// Fills `buffer` from `offset` on.
+    /// Fills `buffer` with the bytes from `offset` on.
     ///
     /// # Errors
-    /// When the object is gone, or another one, or the store fails.
+    /// When the object was deleted or replaced, or the store fails.
     pub fn read_exact_at(self: &Arc<Self>, buffer: &mut [u8], offset: u64) -> Result<()> {
         let end = offset.saturating_add(buffer.len() as u64);
         let (mut reader, mut filled) = (ObjectReader::eager(Arc::clone(self), offset, end), 0);
@@ -168,25 +171,25 @@ impl Object {
     /// As [`Object::read_exact_at`].
     pub fn bytes(self: &Arc<Self>, range: Range<u64>) -> Result<Bytes> {
         let object = Arc::clone(self);
-        wait(async move { object.long_range(range).await })?
+        wait(async move { object.fetch_range(range).await })?
     }
 
-    /// Reads ranges, those that lie near to one another with one request.
+    /// Reads several ranges, and coalesces nearby ones into one request.
     ///
     /// # Errors
     /// As [`Object::read_exact_at`].
     pub async fn ranges(self: &Arc<Self>, ranges: Vec<Range<u64>>) -> Result<Vec<Bytes>> {
         let object = Arc::clone(self);
         let read = super::requests()?.spawn(async move {
-            let fetch = |range| object.long_range(range);
+            let fetch = |range| object.fetch_range(range);
             object_store::coalesce_ranges(&ranges, fetch, GAP_LEN_MAX_BYTES).await
         });
-        let _given_up = GivenUp(read.abort_handle());
+        let _abort = AbortOnDrop(read.abort_handle());
         read.await.map_err(|_| Error::internal("an object store request was aborted"))?
     }
 
-    /// The bytes of a range, a long one with several requests at once: each has to end in time.
-    async fn long_range(&self, range: Range<u64>) -> Result<Bytes> {
+    /// Fetches a range. A long one is split into concurrent requests, because each has a timeout.
+    async fn fetch_range(&self, range: Range<u64>) -> Result<Bytes> {
         if range.end.saturating_sub(range.start) <= 2 * BLOCK_LEN_BYTES {
             return self.range_chunks(range).await.map(join_chunks);
         }
@@ -210,16 +213,16 @@ impl Object {
                 .at(Place::file(&self.name)));
         }
         if !self.has_validator() {
-            // Parts of it might belong to different states.
+            // Separate ranges could come from different versions without being detected.
             self.fetch().await?;
         }
-        if self.whole.get().is_some() {
-            return Ok(vec![self.of_whole(range)?]);
+        if self.local_copy.get().is_some() {
+            return Ok(vec![self.read_local_copy(range)?]);
         }
         match self.get(Some(range.clone())).await {
-            Err(error) if has_no_parts(&error) => {
+            Err(error) if lacks_range_support(&error) => {
                 self.fetch().await?;
-                Ok(vec![self.of_whole(range)?])
+                Ok(vec![self.read_local_copy(range)?])
             }
             Err(error) => Err(failed(Action::Read, &self.url, &error)),
             Ok(response) => {
@@ -247,25 +250,25 @@ impl Object {
         self.store.get_opts(&self.meta.location, options).await
     }
 
-    /// Refuses another state than the one that was found: not every server heeds conditions.
+    /// Rejects a response for another version, because not every server honors `If-Match`.
     fn check(&self, now: &ObjectMeta) -> Result<()> {
         let is_same = now.size == self.meta.size
-            && is_same_state(
+            && is_same_version(
                 (self.tag(), self.modified_ns()),
                 (now.e_tag.as_deref(), modified_ns(now)),
             )
-            // Of two answers at once that bring the first tag, one is the first.
+            // If concurrent responses each bring the first ETag, they must agree.
             && now.e_tag.as_ref().is_none_or(|tag| {
-                bare(self.first_tag.get_or_init(|| tag.clone())) == bare(tag)
+                unquote_tag(self.first_tag.get_or_init(|| tag.clone())) == unquote_tag(tag)
             });
         if is_same { Ok(()) } else { Err(changed(&self.url)) }
     }
 
-    /// Fetches all of it into a file without a name.
+    /// Downloads the whole object into an anonymous temporary file.
     async fn fetch(&self) -> Result<()> {
-        // Readers of its parts want it all at once.
-        let _one = self.fetching.lock().await;
-        if self.whole.get().is_some() {
+        // Concurrent readers share one download.
+        let _guard = self.fetching.lock().await;
+        if self.local_copy.get().is_some() {
             return Ok(());
         }
         let response =
@@ -276,47 +279,48 @@ impl Object {
             let message = format!("the server returned {len} bytes, expected {}", self.meta.size);
             return Err(Error::data(message).at(Place::file(&self.name)).transient());
         }
-        let _ = self.whole.set(Mutex::new(file));
+        let _ = self.local_copy.set(Mutex::new(file));
         Ok(())
     }
 
-    fn of_whole(&self, range: Range<u64>) -> Result<Bytes> {
+    fn read_local_copy(&self, range: Range<u64>) -> Result<Bytes> {
         let fail =
             |error: io::Error| Error::io("read the local copy of the object", &self.name, &error);
-        let whole = self.whole.get().ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
+        let local_copy =
+            self.local_copy.get().ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
         let mut bytes = vec![0; usize::try_from(range.end - range.start).unwrap_or(usize::MAX)];
-        let mut file = whole.lock();
+        let mut file = local_copy.lock();
         file.seek(SeekFrom::Start(range.start)).map_err(fail)?;
         file.read_exact(&mut bytes).map_err(fail)?;
         Ok(bytes.into())
     }
 }
 
-/// Whether a tag is of the bytes, and not only of what they mean.
+/// Whether an ETag is strong. A weak one does not promise identical bytes.
 fn is_strong(tag: &str) -> bool {
     !tag.starts_with("W/")
 }
 
-/// A tag without its quotes: not every list has them.
-fn bare(tag: &str) -> &str {
+/// An ETag without its quotes, which some listings omit.
+fn unquote_tag(tag: &str) -> &str {
     tag.trim_matches('"')
 }
 
-/// A time in nanoseconds, but whole seconds: lists tell it more finely than other answers do.
+/// Truncated to seconds, because listings report the time more precisely than other responses.
 fn modified_ns(meta: &ObjectMeta) -> i128 {
     i128::from(meta.last_modified.timestamp()) * 1_000_000_000
 }
 
-/// Whether two states, by their tags and their times of modification, are one.
-pub(crate) fn is_same_state(one: (Option<&str>, i128), other: (Option<&str>, i128)) -> bool {
+/// Whether two pairs of an ETag and a modification time identify the same version.
+pub(crate) fn is_same_version(one: (Option<&str>, i128), other: (Option<&str>, i128)) -> bool {
     match (one.0, other.0) {
-        (Some(one), Some(other)) => bare(one) == bare(other),
+        (Some(one), Some(other)) => unquote_tag(one) == unquote_tag(other),
         _ => one.1 == other.1,
     }
 }
 
-/// Whether a server gave all of an object where a part of it was asked for.
-fn has_no_parts(error: &object_store::Error) -> bool {
+/// Whether a server responded to a range request with the whole object.
+fn lacks_range_support(error: &object_store::Error) -> bool {
     matches!(error, object_store::Error::NotSupported { .. })
         || reason(error).contains("non-partial response")
 }
@@ -344,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_is_read_in_blocks_as_it_is() {
+    fn reads_in_blocks_return_the_stored_bytes() {
         let bytes: Vec<u8> = (0..5_000_000_u32).map(|at| (at % 251) as u8).collect();
         let (_store, object) = stored(&bytes);
         let _leases = [150..160, 900_000..1_100_000, 155..300].map(|range| object.prefetch(range));

@@ -15,7 +15,7 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 impl Objects {
     /// Reads an object, or a range of it; `None` if it does not exist.
     pub(crate) fn get_bytes(&self, url: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>> {
-        let (store, key) = self.place(url)?;
+        let (store, key) = self.resolve(url)?;
         let options = GetOptions::new().with_range(range);
         match wait(async move { store.get_opts(&key, options).await?.bytes().await })? {
             Ok(bytes) => Ok(Some(bytes)),
@@ -26,7 +26,7 @@ impl Objects {
 
     /// Lists the objects under `directory` whose names sort after `name`.
     pub(crate) fn list_after(&self, directory: &str, name: &str) -> Result<Vec<Object>> {
-        let (store, prefix) = self.place(directory)?;
+        let (store, prefix) = self.resolve(directory)?;
         let (listed, offset) = (Arc::clone(&store), prefix.clone().join(name));
         let is_from_start = name.is_empty();
         let metas: object_store::Result<Vec<ObjectMeta>> = wait(async move {
@@ -46,7 +46,7 @@ impl Objects {
 
     /// Writes an object, replacing any that exists.
     pub(crate) fn put_bytes(&self, url: &str, bytes: Bytes) -> Result<()> {
-        let (store, key) = self.place(url)?;
+        let (store, key) = self.resolve(url)?;
         let written = wait(async move { store.put(&key, bytes.into()).await })?;
         written.map(drop).map_err(|error| failed(Action::Write, url, &error))
     }
@@ -60,7 +60,7 @@ impl Objects {
         if self.is_known_to_exist(url)? {
             return Ok(false);
         }
-        let (store, key) = self.place(url)?;
+        let (store, key) = self.resolve(url)?;
         let put = async move { store.put_opts(&key, bytes.into(), PutMode::Create.into()).await };
         match wait(put)? {
             Ok(_) => Ok(true),
@@ -79,7 +79,7 @@ impl Objects {
 
     /// Deletes an object, if it exists.
     pub(crate) fn delete_object(&self, url: &str) -> Result<()> {
-        let (store, key) = self.place(url)?;
+        let (store, key) = self.resolve(url)?;
         match wait(async move { store.delete(&key).await })? {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(failed(Action::Write, url, &error)),

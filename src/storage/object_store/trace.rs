@@ -21,19 +21,19 @@ use crate::common::units::format_bytes;
 /// The number of objects in a page of a listing, in S3 and Google Cloud Storage.
 const PAGE_OBJECTS: usize = 1000;
 
-/// Takes a line for each request.
+/// Receives one line for each request.
 pub(crate) type Trace = fn(&str);
 
-/// A store that says what is asked of it.
+/// A store that logs each request.
 #[derive(Debug)]
 pub(super) struct Traced {
     pub(super) store: Arc<dyn ObjectStore>,
-    /// What its URLs begin with.
+    /// The prefix of its URLs.
     pub(super) root: String,
     pub(super) trace: Trace,
 }
 
-/// An object that is written in parts.
+/// A multipart upload that logs each request.
 #[derive(Debug)]
 struct TracedUpload {
     upload: Box<dyn MultipartUpload>,
@@ -43,7 +43,7 @@ struct TracedUpload {
     part_count: usize,
 }
 
-/// A request under way.
+/// A request in flight.
 struct Request {
     trace: Trace,
     /// `GET s3://bucket/key, bytes 0 to 99`
@@ -56,8 +56,8 @@ impl Traced {
         format!("{}/{key}", super::shown(&self.root))
     }
 
-    fn ask(&self, verb: &str, key: &Path, details: &str) -> Request {
-        Request::new(self.trace, format!("{verb} {}{details}", self.name(key)))
+    fn start_request(&self, method: &str, key: &Path, details: &str) -> Request {
+        Request::new(self.trace, format!("{method} {}{details}", self.name(key)))
     }
 }
 
@@ -66,14 +66,14 @@ impl Request {
         Request { trace, text, since: Instant::now() }
     }
 
-    fn answered<T>(self, answer: Result<T>, len: impl Fn(&T) -> Option<u64>) -> Result<T> {
-        let found = match &answer {
+    fn finish<T>(self, response: Result<T>, len: impl Fn(&T) -> Option<u64>) -> Result<T> {
+        let found = match &response {
             Ok(found) => len(found).map_or("done".to_string(), format_bytes),
             Err(error) => super::reason(error),
         };
         let waited = self.since.elapsed().as_millis();
         (self.trace)(&format!("{}: {found} after {waited} ms", self.text));
-        answer
+        response
     }
 }
 
@@ -92,8 +92,8 @@ impl ObjectStore for Traced {
         options: PutOptions,
     ) -> Result<PutResult> {
         let len = payload.content_length() as u64;
-        let request = self.ask("PUT", key, "");
-        request.answered(self.store.put_opts(key, payload, options).await, |_| Some(len))
+        let request = self.start_request("PUT", key, "");
+        request.finish(self.store.put_opts(key, payload, options).await, |_| Some(len))
     }
 
     async fn put_multipart_opts(
@@ -101,9 +101,9 @@ impl ObjectStore for Traced {
         key: &Path,
         options: PutMultipartOptions,
     ) -> Result<Box<dyn MultipartUpload>> {
-        let request = self.ask("POST", key, ", start multipart upload");
+        let request = self.start_request("POST", key, ", start multipart upload");
         let upload = self.store.put_multipart_opts(key, options).await;
-        let upload = request.answered(upload, |_| None)?;
+        let upload = request.finish(upload, |_| None)?;
         let (name, trace) = (self.name(key), self.trace);
         Ok(Box::new(TracedUpload { upload, name, trace, part_count: 0 }))
     }
@@ -116,9 +116,9 @@ impl ObjectStore for Traced {
             Some(range) => format!(", {range}"),
             None => String::new(),
         };
-        let request = self.ask(if options.head { "HEAD" } else { "GET" }, key, &details);
+        let request = self.start_request(if options.head { "HEAD" } else { "GET" }, key, &details);
         let len = |found: &GetResult| Some(found.range.end - found.range.start);
-        request.answered(self.store.get_opts(key, options).await, len)
+        request.finish(self.store.get_opts(key, options).await, len)
     }
 
     fn delete_stream(
@@ -129,15 +129,14 @@ impl ObjectStore for Traced {
         let since = Instant::now();
         let deleted = self.store.delete_stream(keys).map(move |deleted| {
             let key = deleted.as_ref().map_or_else(|_| "..".to_string(), ToString::to_string);
-            Request { trace, text: format!("DELETE {root}/{key}"), since }
-                .answered(deleted, |_| None)
+            Request { trace, text: format!("DELETE {root}/{key}"), since }.finish(deleted, |_| None)
         });
         deleted.boxed()
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
         let Request { trace, text, mut since } =
-            self.ask("LIST", &prefix.cloned().unwrap_or_default(), "");
+            self.start_request("LIST", &prefix.cloned().unwrap_or_default(), "");
         trace(&text);
         // The stream hides its pages, so each is reported when its first object arrives.
         let listed = self.store.list(prefix).enumerate().map(move |(idx, listed)| {
@@ -146,19 +145,20 @@ impl ObjectStore for Traced {
             }
             let text = format!("{text}, page {}", idx / PAGE_OBJECTS + 1);
             let since = std::mem::replace(&mut since, Instant::now());
-            Request { trace, text, since }.answered(listed, |_| None)
+            Request { trace, text, since }.finish(listed, |_| None)
         });
         listed.boxed()
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
-        let request = self.ask("LIST", &prefix.cloned().unwrap_or_default(), ", non-recursive");
-        request.answered(self.store.list_with_delimiter(prefix).await, |_| None)
+        let request =
+            self.start_request("LIST", &prefix.cloned().unwrap_or_default(), ", non-recursive");
+        request.finish(self.store.list_with_delimiter(prefix).await, |_| None)
     }
 
     async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
-        let request = self.ask("COPY", from, &format!(" to {to}"));
-        request.answered(self.store.copy_opts(from, to, options).await, |()| None)
+        let request = self.start_request("COPY", from, &format!(" to {to}"));
+        request.finish(self.store.copy_opts(from, to, options).await, |()| None)
     }
 }
 
@@ -170,19 +170,19 @@ impl MultipartUpload for TracedUpload {
         let text = format!("PUT {}, part {}", self.name, self.part_count);
         let request = Request::new(self.trace, text);
         let part = self.upload.put_part(data);
-        part.map(move |answer| request.answered(answer, |()| Some(len))).boxed()
+        part.map(move |response| request.finish(response, |()| Some(len))).boxed()
     }
 
     async fn complete(&mut self) -> Result<PutResult> {
         let request =
             Request::new(self.trace, format!("POST {}, complete multipart upload", self.name));
-        request.answered(self.upload.complete().await, |_| None)
+        request.finish(self.upload.complete().await, |_| None)
     }
 
     async fn abort(&mut self) -> Result<()> {
         let request =
             Request::new(self.trace, format!("DELETE {}, abort multipart upload", self.name));
-        request.answered(self.upload.abort().await, |()| None)
+        request.finish(self.upload.abort().await, |()| None)
     }
 }
 
@@ -193,16 +193,16 @@ mod tests {
 
     use crate::storage::object_store::{Objects, in_memory};
 
-    static SAID: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
     #[test]
     fn each_request_is_a_line() {
         let objects = Objects::default();
-        objects.set_trace(|line| SAID.lock().push(line.to_string()));
+        objects.set_trace(|line| LINES.lock().push(line.to_string()));
         objects.register("s3://bucket", in_memory(&[("a/b.csv", b"x\n1\n")]));
         let found = objects.find("s3://bucket/a/b.csv").expect("asked").expect("there");
         std::sync::Arc::new(found).bytes(2..4).expect("read");
-        let (store, key) = objects.place("s3://bucket/a/b.csv").expect("registered");
+        let (store, key) = objects.resolve("s3://bucket/a/b.csv").expect("registered");
         let copy = "c.csv".into();
         pollster::block_on(async {
             store.copy(&key, &copy).await?;
@@ -212,7 +212,7 @@ mod tests {
             upload.complete().await
         })
         .expect("asked");
-        let said = SAID.lock().join("\n");
+        let log = LINES.lock().join("\n");
         for request in [
             "GET s3://bucket/a/b.csv, bytes 2 to 3: 2 B after ",
             "COPY s3://bucket/a/b.csv to c.csv: done after ",
@@ -220,7 +220,7 @@ mod tests {
             "PUT s3://bucket/a/b.csv, part 1: 2 B after ",
             "POST s3://bucket/a/b.csv, complete multipart upload: done after ",
         ] {
-            assert!(said.contains(request), "{request}: {said}");
+            assert!(log.contains(request), "{request}: {log}");
         }
     }
 }

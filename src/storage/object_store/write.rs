@@ -17,15 +17,15 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 const PART_LEN_MIN_BYTES: u64 = 16 << 20;
 /// The most parts that S3 and Google Cloud Storage accept for one object.
 const PART_COUNT_MAX: u64 = 10_000;
-/// Parts that are under way at once.
+/// How many parts are uploaded concurrently.
 const CONCURRENT_PARTS_MAX: usize = 4;
 
 impl Objects {
-    /// Makes an object of a file: readers see all of it, or what was there before.
+    /// Uploads a file atomically: readers see either the whole new object or the previous one.
     ///
     /// # Errors
-    /// When the file cannot be read, the store fails or refuses, the object exists and may not be
-    /// replaced, or the statement is stopped.
+    /// When the file cannot be read, a request fails or is denied, the object exists and may not be
+    /// replaced, or the statement is canceled.
     pub(crate) fn upload(
         &self,
         url: &str,
@@ -33,7 +33,7 @@ impl Objects {
         may_replace: bool,
         commit_point: &CommitPoint,
     ) -> Result<()> {
-        let (store, path) = self.place(url)?;
+        let (store, path) = self.resolve(url)?;
         let len = file.seek(SeekFrom::End(0)).map_err(|error| unreadable(url, &error))?;
         file.rewind().map_err(|error| unreadable(url, &error))?;
         let (url, commit_point) = (url.to_string(), commit_point.clone());
@@ -91,7 +91,7 @@ impl Upload {
         let sent = self.send_parts(upload.as_mut(), &mut parts).await;
         if sent.is_err() {
             parts.shutdown().await;
-            // Parts without an object cost money; the error that caused this matters more.
+            // Orphaned parts cost money. If the abort fails too, the original error is reported.
             let _ = upload.abort().await;
         }
         sent

@@ -45,10 +45,13 @@ impl CombinedCommit {
             return Ok(None);
         }
         let written = log.new_files.lock();
-        let own = |file: &Value| written.get(file["path"].as_str()?);
-        let actions: Vec<Value> =
-            latest.into_values().filter(|action| own(&action["remove"]).is_none()).collect();
-        let new_files = actions.iter().filter_map(|it| Some(own(&it["add"])?.name.clone()));
+        let find_written = |file: &Value| written.get(file["path"].as_str()?);
+        let actions: Vec<Value> = latest
+            .into_values()
+            .filter(|action| find_written(&action["remove"]).is_none())
+            .collect();
+        let new_files =
+            actions.iter().filter_map(|it| Some(find_written(&it["add"])?.name.clone()));
         let (new_files, details) = (new_files.collect(), describe(&infos, &actions));
         let is_exclusive = commits.is_exclusive;
         let commit = CombinedCommit { base, details, actions, new_files, is_exclusive };

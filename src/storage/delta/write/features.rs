@@ -1,4 +1,5 @@
-//! Writer features: a write either keeps the promises that a table makes, or is refused by name.
+//! Writer features: a write either honors the features of a table, or fails with the name of the
+//! one that is not supported.
 //!
 //! Older protocol versions imply features that most tables do not use, so invariants and generated
 //! columns are judged by the schema, not by the protocol. The engine enforces CHECK constraints.
@@ -13,7 +14,8 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 /// The version from which a protocol lists its writer features.
 const LISTING_WRITER_VERSION: i64 = 7;
 
-/// The features that a write honors, or that [`DeltaTable::check_writable`] refuses where in use.
+/// The features that a write honors, or that [`DeltaTable::check_writable`] rejects if they are
+/// used.
 const KNOWN_FEATURES: [&str; 21] = [
     "allowColumnDefaults",
     "appendOnly",
@@ -58,7 +60,7 @@ const IMPLIED_FEATURES: [(i64, &str); 6] = [
 ];
 
 impl DeltaTable {
-    /// Refuses a table with rules that an operation would break or cannot enforce.
+    /// Rejects a table with rules that an operation would break or cannot enforce.
     ///
     /// # Errors
     /// With the name of the feature.
@@ -94,7 +96,8 @@ impl DeltaTable {
     }
 
     pub(super) fn has_feature(&self, name: &str) -> bool {
-        self.protocol().is_ok_and(|protocol| writer_features(&protocol).any(|own| own == name))
+        self.protocol()
+            .is_ok_and(|protocol| writer_features(&protocol).any(|feature| feature == name))
     }
 
     pub(super) fn protocol(&self) -> Result<Value> {

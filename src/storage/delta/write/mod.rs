@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! (here)     the table as a write finds it, and its live files
-//! features   which table features a write honors, and which it refuses
+//! features   which table features a write honors, and which it rejects
 //! layout     the columns of the data files, and changes to the schema
 //! loads      the record of the files that COPY INTO has loaded
 //! actions    the contents of a commit

@@ -151,13 +151,13 @@ impl RestCatalog {
         let for_all = StorageCredential { prefix: String::new(), config: Properties::new() };
         let credentials = [for_all].into_iter().chain(loaded.storage_credentials);
         for credential in credentials.filter(|_| self.uses_vended_credentials) {
-            let mut own = config.clone();
+            let mut properties = config.clone();
             // A session token belongs to its key.
             if credential.config.contains_key("s3.access-key-id") {
-                own.remove("s3.session-token");
+                properties.remove("s3.session-token");
             }
-            own.extend(credential.config);
-            let settings = find_store_settings(&own, &metadata.location);
+            properties.extend(credential.config);
+            let settings = find_store_settings(&properties, &metadata.location);
             if let Some(endpoint) = settings.get(ENDPOINT_SETTING) {
                 sandbox.check_url(endpoint.trim_end_matches('/'))?;
             }
@@ -218,8 +218,9 @@ impl RestCatalog {
         let (mut items, mut tokens, mut next) = (Vec::new(), BTreeSet::new(), url.to_string());
         loop {
             let page: Value = self.client.get(&next, &[])?;
-            let own = Option::<Vec<T>>::deserialize(&page[key]).map_err(|_| malformed(url))?;
-            items.extend(own.into_iter().flatten());
+            let page_items =
+                Option::<Vec<T>>::deserialize(&page[key]).map_err(|_| malformed(url))?;
+            items.extend(page_items.into_iter().flatten());
             let Some(token) = page["next-page-token"].as_str().filter(|it| !it.is_empty()) else {
                 return Ok(items);
             };

@@ -132,7 +132,7 @@ impl CatalogClient {
 
     /// A server may quote the credentials that it rejects.
     fn mask_secrets(&self, message: &str) -> String {
-        let own = match &self.authorization {
+        let configured = match &self.authorization {
             Authorization::Token(token) => Some(token.clone()),
             Authorization::OAuth2(credentials) => Some(credentials.secret.clone()),
             // AWS quotes the request that it expected to be signed, with the session token.
@@ -141,7 +141,8 @@ impl CatalogClient {
             }
             Authorization::None => None,
         };
-        let secrets = own.into_iter().chain(self.token.lock().clone().map(|(token, _)| token));
+        let secrets =
+            configured.into_iter().chain(self.token.lock().clone().map(|(token, _)| token));
         let spellings = secrets.filter(|it| !it.is_empty()).flat_map(|it| [encode(&it), it]);
         spellings.fold(message.to_string(), |message, secret| message.replace(&secret, "***"))
     }

@@ -29,7 +29,7 @@ use super::aws_profile::Profile;
 use super::settings::Settings;
 use super::{misconfigured, unusable_credentials};
 use crate::common::error::{Error, Result};
-use crate::common::units::show_seconds;
+use crate::common::units::format_seconds;
 use crate::storage::object_store::{causes, wait};
 
 /// Credentials are renewed this long before they expire, or after half their life if it is short.
@@ -149,7 +149,7 @@ impl Provider {
             }
             Ok(Err(error)) => return Err(fail(describe(&error))),
             Err(_) => {
-                return Err(fail(format!("no response after {}", show_seconds(self.timeout))));
+                return Err(fail(format!("no response after {}", format_seconds(self.timeout))));
             }
         };
         check_header_safe(Some(credentials.access_key_id()), credentials.session_token())?;

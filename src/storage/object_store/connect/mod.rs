@@ -36,13 +36,13 @@ use crate::common::error::{Error, ErrorCode, Result};
 #[cfg(feature = "cloud")]
 pub(super) use aws_credentials::CredentialCache;
 
-/// Whether a URL lies in Azure's store.
+/// Whether a URL has one of the schemes of Azure Storage.
 pub(super) fn is_azure(url: &str) -> bool {
     let scheme = url.split_once("://").map(|(scheme, _)| scheme);
     matches!(scheme, Some("az" | "azure" | "abfs" | "abfss" | "adl"))
 }
 
-/// What to type where a store knows nobody.
+/// The hint for a request that the store has denied.
 pub(super) fn credentials_hint(url: &str) -> &'static str {
     match url.split_once("://").map(|(scheme, _)| scheme) {
         Some("s3" | "s3a") => {
@@ -67,11 +67,11 @@ pub(super) fn connect(root: &str, _registry: &Inner) -> Result<Arc<dyn ObjectSto
     .hint("build swath with the `cloud` feature, or copy the files to a local directory"))
 }
 
-/// The store of URLs that begin with `root`.
+/// Builds the store for the URLs that begin with `root`.
 #[cfg(feature = "cloud")]
 pub(super) fn connect(root: &str, registry: &Inner) -> Result<Arc<dyn ObjectStore>> {
     let scheme = root.split_once("://").map_or(root, |(scheme, _)| scheme);
-    // These pass for a URL, and object_store (0.13) panics when it makes a request of them.
+    // These characters pass URL parsing, but object_store 0.13 panics on them in a request.
     let host = root.split(['/', '?', '#']).nth(2).unwrap_or_default();
     if let Some(odd) = host.chars().find(|letter| "\"%`{}".contains(*letter)) {
         return Err(Error::sql(format!("invalid character '{odd}' in the host or bucket name"))

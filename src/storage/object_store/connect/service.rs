@@ -18,7 +18,7 @@ use super::transport::{CONNECT_TIMEOUT, Transport, USER_AGENT};
 use super::{aws, azure, google, invalid_setting, unusable_credentials};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::units::format_bytes;
-use crate::storage::object_store::{Inner, Objects, causes, lower, reason, wait};
+use crate::storage::object_store::{Inner, Objects, causes, lowercase_names, reason, wait};
 use crate::storage::sandbox::Sandbox;
 
 pub(crate) struct ServiceClient {
@@ -88,7 +88,8 @@ impl Objects {
         if !vended.values().all(|value| value.bytes().all(|byte| byte.is_ascii_graphic())) {
             return Err(unusable_credentials("the vended credentials have invalid characters"));
         }
-        let mut settings = lower(self.0.lookup.map(|lookup| lookup()).unwrap_or_default());
+        let mut settings =
+            lowercase_names(self.0.lookup.map(|lookup| lookup()).unwrap_or_default());
         settings.extend(self.0.settings.clone());
         for is_credential in [aws::is_credential, azure::is_credential, google::is_credential] {
             if vended.keys().any(|name| is_credential(name)) {

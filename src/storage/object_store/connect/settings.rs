@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use super::{environment, invalid_setting};
 use crate::common::error::Result;
-use crate::storage::object_store::{Inner, lower};
+use crate::storage::object_store::{Inner, lowercase_names};
 
 /// Values by their names in lower case. They may be secret.
 #[derive(Clone)]
@@ -21,10 +21,11 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// Collects the settings whose names start with `prefix`. `is_credential` tells which of them
+    /// Collects the settings whose names start with `prefix`. `is_credential` selects those that
     /// choose an identity.
     pub(super) fn new(registry: &Inner, prefix: &str, is_credential: fn(&str) -> bool) -> Self {
-        let mut options = lower(registry.lookup.map(|lookup| lookup()).unwrap_or_default());
+        let mut options =
+            lowercase_names(registry.lookup.map(|lookup| lookup()).unwrap_or_default());
         options.extend(registry.settings.clone());
         options.retain(|name, _| name.starts_with(prefix));
         let has_credentials = options.keys().any(|name| is_credential(name));

@@ -23,7 +23,7 @@ use tokio::time::{sleep, timeout};
 
 use super::settings::Settings;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::{parse_duration, show_seconds};
+use crate::common::units::{format_seconds, parse_duration};
 use crate::storage::object_store::trace::Trace;
 use crate::storage::object_store::{Inner, causes, reason};
 
@@ -224,7 +224,7 @@ impl Retrying {
         let retry_after = retry_after(response).unwrap_or_default();
         let mut cause = format!("the server responded with {status}");
         if retry_after > limit {
-            cause += &format!(" and asks to wait {}", show_seconds(retry_after));
+            cause += &format!(" and asks to wait {}", format_seconds(retry_after));
         }
         Some(Setback { cause, patience, retry_after, has_response: true })
     }
@@ -303,7 +303,7 @@ impl Health {
                 "check the address and the network; to wait longer, set SWATH_STORE_TIMEOUT=5m"
             }
         };
-        let error = Error::data(format!("{cause} (gave up after {})", show_seconds(waited)))
+        let error = Error::data(format!("{cause} (gave up after {})", format_seconds(waited)))
             .with_code(ErrorCode::ConnectionFailure)
             .hint(hint);
         let mut state = self.state.lock();

@@ -82,7 +82,7 @@ impl DeltaTable {
 
 impl Alteration {
     fn find_column(&self, name: &str) -> Option<usize> {
-        let is_named = |own: &str| own.to_lowercase() == name.to_lowercase();
+        let is_named = |candidate: &str| candidate.to_lowercase() == name.to_lowercase();
         self.fields.iter().position(|field| field["name"].as_str().is_some_and(is_named))
     }
 

@@ -1,6 +1,7 @@
 //! The files below the root of a table, and the files that an action refers to.
 //!
-//! Invariant: the listing follows no link, and has nothing from a hidden directory or a nested table.
+//! Invariant: the listing follows no link, and has nothing from a hidden directory or a nested
+//! table.
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -108,13 +109,13 @@ impl DeltaTable {
         let named = objects.iter().filter_map(|it| Some((it.url.strip_prefix(prefix)?, it)));
         let tables: HashSet<&str> =
             named.clone().filter_map(|(name, _)| Some(TableFormat::of_log_file(name)?.0)).collect();
-        let own = named.filter(|(name, object)| {
-            // An empty object may stand for a directory.
+        let table_objects = named.filter(|(name, object)| {
+            // An empty object may represent a directory.
             object.len_bytes() > 0
                 && !name.split('/').any(is_hidden)
                 && !name.match_indices('/').any(|(at, _)| tables.contains(&name[..=at]))
         });
-        let files = own.map(|(name, object)| StoredFile {
+        let files = table_objects.map(|(name, object)| StoredFile {
             name: name.to_string(),
             size: object.len_bytes(),
             modified_ms: i64::try_from(object.modified_ns() / 1_000_000).unwrap_or(i64::MAX),

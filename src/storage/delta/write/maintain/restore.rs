@@ -75,7 +75,8 @@ impl DeltaTable {
                 self.check_not_vacuumed(version)?;
                 self.check_files_exist(version, &added)?;
             }
-            // A checkpoint may have statistics only as a struct, and a deletion vector needs the count.
+            // A checkpoint may have statistics only as a struct, and a deletion vector needs the
+            // count.
             for add in added.iter_mut().map(|it| &mut it["add"]).filter(|it| it["stats"].is_null())
             {
                 add["stats"] =

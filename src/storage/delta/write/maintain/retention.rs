@@ -15,7 +15,7 @@ const DELETED_FILES: &str = "delta.deletedFileRetentionDuration";
 const TRANSACTIONS: &str = "delta.setTransactionRetentionDuration";
 const DELETED_FILES_DEFAULT: Duration = Duration::from_millis(7 * DAY_MS.unsigned_abs());
 
-/// Months and years have no fixed length, and Spark refuses them too.
+/// Months and years have no fixed length, and Spark rejects them too.
 const UNITS: [(&str, u64); 7] = [
     ("week", 604_800_000_000),
     ("day", 86_400_000_000),

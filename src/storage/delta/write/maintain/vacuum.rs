@@ -28,7 +28,7 @@ use crate::storage::delta::write::{DeltaTable, Operation};
 /// The parameter of a commit that says from which version on no file is deleted.
 pub(super) const OLDEST_VERSION: &str = "oldestCompleteVersion";
 const WEEK_MS: i64 = 7 * DAY_MS;
-/// How many files are deleted between two looks at the log.
+/// How many files are deleted between two checks of the log.
 const BATCH_FILES: usize = 1000;
 
 /// When a file was last in use.
@@ -159,7 +159,8 @@ fn keep_expired(
         retention_ms => now_ms().saturating_sub(retention_ms),
     };
     let untracked_cutoff_ms = cutoff_ms.min(now_ms() - WEEK_MS);
-    // A needed file that is not listed may be here under another path, as after a move of the table.
+    // A needed file that is not listed may be here under another path, as after a move of the
+    // table.
     let name = |id: &Path| id.file_name().map(|name| name.to_ascii_lowercase());
     let needed = uses.iter().filter(|(_, last)| last.time_ms >= cutoff_ms);
     let unlisted: HashSet<_> =
