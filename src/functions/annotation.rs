@@ -1,5 +1,5 @@
-//! Annotations: `swath_annotated(value, 'kind', id)` carries information about an expression for the
-//! binder or an analyzer rule. The optimizer removes it.
+//! Annotations: `swath_annotated(value, 'kind', id)` carries information about an expression for
+//! the binder or an analyzer rule. The optimizer removes it.
 
 use datafusion::arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::{Result, ScalarValue};
@@ -24,8 +24,8 @@ pub(crate) const GUESS: &str = "guess";
 pub(crate) fn parts<'a>(expr: &'a Expr, kind: &str) -> Option<(i64, &'a [Expr])> {
     let Expr::ScalarFunction(call) = expr else { return None };
     match &call.args[..] {
-        [_, Expr::Literal(own, _), Expr::Literal(ScalarValue::Int64(Some(id)), _), ..]
-            if call.name() == NAME && own.try_as_str() == Some(Some(kind)) =>
+        [_, Expr::Literal(found, _), Expr::Literal(ScalarValue::Int64(Some(id)), _), ..]
+            if call.name() == NAME && found.try_as_str() == Some(Some(kind)) =>
         {
             Some((*id, &call.args))
         }

@@ -21,9 +21,9 @@
 //!
 //! 1. For a UDF, put the implementation in the directory of its category. Add a scalar function to
 //!    `SCALARS` and any other kind to [`register`]; the executors of a cluster use the same code.
-//!    A function that only optimizer rules insert goes in [`internal_function`] instead, and its name starts
-//!    with `swath_`. An immutable scalar function may depend only on its arguments and the session
-//!    time zone, because the aggregate cache keeps results that were computed with it.
+//!    A function that only optimizer rules insert goes in [`internal_function`] instead, and its
+//!    name starts with `swath_`. An immutable scalar function may depend only on its arguments and
+//!    the session time zone, because the aggregate cache keeps results that were computed with it.
 //! 2. Add an entry to the `catalog.rs` of the category, with every [`registry::Property`] that
 //!    applies. If the result can be far larger than the arguments, add an estimate to
 //!    [`bounds::estimates`]; a kernel that can run for long checks its [`bounds::Bounds`].
@@ -200,8 +200,9 @@ pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) 
     } else if let ("json_get" | "json_get_array", [document, ..]) = (name, &mut *args) {
         strict::reject_truncated(document, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {
-        let is_index = |own: &DataType| {
-            is_integer_decimal(own) || own.is_integer() && own.primitive_width() != Some(8)
+        let is_index = |data_type: &DataType| {
+            is_integer_decimal(data_type)
+                || data_type.is_integer() && data_type.primitive_width() != Some(8)
         };
         *index = cast_to_bigint_if(std::mem::take(index), schema, is_index);
     }
@@ -210,12 +211,12 @@ pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) 
 /// Looks up an internal function that optimizer rules insert into plans. SQL cannot call it.
 pub(crate) fn internal_function(name: &str) -> Option<ScalarUDF> {
     match name {
-        nested_to_string::SHOWN => Some(nested_to_string::shown()),
-        datetime::LATER => Some(datetime::later()),
+        nested_to_string::DISPLAY => Some(nested_to_string::display_function()),
+        datetime::ADD_ZONED_INTERVAL => Some(datetime::add_zoned_interval()),
         datetime::AT_ROW_ZONE => Some(datetime::at_row_zone()),
         crate::common::units::STRUCT_FIELD => Some(struct_map::field::function()),
         lookup::NAME => Some(lookup::function()),
-        datetime::WITHIN_REACH => Some(datetime::within_reach()),
+        datetime::CLAMP_TO_NANOS => Some(datetime::clamp_to_nanos()),
         shift_right::NAME => Some(shift_right::function()),
         math::decimal_product::NAME => Some(math::decimal_product::function()),
         sum::NARROW_TOTAL => Some(sum::narrow_total()),

@@ -37,7 +37,7 @@ use crate::common::error::{Error, ErrorCode};
 
 const INTERVAL: DataType = DataType::Interval(IntervalUnit::MonthDayNano);
 
-/// Plans operators that DataFusion has not, or has with another meaning.
+/// Plans the operators that DataFusion lacks or defines differently.
 #[derive(Debug)]
 pub(crate) struct OperatorPlanner;
 
@@ -59,7 +59,9 @@ impl ExprPlanner for OperatorPlanner {
             return Ok(PlannerResult::Original(expr));
         }
         if expr.op == BinaryOperator::PGBitwiseShiftLeft {
-            let is_wide = |own: &DataType| *own == DataType::UInt64 || is_integer_decimal(own);
+            let is_wide = |data_type: &DataType| {
+                *data_type == DataType::UInt64 || is_integer_decimal(data_type)
+            };
             let args = [expr.left, expr.right].map(|arg| cast_to_bigint_if(arg, schema, is_wide));
             return Ok(PlannerResult::Planned(super::string::shift_left().call(args.into())));
         }
@@ -69,15 +71,15 @@ impl ExprPlanner for OperatorPlanner {
             return Ok(PlannerResult::Planned(super::math::shift_right::function().call(args)));
         }
         if matches!(expr.op, BinaryOperator::BitwiseAnd | BinaryOperator::BitwiseOr)
-            && [&expr.right, &expr.left]
-                .iter()
-                .all(|side| side.get_type(schema).is_ok_and(|own| is_integer_decimal(&own)))
+            && [&expr.right, &expr.left].iter().all(|side| {
+                side.get_type(schema).is_ok_and(|data_type| is_integer_decimal(&data_type))
+            })
         {
             let [left, right] = [expr.left, expr.right].map(|side| cast(side, DataType::Int64));
             return Ok(PlannerResult::Original(RawBinaryExpr { left, op: expr.op, right }));
         }
         if expr.op == BinaryOperator::DuckIntegerDivide {
-            return whole_quotient(expr, schema).map(PlannerResult::Planned);
+            return plan_integer_division(expr, schema).map(PlannerResult::Planned);
         }
         if matches!(
             expr.op,
@@ -90,7 +92,8 @@ impl ExprPlanner for OperatorPlanner {
         if !is_divided && !is_shifted && expr.op != BinaryOperator::Multiply {
             return Ok(PlannerResult::Original(expr));
         }
-        // The type of a long sum takes long to find, and is wanted for few: its end is short.
+        // The right operand is typed first, because that is cheap and usually decides. In a long
+        // sum, the left operand is a deep tree whose type takes long to compute.
         let Ok(right) = expr.right.get_type(schema) else {
             return Ok(PlannerResult::Original(expr));
         };
@@ -98,12 +101,16 @@ impl ExprPlanner for OperatorPlanner {
             && right == DataType::UInt64
             && expr.left.get_type(schema).is_ok_and(|left| left == DataType::UInt64)
         {
-            // Positions of rows are unsigned, and what lies between two of them is not.
+            // Row numbers are unsigned, but their difference can be negative.
             let signed = |expr| cast(expr, DataType::Decimal128(20, 0));
             let (left, right) = (signed(expr.left), signed(expr.right));
             return Ok(PlannerResult::Planned(binary_expr(left, Operator::Minus, right)));
         }
-        if is_shifted && right != DataType::Date32 && !is_span(&right) && finer(&right).is_none() {
+        if is_shifted
+            && right != DataType::Date32
+            && !is_span(&right)
+            && finer_time_type(&right).is_none()
+        {
             return Ok(PlannerResult::Original(expr));
         }
         let Ok(left) = expr.left.get_type(schema) else {
@@ -111,13 +118,14 @@ impl ExprPlanner for OperatorPlanner {
         };
         if expr.op == BinaryOperator::Minus && left == DataType::Date32 && right == DataType::Date32
         {
-            // As numbers of days: by the bounds of a file DataFusion would compare a duration with a number.
+            // Subtracts day numbers. When pruning by file statistics, DataFusion would otherwise
+            // compare a duration with a number.
             let days = |expr| cast(cast(expr, DataType::Int32), DataType::Int64);
             let (left, right) = (days(expr.left), days(expr.right));
             return Ok(PlannerResult::Planned(binary_expr(left, Operator::Minus, right)));
         }
         if is_shifted {
-            // Of a DATE, DataFusion would drop the hours.
+            // DataFusion would drop the hours of an interval that is added to a DATE.
             let instant = |expr| cast(expr, DataType::Timestamp(TimeUnit::Microsecond, None));
             let mut expr = expr;
             if left == DataType::Date32 && is_span(&right) && has_hours(&expr.right) {
@@ -129,10 +137,10 @@ impl ExprPlanner for OperatorPlanner {
             } else if is_time(&left) && is_span(&right) {
                 expr.right = as_interval(expr.right, &right);
             }
-            // It would also drop what is less than the unit of a time.
+            // It would also drop what is finer than the unit of a time or timestamp.
             let sides = [(&left, &right, &expr.right), (&right, &left, &expr.left)];
             let [left, right] = sides.map(|(time, span, interval)| {
-                let (unit, wide) = finer(time).filter(|_| is_span(span))?;
+                let (unit, wide) = finer_time_type(time).filter(|_| is_span(span))?;
                 (!is_multiple_of(interval, unit, schema)).then_some(wide)
             });
             for (side, wide) in [(&mut expr.left, left), (&mut expr.right, right)] {
@@ -198,9 +206,9 @@ fn plan_list_operator(expr: RawBinaryExpr, schema: &DFSchema) -> PlannerResult<R
 
 /// Gives a decimal factor the width of the other one, and keeps its scale. DataFusion would also
 /// give it the other's scale, so that the product overflows.
-fn widen_factor(factor: Expr, own: &DataType, other: &DataType) -> Expr {
+fn widen_factor(factor: Expr, factor_type: &DataType, other: &DataType) -> Expr {
     use DataType::{Decimal32, Decimal64, Decimal128, Decimal256};
-    match (own, other) {
+    match (factor_type, other) {
         (Decimal32(p, s) | Decimal64(p, s) | Decimal128(p, s), Decimal256(..)) => {
             cast(factor, Decimal256(*p, *s))
         }
@@ -209,11 +217,11 @@ fn widen_factor(factor: Expr, own: &DataType, other: &DataType) -> Expr {
     }
 }
 
-/// `x // y`: of whole numbers their own division, of others the same as `/`, as in DuckDB.
-fn whole_quotient(expr: RawBinaryExpr, schema: &DFSchema) -> Result<Expr> {
+/// Plans `x // y`: integer division for integers, and otherwise the same as `/`, as in DuckDB.
+fn plan_integer_division(expr: RawBinaryExpr, schema: &DFSchema) -> Result<Expr> {
     let (left, right) = (expr.left.get_type(schema)?, expr.right.get_type(schema)?);
     if left.is_integer() && right.is_integer() {
-        // DataFusion takes UBIGINT and a signed type for decimals.
+        // DataFusion would coerce UBIGINT and a signed type to DECIMAL.
         let is_mixed = (left == DataType::UInt64) != (right == DataType::UInt64)
             && (left.is_signed_integer() || right.is_signed_integer());
         let is_positive = |expr: &Expr| matches!(expr, Expr::Literal(ScalarValue::Int64(Some(number)), _) if *number >= 0);
@@ -229,11 +237,11 @@ fn whole_quotient(expr: RawBinaryExpr, schema: &DFSchema) -> Result<Expr> {
         return Ok(binary_expr(expr.left, Operator::Divide, expr.right));
     }
     if is_integral(&left) && is_integral(&right) {
-        // What is left divides without a rest.
-        let rest = binary_expr(expr.left.clone(), Operator::Modulo, expr.right.clone());
-        let even = binary_expr(expr.left, Operator::Minus, rest);
-        let whole = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);
-        return Ok(cast(binary_expr(even, Operator::Divide, expr.right), whole));
+        // Subtracting the remainder makes the division exact.
+        let remainder = binary_expr(expr.left.clone(), Operator::Modulo, expr.right.clone());
+        let multiple = binary_expr(expr.left, Operator::Minus, remainder);
+        let hugeint = DataType::Decimal128(DECIMAL128_MAX_PRECISION, 0);
+        return Ok(cast(binary_expr(multiple, Operator::Divide, expr.right), hugeint));
     }
     Ok(cast(expr.left, DataType::Float64) / cast(expr.right, DataType::Float64))
 }
@@ -251,10 +259,10 @@ pub(crate) fn compares(op: &BinaryOperator) -> bool {
     )
 }
 
-/// The function of a name that this module puts into plans.
+/// Looks up an internal function that this module inserts into plans.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
     match name {
-        DAYS_AND_REST => Some(days_and_rest()),
+        DURATION_TO_INTERVAL => Some(duration_to_interval()),
         SECONDS => Some(seconds_of_interval()),
         MICROSECONDS => Some(microseconds_of_minute()),
         INTERVAL_TIMES => Some(interval_times()),
@@ -262,14 +270,14 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
     }
 }
 
-/// Whether an interval may have parts that are less than days.
+/// Whether an interval may have a time part.
 fn has_hours(interval: &Expr) -> bool {
     !matches!(interval, Expr::Literal(ScalarValue::IntervalMonthDayNano(Some(interval)), _)
         if interval.nanoseconds == 0)
 }
 
-/// The unit of a time that lacks microseconds, and the type that has them.
-fn finer(time: &DataType) -> Option<(TimeUnit, DataType)> {
+/// For a type that is coarser than microseconds, its unit and the type to widen it to.
+fn finer_time_type(time: &DataType) -> Option<(TimeUnit, DataType)> {
     match time {
         DataType::Time32(unit) => Some((*unit, DataType::Time64(TimeUnit::Nanosecond))),
         DataType::Timestamp(unit @ (TimeUnit::Second | TimeUnit::Millisecond), zone) => {
@@ -301,7 +309,8 @@ fn is_multiple_of(interval: &Expr, unit: TimeUnit, schema: &DFSchema) -> bool {
         }
         Expr::ScalarFunction(call) if call.name() == INTERVAL_TIMES => match &call.args[..] {
             [step, Expr::Cast(count)] => {
-                is_multiple(step) && count.expr.get_type(schema).is_ok_and(|own| own.is_integer())
+                is_multiple(step)
+                    && count.expr.get_type(schema).is_ok_and(|data_type| data_type.is_integer())
             }
             _ => false,
         },
@@ -326,7 +335,7 @@ pub(super) fn cast_to_bigint_if(
     needs_cast: fn(&DataType) -> bool,
 ) -> Expr {
     match value.get_type(schema) {
-        Ok(own) if needs_cast(&own) => cast(value, DataType::Int64),
+        Ok(data_type) if needs_cast(&data_type) => cast(value, DataType::Int64),
         _ => value,
     }
 }
@@ -339,7 +348,7 @@ fn is_interval(data_type: &DataType) -> bool {
     matches!(data_type, DataType::Interval(_))
 }
 
-/// An interval, or what lies between two times.
+/// Whether a type is an interval or a duration, which is the difference of two timestamps.
 fn is_span(data_type: &DataType) -> bool {
     is_interval(data_type) || matches!(data_type, DataType::Duration(_))
 }
@@ -348,21 +357,26 @@ fn as_interval(span: Expr, given: &DataType) -> Expr {
     if is_interval(given) { span } else { cast(span, INTERVAL) }
 }
 
-/// What lies between two times as an interval: whole days, and the rest. A cast makes all of it hours.
-pub(crate) fn days_and_rest() -> ScalarUDF {
-    array_udf(DAYS_AND_REST, vec![DataType::Duration(TimeUnit::Nanosecond)], INTERVAL, |arrays| {
-        let spans = arrays[0].as_primitive::<DurationNanosecondType>();
-        let intervals: IntervalMonthDayNanoArray = spans.unary(|nanos| {
-            // No such span has more days than that.
-            let days = (nanos / NANOS_PER_DAY) as i32;
-            IntervalMonthDayNano::new(0, days, nanos % NANOS_PER_DAY)
-        });
-        Ok(Arc::new(intervals))
-    })
+/// Converts a duration to an interval of days and a time. A cast would express all of it in hours.
+pub(crate) fn duration_to_interval() -> ScalarUDF {
+    array_udf(
+        DURATION_TO_INTERVAL,
+        vec![DataType::Duration(TimeUnit::Nanosecond)],
+        INTERVAL,
+        |arrays| {
+            let spans = arrays[0].as_primitive::<DurationNanosecondType>();
+            let intervals: IntervalMonthDayNanoArray = spans.unary(|nanos| {
+                // The days of 64-bit nanoseconds always fit in 32 bits.
+                let days = (nanos / NANOS_PER_DAY) as i32;
+                IntervalMonthDayNano::new(0, days, nanos % NANOS_PER_DAY)
+            });
+            Ok(Arc::new(intervals))
+        },
+    )
 }
 
-/// The name of [`days_and_rest`]; no statement calls it.
-const DAYS_AND_REST: &str = "swath_days_and_rest";
+/// The internal name of [`duration_to_interval`].
+const DURATION_TO_INTERVAL: &str = "swath_days_and_rest";
 
 /// The seconds of an interval: a year has 365.25 days and a month 30, as in PostgreSQL and DuckDB.
 pub(crate) fn seconds_of_interval() -> ScalarUDF {
@@ -378,7 +392,7 @@ pub(crate) fn seconds_of_interval() -> ScalarUDF {
     })
 }
 
-/// The name of [`seconds_of_interval`]; no statement calls it.
+/// The internal name of [`seconds_of_interval`].
 const SECONDS: &str = "swath_seconds_of_interval";
 
 /// The seconds field of an interval with its fraction, in microseconds.
@@ -396,7 +410,8 @@ const MICROSECONDS: &str = "swath_microseconds_of_minute";
 /// The name of the function that multiplies an interval.
 pub(crate) const INTERVAL_TIMES: &str = "interval_times";
 
-/// An interval, so many times. Parts of months become days of 30, parts of days become hours.
+/// Multiplies an interval. Fractions of a month carry into days (30 each), and those of a day into
+/// the time.
 fn interval_times() -> ScalarUDF {
     array_udf(INTERVAL_TIMES, vec![INTERVAL, DataType::Float64], INTERVAL, |arrays| {
         let intervals = arrays[0].as_primitive::<IntervalMonthDayNanoType>();
@@ -405,7 +420,7 @@ fn interval_times() -> ScalarUDF {
             .iter()
             .zip(factors.iter())
             .map(|(interval, factor)| match (interval, factor) {
-                (Some(interval), Some(factor)) => times(interval, factor).map(Some),
+                (Some(interval), Some(factor)) => multiply_interval(interval, factor).map(Some),
                 _ => Ok(None),
             })
             .collect::<Result<_>>()?;
@@ -413,12 +428,12 @@ fn interval_times() -> ScalarUDF {
     })
 }
 
-fn times(interval: IntervalMonthDayNano, factor: f64) -> Result<IntervalMonthDayNano> {
+fn multiply_interval(interval: IntervalMonthDayNano, factor: f64) -> Result<IntervalMonthDayNano> {
     const DAYS_PER_MONTH: f64 = 30.0;
     const NANOS_PER_DAY: f64 = 86_400e9;
     let months = f64::from(interval.months) * factor;
     let days = f64::from(interval.days) * factor + months.fract() * DAYS_PER_MONTH;
-    // What is less than a microsecond is of the arithmetic.
+    // Rounds to microseconds, because finer digits are only floating-point error.
     let nanos = interval.nanoseconds as f64 * factor;
     let nanos = ((nanos + days.fract() * NANOS_PER_DAY) / 1e3).round() * 1e3;
     let is_in = |value: f64, max: f64| value.abs() <= max;
@@ -435,14 +450,14 @@ fn times(interval: IntervalMonthDayNano, factor: f64) -> Result<IntervalMonthDay
 /// The functions of this module.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     let all = [
-        ("len", Meaning::Length),
-        ("length", Meaning::Length),
-        ("ceil", Meaning::Ceil),
-        ("ceiling", Meaning::Ceil),
-        ("floor", Meaning::Floor),
-        ("epoch_ms", Meaning::SinceEpoch(TimeUnit::Millisecond)),
-        ("epoch_us", Meaning::SinceEpoch(TimeUnit::Microsecond)),
-        ("epoch_ns", Meaning::SinceEpoch(TimeUnit::Nanosecond)),
+        ("len", Overload::Length),
+        ("length", Overload::Length),
+        ("ceil", Overload::Ceil),
+        ("ceiling", Overload::Ceil),
+        ("floor", Overload::Floor),
+        ("epoch_ms", Overload::SinceEpoch(TimeUnit::Millisecond)),
+        ("epoch_us", Overload::SinceEpoch(TimeUnit::Microsecond)),
+        ("epoch_ns", Overload::SinceEpoch(TimeUnit::Nanosecond)),
     ];
     all.into_iter().map(|(name, meaning)| {
         let signature = Signature::any(1, Volatility::Immutable);
@@ -451,15 +466,15 @@ pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Meaning {
+enum Overload {
     Length,
     Ceil,
     Floor,
     SinceEpoch(TimeUnit),
 }
 
-/// A decimal with a digit more: the one above 9.5 is 10.
-fn with_digit(given: &DataType) -> DataType {
+/// Widens a decimal by one digit, because `ceil(9.5)` is 10.
+fn widen_by_one_digit(given: &DataType) -> DataType {
     match given {
         DataType::Decimal32(precision, scale)
         | DataType::Decimal64(precision, scale)
@@ -471,35 +486,37 @@ fn with_digit(given: &DataType) -> DataType {
     }
 }
 
-impl Meaning {
-    fn returned(self, given: &DataType) -> DataType {
+impl Overload {
+    fn result_type(self, given: &DataType) -> DataType {
         match self {
-            Meaning::Ceil | Meaning::Floor if given.is_integer() => given.clone(),
-            Meaning::Ceil => ceil().return_type(&[with_digit(given)]).unwrap_or(DataType::Float64),
-            Meaning::Floor => {
-                floor().return_type(&[with_digit(given)]).unwrap_or(DataType::Float64)
+            Overload::Ceil | Overload::Floor if given.is_integer() => given.clone(),
+            Overload::Ceil => {
+                ceil().return_type(&[widen_by_one_digit(given)]).unwrap_or(DataType::Float64)
             }
-            Meaning::SinceEpoch(TimeUnit::Nanosecond) if is_integral(given) => {
+            Overload::Floor => {
+                floor().return_type(&[widen_by_one_digit(given)]).unwrap_or(DataType::Float64)
+            }
+            Overload::SinceEpoch(TimeUnit::Nanosecond) if is_integral(given) => {
                 DataType::Timestamp(TimeUnit::Nanosecond, None)
             }
-            Meaning::SinceEpoch(_) if is_integral(given) => {
+            Overload::SinceEpoch(_) if is_integral(given) => {
                 DataType::Timestamp(TimeUnit::Microsecond, None)
             }
             _ => DataType::Int64,
         }
     }
 
-    fn written(self, arg: Expr, given: &DataType) -> Expr {
+    fn rewrite(self, arg: Expr, given: &DataType) -> Expr {
         let value = match self {
-            Meaning::Length if given.is_list() => {
+            Overload::Length if given.is_list() => {
                 super::list::length::array_length().call(vec![arg])
             }
-            Meaning::Length if given.is_null() => lit(ScalarValue::Int64(None)),
-            Meaning::Length => character_length().call(vec![arg]),
-            Meaning::Ceil | Meaning::Floor if given.is_integer() => return arg,
-            Meaning::Ceil => return ceil().call(vec![cast(arg, with_digit(given))]),
-            Meaning::Floor => return floor().call(vec![cast(arg, with_digit(given))]),
-            Meaning::SinceEpoch(unit) if is_span(given) || is_time(given) => {
+            Overload::Length if given.is_null() => lit(ScalarValue::Int64(None)),
+            Overload::Length => character_length().call(vec![arg]),
+            Overload::Ceil | Overload::Floor if given.is_integer() => return arg,
+            Overload::Ceil => return ceil().call(vec![cast(arg, widen_by_one_digit(given))]),
+            Overload::Floor => return floor().call(vec![cast(arg, widen_by_one_digit(given))]),
+            Overload::SinceEpoch(unit) if is_span(given) || is_time(given) => {
                 let nanos = match is_time(given) {
                     true => cast(arg, DataType::Time64(TimeUnit::Nanosecond)),
                     // The key of an interval is its length.
@@ -513,20 +530,20 @@ impl Meaning {
                 };
                 cast(nanos, DataType::Int64) / lit(nanos_per_unit)
             }
-            Meaning::SinceEpoch(unit) => {
+            Overload::SinceEpoch(unit) => {
                 let arg = if is_integral(given) { cast(arg, DataType::Int64) } else { arg };
                 cast(arg, DataType::Timestamp(unit, None))
             }
         };
-        cast(value, self.returned(given))
+        cast(value, self.result_type(given))
     }
 }
 
-/// A function that is written in others when the type of its argument is known.
+/// A function that is rewritten to other expressions once the type of its argument is known.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct OverloadedFunction {
     name: &'static str,
-    meaning: Meaning,
+    meaning: Overload,
     signature: Signature,
 }
 
@@ -542,17 +559,17 @@ impl ScalarUDFImpl for OverloadedFunction {
     fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
         let given = &arguments[0];
         let is_known = match self.meaning {
-            Meaning::Length => given.is_list() || given.is_null() || given.is_string(),
-            Meaning::Ceil | Meaning::Floor => given.is_numeric() || given.is_null(),
-            Meaning::SinceEpoch(_) => given.is_temporal() || is_integral(given) || given.is_null(),
+            Overload::Length => given.is_list() || given.is_null() || given.is_string(),
+            Overload::Ceil | Overload::Floor => given.is_numeric() || given.is_null(),
+            Overload::SinceEpoch(_) => given.is_temporal() || is_integral(given) || given.is_null(),
         };
         if is_known {
-            return Ok(self.meaning.returned(given));
+            return Ok(self.meaning.result_type(given));
         }
         let (expected, hint) = match self.meaning {
-            Meaning::Length => ("a string or a list", "add a cast: x::VARCHAR"),
-            Meaning::Ceil | Meaning::Floor => ("a number", "add a cast: x::DOUBLE"),
-            Meaning::SinceEpoch(_) => ("a timestamp or an integer", "add a cast: x::TIMESTAMP"),
+            Overload::Length => ("a string or a list", "add a cast: x::VARCHAR"),
+            Overload::Ceil | Overload::Floor => ("a number", "add a cast: x::DOUBLE"),
+            Overload::SinceEpoch(_) => ("a timestamp or an integer", "add a cast: x::TIMESTAMP"),
         };
         Err(wrong_argument_type(self.name, expected, given).hint(hint).into())
     }
@@ -560,7 +577,7 @@ impl ScalarUDFImpl for OverloadedFunction {
     fn simplify(&self, mut args: Vec<Expr>, info: &SimplifyContext) -> Result<ExprSimplifyResult> {
         let Some(arg) = args.pop() else { return Ok(ExprSimplifyResult::Original(args)) };
         let given = info.get_data_type(&arg)?;
-        Ok(ExprSimplifyResult::Simplified(self.meaning.written(arg, &given)))
+        Ok(ExprSimplifyResult::Simplified(self.meaning.rewrite(arg, &given)))
     }
 
     fn invoke_with_args(&self, _: ScalarFunctionArgs) -> Result<ColumnarValue> {
@@ -573,9 +590,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn intervals_keep_what_they_are_made_of() {
+    fn fractions_of_intervals_carry_into_smaller_units() {
         let check = |(months, days, nanos), factor, expected: Option<(i32, i32, i64)>| {
-            let found = times(IntervalMonthDayNano::new(months, days, nanos), factor).ok();
+            let found =
+                multiply_interval(IntervalMonthDayNano::new(months, days, nanos), factor).ok();
             let expected = expected
                 .map(|(months, days, nanos)| IntervalMonthDayNano::new(months, days, nanos));
             assert_eq!(found, expected, "{months} {days} {nanos} * {factor}");

@@ -75,7 +75,8 @@ pub(crate) enum Property {
     ListsArguments,
     /// Returns a list of items from several lists.
     CombinesLists,
-    /// Its result depends on the sort order of the items of a list, or of the keys that it collects.
+    /// Its result depends on the sort order of the items of a list, or of the keys that it
+    /// collects.
     SortsItems,
     /// Builds a list or a struct from its arguments.
     Constructor,
@@ -100,8 +101,8 @@ pub(crate) enum Property {
     /// An internal function that only checks or normalizes its argument; EXPLAIN shows the argument
     /// alone.
     HiddenInExplain,
-    /// A program's function or a macro of this name takes precedence. Every new function needs this,
-    /// because a program written for an earlier release may use its name.
+    /// A program's function or a macro of this name takes precedence. Every new function needs
+    /// this, because a program written for an earlier release may use its name.
     Replaceable,
 }
 
@@ -205,7 +206,7 @@ fn find_entry(name: &str) -> Option<&'static Entry> {
 pub(super) fn is_in_catalog(name: &str, catalogs: &[&[Entry]]) -> bool {
     // Addresses cannot be compared: each codegen unit may have its own copy of the entries.
     find_entry(written_name(name)).is_some_and(|entry| {
-        catalogs.iter().copied().flatten().any(|own| own.syntax == entry.syntax)
+        catalogs.iter().copied().flatten().any(|candidate| candidate.syntax == entry.syntax)
     })
 }
 
@@ -219,8 +220,8 @@ pub(crate) fn has_property(name: &str, property: Property) -> bool {
     find_entry(written_name(name)).is_some_and(|entry| entry.properties.contains(&property))
 }
 
-/// The name of the function that a general window function or a keyed function implements. Any other
-/// name is unchanged.
+/// The name of the function that a general window function or a keyed function implements. Any
+/// other name is unchanged.
 pub(crate) fn written_name(name: &str) -> &str {
     let prefixes = [window::general::PREFIX, super::comparison::keyed::PREFIX];
     prefixes.iter().find_map(|prefix| name.strip_prefix(*prefix)).unwrap_or(name)
@@ -344,7 +345,7 @@ mod tests {
         for entry in entries() {
             for name in entry.macros.iter().copied().map(macro_name) {
                 let is_helper = name.starts_with(&format!("{}_", entry.name()));
-                let is_own = entry.names().any(|own| own == name);
+                let is_own = entry.names().any(|candidate| candidate == name);
                 assert!(is_own || is_helper, "{name} is defined in the entry of {}", entry.name());
             }
         }

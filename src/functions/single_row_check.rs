@@ -10,7 +10,7 @@ use datafusion::logical_expr::{
 
 use crate::common::error::{Error, ErrorCode};
 
-/// The name of the function; no statement calls it.
+/// The internal name of the function.
 pub(crate) const ONLY_VALUE: &str = "swath_only_value";
 
 /// The function.

@@ -12,9 +12,11 @@ use datafusion::arrow::datatypes::{DataType, UInt64Type};
 use datafusion::common::{Result, ScalarValue};
 use datafusion::logical_expr::{Accumulator, EmitTo, GroupsAccumulator};
 
-use super::sum::{DistinctTotal, GroupTotals, Total, for_each_value, of_distinct, state_type};
+use super::sum::{
+    DistinctTotal, GroupTotals, Total, distinct_accumulator, for_each_value, state_type,
+};
 
-/// Whether means of a type are of this kind.
+/// Whether this module computes the mean of a type.
 pub(crate) fn is_exact(data_type: &DataType) -> bool {
     matches!(
         data_type,
@@ -25,14 +27,14 @@ pub(crate) fn is_exact(data_type: &DataType) -> bool {
     )
 }
 
-/// The mean of all rows, or of those of a window that moves on.
+/// The accumulator for all rows, or for a sliding frame.
 pub(crate) fn accumulator(given: &DataType) -> Box<dyn Accumulator> {
     Box::new(AvgAccumulator { total: Total::new(given.clone()), given: given.clone() })
 }
 
 /// The mean of distinct values.
 pub(crate) fn distinct(given: &DataType) -> Box<dyn Accumulator> {
-    of_distinct(given.clone(), Box::new(DistinctTotal::new(given.clone())), accumulator)
+    distinct_accumulator(given.clone(), Box::new(DistinctTotal::new(given.clone())), accumulator)
 }
 
 /// The mean of the rows of each group.
@@ -41,7 +43,7 @@ pub(crate) fn groups_accumulator(given: &DataType) -> Box<dyn GroupsAccumulator>
     Box::new(AvgGroupsAccumulator { totals, counts: Vec::new(), given: given.clone() })
 }
 
-/// Totals and how many values each is of as means; of no value it is NULL.
+/// Computes the means from pairs of a total and a count. A count of zero gives NULL.
 pub(crate) fn means(
     given: &DataType,
     totals: impl Iterator<Item = (i128, u64)>,
@@ -49,7 +51,7 @@ pub(crate) fn means(
     let totals = totals.map(|(sum, count)| (count > 0).then_some((sum, count)));
     match given {
         DataType::Timestamp(..) | DataType::Time64(_) | DataType::Duration(_) => {
-            // The nearest of its units.
+            // Rounds to the nearest unit of the type.
             let nearest = |(sum, count): (i128, u64)| {
                 (2 * sum + i128::from(count)).div_euclid(2 * i128::from(count)) as i64
             };
@@ -116,7 +118,7 @@ struct AvgGroupsAccumulator {
 
 impl AvgGroupsAccumulator {
     fn resize(&mut self, group_count: usize) {
-        // Which groups have a value is told by their counts.
+        // The counts already show which groups have a value.
         self.totals.resize(group_count, true);
         self.counts.resize(group_count, 0);
     }

@@ -1,5 +1,6 @@
 //! `avg` of intervals. Months, days and nanoseconds are each added in 128 bits, which cannot
-//! overflow. As in a division, the remainder of the months becomes days, and that of the days a time.
+//! overflow. As in a division, the remainder of the months becomes days, and that of the days a
+//! time.
 
 use std::sync::Arc;
 

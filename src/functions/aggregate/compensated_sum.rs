@@ -32,20 +32,20 @@ use crate::functions::errors::wrong_argument_type;
 
 /// `avg`, also called `mean`, under the name of the one it replaces.
 pub(crate) fn avg() -> AggregateUDF {
-    // `with_aliases` would hide what windows ask for.
+    // The wrapper that `with_aliases` creates would hide the methods that windows call.
     let signature = Signature::user_defined(Volatility::Immutable);
     let aliases = vec!["mean".to_string()];
     AggregateUDF::new_from_impl(CompensatedAvg { inner: Avg::new(), aliases, signature })
 }
 
-/// What becomes of a total.
+/// What is computed from a total.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Statistic {
     Sum,
     Mean,
 }
 
-/// The parts of a state: the total, what was rounded away, and how many values there were.
+/// The fields of a state: the total, its rounding error, and the count.
 pub(crate) fn state_fields(name: &str) -> Vec<FieldRef> {
     let name = |part| format_state_name(name, part);
     vec![
@@ -62,8 +62,8 @@ struct CompensatedAvg {
     signature: Signature,
 }
 
-/// Whether an aggregate is over DOUBLE, and each value counts.
-fn is_ours(args: &AccumulatorArgs) -> bool {
+/// Whether a call is over DOUBLE and not DISTINCT.
+fn is_compensated(args: &AccumulatorArgs) -> bool {
     !args.is_distinct
         && *args.return_field.data_type() == DataType::Float64
         && args.expr_fields.first().is_some_and(|field| *field.data_type() == DataType::Float64)
@@ -95,7 +95,7 @@ impl AggregateUDFImpl for CompensatedAvg {
                 Ok(vec![DataType::Time64(TimeUnit::Microsecond)])
             }
             [DataType::Interval(_)] => Ok(vec![DataType::Interval(IntervalUnit::MonthDayNano)]),
-            // Of conditions it is the share that holds.
+            // The mean of booleans is the fraction that is true.
             [DataType::Boolean | DataType::Null] => Ok(vec![DataType::Float64]),
             [data_type] if data_type.is_numeric() => Ok(vec![DataType::Float64]),
             [data_type] => {
@@ -118,7 +118,7 @@ impl AggregateUDFImpl for CompensatedAvg {
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
         match arg_types {
             [time] if time.is_temporal() => Ok(time.clone()),
-            // A decimal would be cut four digits behind the last one of its values.
+            // DataFusion would truncate the mean to four more decimal places than its input has.
             [data_type] if avg::is_exact(data_type) => Ok(DataType::Float64),
             _ => self.inner.return_type(arg_types),
         }
@@ -131,13 +131,13 @@ impl AggregateUDFImpl for CompensatedAvg {
             (true, false) => Ok(avg::accumulator(given)),
             (_, false) if matches!(given, DataType::Interval(_)) => Ok(avg_interval::accumulator()),
             (_, true) if matches!(given, DataType::Interval(_)) => {
-                Ok(sum::of_distinct(given.clone(), sum_udaf().accumulator(args)?, |_| {
+                Ok(sum::distinct_accumulator(given.clone(), sum_udaf().accumulator(args)?, |_| {
                     avg_interval::accumulator()
                 }))
             }
-            _ if is_ours(&args) => Ok(accumulator(Statistic::Mean)),
+            _ if is_compensated(&args) => Ok(accumulator(Statistic::Mean)),
             (_, true) if *given == DataType::Float64 => {
-                Ok(sum::of_distinct(given.clone(), self.inner.accumulator(args)?, |_| {
+                Ok(sum::distinct_accumulator(given.clone(), self.inner.accumulator(args)?, |_| {
                     accumulator(Statistic::Mean)
                 }))
             }
@@ -146,7 +146,7 @@ impl AggregateUDFImpl for CompensatedAvg {
     }
 
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        if is_ours(&args) {
+        if is_compensated(&args) {
             Ok(sliding_accumulator(Statistic::Mean))
         } else {
             self.accumulator(args)
@@ -182,7 +182,7 @@ impl AggregateUDFImpl for CompensatedAvg {
         if avg::is_exact(given) {
             return Ok(avg::groups_accumulator(given));
         }
-        if is_ours(&args) {
+        if is_compensated(&args) {
             Ok(groups_accumulator(Statistic::Mean))
         } else {
             self.inner.create_groups_accumulator(args)
@@ -194,22 +194,22 @@ impl AggregateUDFImpl for CompensatedAvg {
     }
 }
 
-/// Adds up all rows.
+/// The accumulator for all rows.
 pub(crate) fn accumulator(statistic: Statistic) -> Box<dyn Accumulator> {
     Box::new(CompensatedAccumulator { statistic, total: Total::default() })
 }
 
-/// Adds up the rows of a window that moves on.
+/// The accumulator for a sliding frame.
 pub(crate) fn sliding_accumulator(statistic: Statistic) -> Box<dyn Accumulator> {
     Box::new(SlidingAccumulator { statistic, queue: SlidingQueue::default() })
 }
 
-/// Adds up the rows of each group.
+/// The grouped accumulator.
 pub(crate) fn groups_accumulator(statistic: Statistic) -> Box<dyn GroupsAccumulator> {
     Box::new(CompensatedGroupsAccumulator { statistic, totals: Vec::new() })
 }
 
-/// A sum, and what its additions have rounded away.
+/// A sum, and the accumulated rounding error of its additions.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Sum {
     pub(crate) total: f64,
@@ -231,7 +231,7 @@ impl Sum {
         self.rest += other.rest;
     }
 
-    /// The same with as much of it in the total as fits there.
+    /// Renormalizes the sum, by moving as much of the error into the total as fits.
     pub(crate) fn rounded(self) -> Sum {
         let mut sum = Sum { total: self.total, rest: 0.0 };
         if self.total.is_finite() {
@@ -242,7 +242,7 @@ impl Sum {
 
     #[inline]
     pub(crate) fn value(self) -> f64 {
-        // Past the largest DOUBLE, and with NaN, there is no rest.
+        // The error term is meaningless if the total is infinite or NaN.
         match self.total {
             total if total.is_finite() => total + self.rest,
             total if total.is_nan() => f64::NAN,
@@ -281,7 +281,7 @@ impl Total {
     }
 }
 
-/// Calls `take` with each valid value that the filter lets through and its row.
+/// Calls `take` with the row and the value of each non-NULL value that passes the filter.
 #[inline]
 pub(crate) fn for_each(
     values: &Float64Array,
@@ -509,7 +509,7 @@ mod tests {
 
     #[test]
     fn the_order_and_the_parts_do_not_matter() {
-        // Numbers of very different sizes, from a generator that everyone can repeat.
+        // Pseudorandom numbers of very different magnitudes, from a fixed seed.
         let mut state = 1_u64;
         let mut values: Vec<f64> = (0..10_000)
             .map(|_| {

@@ -21,16 +21,15 @@ use datafusion_functions_aggregate_common::tdigest::{Centroid, TDigest};
 
 use crate::functions::string::slice::spark;
 
-/// Bars.
 const BAR_COUNT: usize = 12;
-/// Different values that are counted one by one.
+/// The most distinct values that are counted exactly.
 const COUNTED_MAX: usize = 1000;
-/// Centroids of a digest.
+/// The maximum number of centroids in a t-digest.
 const DIGEST_LEN: usize = 100;
 /// The length that marks a state whose centroids are values with their counts.
 const IS_COUNTED: usize = 0;
-/// Halvings of an interval until a share is found well enough for a bar.
-const HALVINGS: usize = 20;
+/// Bisection steps to find the fraction below a value precisely enough for a bar.
+const BISECTION_STEPS: usize = 20;
 
 /// `distribution(x)`.
 pub(crate) fn distribution() -> AggregateUDF {
@@ -72,10 +71,10 @@ impl AggregateUDFImpl for Distribution {
     }
 }
 
-/// What is known of the values.
+/// The summary of the values so far.
 #[derive(Debug)]
 enum Values {
-    /// By their bits.
+    /// The count of each distinct value, by its bits.
     Counted(HashMap<u64, f64>),
     Digest(TDigest),
 }
@@ -108,7 +107,7 @@ impl Values {
     }
 }
 
-/// A digest of counted values.
+/// Builds a t-digest from exact counts.
 fn digest(counts: &HashMap<u64, f64>, max_size: usize) -> Result<TDigest> {
     let mut sorted: Vec<(f64, f64)> =
         counts.iter().map(|(bits, count)| (f64::from_bits(*bits), *count)).collect();
@@ -162,8 +161,8 @@ impl Accumulator for Values {
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
         Ok(ScalarValue::Utf8(match self {
-            Values::Counted(counts) => (!counts.is_empty()).then(|| counted(counts)),
-            Values::Digest(digest) => Some(drawn(digest)),
+            Values::Counted(counts) => (!counts.is_empty()).then(|| draw_counts(counts)),
+            Values::Digest(digest) => Some(draw_digest(digest)),
         }))
     }
 
@@ -176,8 +175,8 @@ impl Accumulator for Values {
     }
 }
 
-/// The bars of values that were counted.
-fn counted(counts: &HashMap<u64, f64>) -> String {
+/// Draws the histogram from exact counts.
+fn draw_counts(counts: &HashMap<u64, f64>) -> String {
     let pairs = || counts.iter().map(|(bits, count)| (f64::from_bits(*bits), *count));
     let low = pairs().map(|pair| pair.0).fold(f64::INFINITY, f64::min);
     let high = pairs().map(|pair| pair.0).fold(f64::NEG_INFINITY, f64::max);
@@ -199,15 +198,15 @@ fn bars(shares: &[f64]) -> String {
     spark(&zero.chain(shares).collect::<Vec<_>>()).chars().skip(1).collect()
 }
 
-/// The share of the values in each of some ranges of equal width.
-fn drawn(digest: &TDigest) -> String {
+/// Draws the histogram from a t-digest, by estimating the fraction of the values in each bin.
+fn draw_digest(digest: &TDigest) -> String {
     let (low, high) = (digest.min(), digest.max());
     if low >= high {
         return bars(&[1.0]);
     }
     let share_below = |value: f64| {
         let (mut from, mut to) = (0.0, 1.0);
-        for _ in 0..HALVINGS {
+        for _ in 0..BISECTION_STEPS {
             let middle = (from + to) / 2.0;
             if digest.estimate_quantile(middle) < value { from = middle } else { to = middle }
         }
@@ -229,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bars_are_as_high_as_there_are_values() {
+    fn bar_heights_follow_the_counts() {
         let shown = |values: Vec<f64>| {
             let mut all = Values::Counted(HashMap::new());
             let mut part = Values::Counted(HashMap::new());

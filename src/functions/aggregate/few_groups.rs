@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn totals_are_exact_or_refused() {
+    fn totals_are_exact_or_declined() {
         let groups: Vec<usize> = (0..2_001).map(|row| row % 3).collect();
         let sums_of = |value: i128| sums(&[value; 2_001], &groups, None, 3).map(Vec::from_iter);
         assert_eq!(sums_of(-7), Some(vec![-7 * 667; 3]));

@@ -1,8 +1,8 @@
 //! Skewness and kurtosis, from the sums of the first four powers.
 //!
 //! As in [`super::statistical`], the powers are those of the offsets from the first value, and the
-//! sums keep their rounding errors. So large values that differ by little lose no digits, and states
-//! can be merged in any order.
+//! sums keep their rounding errors. So large values that differ by little lose no digits, and
+//! states can be merged in any order.
 
 use super::compensated_sum::Sum;
 use super::moment_runs::{Run, add_terms};
@@ -66,7 +66,7 @@ impl Sums for PowerSums {
     ];
 
     #[inline]
-    fn add<const WHOLE: bool>(&mut self, value: f64, _x: f64) {
+    fn add<const EXACT: bool>(&mut self, value: f64, _x: f64) {
         if self.count == 0 && value.is_finite() {
             self.origin = value;
         }
@@ -111,7 +111,7 @@ impl Sums for PowerSums {
         parts
     }
 
-    fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
+    fn from_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
         let sum = |index: usize| Sum { total: parts[2 * index], rest: parts[2 * index + 1] };
         PowerSums { count, origin: parts[8], powers: std::array::from_fn(sum) }
     }

@@ -33,8 +33,8 @@ struct MinMax<F> {
     is_max: bool,
 }
 
-/// The accumulator of a floating-point type: what begins, and what takes its place.
-macro_rules! of_floats {
+/// Creates the grouped accumulator for a floating-point type.
+macro_rules! float_accumulator {
     ($type:ty, $native:ty, $data_type:expr, $is_max:expr) => {{
         if $is_max {
             let take = |greatest: &mut $native, value: $native| {
@@ -75,7 +75,7 @@ impl<F: AggregateUDFImpl + PartialEq + Eq + std::hash::Hash + 'static> Aggregate
         fn documentation(&self) -> Option<&Documentation>;
     }
 
-    /// DataFusion's for structs (55) ends with an index out of bounds, as for `max((x, y))` by groups.
+    /// In DataFusion 55, the one for structs indexes out of bounds, as in a grouped `max((x, y))`.
     fn groups_accumulator_supported(&self, args: AccumulatorArgs) -> bool {
         !matches!(args.return_field.data_type(), DataType::Struct(_))
             && self.inner.groups_accumulator_supported(args)
@@ -86,8 +86,12 @@ impl<F: AggregateUDFImpl + PartialEq + Eq + std::hash::Hash + 'static> Aggregate
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
         match args.return_field.data_type() {
-            DataType::Float64 => of_floats!(Float64Type, f64, &DataType::Float64, self.is_max),
-            DataType::Float32 => of_floats!(Float32Type, f32, &DataType::Float32, self.is_max),
+            DataType::Float64 => {
+                float_accumulator!(Float64Type, f64, &DataType::Float64, self.is_max)
+            }
+            DataType::Float32 => {
+                float_accumulator!(Float32Type, f32, &DataType::Float32, self.is_max)
+            }
             DataType::Utf8View => Ok(Box::new(StringExtremes::new(self.is_max))),
             _ => self.inner.create_groups_accumulator(args),
         }

@@ -48,7 +48,7 @@ fn counted(statistic: Statistic) -> AggregateUDF {
     AggregateUDF::new_from_impl(FrequencyAggregate { statistic, signature })
 }
 
-/// What becomes of the counts.
+/// What is computed from the counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Statistic {
     Mode,

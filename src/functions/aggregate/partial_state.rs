@@ -253,7 +253,8 @@ impl std::fmt::Debug for MergeAll {
 }
 
 impl MergeAll {
-    /// The accumulator. Its group must exist even without input, so it gets a row that is filtered out.
+    /// The accumulator. Its group must exist even without input, so it gets a row that is filtered
+    /// out.
     fn grouped(&mut self) -> Result<&mut dyn GroupsAccumulator> {
         let inner = self.inner.get_mut();
         if std::mem::take(&mut self.is_empty) {

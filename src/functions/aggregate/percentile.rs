@@ -32,14 +32,14 @@ struct Percentile {
     inner: PercentileCont,
 }
 
-/// The part of the values that lies below, if it is for us to find.
-pub(crate) fn part_of(args: &AccumulatorArgs) -> Option<f64> {
+/// The fraction of the quantile in ascending order, or `None` if the call is left to DataFusion.
+pub(crate) fn fraction_of(args: &AccumulatorArgs) -> Option<f64> {
     let is_double = *args.expr_fields.first()?.data_type() == DataType::Float64;
     let literal = args.exprs.get(1)?.downcast_ref::<Literal>()?;
-    let ScalarValue::Float64(Some(part)) = literal.value() else { return None };
-    let is_ours = is_double && !args.is_distinct && (0.0..=1.0).contains(part);
+    let ScalarValue::Float64(Some(fraction)) = literal.value() else { return None };
+    let is_supported = is_double && !args.is_distinct && (0.0..=1.0).contains(fraction);
     let descends = args.order_bys.first().is_some_and(|key| key.options.descending);
-    is_ours.then_some(if descends { 1.0 - part } else { *part })
+    is_supported.then_some(if descends { 1.0 - fraction } else { *fraction })
 }
 
 impl AggregateUDFImpl for Percentile {
@@ -53,8 +53,8 @@ impl AggregateUDFImpl for Percentile {
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        match part_of(&args) {
-            Some(part) => Ok(accumulator(part)),
+        match fraction_of(&args) {
+            Some(fraction) => Ok(accumulator(fraction)),
             None => self.inner.accumulator(args),
         }
     }
@@ -63,10 +63,10 @@ impl AggregateUDFImpl for Percentile {
         &self,
         args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
-        match part_of(&args) {
-            Some(part) => Ok(ValueLists::<Float64Type>::boxed(
+        match fraction_of(&args) {
+            Some(fraction) => Ok(ValueLists::<Float64Type>::boxed(
                 &DataType::Float64,
-                move |values: &mut [f64]| percentile(values, part),
+                move |values: &mut [f64]| percentile(values, fraction),
             )),
             None => self.inner.create_groups_accumulator(args),
         }
@@ -77,12 +77,12 @@ impl AggregateUDFImpl for Percentile {
     }
 }
 
-/// The value below which a part of the values lies, between two of them if need be.
-pub(crate) fn percentile(values: &mut [f64], part: f64) -> Option<f64> {
-    let place = part * values.len().checked_sub(1)? as f64;
-    let below = place.floor() as usize;
+/// The quantile at a fraction, interpolated linearly between the two nearest values.
+pub(crate) fn percentile(values: &mut [f64], fraction: f64) -> Option<f64> {
+    let position = fraction * values.len().checked_sub(1)? as f64;
+    let below = position.floor() as usize;
     let (_, low, above) = values.select_nth_unstable_by(below, f64::total_cmp);
-    let (low, weight) = (*low, place - below as f64);
+    let (low, weight) = (*low, position - below as f64);
     if weight == 0.0 {
         return Some(low);
     }
@@ -90,8 +90,8 @@ pub(crate) fn percentile(values: &mut [f64], part: f64) -> Option<f64> {
 }
 
 /// An accumulator for one quantile of DOUBLE values.
-pub(super) fn accumulator(part: f64) -> Box<dyn Accumulator> {
-    Box::new(PercentileAccumulator { part, values: VecDeque::new() })
+pub(super) fn accumulator(fraction: f64) -> Box<dyn Accumulator> {
+    Box::new(PercentileAccumulator { fraction, values: VecDeque::new() })
 }
 
 fn single_list(values: Vec<f64>) -> ListArray {
@@ -100,10 +100,10 @@ fn single_list(values: Vec<f64>) -> ListArray {
     ListArray::new(field, offsets, Arc::new(Float64Array::from(values)), None)
 }
 
-/// The values of one group; those of a window that moves leave in the order in which they came.
+/// The values of one group, in arrival order so that a sliding frame can retract the oldest.
 #[derive(Debug)]
 struct PercentileAccumulator {
-    part: f64,
+    fraction: f64,
     values: VecDeque<f64>,
 }
 
@@ -115,7 +115,7 @@ impl Accumulator for PercentileAccumulator {
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
         let mut values: Vec<f64> = self.values.iter().copied().collect();
-        Ok(ScalarValue::Float64(percentile(&mut values, self.part)))
+        Ok(ScalarValue::Float64(percentile(&mut values, self.fraction)))
     }
 
     fn size(&self) -> usize {
@@ -149,8 +149,12 @@ mod tests {
 
     #[test]
     fn values_are_interpolated_as_doubles() {
-        let check = |values: &[f64], part, expected| {
-            assert_eq!(percentile(&mut values.to_vec(), part), expected, "{values:?} {part}");
+        let check = |values: &[f64], fraction, expected| {
+            assert_eq!(
+                percentile(&mut values.to_vec(), fraction),
+                expected,
+                "{values:?} {fraction}"
+            );
         };
         check(&[40.0, 10.0, 30.0, 20.0], 0.3, Some(19.0));
         check(&[1e12, 0.0], 0.123456789, Some(123_456_789_000.0));

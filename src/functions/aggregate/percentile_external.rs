@@ -20,25 +20,26 @@ use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, Sign
 use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
 use parking_lot::Mutex;
 
-use super::percentile::{part_of, percentile};
+use super::percentile::{fraction_of, percentile};
 
-/// So much of a group's values waits in memory.
-const WAITING_LEN_MAX_BYTES: usize = 1 << 20;
+/// The values of a group are buffered in memory up to this size.
+const BUFFER_LEN_MAX_BYTES: usize = 1 << 20;
 
-/// The same call with its values on disk if it is of one of these functions; only for aggregates in one phase.
+/// Replaces a call of `median` or `percentile_cont` by one that spills its values, and returns any
+/// other call unchanged. Only for single-phase aggregates.
 ///
 /// # Errors
-/// Those of making the call.
-pub(crate) fn instead_of(
+/// When the new call cannot be built.
+pub(crate) fn with_spilling(
     call: &Arc<AggregateFunctionExpr>,
     input: &SchemaRef,
     disk: &Arc<DiskManager>,
 ) -> Result<Arc<AggregateFunctionExpr>> {
-    let is_one = ["median", "percentile_cont"].contains(&call.fun().name());
+    let is_quantile = ["median", "percentile_cont"].contains(&call.fun().name());
     // The byte order of an interval is not the order of its length.
     let data_type = call.field().data_type().clone();
     let sorts_by_bytes = data_type.is_primitive() && !matches!(data_type, DataType::Interval(_));
-    if !is_one || call.is_distinct() || !sorts_by_bytes {
+    if !is_quantile || call.is_distinct() || !sorts_by_bytes {
         return Ok(Arc::clone(call));
     }
     let function = DiskPercentile { inner: call.fun().clone(), disk: Arc::clone(disk) };
@@ -76,36 +77,36 @@ impl AggregateUDFImpl for DiskPercentile {
     }
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        let (part, data_type) = (part_of(&args), args.expr_fields[0].data_type().clone());
+        let (fraction, data_type) = (fraction_of(&args), args.expr_fields[0].data_type().clone());
         let inner = self.inner.accumulator(args)?;
-        if part.is_none() && self.name() != "median" {
+        if fraction.is_none() && self.name() != "median" {
             return Ok(inner);
         }
         Ok(Box::new(SpillingAccumulator {
             inner,
-            part,
+            fraction,
             converter: RowConverter::new(vec![SortField::new(data_type)])?,
             disk: Arc::clone(&self.disk),
             file: None,
-            waiting: Vec::new(),
+            buffer: Vec::new(),
             value_len_bytes: 1,
             count: 0,
         }))
     }
 }
 
-/// A file, and what adds to it; accumulators must be such that threads could share them.
-type Written = (Arc<dyn SpillFile>, Mutex<Box<dyn SpillWriter>>);
+/// A spill file and its writer. The mutex only makes the accumulator `Sync`.
+type OpenSpillFile = (Arc<dyn SpillFile>, Mutex<Box<dyn SpillWriter>>);
 
 /// The values of one group.
 struct SpillingAccumulator {
     inner: Box<dyn Accumulator>,
-    /// None for the median.
-    part: Option<f64>,
+    /// `None` for the median.
+    fraction: Option<f64>,
     converter: RowConverter,
     disk: Arc<DiskManager>,
-    file: Option<Written>,
-    waiting: Vec<u8>,
+    file: Option<OpenSpillFile>,
+    buffer: Vec<u8>,
     value_len_bytes: usize,
     count: u64,
 }
@@ -123,7 +124,7 @@ impl SpillingAccumulator {
         Ok(self.converter.convert_rows(rows)?)
     }
 
-    /// The bytes of the values below which so many lie.
+    /// Finds the encoded values with these two ranks.
     fn select(&self, file: &dyn SpillFile, mut ranks: [u64; 2]) -> Result<Vec<u8>> {
         let Some(path) = file.path() else {
             return internal_err!("the spill file of a percentile has no path");
@@ -132,7 +133,7 @@ impl SpillingAccumulator {
         for known in (0..value.len()).step_by(2) {
             let mut counts = ranks.map(|_| vec![0_u64; 1 << u16::BITS]);
             let mut all =
-                BufReader::with_capacity(1 << 16, File::open(path)?.chain(&self.waiting[..]));
+                BufReader::with_capacity(1 << 16, File::open(path)?.chain(&self.buffer[..]));
             for _ in 0..self.count {
                 all.read_exact(&mut value)?;
                 let next = u16::from_be_bytes([value[known], *value.get(known + 1).unwrap_or(&0)]);
@@ -157,11 +158,11 @@ impl Accumulator for SpillingAccumulator {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         let rows = self.converter.convert_columns(&values[..1])?;
         for (_, row) in rows.iter().enumerate().filter(|(idx, _)| values[0].is_valid(*idx)) {
-            self.waiting.extend(row.data());
+            self.buffer.extend(row.data());
             self.value_len_bytes = row.data().len();
             self.count += 1;
         }
-        if self.waiting.len() > WAITING_LEN_MAX_BYTES {
+        if self.buffer.len() > BUFFER_LEN_MAX_BYTES {
             let (_, writer) = match &mut self.file {
                 Some(open) => open,
                 None => {
@@ -169,8 +170,8 @@ impl Accumulator for SpillingAccumulator {
                     self.file.insert((Arc::clone(&file), Mutex::new(file.open_writer()?)))
                 }
             };
-            writer.get_mut().write_all(&self.waiting)?;
-            self.waiting.clear();
+            writer.get_mut().write_all(&self.buffer)?;
+            self.buffer.clear();
         }
         Ok(())
     }
@@ -178,23 +179,23 @@ impl Accumulator for SpillingAccumulator {
     fn evaluate(&mut self) -> Result<ScalarValue> {
         if let Some((file, writer)) = self.file.take() {
             writer.into_inner().finish()?;
-            let place = self.part.unwrap_or(0.5) * (self.count - 1) as f64;
-            self.waiting = self.select(&*file, [place.floor() as u64, place.ceil() as u64])?;
-            if self.part.is_some() {
+            let position = self.fraction.unwrap_or(0.5) * (self.count - 1) as f64;
+            self.buffer = self.select(&*file, [position.floor() as u64, position.ceil() as u64])?;
+            if self.fraction.is_some() {
                 let mut both =
-                    self.decoded(&self.waiting)?[0].as_primitive::<Float64Type>().values().to_vec();
-                return Ok(ScalarValue::Float64(percentile(&mut both, place.fract())));
+                    self.decoded(&self.buffer)?[0].as_primitive::<Float64Type>().values().to_vec();
+                return Ok(ScalarValue::Float64(percentile(&mut both, position.fract())));
             }
-            if place.fract() == 0.0 {
-                self.waiting.truncate(self.value_len_bytes);
+            if position.fract() == 0.0 {
+                self.buffer.truncate(self.value_len_bytes);
             }
         }
-        self.inner.update_batch(&self.decoded(&self.waiting)?)?;
+        self.inner.update_batch(&self.decoded(&self.buffer)?)?;
         self.inner.evaluate()
     }
 
     fn size(&self) -> usize {
-        size_of::<Self>() + self.waiting.capacity()
+        size_of::<Self>() + self.buffer.capacity()
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
@@ -206,7 +207,7 @@ impl Accumulator for SpillingAccumulator {
     }
 }
 
-/// An aggregate in one phase asks for states only in order to spill them.
+/// A single-phase aggregate asks for states only in order to spill them.
 fn no_states<T>() -> Result<T> {
     resources_err!("the groups of a percentile do not fit in memory")
 }

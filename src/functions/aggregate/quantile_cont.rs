@@ -4,7 +4,8 @@
 //! function or to [`super::value_lists`]; other values are collected and then selected by
 //! [`super::order_statistics`]. As in DuckDB, strings have a median but no interpolated quantile.
 //!
-//! The fractions 0 and 1 do not become DataFusion's `min` and `max`, which mishandle NaN and infinities.
+//! The fractions 0 and 1 do not become DataFusion's `min` and `max`, which mishandle NaN and
+//! infinities.
 
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Decimal128Type, FieldRef, Float64Type, IntervalUnit,

@@ -1,5 +1,6 @@
-//! `swath_quantiles(x, fraction, ...)`: several `percentile_cont` of one DOUBLE, from one list of its
-//! values. The result is a struct with a field for each fraction. Only the optimizer adds calls.
+//! `swath_quantiles(x, fraction, ...)`: several `percentile_cont` of one DOUBLE, from one list of
+//! its values. The result is a struct with a field for each fraction. Only the optimizer adds
+//! calls.
 
 use std::sync::Arc;
 

@@ -33,19 +33,19 @@ use super::sum::counted_rows;
 use crate::common::cpu::with_best_instructions;
 use crate::common::error::{Error, ErrorCode};
 
-/// What a variance is divided by: the number of values, or one less.
+/// The divisor of a variance: the number of values, or one less.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Of {
+pub(super) enum Divisor {
     Population,
     Sample,
 }
 
-/// What is made of the sums.
+/// What is computed from the sums.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Statistic {
-    Variance(Of),
-    Deviation(Of),
-    Covariance(Of),
+    Variance(Divisor),
+    Deviation(Divisor),
+    Covariance(Divisor),
     Correlation,
     MeanOfX,
     MeanOfY,
@@ -72,11 +72,11 @@ impl Statistic {
     }
 }
 
-/// By the names of the functions that they replace; those of two arguments take y first, as SQL has it.
+/// The DataFusion functions that are replaced. As in SQL, those with two arguments take y first.
 const STATISTICS: [(&str, Statistic); 15] = [
     ("corr", Statistic::Correlation),
-    ("covar_pop", Statistic::Covariance(Of::Population)),
-    ("covar_samp", Statistic::Covariance(Of::Sample)),
+    ("covar_pop", Statistic::Covariance(Divisor::Population)),
+    ("covar_samp", Statistic::Covariance(Divisor::Sample)),
     ("regr_avgx", Statistic::MeanOfX),
     ("regr_avgy", Statistic::MeanOfY),
     ("regr_intercept", Statistic::Intercept),
@@ -85,10 +85,10 @@ const STATISTICS: [(&str, Statistic); 15] = [
     ("regr_sxx", Statistic::SquaresOfX),
     ("regr_sxy", Statistic::Products),
     ("regr_syy", Statistic::SquaresOfY),
-    ("stddev", Statistic::Deviation(Of::Sample)),
-    ("stddev_pop", Statistic::Deviation(Of::Population)),
-    ("var", Statistic::Variance(Of::Sample)),
-    ("var_pop", Statistic::Variance(Of::Population)),
+    ("stddev", Statistic::Deviation(Divisor::Sample)),
+    ("stddev_pop", Statistic::Deviation(Divisor::Population)),
+    ("var", Statistic::Variance(Divisor::Sample)),
+    ("var_pop", Statistic::Variance(Divisor::Population)),
 ];
 
 /// The functions that DataFusion lacks. They accept the same arguments as `stddev_pop`.
@@ -120,7 +120,7 @@ struct Moments {
 }
 
 impl Moments {
-    fn is_of_one(&self) -> bool {
+    fn is_univariate(&self) -> bool {
         matches!(
             self.statistic,
             Statistic::Variance(_) | Statistic::Deviation(_) | Statistic::StandardError
@@ -142,7 +142,7 @@ impl AggregateUDFImpl for Moments {
 
     fn accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
         let statistic = self.statistic;
-        Ok(match (self.is_of_one(), args.is_distinct) {
+        Ok(match (self.is_univariate(), args.is_distinct) {
             (_, false) if statistic.is_higher_moment() => {
                 Box::new(MomentsAccumulator { statistic, sums: PowerSums::default() })
             }
@@ -168,7 +168,7 @@ impl AggregateUDFImpl for Moments {
             };
             return Ok(vec![column("distinct y"), column("distinct x")]);
         }
-        let parts = match self.is_of_one() {
+        let parts = match self.is_univariate() {
             _ if self.statistic.is_higher_moment() => PowerSums::PARTS,
             true => UnivariateSums::PARTS,
             false => BivariateSums::PARTS,
@@ -189,7 +189,7 @@ impl AggregateUDFImpl for Moments {
         _args: AccumulatorArgs,
     ) -> Result<Box<dyn GroupsAccumulator>> {
         let statistic = self.statistic;
-        Ok(match self.is_of_one() {
+        Ok(match self.is_univariate() {
             _ if statistic.is_higher_moment() => {
                 Box::new(MomentsGroupsAccumulator::<PowerSums>::new(statistic))
             }
@@ -199,9 +199,9 @@ impl AggregateUDFImpl for Moments {
     }
 }
 
-/// What a product has rounded away, from the halves of its factors.
+/// The rounding error of a product, computed from the high and low halves of its factors.
 #[inline]
-fn rest_of_product(a: f64, b: f64, product: f64) -> f64 {
+fn product_error(a: f64, b: f64, product: f64) -> f64 {
     let halves = |value: f64| {
         let high = f64::from_bits(value.to_bits() & !0x07ff_ffff);
         (high, value - high)
@@ -225,29 +225,29 @@ pub(super) fn difference(a: f64, b: f64) -> Sum {
 #[inline]
 pub(super) fn product(a: Sum, b: Sum) -> Sum {
     let total = a.total * b.total;
-    let rest = rest_of_product(a.total, b.total, total);
+    let rest = product_error(a.total, b.total, total);
     Sum { total, rest: rest + (a.total * b.rest + a.rest * b.total) }
 }
 
-/// Adds a value; `WHOLE` says that nothing is rounded away, here or before.
+/// Adds a value. `EXACT` means that neither this addition nor an earlier one has a rounding error.
 #[inline]
-fn add<const WHOLE: bool>(sum: &mut Sum, value: Sum) {
-    if WHOLE { sum.total += value.total } else { sum.merge(value) }
+fn add<const EXACT: bool>(sum: &mut Sum, value: Sum) {
+    if EXACT { sum.total += value.total } else { sum.merge(value) }
 }
 
-/// The sum of (a - mean of a) * (b - mean of b), from those of a * b, a and b.
-fn centred(count: u64, products: Sum, a: Sum, b: Sum) -> f64 {
-    // Divided last: of whole numbers all before it is exact.
+/// The sum of (a - mean of a) * (b - mean of b), from the sums of a * b, a and b.
+fn centered_product_sum(count: u64, products: Sum, a: Sum, b: Sum) -> f64 {
+    // The division comes last, because for integers everything before it is exact.
     let mut all = product(products.rounded(), exactly(count as f64));
     let Sum { total, rest } = product(a.rounded(), b.rounded());
     all.merge(Sum { total: -total, rest: -rest });
     all.value() / count as f64
 }
 
-/// A sum of values that are counted from another origin from now on.
+/// A sum before and after its values are shifted to another origin.
 #[derive(Clone, Copy)]
 struct Shift {
-    /// What each value gains.
+    /// What is added to each value.
     by: Sum,
     before: Sum,
     after: Sum,
@@ -260,7 +260,7 @@ fn shifted(mut products: Sum, a: Shift, b: Shift) -> Sum {
     products
 }
 
-/// Sums over how far the values of one column are off an origin.
+/// The sums of the offsets of one column from an origin, and of their squares.
 #[derive(Debug, Clone, Copy, Default)]
 struct Values {
     /// The first value, if that is a number.
@@ -279,16 +279,16 @@ impl Values {
         self.origin
     }
 
-    /// Adds a value, and says how far off it is.
+    /// Adds a value, and returns its offset from the origin.
     #[inline(always)]
-    fn add<const WHOLE: bool>(&mut self, value: f64, is_first: bool) -> Sum {
-        let off = difference(value, self.origin_for(value, is_first));
-        add::<WHOLE>(&mut self.sum, off);
-        add::<WHOLE>(&mut self.squares, product(off, off));
-        off
+    fn add<const EXACT: bool>(&mut self, value: f64, is_first: bool) -> Sum {
+        let offset = difference(value, self.origin_for(value, is_first));
+        add::<EXACT>(&mut self.sum, offset);
+        add::<EXACT>(&mut self.squares, product(offset, offset));
+        offset
     }
 
-    /// The sum of so many values, counted from another origin.
+    /// Shifts the sum of `count` values to another origin.
     fn shift(&self, origin: f64, count: u64) -> Shift {
         let by = difference(self.origin, origin);
         let mut after = product(by, exactly(count as f64));
@@ -296,7 +296,7 @@ impl Values {
         Shift { by, before: self.sum.rounded(), after: after.rounded() }
     }
 
-    /// Adds the sums of so many other values.
+    /// Merges the sums of `count` other values.
     fn merge(&mut self, other: &Values, count: u64, is_first: bool) -> Shift {
         if is_first {
             self.origin = other.origin;
@@ -311,15 +311,15 @@ impl Values {
         self.shift(0.0, count).after.value() / count as f64
     }
 
-    /// The sum of the squares of what each value is off their mean.
-    fn spread(&self, count: u64) -> f64 {
-        match centred(count, self.squares, self.sum, self.sum) {
-            spread if spread < 0.0 => 0.0,
-            spread => spread,
+    /// The sum of the squared deviations from the mean.
+    fn squared_deviations(&self, count: u64) -> f64 {
+        match centered_product_sum(count, self.squares, self.sum, self.sum) {
+            squared_deviations if squared_deviations < 0.0 => 0.0,
+            squared_deviations => squared_deviations,
         }
     }
 
-    /// Whether the squares outgrow a DOUBLE, though the values do not.
+    /// Whether the squares overflow a DOUBLE although the values do not.
     fn overflow(&self, count: u64) -> bool {
         self.sum.total.is_finite() && !(self.squares.total * count as f64).is_finite()
     }
@@ -328,7 +328,7 @@ impl Values {
         [self.sum.total, self.sum.rest, self.squares.total, self.squares.rest, self.origin]
     }
 
-    fn of_parts(parts: &[f64]) -> Self {
+    fn from_parts(parts: &[f64]) -> Self {
         let sum = |at: usize| Sum { total: parts[at], rest: parts[at + 1] };
         Values { sum: sum(0), squares: sum(2), origin: parts[4] }
     }
@@ -338,18 +338,18 @@ pub(super) const PARTS_MAX: usize = 12;
 
 /// Sums over rows of one or two columns.
 pub(super) trait Sums: fmt::Debug + Clone + Copy + Default + Send + Sync + 'static {
-    /// What their states are made of beside the count of rows.
+    /// The names of the state fields that follow the row count.
     const PARTS: &'static [&'static str];
     const ARGUMENTS: usize = 1;
     /// Whether a row costs enough to repay collecting the runs of each group.
     const IS_COSTLY: bool = true;
 
-    fn add<const WHOLE: bool>(&mut self, y: f64, x: f64);
+    fn add<const EXACT: bool>(&mut self, y: f64, x: f64);
     fn add_run(&mut self, y: &Run, x: &Run);
     fn merge(&mut self, other: &Self);
     fn count(&self) -> u64;
     fn parts(&self) -> [f64; PARTS_MAX];
-    fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self;
+    fn from_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self;
     fn overflow(&self) -> bool;
     fn value(&self, statistic: Statistic) -> Option<f64>;
 }
@@ -368,10 +368,10 @@ pub(super) struct BivariateSums {
     products: Sum,
 }
 
-fn divided(sum: f64, count: u64, of: Of) -> Option<f64> {
-    let count = match of {
-        Of::Population => count,
-        Of::Sample => count.saturating_sub(1),
+fn divide_by_count(sum: f64, count: u64, divisor: Divisor) -> Option<f64> {
+    let count = match divisor {
+        Divisor::Population => count,
+        Divisor::Sample => count.saturating_sub(1),
     };
     (count > 0).then(|| sum / count as f64)
 }
@@ -381,8 +381,8 @@ impl Sums for UnivariateSums {
     const PARTS: &'static [&'static str] = &["sum", "rest", "squares", "squares rest", "origin"];
 
     #[inline(always)]
-    fn add<const WHOLE: bool>(&mut self, y: f64, _x: f64) {
-        self.y.add::<WHOLE>(y, self.count == 0);
+    fn add<const EXACT: bool>(&mut self, y: f64, _x: f64) {
+        self.y.add::<EXACT>(y, self.count == 0);
         self.count += 1;
     }
 
@@ -414,8 +414,8 @@ impl Sums for UnivariateSums {
         parts
     }
 
-    fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
-        UnivariateSums { count, y: Values::of_parts(parts) }
+    fn from_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
+        UnivariateSums { count, y: Values::from_parts(parts) }
     }
 
     fn overflow(&self) -> bool {
@@ -423,12 +423,18 @@ impl Sums for UnivariateSums {
     }
 
     fn value(&self, statistic: Statistic) -> Option<f64> {
-        let spread = self.y.spread(self.count);
+        let squared_deviations = self.y.squared_deviations(self.count);
         match statistic {
-            Statistic::Variance(of) => divided(spread, self.count, of),
-            Statistic::Deviation(of) => divided(spread, self.count, of).map(f64::sqrt),
-            Statistic::StandardError => divided(spread, self.count, Of::Population)
-                .map(|variance| variance.sqrt() / (self.count as f64).sqrt()),
+            Statistic::Variance(divisor) => {
+                divide_by_count(squared_deviations, self.count, divisor)
+            }
+            Statistic::Deviation(divisor) => {
+                divide_by_count(squared_deviations, self.count, divisor).map(f64::sqrt)
+            }
+            Statistic::StandardError => {
+                divide_by_count(squared_deviations, self.count, Divisor::Population)
+                    .map(|variance| variance.sqrt() / (self.count as f64).sqrt())
+            }
             _ => None,
         }
     }
@@ -452,18 +458,18 @@ impl Sums for BivariateSums {
     ];
 
     #[inline(always)]
-    fn add<const WHOLE: bool>(&mut self, y: f64, x: f64) {
+    fn add<const EXACT: bool>(&mut self, y: f64, x: f64) {
         let is_first = self.count == 0;
-        let (y, x) = (self.y.add::<WHOLE>(y, is_first), self.x.add::<WHOLE>(x, is_first));
-        add::<WHOLE>(&mut self.products, product(y, x));
+        let (y, x) = (self.y.add::<EXACT>(y, is_first), self.x.add::<EXACT>(x, is_first));
+        add::<EXACT>(&mut self.products, product(y, x));
         self.count += 1;
     }
 
     fn add_run(&mut self, y: &Run, x: &Run) {
-        let BivariateSums { count, y: of_y, x: of_x, products } = self;
-        let origins = (of_y.origin_for(y[0], *count == 0), of_x.origin_for(x[0], *count == 0));
+        let BivariateSums { count, y: y_sums, x: x_sums, products } = self;
+        let origins = (y_sums.origin_for(y[0], *count == 0), x_sums.origin_for(x[0], *count == 0));
         add_terms(
-            [&mut of_y.sum, &mut of_y.squares, &mut of_x.sum, &mut of_x.squares, products],
+            [&mut y_sums.sum, &mut y_sums.squares, &mut x_sums.sum, &mut x_sums.squares, products],
             #[inline(always)]
             move |row| {
                 let (y, x) = (difference(y[row], origins.0), difference(x[row], origins.1));
@@ -493,12 +499,12 @@ impl Sums for BivariateSums {
         parts
     }
 
-    fn of_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
+    fn from_parts(count: u64, parts: &[f64; PARTS_MAX]) -> Self {
         let products = Sum { total: parts[10], rest: parts[11] };
         BivariateSums {
             count,
-            y: Values::of_parts(parts),
-            x: Values::of_parts(&parts[5..]),
+            y: Values::from_parts(parts),
+            x: Values::from_parts(&parts[5..]),
             products,
         }
     }
@@ -512,37 +518,41 @@ impl Sums for BivariateSums {
         if count == 0 {
             return None;
         }
-        let together = || centred(count, self.products, x.sum, y.sum);
-        // Of one point, or of points above each other, there is no line.
-        let slope = || match x.spread(count) {
+        let co_moment = || centered_product_sum(count, self.products, x.sum, y.sum);
+        // The slope is undefined for a single point, or if all points have the same x.
+        let slope = || match x.squared_deviations(count) {
             0.0 => None,
-            spread => Some(together() / spread),
+            squared_deviations => Some(co_moment() / squared_deviations),
         };
         match statistic {
-            Statistic::Covariance(of) => divided(together(), count, of),
-            Statistic::Correlation => match (x.spread(count), y.spread(count)) {
-                (0.0, _) | (_, 0.0) => None,
-                (x, y) => Some((together() / x.sqrt() / y.sqrt()).clamp(-1.0, 1.0)),
-            },
+            Statistic::Covariance(divisor) => divide_by_count(co_moment(), count, divisor),
+            Statistic::Correlation => {
+                match (x.squared_deviations(count), y.squared_deviations(count)) {
+                    (0.0, _) | (_, 0.0) => None,
+                    (x, y) => Some((co_moment() / x.sqrt() / y.sqrt()).clamp(-1.0, 1.0)),
+                }
+            }
             Statistic::MeanOfX => Some(x.mean(count)),
             Statistic::MeanOfY => Some(y.mean(count)),
-            Statistic::SquaresOfX => Some(x.spread(count)),
-            Statistic::SquaresOfY => Some(y.spread(count)),
-            Statistic::Products => Some(together()),
+            Statistic::SquaresOfX => Some(x.squared_deviations(count)),
+            Statistic::SquaresOfY => Some(y.squared_deviations(count)),
+            Statistic::Products => Some(co_moment()),
             Statistic::Slope => slope(),
             Statistic::Intercept => slope().map(|slope| y.mean(count) - slope * x.mean(count)),
-            Statistic::Determination => match (x.spread(count), y.spread(count)) {
-                (0.0, _) => None,
-                // A horizontal line fits exactly.
-                (_, 0.0) => Some(1.0),
-                (x, y) => Some((together() / x * together() / y).min(1.0)),
-            },
+            Statistic::Determination => {
+                match (x.squared_deviations(count), y.squared_deviations(count)) {
+                    (0.0, _) => None,
+                    // A horizontal line fits exactly.
+                    (_, 0.0) => Some(1.0),
+                    (x, y) => Some((co_moment() / x * co_moment() / y).min(1.0)),
+                }
+            }
             _ => None,
         }
     }
 }
 
-/// The statistic of some sums; NULL where there are too few rows for it.
+/// Computes a statistic from the sums. It is NULL if there are too few rows.
 pub(super) fn value_of<S: Sums>(sums: &S, statistic: Statistic) -> Result<Option<f64>> {
     if sums.overflow() {
         let (powers, hint) = match statistic.is_higher_moment() {
@@ -590,7 +600,7 @@ impl Variance {
     }
 }
 
-/// Calls `take` with the values of each row that has all of them and that the filter lets through.
+/// Calls `take` with each row that has no NULL and passes the filter.
 fn for_each_row(
     values: &[ArrayRef],
     filter: Option<&BooleanArray>,
@@ -619,7 +629,7 @@ fn for_each_row(
     );
 }
 
-/// Calls `take` with the sums of each row of states that has any.
+/// Calls `take` with each state that is not empty.
 fn for_each_state<S: Sums>(states: &[ArrayRef], mut take: impl FnMut(usize, S)) {
     let counts = states[0].as_primitive::<UInt64Type>();
     let columns: Vec<&Float64Array> =
@@ -627,7 +637,7 @@ fn for_each_state<S: Sums>(states: &[ArrayRef], mut take: impl FnMut(usize, S)) 
     for (row, count) in counts.values().iter().enumerate().filter(|(_, count)| **count > 0) {
         let mut parts = [0.0; PARTS_MAX];
         parts.iter_mut().zip(&columns).for_each(|(part, column)| *part = column.value(row));
-        take(row, S::of_parts(*count, &parts));
+        take(row, S::from_parts(*count, &parts));
     }
 }
 
@@ -674,7 +684,7 @@ impl<S: Sums> Accumulator for MomentsAccumulator<S> {
     }
 }
 
-/// The rows that differ, by the bits of their values.
+/// The distinct rows, by the bits of their values.
 #[derive(Debug)]
 struct Distinct<S> {
     statistic: Statistic,
@@ -690,7 +700,7 @@ impl<S: Sums> Distinct<S> {
 
 impl<S: Sums> Accumulator for Distinct<S> {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        // There is one zero.
+        // Adding zero turns -0.0 into 0.0.
         for_each_row(values, None, |_, y, x| {
             self.rows.insert([y + 0.0, x + 0.0].map(f64::to_bits));
         });
@@ -730,8 +740,8 @@ struct MomentsGroupsAccumulator<S> {
     statistic: Statistic,
     sums: Vec<S>,
     pending: PendingRuns,
-    /// The greatest magnitude so far and the number of rows, as long as all values are whole.
-    whole: Option<(f64, usize)>,
+    /// The greatest magnitude so far and the number of rows, as long as all values are integers.
+    integer_range: Option<(f64, usize)>,
 }
 
 impl<S: Sums> MomentsGroupsAccumulator<S> {
@@ -740,28 +750,28 @@ impl<S: Sums> MomentsGroupsAccumulator<S> {
             statistic,
             sums: Vec::new(),
             pending: PendingRuns::default(),
-            whole: Some((0.0, 0)),
+            integer_range: Some((0.0, 0)),
         }
     }
 
-    /// Whether all sums remain whole numbers that a DOUBLE holds: nothing is rounded away then.
-    fn remain_whole(&mut self, values: &[ArrayRef]) -> bool {
+    /// Whether all sums remain integers that a DOUBLE holds exactly, so that nothing is rounded.
+    fn stays_exact(&mut self, values: &[ArrayRef]) -> bool {
         const HELD_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
-        // Added to a smaller number, it leaves no room for a fraction.
+        // Adding this to a smaller number rounds its fraction away.
         const NO_FRACTION: f64 = HELD_MAX * 0.75;
-        let Some((mut greatest, row_count)) = self.whole else { return false };
-        let mut are_whole = true;
+        let Some((mut greatest, row_count)) = self.integer_range else { return false };
+        let mut are_exact = true;
         for column in values {
             for value in column.as_primitive::<Float64Type>().values() {
-                are_whole &= (value + NO_FRACTION) - NO_FRACTION == *value;
+                are_exact &= (value + NO_FRACTION) - NO_FRACTION == *value;
                 greatest = if value.abs() > greatest { value.abs() } else { greatest };
             }
         }
         let row_count = row_count + values.first().map_or(0, |column| column.len());
-        // Two values are twice that apart at most.
-        are_whole &= (2.0 * greatest).powi(2) * (row_count as f64) < HELD_MAX;
-        self.whole = are_whole.then_some((greatest, row_count));
-        are_whole
+        // Two values differ by at most twice the greatest magnitude.
+        are_exact &= (2.0 * greatest).powi(2) * (row_count as f64) < HELD_MAX;
+        self.integer_range = are_exact.then_some((greatest, row_count));
+        are_exact
     }
 }
 
@@ -773,10 +783,10 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
         filter: Option<&BooleanArray>,
         group_count: usize,
     ) -> Result<()> {
-        let remain_whole = !self.statistic.is_higher_moment() && self.remain_whole(values);
+        let stays_exact = !self.statistic.is_higher_moment() && self.stays_exact(values);
         self.sums.resize(group_count, S::default());
         let (sums, pending) = (self.sums.as_mut_slice(), &mut self.pending);
-        if remain_whole {
+        if stays_exact {
             for_each_row(
                 values,
                 filter,
@@ -807,7 +817,7 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
         group_indices: &[usize],
         group_count: usize,
     ) -> Result<()> {
-        self.whole = None;
+        self.integer_range = None;
         self.sums.resize(group_count, S::default());
         for_each_state(states, |row, sums| self.sums[group_indices[row]].merge(&sums));
         Ok(())
@@ -851,7 +861,7 @@ impl<S: Sums> GroupsAccumulator for MomentsGroupsAccumulator<S> {
 mod tests {
     use super::*;
 
-    fn of(pairs: &[(f64, f64)], part_len: usize, statistic: Statistic) -> Option<f64> {
+    fn compute(pairs: &[(f64, f64)], part_len: usize, statistic: Statistic) -> Option<f64> {
         let mut all = BivariateSums::default();
         for part in pairs.chunks(part_len) {
             let mut sums = BivariateSums::default();
@@ -863,17 +873,17 @@ mod tests {
 
     #[test]
     fn large_values_that_differ_by_little() {
-        // Each number, its difference to the mean and its square are exact in these.
+        // Each value, its deviation from the mean and the square of that are exact here.
         let pairs: Vec<_> =
             (0..1001).map(|x| (f64::from(x) * 2.0, 1.7e12 + f64::from(x))).collect();
         let (squares, count) = (83_583_500.0, 1001.0);
         for part_len in [1, 7, 1001] {
-            let of = |statistic| of(&pairs, part_len, statistic).expect("a value");
-            assert_eq!(of(Statistic::SquaresOfX), squares);
-            assert_eq!(of(Statistic::Covariance(Of::Population)), 2.0 * squares / count);
-            assert_eq!(of(Statistic::Correlation), 1.0);
-            assert_eq!(of(Statistic::Slope), 2.0);
-            assert_eq!(of(Statistic::MeanOfX), 1.7e12 + 500.0);
+            let compute = |statistic| compute(&pairs, part_len, statistic).expect("a value");
+            assert_eq!(compute(Statistic::SquaresOfX), squares);
+            assert_eq!(compute(Statistic::Covariance(Divisor::Population)), 2.0 * squares / count);
+            assert_eq!(compute(Statistic::Correlation), 1.0);
+            assert_eq!(compute(Statistic::Slope), 2.0);
+            assert_eq!(compute(Statistic::MeanOfX), 1.7e12 + 500.0);
         }
     }
 
@@ -881,7 +891,7 @@ mod tests {
     fn many_values_that_differ_in_their_last_bit() {
         let pairs: Vec<_> = (0..100_000).map(|x| (0.0, 1e15 + f64::from(x % 2) / 8.0)).collect();
         for part_len in [1, 777, pairs.len()] {
-            assert_eq!(of(&pairs, part_len, Statistic::SquaresOfX), Some(100_000.0 / 256.0));
+            assert_eq!(compute(&pairs, part_len, Statistic::SquaresOfX), Some(100_000.0 / 256.0));
         }
     }
 
@@ -891,7 +901,7 @@ mod tests {
             .map(|x| (f64::from(x).sqrt() + 1e6, f64::from(x * 7919 % 4999).ln_1p()))
             .collect();
         let statistics = STATISTICS.map(|(_, statistic)| statistic);
-        let all = |pairs: &[_], len| statistics.map(|statistic| of(pairs, len, statistic));
+        let all = |pairs: &[_], len| statistics.map(|statistic| compute(pairs, len, statistic));
         let expected = all(&pairs, pairs.len());
         assert_eq!(all(&pairs, 3), expected);
         pairs.sort_by(|a, b| a.1.total_cmp(&b.1));
@@ -899,12 +909,15 @@ mod tests {
     }
 
     #[test]
-    fn values_that_are_all_the_same_vary_by_nothing() {
+    fn equal_values_have_zero_variance() {
         let pairs = [(0.1, 1.0 / 3.0); 1000];
-        assert_eq!(of(&pairs, 10, Statistic::SquaresOfY), Some(0.0));
-        assert_eq!(of(&pairs, 10, Statistic::Correlation), None);
-        assert_eq!(of(&[(f64::NAN, 1.0)], 1, Statistic::SquaresOfY).map(f64::is_nan), Some(true));
-        assert_eq!(of(&[], 1, Statistic::Slope), None);
+        assert_eq!(compute(&pairs, 10, Statistic::SquaresOfY), Some(0.0));
+        assert_eq!(compute(&pairs, 10, Statistic::Correlation), None);
+        assert_eq!(
+            compute(&[(f64::NAN, 1.0)], 1, Statistic::SquaresOfY).map(f64::is_nan),
+            Some(true)
+        );
+        assert_eq!(compute(&[], 1, Statistic::Slope), None);
     }
 
     fn check_runs<S: Sums>(statistic: Statistic) {
@@ -924,22 +937,24 @@ mod tests {
 
     #[test]
     fn runs_agree_with_single_rows() {
-        check_runs::<UnivariateSums>(Statistic::Variance(Of::Sample));
+        check_runs::<UnivariateSums>(Statistic::Variance(Divisor::Sample));
         check_runs::<BivariateSums>(Statistic::Correlation);
         check_runs::<PowerSums>(Statistic::Skewness);
         check_runs::<PowerSums>(Statistic::SampleKurtosis);
     }
 
     #[test]
-    fn whole_numbers_take_the_short_way() {
+    fn small_integers_take_the_exact_path() {
         let column = |values: Vec<f64>| Arc::new(Float64Array::from(values)) as ArrayRef;
-        let mut many =
-            MomentsGroupsAccumulator::<UnivariateSums>::new(Statistic::Variance(Of::Population));
-        assert!(many.remain_whole(&[column(vec![1.0, -2.0, 3e6])]));
-        assert!(!many.remain_whole(&[column(vec![1.5])]));
-        assert!(!many.remain_whole(&[column(vec![1.0])]), "what is there has a fraction");
-        let mut many =
-            MomentsGroupsAccumulator::<UnivariateSums>::new(Statistic::Variance(Of::Population));
-        assert!(!many.remain_whole(&[column(vec![1e8])]), "its square is too long");
+        let mut many = MomentsGroupsAccumulator::<UnivariateSums>::new(Statistic::Variance(
+            Divisor::Population,
+        ));
+        assert!(many.stays_exact(&[column(vec![1.0, -2.0, 3e6])]));
+        assert!(!many.stays_exact(&[column(vec![1.5])]));
+        assert!(!many.stays_exact(&[column(vec![1.0])]), "what is there has a fraction");
+        let mut many = MomentsGroupsAccumulator::<UnivariateSums>::new(Statistic::Variance(
+            Divisor::Population,
+        ));
+        assert!(!many.stays_exact(&[column(vec![1e8])]), "its square is too long");
     }
 }

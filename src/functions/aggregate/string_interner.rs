@@ -22,7 +22,8 @@ use crate::values::dictionary_codes::Codes;
 
 const INLINE_MAX: u32 = INLINE_LEN_MAX as u32;
 
-/// In place of the number of a dictionary value: no row has had it yet, or it is being looked up.
+/// Markers instead of the number of a dictionary value: no row has had it yet, or it is being
+/// looked up.
 const UNUSED: u32 = UNKNOWN - 1;
 const PENDING: u32 = UNKNOWN - 2;
 
@@ -31,7 +32,7 @@ const RECENT_COUNT: usize = 1024;
 /// Its size when several hundred strings evict each other.
 const RECENT_COUNT_MAX: usize = 4096;
 /// The hit rate of the cache is checked after this many rows.
-const RECENT_TRIAL: usize = 1 << 14;
+const RECENT_SAMPLE_ROWS: usize = 1 << 14;
 /// If it is low, the cache is bypassed for this many rows.
 const RECENT_PAUSE: usize = 1 << 19;
 
@@ -83,7 +84,7 @@ impl Recent {
     }
 
     #[inline(always)]
-    fn place(view: u128, count: usize) -> usize {
+    fn slot_of(view: u128, count: usize) -> usize {
         let folded = (view as u64).wrapping_add(((view >> u64::BITS) as u64).rotate_left(29));
         (folded.wrapping_mul(HASH_FACTOR) >> (u64::BITS - count.trailing_zeros())) as usize
     }
@@ -97,7 +98,7 @@ impl Recent {
         }
         self.looked_up += views.len();
         self.missed += missed.len();
-        if self.looked_up >= RECENT_TRIAL {
+        if self.looked_up >= RECENT_SAMPLE_ROWS {
             if self.missed > self.looked_up / 2 {
                 self.pause = RECENT_PAUSE;
             } else if self.missed > self.looked_up / 64 && self.views.len() < RECENT_COUNT_MAX {
@@ -115,30 +116,30 @@ impl Recent {
     ) {
         let (known, known_numbers) = (&self.views[..COUNT], &self.numbers[..COUNT]);
         for (row, (view, number)) in views.iter().zip(numbers).enumerate() {
-            let place = Recent::place(*view, COUNT) % COUNT;
+            let slot = Recent::slot_of(*view, COUNT) % COUNT;
             // A branch on the matching way would be unpredictable.
-            let place = place ^ usize::from(known[place] != *view);
-            *number = known_numbers[place];
-            if known[place] != *view {
+            let slot = slot ^ usize::from(known[slot] != *view);
+            *number = known_numbers[slot];
+            if known[slot] != *view {
                 missed.push(row);
             }
         }
     }
 
     fn put(&mut self, view: u128, number: u32) {
-        let place = Recent::place(view, self.views.len());
-        if self.views[place] == view {
+        let slot = Recent::slot_of(view, self.views.len());
+        if self.views[slot] == view {
             return;
         }
         // The previous entry moves to the other way, and evicts that one.
-        self.views[place ^ 1] = self.views[place];
-        self.numbers[place ^ 1] = self.numbers[place];
-        self.views[place] = view;
-        self.numbers[place] = number;
+        self.views[slot ^ 1] = self.views[slot];
+        self.numbers[slot ^ 1] = self.numbers[slot];
+        self.views[slot] = view;
+        self.numbers[slot] = number;
     }
 
     /// The view of a long string is relative to its buffers, so it is evicted when those change.
-    fn turn_to(&mut self, blocks: &[Buffer]) {
+    fn switch_buffers(&mut self, blocks: &[Buffer]) {
         self.block = match blocks {
             [] => return,
             [block] if self.block.as_ref().is_some_and(|known| known.ptr_eq(block)) => return,
@@ -168,7 +169,7 @@ impl Default for StringInterner {
 
 /// Whether two views agree in their length and inline bytes.
 #[inline]
-fn look_alike(one: u128, other: u128) -> bool {
+fn views_may_be_equal(one: u128, other: u128) -> bool {
     (one as u64 == other as u64) & ((one as u32 > INLINE_MAX) | (one == other))
 }
 
@@ -258,11 +259,11 @@ impl StringInterner {
     fn intern_values(&mut self, rows: &StringViewArray, all: &mut Vec<u32>) -> Result<()> {
         self.slots.prepare();
         let nulls = rows.nulls().filter(|nulls| nulls.null_count() > 0);
-        // A pause ends only between arrays, because `Recent` is not told about these rows' blocks.
+        // A pause ends only between arrays, because `Recent` does not see the blocks of these rows.
         let is_paused = self.recent.pause > 0;
         match is_paused {
             true => self.recent.pause = self.recent.pause.saturating_sub(rows.len()),
-            false => self.recent.turn_to(rows.data_buffers()),
+            false => self.recent.switch_buffers(rows.data_buffers()),
         }
         let (mut numbers, mut found) = ([0; STRIDE], [0; STRIDE]);
         let mut missed = Vec::with_capacity(STRIDE);
@@ -332,13 +333,13 @@ impl StringInterner {
         }
         self.slots.candidates(&hashes[..views.len()], numbers);
         let (numbers, known) = (&mut numbers[..views.len()], self.strings.views());
-        if self.slots.are_far() || !are_short {
+        if self.slots.exceeds_cache() || !are_short {
             numbers.iter().for_each(|number| prefetch(known, (*number as usize).saturating_sub(1)));
         }
         // A candidate becomes its number if it is the string, and UNKNOWN if not.
         for (number, view) in numbers.iter_mut().zip(views) {
             let stored = known.get((*number as usize).saturating_sub(1));
-            let is_alike = stored.is_some_and(|stored| look_alike(*view, *stored));
+            let is_alike = stored.is_some_and(|stored| views_may_be_equal(*view, *stored));
             *number = select_unpredictable(is_alike, number.wrapping_sub(1), UNKNOWN);
         }
         if !are_short {
@@ -370,7 +371,7 @@ impl StringInterner {
     /// Whether a stored string equals a row's.
     #[inline]
     fn is_it(&self, number: usize, view: u128, rows: &StringViewArray, row: usize) -> bool {
-        look_alike(view, self.strings.views()[number])
+        views_may_be_equal(view, self.strings.views()[number])
             && (view as u32 <= INLINE_MAX
                 || self.strings.long_string(self.strings.views()[number])
                     == rows.value(row).as_bytes())

@@ -100,14 +100,16 @@ impl AggregateUDFImpl for ExactSum {
         Ok(match (args.return_field.data_type(), args.is_distinct) {
             (DataType::Float64, false) => compensated_sum::accumulator(Statistic::Sum),
             (result @ DataType::Float64, true) => {
-                of_distinct(result.clone(), self.inner.accumulator(args)?, |_| {
+                distinct_accumulator(result.clone(), self.inner.accumulator(args)?, |_| {
                     compensated_sum::accumulator(Statistic::Sum)
                 })
             }
             (result, false) if !is_exact(result) => sum_wide::accumulator(result),
-            (result, true) if !is_exact(result) => {
-                of_distinct(result.clone(), self.inner.accumulator(args)?, sum_wide::accumulator)
-            }
+            (result, true) if !is_exact(result) => distinct_accumulator(
+                result.clone(),
+                self.inner.accumulator(args)?,
+                sum_wide::accumulator,
+            ),
             (result, false) => Box::new(Total::new(result.clone())),
             (result, true) => Box::new(DistinctTotal::new(result.clone())),
         })
@@ -150,8 +152,8 @@ impl AggregateUDFImpl for ExactSum {
         ReversedUDAF::Identical
     }
 
-    /// Many sums of `x + literal` are one sum and one count. An operator on whole numbers has been
-    /// left unchecked only where nothing can overflow, so these are the same.
+    /// Rewrites `sum(x + literal)` to a sum and a count, which many such calls can share. This is
+    /// safe because an integer operator is left unchecked only where it cannot overflow.
     fn simplify_expr_op_literal(
         &self,
         agg_function: &AggregateFunction,
@@ -172,7 +174,7 @@ impl AggregateUDFImpl for ExactSum {
     }
 }
 
-/// The parts of a state: the distinct values, or the total and how many values there were.
+/// The fields of a state: the distinct values, or the total and the count.
 pub(crate) fn state_fields(name: &str, result: &DataType, is_distinct: bool) -> Vec<FieldRef> {
     let state = state_type(result);
     let part = |part| format_state_name(name, part);
@@ -210,7 +212,7 @@ pub(crate) fn overflow<T>(result: &DataType) -> Result<T> {
     Err(Error::data(format!("sum is out of range for {name}")).with_code(code).hint(hint).into())
 }
 
-/// Calls `take` with each valid value that the filter lets through and its row.
+/// Calls `take` with the row and the value of each non-NULL value that passes the filter.
 pub(crate) fn for_each_value(
     values: &ArrayRef,
     filter: Option<&BooleanArray>,
@@ -386,11 +388,12 @@ impl Accumulator for Total {
     }
 }
 
-/// Makes what adds up values of a type.
+/// Creates the accumulator that adds up values of a type.
 type Adder = fn(&DataType) -> Box<dyn Accumulator>;
 
-/// Has one accumulator collect distinct values of a type, which are its state, and another add them up.
-pub(crate) fn of_distinct(
+/// A DISTINCT aggregate from two parts: `values` collects the distinct values as its state, and
+/// `adder` aggregates them.
+pub(crate) fn distinct_accumulator(
     given: DataType,
     values: Box<dyn Accumulator>,
     adder: Adder,
@@ -436,7 +439,7 @@ impl Accumulator for DistinctAccumulator {
 #[derive(Debug)]
 pub(crate) struct DistinctTotal {
     result: DataType,
-    /// How often each has come, and not yet left its window.
+    /// How often each value occurs in the current frame.
     values: HashMap<i128, u64>,
 }
 
@@ -504,15 +507,15 @@ impl Accumulator for DistinctTotal {
     }
 }
 
-/// One total for each group, of 128 bits in two halves: the upper ones are only there once a sum
-/// has outgrown the lower one, so that most sums take eight bytes and one addition.
+/// A 128-bit total for each group, stored as two halves. The upper halves are allocated only once a
+/// sum overflows its lower half, so most sums take eight bytes and one addition.
 #[derive(Debug)]
 pub(crate) struct GroupTotals {
     result: DataType,
     lows: Vec<i64>,
-    /// What to add to the lower halves, in 2^64; empty while all of it is zero.
+    /// The upper halves, in units of 2^64. Empty while all are zero.
     highs: Vec<i64>,
-    /// Which groups have a value, as one without any is NULL; empty while all have one.
+    /// Which groups have a value; the others are NULL. Empty while all have one.
     has_value: Vec<bool>,
 }
 
@@ -521,7 +524,8 @@ impl GroupTotals {
         GroupTotals { result, lows: Vec::new(), highs: Vec::new(), has_value: Vec::new() }
     }
 
-    /// Makes room for groups; each new one has a value, unless some rows may bring none.
+    /// Makes room for groups. `all_have_values` means that each new group is certain to get a
+    /// value.
     pub(crate) fn resize(&mut self, group_count: usize, all_have_values: bool) {
         if !all_have_values && self.has_value.is_empty() {
             self.has_value.resize(self.lows.len(), true);
@@ -629,7 +633,7 @@ impl GroupTotals {
             self.highs.resize(self.lows.len(), 0);
         }
         let low = value as i64;
-        // A lower half below zero has borrowed from the upper one.
+        // A negative lower half has borrowed from the upper one.
         let high = ((value >> 64) as i64).checked_add(i64::from(low < 0));
         let carry = match (carries, low < 0) {
             (false, _) => 0,
@@ -648,7 +652,8 @@ impl GroupTotals {
         }
     }
 
-    /// The totals and which of them are of any value; empty if all are.
+    /// Removes and returns the totals, and which groups have a value. The latter is empty if all
+    /// do.
     pub(crate) fn take(&mut self, emit_to: EmitTo) -> Result<(Vec<i128>, Vec<bool>)> {
         let mut sums: Vec<i128> =
             emit_to.take_needed(&mut self.lows).into_iter().map(i128::from).collect();
@@ -730,7 +735,7 @@ impl GroupsAccumulator for GroupTotals {
 
     fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
         let (sums, has_value) = self.take(emit_to)?;
-        // Whoever adds them up again only asks whether there was a value.
+        // The merge only needs to know whether there was a value, so the counts are 0 or 1.
         let counts: UInt64Array = match has_value.is_empty() {
             true => ones(sums.len()),
             false => has_value.iter().map(|has_value| u64::from(*has_value)).collect(),

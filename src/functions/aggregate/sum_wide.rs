@@ -20,7 +20,7 @@ pub(crate) fn state_fields(name: &str, result: &DataType) -> Vec<FieldRef> {
     vec![Arc::new(Field::new(format_state_name(name, "sum"), result.clone(), true))]
 }
 
-/// Adds up all rows, or those of a window that moves on.
+/// The accumulator for all rows, or for a sliding frame.
 pub(crate) fn accumulator(result: &DataType) -> Box<dyn Accumulator> {
     match result {
         DataType::Interval(_) => {
@@ -42,7 +42,7 @@ impl<T: ArrowPrimitiveType> WideSumAccumulator<T> {
         WideSumAccumulator { result: result.clone(), sum: T::Native::ZERO, count: 0 }
     }
 
-    /// Takes a step with each value, and says how many there are.
+    /// Applies `step` to the total and each non-NULL value, and returns the number of those values.
     fn fold(
         &mut self,
         values: &ArrayRef,

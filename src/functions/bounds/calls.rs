@@ -1,6 +1,6 @@
 //! The wrapper that keeps string and list functions within the [`Bounds`] of their statement.
 //!
-//! It checks the estimated size of a result first. Arguments can also stand for far more bytes than
+//! It checks the estimated size of a result first. Arguments can also represent far more bytes than
 //! they occupy, as constants and string views do. Such a batch is evaluated in slices, and fails
 //! only if the results add up to too much.
 
@@ -67,7 +67,7 @@ pub(crate) fn bound_calls(expr: Expr) -> Result<Transformed<Expr>> {
 
 /// The function as it is registered.
 pub(crate) fn without_bounds(function: &ScalarUDF) -> &ScalarUDF {
-    function.inner().downcast_ref::<Bounded>().map_or(function, |own| own.inner.as_ref())
+    function.inner().downcast_ref::<Bounded>().map_or(function, |bounded| bounded.inner.as_ref())
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]

@@ -53,7 +53,7 @@ impl Bounds {
         self.notes.as_ref()
     }
 
-    /// Kernels stop once the gate is closed, or all clones of `alive` are dropped.
+    /// Kernels stop once the commit point is closed, or all clones of `alive` are dropped.
     pub(crate) fn until(self, commit_point: CommitPoint, alive: &Arc<()>) -> Self {
         Bounds { statement: Some((commit_point, Arc::downgrade(alive))), ..self }
     }
@@ -135,8 +135,8 @@ impl Bounds {
 
 /// Whether an error is that of a limit or a cancellation, which must never become a NULL.
 pub(crate) fn is_out_of_bounds(error: &DataFusionError) -> bool {
-    let DataFusionError::External(own) = error.find_root() else { return false };
-    let kind = own.downcast_ref::<Error>().map(|own| own.kind());
+    let DataFusionError::External(cause) = error.find_root() else { return false };
+    let kind = cause.downcast_ref::<Error>().map(|cause| cause.kind());
     matches!(kind, Some(ErrorKind::Limit | ErrorKind::Interrupted))
 }
 

@@ -19,14 +19,15 @@ use crate::common::nested_types::list_item;
 pub(crate) enum Context {
     /// They are compared. A string is read as the other type, with room for its digits.
     Comparison,
-    /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A string
-    /// is read as the other type.
+    /// They are arguments of `coalesce` or its like, items of a list, or a column of VALUES. A
+    /// string is read as the other type.
     Arguments,
-    /// They are branches of CASE or of a set operation. Numbers, booleans and intervals become strings.
+    /// They are branches of CASE or of a set operation. Numbers, booleans and intervals become
+    /// strings.
     Branches,
 }
 
-/// A DOUBLE tells apart all decimals with this many digits.
+/// A DOUBLE distinguishes all decimals with this many digits.
 const DOUBLE_DIGITS: u8 = 15;
 
 pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -> Option<DataType> {
@@ -36,18 +37,19 @@ pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -
         return Some(right.clone());
     }
     let (left, right) = (decoded(left), decoded(right));
-    let (own, other) = (TypeClass::of(left)?, TypeClass::of(right)?);
+    let (left_class, right_class) = (TypeClass::from_type(left)?, TypeClass::from_type(right)?);
     let is_implicit = |from: TypeClass, to| from.cast_to(to) == Some(CastLevel::Implicit);
     // From here on, the common type has the class of `left`.
-    let (class, left, right) = match (is_implicit(other, own), is_implicit(own, other)) {
-        (true, _) => (own, left, right),
-        (_, true) => (other, right, left),
-        _ => return None,
-    };
+    let (class, left, right) =
+        match (is_implicit(right_class, left_class), is_implicit(left_class, right_class)) {
+            (true, _) => (left_class, left, right),
+            (_, true) => (right_class, right, left),
+            _ => return None,
+        };
     Some(match class {
         _ if left == right => left.clone(),
         TypeClass::String => DataType::Utf8View,
-        _ if right.is_string() => beside_string(left, context),
+        _ if right.is_string() => common_type_with_string(left, context),
         _ if *right == DataType::Boolean => left.clone(),
         // DataFusion would choose DECIMAL(30,15), which holds neither 1e-20 nor 1e30.
         TypeClass::Float if right.is_decimal() => DataType::Float64,
@@ -83,12 +85,12 @@ pub(crate) fn common_type(left: &DataType, right: &DataType, context: Context) -
 }
 
 /// The common type of a string and another type.
-fn beside_string(other: &DataType, context: Context) -> DataType {
+fn common_type_with_string(other: &DataType, context: Context) -> DataType {
     match (with_128_bits(other), context) {
-        (own, Context::Branches)
-            if own.is_numeric()
+        (widened, Context::Branches)
+            if widened.is_numeric()
                 || matches!(
-                    TypeClass::of(&own),
+                    TypeClass::from_type(&widened),
                     Some(TypeClass::Boolean | TypeClass::Interval)
                 ) =>
         {
@@ -107,7 +109,7 @@ fn beside_string(other: &DataType, context: Context) -> DataType {
             DataType::Interval(IntervalUnit::MonthDayNano)
         }
         (DataType::FixedSizeBinary(_), _) => DataType::BinaryView,
-        (own, _) => own,
+        (widened, _) => widened,
     }
 }
 
@@ -132,11 +134,11 @@ fn common_list(left: &DataType, right: &DataType, context: Context) -> Option<Da
     })
 }
 
-/// The fields of the left struct, followed by those that only the right one has. A row without field
-/// names takes the names of the other struct.
+/// The fields of the left struct, followed by those that only the right one has. A row without
+/// field names takes the names of the other struct.
 fn merge_fields(left: &Fields, right: &Fields, context: Context) -> Option<Fields> {
     let partners: Vec<_> =
-        left.iter().map(|own| find_counterpart(right, own.name(), left)).collect();
+        left.iter().map(|left_field| find_counterpart(right, left_field.name(), left)).collect();
     match (is_unnamed(left), is_unnamed(right)) {
         (true, false) if partners.iter().all(Option::is_none) => {
             return merge_by_position(right, left, context);
@@ -147,9 +149,9 @@ fn merge_fields(left: &Fields, right: &Fields, context: Context) -> Option<Field
         _ => {}
     }
     let optional = |field: &FieldRef| Arc::new(field.as_ref().clone().with_nullable(true));
-    let shared = left.iter().zip(&partners).map(|(own, partner)| match partner {
-        Some(position) => common_field(own, &right[*position], context),
-        None => Some(optional(own)),
+    let shared = left.iter().zip(&partners).map(|(left_field, partner)| match partner {
+        Some(position) => common_field(left_field, &right[*position], context),
+        None => Some(optional(left_field)),
     });
     let added = (0..right.len()).filter(|position| !partners.contains(&Some(*position)));
     shared.chain(added.map(|position| Some(optional(&right[position])))).collect()

@@ -1,4 +1,5 @@
-//! Conversions of ENUM values, which are strings. A sort key is the zero-padded position of a label.
+//! Conversions of ENUM values, which are strings. A sort key is the zero-padded position of a
+//! label.
 
 use std::collections::HashMap;
 

@@ -1,6 +1,6 @@
 //! The check of explicit casts from numbers to dates and timestamps. Such a cast counts days or
-//! seconds since 1970, which is rarely meant by `20240105::DATE`. The value stays, with a note if it
-//! shows that mistake.
+//! seconds since 1970, which is rarely meant by `20240105::DATE`. The value stays, with a note if
+//! it shows that mistake.
 
 use datafusion::arrow::array::{ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
@@ -16,7 +16,7 @@ pub(crate) const NAME: &str = "swath_check_epoch";
 
 /// 2500-01-01. A number of the form YYYYMM or YYYYMMDD lies after it.
 const DAYS_MAX: i64 = 193_579;
-/// 9999-12-31, which stands for "no end".
+/// 9999-12-31, which commonly means "no end".
 const LAST_DAY: i64 = 2_932_896;
 const SECONDS_PER_YEAR: i64 = 365 * 86_400;
 

@@ -28,7 +28,8 @@ use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone::{TABLES_END, has_time_outside};
 use crate::functions::datetime::{
-    cast_iso_strings, clock_of, date_of, instant_in_zone, start_of_day, time_of, with_late_offsets,
+    cast_iso_strings, date_of, instant_in_zone, start_of_day, time_of, timestamp_of,
+    with_late_offsets,
 };
 use crate::values::nested::NestedParser;
 use crate::values::parse::parse_interval;
@@ -200,7 +201,7 @@ impl Caster {
                 let times = self.parse_instants(values, target, zone);
                 timestamp_range::check_cast(values, target, times)
             }
-            DataType::Timestamp(_, None) => self.normalize_all(values, target, clock_of),
+            DataType::Timestamp(_, None) => self.normalize_all(values, target, timestamp_of),
             DataType::Date32 => self.normalize_all(values, target, date_of),
             DataType::Time64(_) => self.normalize_all(values, target, time_of),
             DataType::Interval(IntervalUnit::MonthDayNano) => self.parse_intervals(&views(values)?),
@@ -324,7 +325,7 @@ fn views(values: &ArrayRef) -> Result<StringViewArray> {
     Ok(cast(values, &DataType::Utf8View)?.as_string_view().clone())
 }
 
-/// The bytes of a string in which `\x41` stands for one byte, as BLOB values are written.
+/// Decodes a BLOB literal, in which `\x41` is one byte.
 fn unescape_bytes(text: &str) -> Vec<u8> {
     let mut pieces = text.split("\\x");
     let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();

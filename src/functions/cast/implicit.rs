@@ -1,6 +1,6 @@
 //! Implicit casts in bound plans. They are marked, because they differ from those that a statement
-//! writes: they never round a string, and they say nothing about how a column of a text file is meant.
-//! The analyzer removes the mark (`optimizer/analyzer/string_casts.rs`).
+//! writes: they never round a string, and they say nothing about how a column of a text file is
+//! meant. The analyzer removes the mark (`optimizer/analyzer/string_casts.rs`).
 
 use std::sync::Arc;
 

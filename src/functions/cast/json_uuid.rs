@@ -64,8 +64,8 @@ impl Kind {
         }
     }
 
-    /// A text as this kind is written, or what is wrong with it.
-    fn written(self, text: &str) -> Result<String, String> {
+    /// The canonical form of a string as this type, or an error message.
+    fn canonicalize(self, text: &str) -> Result<String, String> {
         match self {
             Kind::Json => match serde_json::from_str::<IgnoredAny>(text) {
                 Ok(_) => Ok(text.to_string()),
@@ -93,10 +93,10 @@ impl ValidatingCast {
         if self.kind == Kind::Json && views.iter().flatten().all(scan::accepts) {
             return Ok(Arc::clone(strings));
         }
-        let mut written = Vec::with_capacity(views.len());
+        let mut canonical = Vec::with_capacity(views.len());
         for text in views {
-            let converted = text.map(|text| self.kind.written(text)).transpose();
-            written.push(match (converted, self.on_invalid) {
+            let converted = text.map(|text| self.kind.canonicalize(text)).transpose();
+            canonical.push(match (converted, self.on_invalid) {
                 (Ok(text), _) => text,
                 (Err(_), OnInvalid::Null) => None,
                 (Err(_), OnInvalid::Keep) => text.map(str::to_string),
@@ -110,7 +110,7 @@ impl ValidatingCast {
                 }
             });
         }
-        Ok(Arc::new(StringViewArray::from(written)))
+        Ok(Arc::new(StringViewArray::from(canonical)))
     }
 }
 
@@ -152,13 +152,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strings_are_of_their_kind_or_not() {
+    fn strings_are_validated() {
         let uuid = "123e4567-e89b-12d3-a456-426614174000";
-        assert_eq!(Kind::Uuid.written(&uuid.to_uppercase()).as_deref(), Ok(uuid));
-        assert_eq!(Kind::Uuid.written(&uuid.replace('-', "")).as_deref(), Ok(uuid));
-        assert!(Kind::Uuid.written("123e4567").is_err());
-        assert_eq!(Kind::Json.written("{\"a\": 1}").as_deref(), Ok("{\"a\": 1}"));
-        assert!(Kind::Json.written("{\"a\": 1").is_err());
-        assert!(Kind::Json.written("a").is_err());
+        assert_eq!(Kind::Uuid.canonicalize(&uuid.to_uppercase()).as_deref(), Ok(uuid));
+        assert_eq!(Kind::Uuid.canonicalize(&uuid.replace('-', "")).as_deref(), Ok(uuid));
+        assert!(Kind::Uuid.canonicalize("123e4567").is_err());
+        assert_eq!(Kind::Json.canonicalize("{\"a\": 1}").as_deref(), Ok("{\"a\": 1}"));
+        assert!(Kind::Json.canonicalize("{\"a\": 1").is_err());
+        assert!(Kind::Json.canonicalize("a").is_err());
     }
 }

@@ -9,8 +9,8 @@ use crate::common::error::{Detail, Error};
 
 pub(crate) const NAME: &str = "swath_unchanged";
 
-/// Takes whether a value is the same, its text, the name of its column, and in a load a type that
-/// would hold it. Returns the first, or an error where that is false.
+/// Its arguments are whether the value is unchanged, the value as a string, the name of its column,
+/// and in a load a type that would hold it. It returns the first, and fails if that is false.
 pub(crate) fn function() -> ScalarUDF {
     let arguments = vec![DataType::Boolean, DataType::Utf8, DataType::Utf8, DataType::Utf8];
     crate::functions::array_udf(NAME, arguments, DataType::Boolean, |arrays| {

@@ -58,7 +58,7 @@ impl Caster {
                 let values = self.cast_any(&take(maps.values(), &used, None)?, value_type)?;
                 build_maps(target, &offsets, maps.nulls(), [keys, values], self.is_try)
             }
-            (source, _) if target.is_string() && nested_to_string::has_own_format(source) => {
+            (source, _) if target.is_string() && nested_to_string::has_custom_format(source) => {
                 self.arrow_cast(&nested_to_string::text(values)?, target)
             }
             (source, _) if source.is_nested() || target.is_nested() => {
@@ -72,7 +72,8 @@ impl Caster {
                 let local = self.shift(values, *unit, zone, ZoneOffsets::utc_to_local)?;
                 self.arrow_cast(&cast(&local, &Timestamp(*unit, None))?, target)
             }
-            // Arrow would reject the local times that a daylight saving transition skips or repeats.
+            // Arrow would reject the local times that a daylight saving transition skips or
+            // repeats.
             (DataType::Date32 | Timestamp(_, None), Timestamp(unit, Some(zone))) => {
                 let times = self.arrow_cast(values, &Timestamp(*unit, None)).and_then(|local| {
                     self.arrow_cast(
@@ -210,7 +211,7 @@ pub(super) fn match_fields(from: &Fields, to: &Fields) -> Option<Vec<Option<usiz
     is_positional.then(|| (0..to.len()).map(Some).collect())
 }
 
-/// Whether fields have the names that stand in for missing ones.
+/// Whether fields have the placeholder names of an unnamed struct.
 pub(super) fn is_unnamed(fields: &Fields) -> bool {
     let is_default =
         |(position, field): (usize, &Arc<Field>)| *field.name() == format!("c{position}");

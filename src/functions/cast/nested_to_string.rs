@@ -29,16 +29,18 @@ pub(crate) fn to_json() -> ScalarUDF {
 /// The name of [`json_of`].
 pub(crate) const JSON_OF: &str = "swath_json_of";
 
-/// What the functions of JSON look into: lists and structs as JSON, anything else as it is.
+/// The input of the JSON functions: converts lists and structs to JSON, and leaves other values
+/// unchanged.
 pub(crate) fn json_of() -> ScalarUDF {
     ToStringFunction::function(Form::JsonOf)
 }
 
-/// The name of [`shown`]; no statement calls it.
-pub(crate) const SHOWN: &str = "swath_shown";
+/// The internal name of [`display_function`].
+pub(crate) const DISPLAY: &str = "swath_shown";
 
-/// What a cast of a list to a text means: as tables show it, with NULL told from an empty text.
-pub(crate) fn shown() -> ScalarUDF {
+/// The cast to VARCHAR. It formats values as result tables do, so that NULL and an empty string
+/// differ inside a list.
+pub(crate) fn display_function() -> ScalarUDF {
     ToStringFunction::function(Form::Shown)
 }
 
@@ -67,7 +69,7 @@ impl ScalarUDFImpl for ToStringFunction {
         match self.form {
             Form::Json => "to_json",
             Form::JsonOf => JSON_OF,
-            Form::Shown => SHOWN,
+            Form::Shown => DISPLAY,
         }
     }
 
@@ -110,7 +112,7 @@ impl ScalarUDFImpl for ToStringFunction {
 }
 
 /// Whether swath writes values of a type differently from Arrow.
-pub(crate) fn has_own_format(data_type: &DataType) -> bool {
+pub(crate) fn has_custom_format(data_type: &DataType) -> bool {
     data_type.is_nested()
         || matches!(
             data_type,

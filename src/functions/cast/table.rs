@@ -9,7 +9,7 @@ use datafusion::arrow::datatypes::DataType;
 use crate::common::nested_types::list_item;
 use crate::values::nested::entry_types;
 
-/// Where a cast may happen. Each level includes the places of the following ones.
+/// Where a cast may happen. Each level includes the contexts of the following ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum CastLevel {
     Implicit,
@@ -38,14 +38,14 @@ pub(crate) enum TypeClass {
 
 impl TypeClass {
     /// `None` for NULL and for Arrow's unions.
-    pub(crate) fn of(data_type: &DataType) -> Option<Self> {
+    pub(crate) fn from_type(data_type: &DataType) -> Option<Self> {
         Some(match decoded(data_type) {
             DataType::Boolean => Self::Boolean,
-            own if own.is_integer() => Self::Integer,
-            own if own.is_decimal() => Self::Decimal,
-            own if own.is_floating() => Self::Float,
-            own if own.is_string() => Self::String,
-            own if own.is_binary() => Self::Blob,
+            other if other.is_integer() => Self::Integer,
+            other if other.is_decimal() => Self::Decimal,
+            other if other.is_floating() => Self::Float,
+            other if other.is_string() => Self::String,
+            other if other.is_binary() => Self::Blob,
             DataType::Date32 | DataType::Date64 => Self::Date,
             DataType::Time32(_) | DataType::Time64(_) => Self::Time,
             DataType::Timestamp(_, None) => Self::Timestamp,
@@ -53,7 +53,7 @@ impl TypeClass {
             DataType::Interval(_) | DataType::Duration(_) => Self::Interval,
             DataType::Struct(_) => Self::Struct,
             DataType::Map(..) => Self::Map,
-            own => return list_item(own).map(|_| Self::List),
+            other => return list_item(other).map(|_| Self::List),
         })
     }
 
@@ -109,10 +109,11 @@ pub(crate) fn decoded(data_type: &DataType) -> &DataType {
 }
 
 /// Where a cast may happen, or `None` if there is no such cast. A narrower type of the same class,
-/// which may reject or round a value, is not told from a wider one.
+/// which may reject or round a value, is not distinguished from a wider one.
 pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLevel> {
     let (source, target) = (decoded(source), decoded(target));
-    let (Some(from), Some(to)) = (TypeClass::of(source), TypeClass::of(target)) else {
+    let (Some(from), Some(to)) = (TypeClass::from_type(source), TypeClass::from_type(target))
+    else {
         // Only NULL fits the type of NULL, as the items of `[]` have it.
         return (source.is_null() || !target.is_null()).then_some(CastLevel::Implicit);
     };
@@ -127,7 +128,7 @@ pub(crate) fn cast_level(source: &DataType, target: &DataType) -> Option<CastLev
 /// The type by way of which a cast of the table goes if Arrow has no direct one.
 pub(crate) fn intermediate_type(source: &DataType, target: &DataType) -> Option<DataType> {
     use TypeClass::{Boolean, Date, Decimal, Integer, Time};
-    let step = match (TypeClass::of(source)?, TypeClass::of(target)?) {
+    let step = match (TypeClass::from_type(source)?, TypeClass::from_type(target)?) {
         (Decimal, Boolean) => DataType::Float64,
         (Boolean, Decimal) | (Integer, Date | Time) | (Date | Time, Integer) => DataType::Int64,
         _ => return None,

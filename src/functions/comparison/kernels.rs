@@ -77,7 +77,7 @@ pub(super) fn combine(call: &Call<'_>, operation: SetOperation) -> Result<ArrayR
     let (keys, nulls, right_start) = (key_rows(&values)?, is_null(&values)?, left.elements().len());
     let (mut shape, mut kept, mut set) = (ListShape::default(), Vec::new(), HashSet::new());
     for row in 0..call.row_count {
-        let Some((own, other)) = left.range(row).zip(right.range(row)) else {
+        let Some((first, other)) = left.range(row).zip(right.range(row)) else {
             shape.end_row(kept.len(), false);
             continue;
         };
@@ -85,15 +85,15 @@ pub(super) fn combine(call: &Call<'_>, operation: SetOperation) -> Result<ArrayR
         set.clear();
         match operation {
             SetOperation::Union => {
-                kept.extend(own.chain(other).filter(|at| set.insert(keys.row(*at))));
+                kept.extend(first.chain(other).filter(|at| set.insert(keys.row(*at))));
             }
             SetOperation::Intersect => {
                 set.extend(other.filter(|at| !nulls.value(*at)).map(|at| keys.row(at)));
-                kept.extend(own.filter(|at| set.remove(&keys.row(*at))));
+                kept.extend(first.filter(|at| set.remove(&keys.row(*at))));
             }
             SetOperation::Except => {
                 set.extend(other.map(|at| keys.row(at)));
-                kept.extend(own.filter(|at| set.insert(keys.row(*at))));
+                kept.extend(first.filter(|at| set.insert(keys.row(*at))));
             }
         }
         shape.end_row(kept.len(), true);

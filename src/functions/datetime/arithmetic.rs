@@ -28,11 +28,11 @@ use crate::common::time_zone::{local_to_utc, utc_to_local};
 use crate::common::zone::Zone;
 use crate::functions::array_udf;
 
-/// `age(to, from)`: years, months, days and a time of day from one time to another.
+/// `age(to, from)`: the difference of two timestamps in years, months, days and a time.
 pub(crate) fn age() -> ScalarUDF {
     let returned = DataType::Interval(IntervalUnit::MonthDayNano);
     let ages = |args: &[ColumnarValue]| {
-        // Dates, texts and times of any unit.
+        // The arguments may be dates, strings, or timestamps of any unit.
         let times: Vec<_> =
             args.iter().map(|time| time.cast_to(&TIMESTAMP, None)).collect::<Result<_>>()?;
         let arrays = ColumnarValue::values_to_arrays(&times)?;
@@ -51,19 +51,19 @@ pub(crate) fn age() -> ScalarUDF {
     SimpleScalarUDF::new_with_signature("age", signature, returned, Arc::new(ages)).into()
 }
 
-/// `make_timestamp(year, month, day, hour, minute, second)`: the time of these parts, or an error.
+/// `make_timestamp(year, month, day, hour, minute, second)`. Invalid fields are an error.
 pub(crate) fn make_timestamp() -> ScalarUDF {
     let mut arguments = vec![DataType::Int64; 5];
     arguments.push(DataType::Float64);
     array_udf("make_timestamp", arguments, TIMESTAMP, |arrays| {
-        let wholes = arrays[..5].iter().map(|array| as_int64_array(array));
-        let wholes: Vec<_> = wholes.collect::<Result<_>>()?;
+        let integers = arrays[..5].iter().map(|array| as_int64_array(array));
+        let integers: Vec<_> = integers.collect::<Result<_>>()?;
         let seconds = as_float64_array(&arrays[5])?;
         let time_of = |row: usize| -> Result<Option<i64>> {
             if arrays.iter().any(|array| array.is_null(row)) {
                 return Ok(None);
             }
-            let parts: Vec<i64> = wholes.iter().map(|part| part.value(row)).collect();
+            let parts: Vec<i64> = integers.iter().map(|part| part.value(row)).collect();
             timestamp_from_parts(&parts, seconds.value(row)).map(Some).ok_or_else(|| {
                 let parts: Vec<String> = parts.iter().map(ToString::to_string).collect();
                 let error = format!(
@@ -83,7 +83,7 @@ pub(crate) fn make_timestamp() -> ScalarUDF {
     })
 }
 
-/// Microseconds since 1970 of year, month, day, hour and minute, and of seconds to the microsecond.
+/// Microseconds since 1970. `parts` are the year, month, day, hour and minute.
 fn timestamp_from_parts(parts: &[i64], seconds: f64) -> Option<i64> {
     let part = |at: usize| u32::try_from(parts[at]).ok();
     let date = NaiveDate::from_ymd_opt(i32::try_from(parts[0]).ok()?, part(1)?, part(2)?)?;
@@ -96,7 +96,8 @@ fn timestamp_from_parts(parts: &[i64], seconds: f64) -> Option<i64> {
     Some(time.and_utc().timestamp_micros())
 }
 
-/// As PostgreSQL counts: each part by itself; days that are missing come from the month of the earlier time.
+/// Subtracts field by field, as PostgreSQL does. Days are borrowed from the month of the earlier
+/// timestamp.
 fn calendar_difference(to: i64, from: i64) -> IntervalMonthDayNano {
     let (early, late, sign) = if to < from { (to, from, -1) } else { (from, to, 1) };
     let time = |micros| DateTime::from_timestamp_micros(micros).unwrap_or_default();
@@ -104,24 +105,24 @@ fn calendar_difference(to: i64, from: i64) -> IntervalMonthDayNano {
     let years = late.year() - early.year();
     let mut months = years * 12 + late.month() as i32 - early.month() as i32;
     let mut days = late.day() as i32 - early.day() as i32;
-    let mut clock = late.time() - early.time();
-    if clock < TimeDelta::zero() {
-        clock += TimeDelta::days(1);
+    let mut time_of_day = late.time() - early.time();
+    if time_of_day < TimeDelta::zero() {
+        time_of_day += TimeDelta::days(1);
         days -= 1;
     }
     if days < 0 {
         days += i32::from(early.num_days_in_month());
         months -= 1;
     }
-    let nanos = clock.num_nanoseconds().unwrap_or(0);
+    let nanos = time_of_day.num_nanoseconds().unwrap_or(0);
     IntervalMonthDayNano::new(sign * months, sign * days, i64::from(sign) * nanos)
 }
 
-/// The name of [`within_reach`]; no statement calls it.
-pub(crate) const WITHIN_REACH: &str = "swath_within_reach";
+/// The internal name of [`clamp_to_nanos`].
+pub(crate) const CLAMP_TO_NANOS: &str = "swath_within_reach";
 
-/// Microseconds as nanoseconds; times beyond those are the last one, or the first.
-pub(crate) fn within_reach() -> ScalarUDF {
+/// Converts microsecond timestamps to nanoseconds, saturating at both ends of the range.
+pub(crate) fn clamp_to_nanos() -> ScalarUDF {
     ScalarUDF::new_from_impl(ClampToNanoseconds {
         signature: Signature::any(1, Volatility::Immutable),
     })
@@ -134,7 +135,7 @@ struct ClampToNanoseconds {
 
 impl ScalarUDFImpl for ClampToNanoseconds {
     fn name(&self) -> &str {
-        WITHIN_REACH
+        CLAMP_TO_NANOS
     }
 
     fn signature(&self) -> &Signature {
@@ -146,7 +147,7 @@ impl ScalarUDFImpl for ClampToNanoseconds {
             DataType::Timestamp(_, zone) => {
                 Ok(DataType::Timestamp(TimeUnit::Nanosecond, zone.clone()))
             }
-            other => internal_err!("{WITHIN_REACH} requires a timestamp, got {other}"),
+            other => internal_err!("{CLAMP_TO_NANOS} requires a timestamp, got {other}"),
         }
     }
 
@@ -162,11 +163,11 @@ impl ScalarUDFImpl for ClampToNanoseconds {
     }
 }
 
-/// The name of [`later`]; no statement calls it.
-pub(crate) const LATER: &str = "swath_later";
+/// The internal name of [`add_zoned_interval`].
+pub(crate) const ADD_ZONED_INTERVAL: &str = "swath_later";
 
-/// An instant with a zone, so much later: months and days by what clocks there show, the rest by what passes.
-pub(crate) fn later() -> ScalarUDF {
+/// Adds an interval to a TIMESTAMPTZ: months and days in local time, and the rest as elapsed time.
+pub(crate) fn add_zoned_interval() -> ScalarUDF {
     ScalarUDF::new_from_impl(AddInterval { signature: Signature::any(2, Volatility::Immutable) })
 }
 
@@ -177,7 +178,7 @@ struct AddInterval {
 
 impl ScalarUDFImpl for AddInterval {
     fn name(&self) -> &str {
-        LATER
+        ADD_ZONED_INTERVAL
     }
 
     fn signature(&self) -> &Signature {
@@ -190,19 +191,19 @@ impl ScalarUDFImpl for AddInterval {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let DataType::Timestamp(unit, Some(zone)) = args.args[0].data_type() else {
-            return internal_err!("{LATER} requires a timestamp with a time zone");
+            return internal_err!("{ADD_ZONED_INTERVAL} requires a timestamp with a time zone");
         };
         let interval = DataType::Interval(IntervalUnit::MonthDayNano);
         let times = cast(&args.args[0].to_array(args.number_rows)?, &DataType::Int64)?;
         let spans = args.args[1].cast_to(&interval, None)?.to_array(args.number_rows)?;
         let (times, spans) = (as_int64_array(&times)?, as_interval_mdn_array(&spans)?);
-        let own = Zone::from_str(&zone)?;
-        let later = times.iter().zip(spans.iter()).map(|(time, span)| match (time, span) {
-            (Some(time), Some(span)) => add_interval(time, unit, span, &own).map(Some),
+        let parsed_zone = Zone::from_str(&zone)?;
+        let shifted = times.iter().zip(spans.iter()).map(|(time, span)| match (time, span) {
+            (Some(time), Some(span)) => add_interval(time, unit, span, &parsed_zone).map(Some),
             _ => Ok(None),
         });
-        let later = later.collect::<Result<Int64Array>>()?;
-        Ok(ColumnarValue::Array(cast(&later, args.return_field.data_type())?))
+        let shifted = shifted.collect::<Result<Int64Array>>()?;
+        Ok(ColumnarValue::Array(cast(&shifted, args.return_field.data_type())?))
     }
 }
 
@@ -245,19 +246,19 @@ pub(super) fn add_interval(
     })
 }
 
-/// Nanoseconds since 1970.
+/// Both `time` and the result are in nanoseconds since 1970.
 fn add_interval_wide(mut time: i128, span: IntervalMonthDayNano, zone: &Zone) -> Option<i128> {
     const SECOND: i128 = 1_000_000_000;
     if span.months != 0 || span.days != 0 {
         let seconds = i64::try_from(time.div_euclid(SECOND)).ok()?;
-        let clock = DateTime::from_timestamp(utc_to_local(seconds, TimeUnit::Second, zone)?, 0)?;
+        let local = DateTime::from_timestamp(utc_to_local(seconds, TimeUnit::Second, zone)?, 0)?;
         let months = Months::new(span.months.unsigned_abs());
-        let clock = match span.months < 0 {
-            true => clock.checked_sub_months(months)?,
-            false => clock.checked_add_months(months)?,
+        let local = match span.months < 0 {
+            true => local.checked_sub_months(months)?,
+            false => local.checked_add_months(months)?,
         };
-        let clock = clock.checked_add_signed(TimeDelta::days(span.days.into()))?;
-        let shifted = local_to_utc(clock.timestamp(), TimeUnit::Second, zone)?;
+        let local = local.checked_add_signed(TimeDelta::days(span.days.into()))?;
+        let shifted = local_to_utc(local.timestamp(), TimeUnit::Second, zone)?;
         time += i128::from(shifted - seconds) * SECOND;
     }
     Some(time + i128::from(span.nanoseconds))
@@ -269,7 +270,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn days_are_those_of_clocks_and_hours_those_that_pass() {
+    fn days_are_local_and_hours_are_elapsed_time() {
         let zone = Zone::from_str("America/New_York").expect("a zone");
         let check = |text: &str, span: (i32, i32, i64), expected: &str| {
             let time = |text| parse_timestamp(text, "%Y-%m-%d %H:%M").expect("a time") * 1_000;
@@ -279,13 +280,13 @@ mod tests {
         };
         check("2024-03-09 17:00", (0, 1, 0), "2024-03-10 16:00");
         check("2024-03-09 17:00", (0, 0, 24), "2024-03-10 17:00");
-        // Half past two, which no clock shows on that day.
+        // 2:30 local time, which the transition skips on that day.
         check("2024-03-09 07:30", (0, 1, 0), "2024-03-10 07:30");
         check("2024-03-31 16:00", (-1, 0, 0), "2024-02-29 17:00");
     }
 
     #[test]
-    fn parts_make_a_time_or_none() {
+    fn invalid_fields_make_no_timestamp() {
         assert_eq!(timestamp_from_parts(&[1970, 1, 1, 0, 0], 1.5), Some(1_500_000));
         assert_eq!(timestamp_from_parts(&[1970, 1, 1, 24, 0], 0.0), None);
         assert_eq!(timestamp_from_parts(&[1970, 13, 1, 0, 0], 0.0), None);

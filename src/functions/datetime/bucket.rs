@@ -80,7 +80,8 @@ impl ScalarUDFImpl for DateBin {
 }
 
 impl DateBin {
-    /// DataFusion takes only one width and one origin, so each run of rows with the same ones is a call.
+    /// DataFusion takes only one width and one origin, so each run of rows with the same ones is a
+    /// call.
     fn bin_by_runs(&self, args: &ScalarFunctionArgs) -> Result<ArrayRef> {
         let columns = ColumnarValue::values_to_arrays(&args.args)?;
         let settings: Vec<ArrayRef> = columns.iter().step_by(2).cloned().collect();
@@ -102,7 +103,7 @@ impl DateBin {
     }
 }
 
-/// `date_trunc(part, time)`: DataFusion's, and where that does not reach, one by the calendar.
+/// `date_trunc(part, time)`: DataFusion's function, with a fallback to calendar arithmetic.
 pub(crate) fn date_trunc() -> ScalarUDF {
     let signature = Signature::any(2, Volatility::Immutable);
     ScalarUDF::new_from_impl(DateTrunc { inner: datetime::date_trunc(), signature })
@@ -254,7 +255,7 @@ fn truncate_by_calendar(
     Ok(cast(&starts, times.data_type())?)
 }
 
-/// The beginning of the part of time that a moment lies in, in microseconds.
+/// Truncates a timestamp in microseconds to a date part.
 fn truncate(time: i64, part: &str) -> Option<i64> {
     let moment = DateTime::from_timestamp_micros(time)?;
     let date = moment.date_naive();
@@ -283,7 +284,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_begin_where_the_calendar_says() {
+    fn truncation_follows_the_calendar() {
         let check = |part: &str, expected: &str| {
             let time = |text| parse_timestamp(text, "%Y-%m-%d %H:%M:%S").expect("a time");
             assert_eq!(truncate(time("9999-12-31 23:59:58"), part), Some(time(expected)), "{part}");

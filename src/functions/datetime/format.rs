@@ -12,7 +12,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::time_zone::local_to_utc;
 use crate::common::zone::{Zone, canonical_name};
 use crate::functions::errors::quote_value;
-use crate::values::parse::names_offset;
+use crate::values::parse::format_has_offset;
 
 /// chrono reads `%f` as a count of nanoseconds, not as a fraction.
 const FRACTION: Item<'static> = Item::Numeric(Numeric::Nanosecond, Pad::Zero);
@@ -47,7 +47,7 @@ impl Format {
             Item::Fixed(Fixed::ShortWeekdayName) => Item::Fixed(Fixed::LongWeekdayName),
             other => other,
         });
-        let (text, has_offset) = (text.to_string(), names_offset(&translated));
+        let (text, has_offset) = (text.to_string(), format_has_offset(&translated));
         let items: Vec<_> = items.collect();
         let is_repeated = |at: &usize| {
             let field = field_of(&items[*at]);

@@ -1,7 +1,7 @@
 //! `date_trunc` of an interval or a timestamp difference, which rounds towards zero.
 //!
-//! As in DuckDB, the months, the days and the time of an interval are not converted into each other.
-//! A difference is days and a time of day.
+//! As in DuckDB, the months, the days and the time of an interval are not converted into each
+//! other. A difference is days and a time of day.
 
 use std::sync::Arc;
 

@@ -20,13 +20,14 @@ mod zoned_series;
 use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
 pub(crate) use arithmetic::{
-    LATER, WITHIN_REACH, age, later, make_timestamp, shift_saturating, within_reach,
+    ADD_ZONED_INTERVAL, CLAMP_TO_NANOS, add_zoned_interval, age, clamp_to_nanos, make_timestamp,
+    shift_saturating,
 };
 pub(crate) use bucket::{date_bin, date_trunc};
 pub(crate) use date_part::date_part;
 pub(crate) use fast_parse::cast_iso_strings;
 pub(crate) use make_time::make_time;
-pub(crate) use normalize::{clock_of, date_of, instant_in_zone, time_of, with_late_offsets};
+pub(crate) use normalize::{date_of, instant_in_zone, time_of, timestamp_of, with_late_offsets};
 pub(crate) use parse::{strptime, try_strptime};
 pub(crate) use time_zone::{AT_ROW_ZONE, at_row_zone, at_time_zone, start_of_day};
 pub(crate) use to_char::{CHECKED_FORMAT, checked_format, to_char};

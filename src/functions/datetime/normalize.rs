@@ -17,12 +17,13 @@ use regex::Regex;
 
 use crate::common::time_zone::local_to_utc;
 use crate::common::zone::{TABLES_END, Zone, is_named};
-use crate::values::parse::with_all_parts;
+use crate::values::parse::normalize_local_time;
 
 const DATE_LEN: usize = "2024-01-01".len();
 
 /// A string that Arrow casts to the right TIMESTAMPTZ in `zone`. Arrow rejects the local times that
-/// a daylight saving transition skips or repeats, and knows none after 2099, so these get an offset.
+/// a daylight saving transition skips or repeats, and knows none after 2099, so these get an
+/// offset.
 pub(crate) fn instant_in_zone(text: &str, zone: &str) -> Option<String> {
     let padded = instant_of(text).or_else(|| next_midnight(text))?;
     let clock = without_zone(&padded);
@@ -53,8 +54,9 @@ pub(crate) fn with_late_offsets(strings: &ArrayRef, zone: &str) -> Result<ArrayR
     let strings = cast(strings, &DataType::Utf8View)?;
     let mut rewritten = StringViewBuilder::with_capacity(strings.len());
     for text in strings.as_string_view() {
-        let own = text.filter(|text| needs_offset(text)).and_then(|it| instant_in_zone(it, zone));
-        rewritten.append_option(own.as_deref().or(text));
+        let with_offset =
+            text.filter(|text| needs_offset(text)).and_then(|it| instant_in_zone(it, zone));
+        rewritten.append_option(with_offset.as_deref().or(text));
     }
     Ok(Arc::new(rewritten.finish()))
 }
@@ -122,21 +124,20 @@ pub(crate) fn time_of(text: &str) -> Cow<'_, str> {
 
 /// The local date and time of a string in any accepted form, with all of their fields.
 fn local_time_of(text: &str) -> Option<String> {
-    with_all_parts(text.trim()).or_else(|| Some(without_zone(&instant_of(text)?).to_string()))
+    normalize_local_time(text.trim()).or_else(|| Some(without_zone(&instant_of(text)?).to_string()))
 }
 
 /// `2024/1/5 9:30+02` as `2024-01-05 09:30:00`.
-pub(crate) fn clock_of(text: &str) -> Cow<'_, str> {
-    const WHOLE_LEN: usize = "2024-01-01 10:00:00".len();
-    let clock = without_zone(text);
-    let bytes = clock.as_bytes();
-    if bytes.len() >= WHOLE_LEN && bytes[4] == b'-' && bytes[16] == b':' && bytes[11..13] != *b"24"
-    {
-        return Cow::Borrowed(clock);
+pub(crate) fn timestamp_of(text: &str) -> Cow<'_, str> {
+    const FULL_LEN: usize = "2024-01-01 10:00:00".len();
+    let local = without_zone(text);
+    let bytes = local.as_bytes();
+    if bytes.len() >= FULL_LEN && bytes[4] == b'-' && bytes[16] == b':' && bytes[11..13] != *b"24" {
+        return Cow::Borrowed(local);
     }
     local_time_of(text)
         .or_else(|| Some(without_zone(&next_midnight(text)?).to_string()))
-        .map_or(Cow::Borrowed(clock), Cow::Owned)
+        .map_or(Cow::Borrowed(local), Cow::Owned)
 }
 
 /// `2024/1/5 9:30` as `2024-01-05`.
@@ -190,14 +191,14 @@ mod tests {
         assert_eq!(without_zone("2024-01-01 10:00:00 -03:30"), "2024-01-01 10:00:00");
         assert_eq!(without_zone("2024-01-01 10:00:00"), "2024-01-01 10:00:00");
         assert_eq!(without_zone("äöüäöüäöü-Z"), "äöüäöüäöü-Z");
-        assert_eq!(clock_of("2024-01-01 10:00:00.5+02"), "2024-01-01 10:00:00.5");
+        assert_eq!(timestamp_of("2024-01-01 10:00:00.5+02"), "2024-01-01 10:00:00.5");
         for (text, time) in [("1230", "1230 "), ("9:5:1.25", "09:05:01.25"), ("9:05 PM", "9:05 PM")]
         {
             assert_eq!(time_of(text), time);
         }
-        assert_eq!(clock_of("2024/1/5 9:30"), "2024-01-05 09:30:00");
-        assert_eq!(clock_of("2024-01-05T09:30Z"), "2024-01-05 09:30:00");
-        assert_eq!(clock_of("9:30"), "9:30");
+        assert_eq!(timestamp_of("2024/1/5 9:30"), "2024-01-05 09:30:00");
+        assert_eq!(timestamp_of("2024-01-05T09:30Z"), "2024-01-05 09:30:00");
+        assert_eq!(timestamp_of("9:30"), "9:30");
         assert_eq!(date_of(" 2024/1/5"), "2024-01-05");
         assert_eq!(date_of("2024-01-05 10:00"), "2024-01-05");
         assert_eq!(date_of("5.1.2024"), "5.1.2024");

@@ -20,21 +20,22 @@ use super::format::Format;
 use crate::common::error::{Error, ErrorCode};
 use crate::functions::errors::quote_value;
 
-/// `strptime(text, format)`: the time that a text is, or an error.
+/// `strptime(text, format)`, which fails if a string does not match.
 pub(crate) fn strptime() -> ScalarUDF {
     ScalarUDF::new_from_impl(Strptime::new("strptime", false))
 }
 
-/// `try_strptime(text, format)`: the time that a text is, or NULL.
+/// `try_strptime(text, format)`, which returns NULL if a string does not match.
 pub(crate) fn try_strptime() -> ScalarUDF {
     ScalarUDF::new_from_impl(Strptime::new("try_strptime", true))
 }
 
-/// Reads times in one format or in the first of a list that fits. An instant if formats ask for an offset.
+/// Parses timestamps in one format, or in the first of a list that matches. The result has a time
+/// zone if a format reads an offset.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Strptime {
     name: &'static str,
-    /// What cannot be read is NULL.
+    /// Whether a string that does not match gives NULL.
     tries: bool,
     signature: Signature,
 }
@@ -131,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strings_are_times_or_nothing() {
+    fn strings_parse_or_fail() {
         assert_eq!(parse_timestamp("01/02/1970", "%d/%m/%Y"), Some(31 * 86_400_000_000));
         assert_eq!(parse_timestamp("1970-01-01 00:00:01", "%Y-%m-%d %H:%M:%S"), Some(1_000_000));
         assert_eq!(parse_timestamp("1970-01-01 00:00:00.5", "%Y-%m-%d %H:%M:%S.%f"), Some(500_000));

@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clocks_that_are_moved_leave_out_times_and_show_others_twice() {
+    fn transitions_skip_and_repeat_local_times() {
         let zone = Zone::from_str("Europe/Berlin").expect("a zone");
         let check = |text: &str, expected: &str| {
             let time = |text| parse_timestamp(text, "%Y-%m-%d %H:%M").expect("a time") * 1_000;

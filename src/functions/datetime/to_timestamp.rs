@@ -1,8 +1,9 @@
 //! Corrections to `to_timestamp(seconds)`. DataFusion 55 returns the year 2262 for every DOUBLE
 //! that is too large and 1970 for NaN, and counts integer seconds from 1970 in local time.
 //!
-//! In this function and its variants for other units, a valid timestamp that nanoseconds cannot hold
-//! is an error that TRY does not turn into NULL, and daylight saving time continues after 2099.
+//! In this function and its variants for other units, a valid timestamp that nanoseconds cannot
+//! hold is an error that TRY does not turn into NULL, and daylight saving time continues after
+//! 2099.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -29,7 +30,7 @@ use crate::functions::cast::from_string::cast_array;
 use crate::functions::cast::timestamp_range::find_far_timestamp;
 use crate::functions::errors::quote_value;
 
-/// As many as a BIGINT of nanoseconds holds.
+/// The most seconds that fit in 64-bit nanoseconds.
 const SECONDS_MAX: f64 = 9_223_372_036.0;
 /// The seconds of the years 1 to 9999.
 const CALENDAR_SECONDS: Range<f64> = -62_135_596_800.0..253_402_300_800.0;
@@ -97,8 +98,8 @@ impl ToTimestamp {
         }
     }
 
-    /// Converts values of which some are after 2099. Those whose instant depends on the session time
-    /// zone are read as local times in UTC, and then get the offset of that zone.
+    /// Converts values of which some are after 2099. Those whose instant depends on the session
+    /// time zone are read as local times in UTC, and then get the offset of that zone.
     fn convert_late_times(&self, mut args: ScalarFunctionArgs) -> Result<ArrayRef> {
         let zone = args.config_options.execution.time_zone.clone().unwrap_or_else(|| UTC.into());
         if let [strings] = &mut args.args[..]

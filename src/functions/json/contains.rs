@@ -33,7 +33,7 @@ fn parsed(text: &str) -> Result<Value> {
 }
 
 fn contains(all: &Value, wanted: &Value) -> bool {
-    has(all, wanted)
+    contains_value(all, wanted)
         || match all {
             Value::Array(items) => items.iter().any(|item| contains(item, wanted)),
             Value::Object(fields) => fields.values().any(|field| contains(field, wanted)),
@@ -41,15 +41,15 @@ fn contains(all: &Value, wanted: &Value) -> bool {
         }
 }
 
-/// Whether a value is another one, which may lack items and fields.
-fn has(all: &Value, wanted: &Value) -> bool {
+/// Whether `all` contains `wanted`: they are equal, except that `wanted` may lack items and fields.
+fn contains_value(all: &Value, wanted: &Value) -> bool {
     match (all, wanted) {
         (Value::Array(all), Value::Array(wanted)) => {
-            wanted.iter().all(|wanted| all.iter().any(|item| has(item, wanted)))
+            wanted.iter().all(|wanted| all.iter().any(|item| contains_value(item, wanted)))
         }
-        (Value::Object(all), Value::Object(wanted)) => {
-            wanted.iter().all(|(key, wanted)| all.get(key).is_some_and(|field| has(field, wanted)))
-        }
+        (Value::Object(all), Value::Object(wanted)) => wanted
+            .iter()
+            .all(|(key, wanted)| all.get(key).is_some_and(|field| contains_value(field, wanted))),
         (all, wanted) => all == wanted,
     }
 }

@@ -28,7 +28,8 @@ const SCANS_MAX: usize = 4;
 
 /// The JSON at a path without wildcards.
 pub(crate) const JSON_AT: &str = "swath_json_at";
-/// The same with wildcards or a list of paths. It has its own name because a list does not have the type JSON.
+/// The same with wildcards or a list of paths. It has its own name because a list does not have the
+/// type JSON.
 pub(crate) const JSON_MATCHES: &str = "swath_json_matches";
 /// The unquoted string at a path.
 pub(crate) const TEXT_AT: &str = "swath_json_text_at";

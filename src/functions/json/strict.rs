@@ -25,7 +25,7 @@ use crate::functions::polymorphic_function::polymorphic_udf;
 /// Returns its argument, unless that is a truncated document.
 pub(crate) const COMPLETE: &str = "swath_complete_json";
 
-/// So many characters of a text are shown.
+/// How many characters of a document an error shows.
 const SHOWN_LEN_MAX: usize = 60;
 const NAMES: [&str; 8] = [
     "json_as_text",
@@ -38,7 +38,7 @@ const NAMES: [&str; 8] = [
     "json_object_keys",
 ];
 
-/// Puts them in the place of those that a context has.
+/// Replaces the functions in a context by their strict versions.
 pub(crate) fn register(context: &mut SessionContext) {
     for name in NAMES {
         if let Ok(inner) = context.udf(name) {
@@ -90,7 +90,7 @@ impl ScalarUDFImpl for StrictJsonFunction {
 /// Makes `json_get` or `json_get_array` reject a truncated document. Other invalid JSON gives NULL
 /// there, and the rewrites of their crate would not recognize a wrapper.
 pub(crate) fn reject_truncated(document: &mut Expr, schema: &DFSchema) {
-    if document.get_type(schema).is_ok_and(|own| decoded(&own).is_string()) {
+    if document.get_type(schema).is_ok_and(|data_type| decoded(&data_type).is_string()) {
         *document = complete().call(vec![std::mem::take(document)]);
     }
 }

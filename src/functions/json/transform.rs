@@ -160,7 +160,7 @@ impl Converter<'_> {
         }
     }
 
-    /// Converts a column of values, in which `null` stands for NULL.
+    /// Converts a column of values, in which `null` means NULL.
     fn convert(self, values: &[&Json<'_>], shape: &Shape) -> Result<ArrayRef> {
         Ok(match shape {
             Shape::Null => Arc::new(NullArray::new(values.len())),

@@ -23,7 +23,7 @@ use crate::common::error::Error;
 use crate::functions::aggregate::grouped::one_group;
 use crate::functions::errors::wrong_argument_type;
 
-/// The aggregates that lists have too.
+/// The aggregates that can be applied to a list.
 pub(crate) const AGGREGATES: [&str; 20] = [
     "avg",
     "bit_and",
@@ -47,10 +47,10 @@ pub(crate) const AGGREGATES: [&str; 20] = [
     "var_samp",
 ];
 
-/// The one that takes a constant besides the elements.
+/// The list aggregate that also takes a constant.
 pub(crate) const QUANTILE: &str = "quantile_cont";
 
-/// Adds them to a context that knows the aggregates.
+/// Registers the list aggregates in a context that has the aggregates.
 pub(crate) fn register(context: &SessionContext) {
     for name in AGGREGATES.into_iter().chain([QUANTILE]) {
         if let Ok(aggregate) = context.udaf(name) {
@@ -78,16 +78,16 @@ struct ListAggregate {
 }
 
 impl ListAggregate {
-    /// The type that the aggregate takes the items of a list as.
-    fn taken(&self, list: &DataType) -> Result<DataType> {
+    /// The type to which the elements are coerced for the aggregate.
+    fn element_type(&self, list: &DataType) -> Result<DataType> {
         let item = match list {
             DataType::List(item) | DataType::LargeList(item) | DataType::FixedSizeList(item, _) => {
                 item
             }
             DataType::Null => return Ok(DataType::Null),
             other => {
-                let (own, aggregate) = (&self.aliases[0], self.aggregate.name());
-                return Err(wrong_argument_type(own, "a list", other)
+                let (list_function, aggregate) = (&self.aliases[0], self.aggregate.name());
+                return Err(wrong_argument_type(list_function, "a list", other)
                     .hint(format!("to aggregate over rows: {aggregate}(x)"))
                     .into());
             }
@@ -135,20 +135,20 @@ impl ScalarUDFImpl for ListAggregate {
     }
 
     fn return_type(&self, types: &[DataType]) -> Result<DataType> {
-        match self.taken(&types[0])? {
+        match self.element_type(&types[0])? {
             DataType::Null => Ok(DataType::Null),
-            taken => self
-                .aggregate
-                .return_type(&Vec::from_iter([taken].into_iter().chain(self.fraction_type()))),
+            element_type => self.aggregate.return_type(&Vec::from_iter(
+                [element_type].into_iter().chain(self.fraction_type()),
+            )),
         }
     }
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let taken = self.taken(&args.args[0].data_type())?;
-        if taken.is_null() {
+        let element_type = self.element_type(&args.args[0].data_type())?;
+        if element_type.is_null() {
             return Ok(ColumnarValue::Scalar(ScalarValue::Null));
         }
-        let item = Arc::new(Field::new_list_field(taken, true));
+        let item = Arc::new(Field::new_list_field(element_type, true));
         let lists = args.args[0].to_array(args.number_rows)?;
         let lists = cast(&lists, &DataType::List(Arc::clone(&item)))?;
         if let Some(found) =

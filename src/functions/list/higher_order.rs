@@ -23,33 +23,34 @@ use crate::common::error::{Detail, Error, ErrorCode, ErrorKind};
 use crate::functions::bounds::Bounds;
 use crate::functions::bounds::size::{Views, array_bytes};
 
-/// `swath_caught(given -> x)`: x, and NULL for rows of which it cannot be computed. What is given is true.
+/// `swath_caught(given -> x)`, which implements TRY: x, or NULL for the rows in which it fails. The
+/// lambda's parameter is always true.
 pub(crate) const CAUGHT: &str = "swath_caught";
-/// What it is given.
+/// The name of that parameter.
 pub(crate) const GIVEN: &str = "swath_given";
-/// `swath_named(1, 2, (a, b) -> a + b)`: a lambda of values.
+/// `swath_named(1, 2, (a, b) -> a + b)`: applies a lambda to values.
 pub(crate) const NAMED: &str = "swath_named";
 pub(crate) const REDUCE: &str = "list_reduce";
 const BOUND: &str = "swath_bound";
-/// The function that makes the items of a list structs of a `value` and its `number`, from 1.
+/// The function that wraps each list item in a struct of its `value` and its 1-based `number`.
 pub(crate) const NUMBERED: &str = "swath_numbered";
 
-/// All that take lambdas.
+/// The higher-order functions of this module.
 pub(crate) fn functions() -> [HigherOrderUDF; 4] {
     [
-        function(Work::Catch, CAUGHT, &[]),
-        function(Work::Name, NAMED, &[]),
-        function(Work::Reduce, REDUCE, &["array_reduce", "reduce"]),
+        function(LambdaKind::Catch, CAUGHT, &[]),
+        function(LambdaKind::Name, NAMED, &[]),
+        function(LambdaKind::Reduce, REDUCE, &["array_reduce", "reduce"]),
         bound(),
     ]
 }
 
 /// Like [`NAMED`], but nullable only if its lambda is, so that it can wrap a bound expression.
 pub(crate) fn bound() -> HigherOrderUDF {
-    function(Work::Name, BOUND, &[])
+    function(LambdaKind::Name, BOUND, &[])
 }
 
-fn function(work: Work, name: &'static str, aliases: &[&str]) -> HigherOrderUDF {
+fn function(work: LambdaKind, name: &'static str, aliases: &[&str]) -> HigherOrderUDF {
     HigherOrderUDF::new_from_impl(LambdaFunction {
         work,
         name,
@@ -59,7 +60,7 @@ fn function(work: Work, name: &'static str, aliases: &[&str]) -> HigherOrderUDF 
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum Work {
+enum LambdaKind {
     Catch,
     Name,
     Reduce,
@@ -67,14 +68,14 @@ enum Work {
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct LambdaFunction {
-    work: Work,
+    work: LambdaKind,
     name: &'static str,
     aliases: Vec<String>,
     signature: HigherOrderSignature,
 }
 
 impl LambdaFunction {
-    fn misused(&self) -> DataFusionError {
+    fn usage_error(&self) -> DataFusionError {
         Error::sql(format!("`{}` requires a list and a lambda", self.name))
             .with_code(ErrorCode::UndefinedFunction)
             .hint("example: list_reduce([1, 2], (total, x) -> total + x, 0)")
@@ -97,7 +98,7 @@ impl HigherOrderUDFImpl for LambdaFunction {
 
     fn coerce_value_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
         let mut types = types.to_vec();
-        if self.work == Work::Reduce {
+        if self.work == LambdaKind::Reduce {
             match types.first_mut() {
                 Some(DataType::List(_)) => {}
                 Some(
@@ -107,7 +108,7 @@ impl HigherOrderUDFImpl for LambdaFunction {
                     | DataType::LargeListView(_)),
                 ) => *list = DataType::List(item_of(list)?),
                 Some(list @ DataType::Null) => *list = DataType::new_list(DataType::Null, true),
-                _ => return Err(self.misused()),
+                _ => return Err(self.usage_error()),
             }
         }
         Ok(types)
@@ -135,15 +136,15 @@ impl HigherOrderUDFImpl for LambdaFunction {
     ) -> Result<LambdaParametersProgress> {
         let field = |data_type| Arc::new(Field::new("", data_type, true));
         let parameters = match self.work {
-            Work::Catch => vec![field(DataType::Boolean)],
-            Work::Name => fields
+            LambdaKind::Catch => vec![field(DataType::Boolean)],
+            LambdaKind::Name => fields
                 .iter()
                 .filter_map(|value| match value {
                     ValueOrLambda::Value(value) => Some(Arc::clone(value)),
                     ValueOrLambda::Lambda(_) => None,
                 })
                 .collect(),
-            Work::Reduce => {
+            LambdaKind::Reduce => {
                 let (list, result, first) = match fields {
                     [ValueOrLambda::Value(list), ValueOrLambda::Lambda(result)] => {
                         (list, result, None)
@@ -153,7 +154,7 @@ impl HigherOrderUDFImpl for LambdaFunction {
                         ValueOrLambda::Lambda(result),
                         ValueOrLambda::Value(first),
                     ] => (list, result, Some(first.data_type())),
-                    _ => return Err(self.misused()),
+                    _ => return Err(self.usage_error()),
                 };
                 let result = result.as_ref().map(|result| result.data_type());
                 let total = total_type(list.data_type(), first, result)?;
@@ -178,7 +179,7 @@ impl HigherOrderUDFImpl for LambdaFunction {
         });
         let Some(result) = result else { return plan_err!("`{}` requires a lambda", self.name) };
         let data_type = match (self.work, args.arg_fields) {
-            (Work::Reduce, [ValueOrLambda::Value(list), _, rest @ ..]) => {
+            (LambdaKind::Reduce, [ValueOrLambda::Value(list), _, rest @ ..]) => {
                 let first = match rest {
                     [ValueOrLambda::Value(first)] => Some(first.data_type()),
                     _ => None,
@@ -193,19 +194,21 @@ impl HigherOrderUDFImpl for LambdaFunction {
     fn invoke_with_args(&self, args: HigherOrderFunctionArgs) -> Result<ColumnarValue> {
         let (row_count, bounds) = (args.number_rows, Bounds::from_options(&args.config_options));
         match (self.work, &args.args[..]) {
-            (Work::Catch, [ValueOrLambda::Lambda(lambda)]) => {
-                caught(lambda, 0, row_count, args.return_type(), bounds).map(ColumnarValue::Array)
+            (LambdaKind::Catch, [ValueOrLambda::Lambda(lambda)]) => {
+                evaluate_try(lambda, 0, row_count, args.return_type(), bounds)
+                    .map(ColumnarValue::Array)
             }
-            (Work::Name, [values @ .., ValueOrLambda::Lambda(lambda)]) => {
+            (LambdaKind::Name, [values @ .., ValueOrLambda::Lambda(lambda)]) => {
                 let values = values.iter().map(|value| match value {
                     ValueOrLambda::Value(value) => value.to_array(row_count),
                     ValueOrLambda::Lambda(_) => exec_err!("expected a value, got a lambda"),
                 });
                 let values = values.collect::<Result<Vec<_>>>()?;
-                evaluated(lambda, &values, |columns| Ok(columns.to_vec())).map(ColumnarValue::Array)
+                evaluate_lambda(lambda, &values, |columns| Ok(columns.to_vec()))
+                    .map(ColumnarValue::Array)
             }
             (
-                Work::Reduce,
+                LambdaKind::Reduce,
                 [ValueOrLambda::Value(lists), ValueOrLambda::Lambda(lambda), rest @ ..],
             ) => {
                 let first = match rest {
@@ -213,7 +216,7 @@ impl HigherOrderUDFImpl for LambdaFunction {
                     _ => None,
                 };
                 let lists = lists.to_array(row_count)?;
-                reduced(lists.as_list(), lambda, first, args.return_type(), bounds)
+                reduce_lists(lists.as_list(), lambda, first, args.return_type(), bounds)
                     .map(ColumnarValue::Array)
             }
             _ => exec_err!("`{}` requires a lambda", self.name),
@@ -221,8 +224,9 @@ impl HigherOrderUDFImpl for LambdaFunction {
     }
 }
 
-/// What a lambda gives for values of its parameters; `spread` gives the columns that it names besides as many rows.
-fn evaluated(
+/// Evaluates a lambda for the values of its parameters. `spread` aligns the columns that it
+/// captures with the rows of `values`.
+fn evaluate_lambda(
     lambda: &LambdaArgument,
     values: &[ArrayRef],
     spread: impl FnOnce(&[ArrayRef]) -> Result<Vec<ArrayRef>>,
@@ -234,9 +238,9 @@ fn evaluated(
     lambda.evaluate(&given, spread)?.into_array(row_count)
 }
 
-/// An error says nothing of its row, so rows that fail together are halved until single ones do: of n rows with k that
-/// fail, the lambda is computed about k log n times.
-fn caught(
+/// Evaluates TRY. An error does not identify its row, so a failing range is bisected down to single
+/// rows. If k of n rows fail, the lambda is evaluated about k log n times.
+fn evaluate_try(
     lambda: &LambdaArgument,
     start: usize,
     row_count: usize,
@@ -244,11 +248,11 @@ fn caught(
     bounds: &Bounds,
 ) -> Result<ArrayRef> {
     let given: ArrayRef = Arc::new(BooleanArray::from(vec![true; row_count]));
-    let values = evaluated(lambda, &[given], |columns| {
+    let values = evaluate_lambda(lambda, &[given], |columns| {
         Ok(columns.iter().map(|column| column.slice(start, row_count)).collect())
     });
     match values {
-        Err(error) if is_of_rows(&error) => {}
+        Err(error) if is_data_error(&error) => {}
         other => return other,
     }
     if row_count < 2 {
@@ -256,18 +260,18 @@ fn caught(
     }
     bounds.check_running()?;
     let half = row_count / 2;
-    let first = caught(lambda, start, half, data_type, bounds)?;
-    let second = caught(lambda, start + half, row_count - half, data_type, bounds)?;
+    let first = evaluate_try(lambda, start, half, data_type, bounds)?;
+    let second = evaluate_try(lambda, start + half, row_count - half, data_type, bounds)?;
     Ok(concat(&[&first, &second])?)
 }
 
 /// Whether an error comes from invalid values, and not from a limit or a cancellation.
-fn is_of_rows(error: &DataFusionError) -> bool {
+fn is_data_error(error: &DataFusionError) -> bool {
     match error.find_root() {
         DataFusionError::ArrowError(..) | DataFusionError::Execution(_) => true,
-        DataFusionError::External(own) => own.downcast_ref::<Error>().is_some_and(|own| {
-            matches!(own.kind(), ErrorKind::Data | ErrorKind::Sql)
-                && !own.has_detail(&Detail::FarTimestamp)
+        DataFusionError::External(cause) => cause.downcast_ref::<Error>().is_some_and(|cause| {
+            matches!(cause.kind(), ErrorKind::Data | ErrorKind::Sql)
+                && !cause.has_detail(&Detail::FarTimestamp)
         }),
         _ => false,
     }
@@ -286,7 +290,8 @@ fn item_of(list: &DataType) -> Result<FieldRef> {
     }
 }
 
-/// The type of what a list is reduced to: that of the first value, or what the lambda makes of it.
+/// The type of the accumulator of `list_reduce`: that of the initial value, or of the lambda's
+/// result.
 fn total_type(
     list: &DataType,
     first: Option<&DataType>,
@@ -309,17 +314,17 @@ fn total_type(
     })
 }
 
-/// The digits behind the point of an exact number.
+/// The scale of an integer or DECIMAL type.
 fn scale(number: &DataType) -> Option<i8> {
     match number {
         DataType::Decimal128(_, scale) => Some(*scale),
-        whole if whole.is_integer() => Some(0),
+        integer if integer.is_integer() => Some(0),
         _ => None,
     }
 }
 
-/// All lists go on by one item at a time; those that have ended are put aside.
-fn reduced(
+/// Reduces all lists together, one position at a time. Finished lists leave the batch.
+fn reduce_lists(
     lists: &ListArray,
     lambda: &LambdaArgument,
     first: Option<ArrayRef>,
@@ -332,8 +337,8 @@ fn reduced(
     let starts = lists.value_offsets();
     let len_of = |row: u32| lists.value_length(row as usize) as usize;
     let item_at = |rows: &[u32], number: usize| {
-        let places = rows.iter().map(|row| starts[*row as usize] as u32 + number as u32);
-        take(items, &UInt32Array::from_iter_values(places), None)
+        let positions = rows.iter().map(|row| starts[*row as usize] as u32 + number as u32);
+        take(items, &UInt32Array::from_iter_values(positions), None)
     };
 
     let mut rows: Vec<u32> =
@@ -351,27 +356,29 @@ fn reduced(
             as_total(&item_at(&rows, 0)?)?
         }
     };
-    // Where the total of each row is: in which part, and at what place. The first part is a NULL.
+    // The part and the index in it of each row's result. The first part is a single NULL.
     let mut parts = vec![new_null_array(data_type, 1)];
-    let mut places = vec![(0, 0); lists.len()];
+    let mut positions = vec![(0, 0); lists.len()];
     while !rows.is_empty() {
         if rows.iter().any(|row| len_of(*row) <= number) {
-            let mut going = Vec::new();
-            for (place, row) in rows.iter().enumerate() {
+            let mut unfinished = Vec::new();
+            for (position, row) in rows.iter().enumerate() {
                 match len_of(*row) <= number {
-                    true => places[*row as usize] = (parts.len(), place),
-                    false => going.push(place as u32),
+                    true => positions[*row as usize] = (parts.len(), position),
+                    false => unfinished.push(position as u32),
                 }
             }
-            rows = going.iter().map(|place| rows[*place as usize]).collect();
-            let rest = take(&totals, &UInt32Array::from(going), None)?;
+            rows = unfinished.iter().map(|position| rows[*position as usize]).collect();
+            let rest = take(&totals, &UInt32Array::from(unfinished), None)?;
             parts.push(std::mem::replace(&mut totals, rest));
             continue;
         }
         let numbers = Int64Array::from(vec![number as i64 + 1; rows.len()]);
         let values = [totals, item_at(&rows, number)?, Arc::new(numbers)];
-        let own = UInt32Array::from(rows.clone());
-        let results = evaluated(lambda, &values, |columns| Ok(take_arrays(columns, &own, None)?))?;
+        let active_rows = UInt32Array::from(rows.clone());
+        let results = evaluate_lambda(lambda, &values, |columns| {
+            Ok(take_arrays(columns, &active_rows, None)?)
+        })?;
         totals = as_total(&results)?;
         bounds.check_running()?;
         // A total can double with each element.
@@ -380,7 +387,7 @@ fn reduced(
         number += 1;
     }
     let parts: Vec<&dyn Array> = parts.iter().map(AsRef::as_ref).collect();
-    Ok(interleave(&parts, &places)?)
+    Ok(interleave(&parts, &positions)?)
 }
 
 /// The function that numbers items.

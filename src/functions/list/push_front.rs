@@ -9,7 +9,9 @@ use datafusion::logical_expr::{Expr, ExprSchemable};
 /// which can have any number of them.
 pub(crate) fn order_arguments(args: &mut [Expr], schema: &DFSchema) {
     let depth = |arg: &Expr| {
-        arg.get_type(schema).ok().map(|own| (list_ndims(&own), base_type(&own).is_null()))
+        arg.get_type(schema)
+            .ok()
+            .map(|data_type| (list_ndims(&data_type), base_type(&data_type).is_null()))
     };
     if let [first, second] = args
         && depth(first).zip(depth(second)).is_some_and(|(first, second)| first > second)

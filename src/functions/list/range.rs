@@ -38,9 +38,9 @@ pub(crate) fn generate_series() -> ScalarUDF {
 pub(crate) fn widen_date_bounds(args: &mut [Expr], schema: &DFSchema) {
     let [start, stop, step] = args else { return };
     let is_date = |bound: &Expr| {
-        bound
-            .get_type(schema)
-            .is_ok_and(|own| own.is_string() || matches!(own, DataType::Date32 | DataType::Date64))
+        bound.get_type(schema).is_ok_and(|data_type| {
+            data_type.is_string() || matches!(data_type, DataType::Date32 | DataType::Date64)
+        })
     };
     if is_date(start)
         && is_date(stop)
@@ -162,7 +162,8 @@ impl Range {
     }
 }
 
-/// The days that are the last to be reached: one before the stop, or one behind it where steps go back.
+/// The inclusive end of each range: the day before `stop`, or the day after it if the step is
+/// negative.
 fn last_days(stops: &ArrayRef, steps: &ArrayRef) -> Result<ArrayRef> {
     let stops = cast(stops, &DataType::Date32)?;
     let (stops, steps) = (as_date32_array(&stops)?, as_interval_mdn_array(steps)?);

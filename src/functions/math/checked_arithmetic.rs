@@ -17,10 +17,10 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr_common::datum::apply;
 
-/// The checked form of an operator between two expressions, if it has one; on whole numbers.
+/// The checked form of an operator on two integer expressions, if it has one.
 ///
-/// `a + b - c` is one function of three arguments: a tree of functions would take planning a time that
-/// grows with the cube of its depth.
+/// `a + b - c` becomes one call with three arguments, because the planning time of nested calls
+/// grows with the cube of their depth.
 pub(crate) fn checked(left: &Expr, operator: Operator, right: &Expr) -> Option<Expr> {
     let operation = match operator {
         Operator::Plus => Operation::Add,
@@ -29,8 +29,8 @@ pub(crate) fn checked(left: &Expr, operator: Operator, right: &Expr) -> Option<E
         _ => return None,
     };
     let (mut operations, mut args) = match chain_of(left) {
-        // Products go before sums.
-        Some((operations, args)) if binds(operations[0]) == binds(operation) => {
+        // A chain has only operators of equal precedence.
+        Some((operations, args)) if binds_tighter(operations[0]) == binds_tighter(operation) => {
             (operations.to_vec(), args.to_vec())
         }
         _ => (Vec::new(), vec![left.clone()]),
@@ -45,13 +45,13 @@ pub(crate) fn checked_negative(inner: &Expr) -> Expr {
     call(CheckedArithmetic::new(Vec::new()), vec![inner.clone()])
 }
 
-/// The function of a name that this module gives, such as `swath_+-`.
+/// Looks up a function of this module by its name, such as `swath_+-`.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
     let symbols = name.strip_prefix("swath_")?;
     let operations = match symbols {
         "negative" => Vec::new(),
         "" => return None,
-        _ => symbols.chars().map(Operation::of).collect::<Option<_>>()?,
+        _ => symbols.chars().map(Operation::from_symbol).collect::<Option<_>>()?,
     };
     Some(ScalarUDF::new_from_impl(CheckedArithmetic::new(operations)))
 }
@@ -73,7 +73,7 @@ pub(crate) fn is_chain(expr: &Expr) -> bool {
     chain_of(expr).is_some()
 }
 
-/// The operations and arguments of a chain of ours.
+/// The operations and arguments of a call that [`checked`] has created.
 fn chain_of(expr: &Expr) -> Option<(&[Operation], &[Expr])> {
     let Expr::ScalarFunction(ScalarFunction { func, args }) = expr else { return None };
     let checked =
@@ -88,13 +88,13 @@ enum Operation {
     Multiply,
 }
 
-/// Whether an operation goes before others.
-fn binds(operation: Operation) -> bool {
+/// Whether an operation has a higher precedence than addition.
+fn binds_tighter(operation: Operation) -> bool {
     operation == Operation::Multiply
 }
 
 impl Operation {
-    fn of(symbol: char) -> Option<Self> {
+    fn from_symbol(symbol: char) -> Option<Self> {
         [Operation::Add, Operation::Subtract, Operation::Multiply]
             .into_iter()
             .find(|operation| operation.symbol() == symbol)
@@ -109,7 +109,8 @@ impl Operation {
     }
 }
 
-/// Operations from left to right, one less than arguments; the unary minus if there are none.
+/// Operations that are applied from left to right between the arguments. Without any, it is the
+/// unary minus.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct CheckedArithmetic {
     name: String,
@@ -121,16 +122,16 @@ impl CheckedArithmetic {
     fn new(operations: Vec<Operation>) -> Self {
         let symbols: String = operations.iter().map(|operation| operation.symbol()).collect();
         CheckedArithmetic {
-            // What is kept of partial aggregates is found by the names of functions.
+            // The name identifies the operations, because the aggregate cache is keyed by names.
             name: format!("swath_{}", if symbols.is_empty() { "negative" } else { &symbols }),
             signature: Signature::any(operations.len() + 1, Volatility::Immutable),
             operations,
         }
     }
 
-    /// The operators between names of arguments, as DataFusion names them: without parentheses. The
-    /// name of a column must not change when a rule puts these functions in.
-    fn written(&self, args: &[Expr], name: impl Fn(&Expr) -> Result<String>) -> Result<String> {
+    /// Prints the call as DataFusion prints the operators, without parentheses. The name of a
+    /// column must not change when a rule inserts these functions.
+    fn format_call(&self, args: &[Expr], name: impl Fn(&Expr) -> Result<String>) -> Result<String> {
         let Some((first, rest)) = args.split_first() else { return Ok(self.name.clone()) };
         if self.operations.is_empty() {
             return Ok(format!("(- {})", name(first)?));
@@ -153,11 +154,11 @@ impl ScalarUDFImpl for CheckedArithmetic {
     }
 
     fn display_name(&self, args: &[Expr]) -> Result<String> {
-        self.written(args, |arg| Ok(arg.to_string()))
+        self.format_call(args, |arg| Ok(arg.to_string()))
     }
 
     fn schema_name(&self, args: &[Expr]) -> Result<String> {
-        self.written(args, |arg| Ok(schema_name_from_exprs(std::slice::from_ref(arg))?))
+        self.format_call(args, |arg| Ok(schema_name_from_exprs(std::slice::from_ref(arg))?))
     }
 
     fn return_type(&self, arg_types: &[DataType]) -> Result<DataType> {
@@ -202,20 +203,20 @@ mod tests {
 
     #[test]
     fn chains_are_flat_and_have_the_names_of_operators() {
-        let of =
+        let build =
             |left: &Expr, operator, right: &Expr| checked(left, operator, right).expect("ours");
         let (a, b, c) = (ident("a"), ident("b"), ident("c"));
         let (plus, times) = (Operator::Plus, Operator::Multiply);
-        let sum = of(&of(&a, plus, &b), Operator::Minus, &c);
+        let sum = build(&build(&a, plus, &b), Operator::Minus, &c);
         assert_eq!(sum.schema_name().to_string(), "a + b - c");
         assert_eq!(chain_of(&sum).expect("a chain").1.len(), 3);
-        assert_eq!(of(&of(&a, plus, &b), times, &c).schema_name().to_string(), "a + b * c");
-        assert_eq!(of(&a, plus, &of(&b, times, &c)).schema_name().to_string(), "a + b * c");
+        assert_eq!(build(&build(&a, plus, &b), times, &c).schema_name().to_string(), "a + b * c");
+        assert_eq!(build(&a, plus, &build(&b, times, &c)).schema_name().to_string(), "a + b * c");
         assert_eq!(
-            of(&a, Operator::Minus, &of(&b, plus, &c)).schema_name().to_string(),
+            build(&a, Operator::Minus, &build(&b, plus, &c)).schema_name().to_string(),
             "a - b + c"
         );
-        assert_eq!(of(&of(&a, times, &b), times, &c).schema_name().to_string(), "a * b * c");
+        assert_eq!(build(&build(&a, times, &b), times, &c).schema_name().to_string(), "a * b * c");
         assert_eq!(by_name("swath_*+").expect("ours").name(), "swath_*+");
         assert!(by_name("swath_").or(by_name("swath_x")).or(by_name("abs")).is_none());
         assert_eq!(checked_negative(&lit(1_i64)).schema_name().to_string(), "(- Int64(1))");

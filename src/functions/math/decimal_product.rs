@@ -30,8 +30,9 @@ pub(crate) fn plan(operands: [&Expr; 2], types: [&DataType; 2], schema: &DFSchem
     if scale <= DECIMAL128_MAX_SCALE && !operands.into_iter().any(is_reduced) {
         return None;
     }
-    let is_exact =
-        |factor: &Expr| factor.get_type(schema).is_ok_and(|own| scale_of(&own).is_some());
+    let is_exact = |factor: &Expr| {
+        factor.get_type(schema).is_ok_and(|data_type| scale_of(&data_type).is_some())
+    };
     let (mut factors, mut pending) = (Vec::new(), vec![operands[1], operands[0]]);
     while let Some(operand) = pending.pop() {
         match operand {

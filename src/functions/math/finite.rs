@@ -42,7 +42,9 @@ struct FiniteTest {
 impl FiniteTest {
     fn test_values(&self, values: &dyn Array) -> Result<BooleanArray> {
         let infinity = match values.data_type() {
-            DataType::Dictionary(_, own) => return self.test_values(cast(values, own)?.as_ref()),
+            DataType::Dictionary(_, value_type) => {
+                return self.test_values(cast(values, value_type)?.as_ref());
+            }
             DataType::Date32 => i64::from(i32::MAX),
             DataType::Date64 | DataType::Timestamp(..) => i64::MAX,
             _ => {

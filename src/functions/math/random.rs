@@ -67,8 +67,8 @@ pub(crate) fn seeded_random() -> ScalarUDF {
     )
 }
 
-/// SplitMix64 (Steele, Lea and Flood, "Fast Splittable Pseudorandom Number Generators", 2014), whose states are
-/// multiples of one number: any of them can be had without those before it.
+/// SplitMix64 (Steele, Lea and Flood, "Fast Splittable Pseudorandom Number Generators", 2014). Its
+/// states are multiples of one number, so each can be computed without the earlier ones.
 fn draw(seed: i64, number: i64) -> f64 {
     const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
     let mixed = |state: u64| {
@@ -76,7 +76,7 @@ fn draw(seed: i64, number: i64) -> f64 {
         let state = (state ^ (state >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         state ^ (state >> 31)
     };
-    // Seeds that follow each other begin sequences that have nothing in common.
+    // Consecutive seeds must start unrelated sequences.
     let begin = mixed((seed as u64).wrapping_add(STEP));
     let drawn = mixed(begin.wrapping_add((number as u64).wrapping_mul(STEP)));
     (drawn >> 11) as f64 / (1_u64 << f64::MANTISSA_DIGITS) as f64

@@ -15,27 +15,27 @@ use std::sync::Arc;
 
 use crate::common::error::{Detail, Error, ErrorCode};
 
-/// A decimal of 38 digits.
+/// Checks that a decimal has at most 38 digits.
 pub(crate) fn decimal() -> ScalarUDF {
     Bound::Decimal.function()
 }
 
-/// A DOUBLE as REAL.
+/// Casts DOUBLE to REAL, and fails on overflow.
 pub(crate) fn real() -> ScalarUDF {
     Bound::Real.function()
 }
 
-/// A DOUBLE without a fraction: the nearest whole number, of two the even one, as in IEEE 754.
-pub(crate) fn whole() -> ScalarUDF {
+/// Rounds a DOUBLE to the nearest integer, with ties to even as in IEEE 754.
+pub(crate) fn round_to_integer() -> ScalarUDF {
     Bound::Whole.function()
 }
 
-/// Any value as it is: the cast in it is hidden from those who would take it away.
-pub(crate) fn kept() -> ScalarUDF {
+/// The identity function. It hides a cast from the optimizer rules that would remove it.
+pub(crate) fn identity() -> ScalarUDF {
     Bound::Kept.function()
 }
 
-/// The function of a name that this module gives; no statement calls it.
+/// Looks up an internal function of this module by its name.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
     let all = [Bound::Decimal, Bound::Kept, Bound::Real, Bound::Whole];
     all.into_iter().find(|bound| bound.name() == name).map(Bound::function)
@@ -108,9 +108,9 @@ impl ScalarUDFImpl for RangeCheck {
                 Ok(value.clone())
             }
             Bound::Whole => {
-                let wholes: Float64Array =
+                let rounded: Float64Array =
                     array()?.as_primitive::<Float64Type>().unary(f64::round_ties_even);
-                Ok(ColumnarValue::Array(Arc::new(wholes)))
+                Ok(ColumnarValue::Array(Arc::new(rounded)))
             }
             Bound::Real => {
                 let reals: Float32Array =

@@ -23,7 +23,7 @@ pub(crate) fn round() -> ScalarUDF {
     ScalarUDF::new_from_impl(Round { inner: math::round(), signature })
 }
 
-/// The same of `trunc`.
+/// `trunc`, under the name of the one it replaces.
 pub(crate) fn trunc() -> ScalarUDF {
     let signature = Signature::user_defined(Volatility::Immutable);
     ScalarUDF::new_from_impl(Round { inner: math::trunc(), signature })
@@ -36,7 +36,7 @@ struct Round {
 }
 
 impl Round {
-    fn cuts_whole(&self, given: &DataType) -> bool {
+    fn truncates_integer(&self, given: &DataType) -> bool {
         self.name() == "trunc" && given.is_integer()
     }
 }
@@ -54,8 +54,8 @@ impl ScalarUDFImpl for Round {
 
     fn return_field_from_args(&self, args: ReturnFieldArgs) -> Result<FieldRef> {
         match args.arg_fields.first().map(|field| field.data_type()) {
-            Some(whole) if self.cuts_whole(whole) => {
-                Ok(Arc::new(Field::new(self.name(), whole.clone(), true)))
+            Some(integer_type) if self.truncates_integer(integer_type) => {
+                Ok(Arc::new(Field::new(self.name(), integer_type.clone(), true)))
             }
             _ => self.inner.return_field_from_args(args),
         }
@@ -64,21 +64,21 @@ impl ScalarUDFImpl for Round {
     fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
         let field = |data_type: &DataType| Arc::new(Field::new("", data_type.clone(), true));
         let fields: Vec<FieldRef> = types.iter().map(field).collect();
-        let taken = fields_with_udf(&fields, self.inner.as_ref())?;
-        let mut taken: Vec<DataType> =
-            taken.iter().map(|field| field.data_type().clone()).collect();
-        if self.cuts_whole(&types[0]) {
-            taken[0] = types[0].clone();
+        let coerced = fields_with_udf(&fields, self.inner.as_ref())?;
+        let mut coerced: Vec<DataType> =
+            coerced.iter().map(|field| field.data_type().clone()).collect();
+        if self.truncates_integer(&types[0]) {
+            coerced[0] = types[0].clone();
         }
-        if let Some(places) = taken.get_mut(1) {
+        if let Some(places) = coerced.get_mut(1) {
             *places = DataType::Int64;
         }
-        Ok(taken)
+        Ok(coerced)
     }
 
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let wanted = args.return_type().clone();
-        if self.cuts_whole(&wanted) {
+        if self.truncates_integer(&wanted) {
             args.return_field = Arc::new(Field::new("", crate::functions::ANY_INTEGER, true));
             args.arg_fields[0] = Arc::clone(&args.return_field);
             args.args[0] = args.args[0].cast_to(&crate::functions::ANY_INTEGER, None)?;
@@ -94,15 +94,17 @@ impl ScalarUDFImpl for Round {
         let rounded = self.inner.invoke_with_args(args)?;
         match &given[..] {
             [numbers, places] if rounded.data_type().is_floating() => {
-                unscaled(rounded, numbers, places, row_count)
+                fix_overflow(rounded, numbers, places, row_count)
             }
             _ => Ok(rounded),
         }
     }
 }
 
-/// Mends what scaling has made infinite: such a number has no digits so far behind its point, or none so far before it.
-fn unscaled(
+/// Fixes the results for which scaling overflowed. With positive `places`, the number has no digits
+/// that far after its point and stays unchanged. With negative ones, it has none that far before
+/// its point and becomes zero.
+fn fix_overflow(
     rounded: ColumnarValue,
     numbers: &ColumnarValue,
     places: &ColumnarValue,
@@ -116,16 +118,16 @@ fn unscaled(
         return Ok(rounded);
     }
     let (numbers, places) = (doubles(numbers)?, doubles(places)?);
-    let mended = results.iter().zip(numbers.values()).zip(places.values()).map(
+    let fixed = results.iter().zip(numbers.values()).zip(places.values()).map(
         |((result, &number), &places)| {
             result.map(|result| match result {
                 _ if result.is_finite() => result,
                 _ if places >= 0.0 || !number.is_finite() => number,
                 _ if result.is_nan() => 0.0,
-                beyond_all => beyond_all,
+                infinite => infinite,
             })
         },
     );
-    ColumnarValue::Array(Arc::new(mended.collect::<Float64Array>()))
+    ColumnarValue::Array(Arc::new(fixed.collect::<Float64Array>()))
         .cast_to(&rounded.data_type(), None)
 }

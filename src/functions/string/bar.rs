@@ -11,11 +11,11 @@ use datafusion::logical_expr::ScalarUDF;
 use super::TEXT;
 use crate::functions::array_udf;
 
-/// `bar(x, low, high, width)`: a bar whose length is where x lies between low and high.
+/// `bar(x, low, high, width)`: a bar whose length shows the position of x between low and high.
 pub(super) fn bar() -> ScalarUDF {
-    /// A character, from an eighth to seven of it.
+    /// Partial blocks, in eighths of a character.
     const PARTS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
-    /// Longer bars are no pictures.
+    /// Wider bars would be unreadable.
     const WIDTH_MAX: f64 = 1_000.0;
     let bar_of = |value: f64, low: f64, high: f64, width: f64| {
         let width = if width.is_nan() { 0.0 } else { width.clamp(0.0, WIDTH_MAX) };

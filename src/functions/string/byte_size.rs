@@ -29,7 +29,7 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
 const BINARY: [&str; 6] = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 const DECIMAL: [&str; 6] = ["kB", "MB", "GB", "TB", "PB", "EB"];
 
-/// A count of bytes with one digit behind the point, the others cut.
+/// Formats a byte count with one decimal place, truncating the rest.
 fn format_size(count: i64, base: u64, units: [&str; 6]) -> String {
     let sign = if count < 0 { "-" } else { "" };
     let size = count.unsigned_abs();

@@ -27,6 +27,6 @@ pub(super) fn functions() -> Vec<ScalarUDF> {
     ]
 }
 
-/// What stays as it is in a URL (RFC 3986, 2.3).
+/// The characters that need no escape in a URL (RFC 3986, 2.3).
 const UNRESERVED: &percent_encoding::AsciiSet =
     &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');

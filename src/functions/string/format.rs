@@ -1,4 +1,5 @@
-//! String formatting: `format('{} of {:.2f}', a, b)` and `printf('%s of %.2f', a, b)`.
+//! String formatting: `format('{} from_array {:.2f}', a, b)` and
+//! `printf('%s from_array %.2f', a, b)`.
 //!
 //! Placeholders follow `format` in Python and fmtlib, and `printf` in C. A comma adds thousands
 //! separators.
@@ -19,7 +20,7 @@ use crate::functions::bounds::Bounds;
 use crate::functions::cast::nested_to_string;
 use crate::functions::errors::quote_value;
 
-/// Both functions.
+/// `format` and `printf`.
 pub(crate) fn functions() -> impl Iterator<Item = ScalarUDF> {
     [Style::Braces, Style::Percent].into_iter().map(|style| {
         let signature = Signature::variadic_any(Volatility::Immutable);
@@ -59,7 +60,7 @@ impl ScalarUDFImpl for Format {
         let arrays = ColumnarValue::values_to_arrays(&args.args)?;
         let pattern = cast(&arrays[0], &DataType::Utf8View)?;
         let pattern = as_string_view_array(&pattern)?;
-        let columns = arrays[1..].iter().map(Column::of).collect::<Result<Vec<_>>>()?;
+        let columns = arrays[1..].iter().map(Column::from_array).collect::<Result<Vec<_>>>()?;
         let nulls: Vec<_> = arrays.iter().filter_map(|array| array.logical_nulls()).collect();
         let mut built = StringViewBuilder::with_capacity(pattern.len());
         let (bounds, mut len_bytes) = (Bounds::from_options(&args.config_options), 0);
@@ -73,8 +74,8 @@ impl ScalarUDFImpl for Format {
             let pattern = pattern.value(row);
             let max_bytes = bounds.result_max_bytes() - len_bytes;
             let filled = match self.style {
-                Style::Braces => braces(pattern, &values, max_bytes),
-                Style::Percent => percent(pattern, &values, max_bytes),
+                Style::Braces => format_braces(pattern, &values, max_bytes),
+                Style::Percent => format_printf(pattern, &values, max_bytes),
             };
             len_bytes += filled.as_ref().map_or(0, String::len);
             bounds.check_size(self.name(), len_bytes)?;
@@ -96,15 +97,15 @@ impl ScalarUDFImpl for Format {
     }
 }
 
-/// An argument, with what its values are shown as where a place says nothing else.
+/// An argument: its values in their default format, and as numbers if it is numeric.
 struct Column {
     strings: ArrayRef,
     numbers: Option<ArrayRef>,
 }
 
 impl Column {
-    fn of(array: &ArrayRef) -> Result<Self> {
-        let strings = match nested_to_string::has_own_format(array.data_type()) {
+    fn from_array(array: &ArrayRef) -> Result<Self> {
+        let strings = match nested_to_string::has_custom_format(array.data_type()) {
             true => nested_to_string::text(array)?,
             false => cast(array, &DataType::Utf8View)?,
         };
@@ -140,18 +141,18 @@ struct Value<'a> {
 
 #[derive(Debug, Clone, Copy)]
 enum Number {
-    /// So many units of a power of ten: 123 and 2 are 1.23.
+    /// An unscaled value and its scale: 123 and 2 are 1.23.
     Exact(i128, i8),
     Double(f64),
 }
 
-/// How a place shows its value.
+/// How a placeholder formats its value.
 #[derive(Debug, Clone, Copy, Default)]
 struct FormatSpec {
     fill: Option<char>,
     align: Option<char>,
     sign: Option<char>,
-    /// Whether zeros stand between the sign and the digits.
+    /// Whether to pad with zeros between the sign and the digits.
     zeros: bool,
     width: usize,
     /// The separator between thousands.
@@ -162,39 +163,39 @@ struct FormatSpec {
 
 impl FormatSpec {
     /// Reads `[[fill]align][sign][0][width][,][.precision][kind]`.
-    fn parsed(text: &str) -> Option<FormatSpec> {
-        let mut shape = FormatSpec::default();
+    fn parse(text: &str) -> Option<FormatSpec> {
+        let mut spec = FormatSpec::default();
         let mut rest: &[char] = &text.chars().collect::<Vec<_>>();
         match rest {
             [fill, align @ ('<' | '>' | '^'), ..] => {
-                (shape.fill, shape.align) = (Some(*fill), Some(*align));
+                (spec.fill, spec.align) = (Some(*fill), Some(*align));
                 rest = &rest[2..];
             }
             [align @ ('<' | '>' | '^'), ..] => {
-                shape.align = Some(*align);
+                spec.align = Some(*align);
                 rest = &rest[1..];
             }
             _ => {}
         }
         if let [sign @ ('+' | '-' | ' '), tail @ ..] = rest {
-            (shape.sign, rest) = (Some(*sign), tail);
+            (spec.sign, rest) = (Some(*sign), tail);
         }
-        rest = shape.sized(rest, true)?;
+        rest = spec.parse_width(rest, true)?;
         match rest {
             [] => {}
-            [kind] => shape.kind = Some(*kind),
+            [kind] => spec.kind = Some(*kind),
             _ => return None,
         }
-        Some(shape)
+        Some(spec)
     }
 
-    /// Reads `[0][width][separator][.precision]`, and returns what follows. In braces, `t` makes the
-    /// next character the separator.
-    fn sized<'a>(&mut self, mut rest: &'a [char], is_in_braces: bool) -> Option<&'a [char]> {
+    /// Reads `[0][width][separator][.precision]`, and returns what follows. In braces, `t` makes
+    /// the next character the separator.
+    fn parse_width<'a>(&mut self, mut rest: &'a [char], is_in_braces: bool) -> Option<&'a [char]> {
         if let ['0', tail @ ..] = rest {
             (self.zeros, rest) = (true, tail);
         }
-        (self.width, rest) = number_in(rest)?;
+        (self.width, rest) = parse_number(rest)?;
         match rest {
             [separator @ (',' | '_'), tail @ ..] => {
                 (self.separator, rest) = (Some(*separator), tail)
@@ -205,7 +206,7 @@ impl FormatSpec {
             _ => {}
         }
         if let ['.', tail @ ..] = rest {
-            let (precision, tail) = number_in(tail)?;
+            let (precision, tail) = parse_number(tail)?;
             (self.precision, rest) = (Some(precision), tail);
         }
         Some(rest)
@@ -237,9 +238,9 @@ impl FormatSpec {
                 )
             }
             (Some('d' | 'i' | 'u' | 'x' | 'X' | 'o' | 'b'), _) => return wrong("an integer"),
-            (Some('f' | 'F'), Some(number)) => fixed(number, self.precision.unwrap_or(6)),
+            (Some('f' | 'F'), Some(number)) => format_fixed(number, self.precision.unwrap_or(6)),
             (None, Some(number @ Number::Exact(..))) if self.precision.is_some() => {
-                fixed(number, self.precision.unwrap_or(0))
+                format_fixed(number, self.precision.unwrap_or(0))
             }
             (Some('e' | 'E' | 'g' | 'G'), Some(number))
             | (None, Some(number @ Number::Double(_)))
@@ -251,8 +252,8 @@ impl FormatSpec {
                 };
                 let is_exponent = matches!(self.kind, Some('e' | 'E'));
                 let digits = match is_exponent {
-                    true => exponent(double.abs(), self.precision.unwrap_or(6)),
-                    false => general(double.abs(), self.precision.unwrap_or(6).max(1)),
+                    true => format_exponent(double.abs(), self.precision.unwrap_or(6)),
+                    false => format_general(double.abs(), self.precision.unwrap_or(6).max(1)),
                 };
                 let is_upper = matches!(self.kind, Some('E' | 'G'));
                 (has_minus_sign(double), if is_upper { digits.to_uppercase() } else { digits })
@@ -264,7 +265,7 @@ impl FormatSpec {
             (Some(kind), Some(_)) => return Err(format!("unknown format specifier {kind:?}")),
         };
         let digits = match self.separator {
-            Some(separator) => grouped(&digits, separator),
+            Some(separator) => group_thousands(&digits, separator),
             None => digits,
         };
         let sign = match (sign, self.sign) {
@@ -293,11 +294,11 @@ impl FormatSpec {
     }
 }
 
-/// More than this is no width, and would fill the memory.
+/// A larger width or precision is rejected, because it could exhaust the memory.
 const WIDTH_MAX: usize = 10_000;
 
-/// The number that a text begins with, 0 without one.
-fn number_in(text: &[char]) -> Option<(usize, &[char])> {
+/// Parses the leading digits, or 0 if there are none. Also returns the rest.
+fn parse_number(text: &[char]) -> Option<(usize, &[char])> {
     let len = text.iter().take_while(|digit| digit.is_ascii_digit()).count();
     let digits: String = text[..len].iter().collect();
     let number = if len == 0 { 0 } else { digits.parse().ok()? };
@@ -309,8 +310,8 @@ fn has_minus_sign(double: f64) -> bool {
     double.is_sign_negative() && !double.is_nan()
 }
 
-/// Whether a number is negative, and its digits with so many behind the point.
-fn fixed(number: Number, precision: usize) -> (bool, String) {
+/// Formats as `%f`. Returns whether the number is negative, and its digits.
+fn format_fixed(number: Number, precision: usize) -> (bool, String) {
     match number {
         Number::Double(double) if double.is_finite() => {
             (has_minus_sign(double), format!("{:.precision$}", double.abs()))
@@ -334,8 +335,8 @@ fn fixed(number: Number, precision: usize) -> (bool, String) {
     }
 }
 
-/// A number such as `1.5e+06`, as C writes it.
-fn exponent(double: f64, precision: usize) -> String {
+/// Formats as `%e` in C: `1.5e+06`.
+fn format_exponent(double: f64, precision: usize) -> String {
     let text = format!("{double:.precision$e}");
     match text.split_once('e') {
         Some((digits, power)) => {
@@ -349,9 +350,9 @@ fn exponent(double: f64, precision: usize) -> String {
     }
 }
 
-/// A number with so many digits that count, with an exponent where it is very large or small.
-fn general(double: f64, precision: usize) -> String {
-    let text = exponent(double, precision - 1);
+/// Formats as `%g`: `precision` significant digits, with an exponent if it is very large or small.
+fn format_general(double: f64, precision: usize) -> String {
+    let text = format_exponent(double, precision - 1);
     let power: Option<i32> = text.split_once('e').and_then(|(_, power)| power.parse().ok());
     let Some(power) = power else { return text };
     let trimmed = |digits: &str| match digits.contains('.') {
@@ -362,12 +363,12 @@ fn general(double: f64, precision: usize) -> String {
         let (digits, power) = text.split_once('e').unwrap_or((&text, "+00"));
         return format!("{}e{power}", trimmed(digits));
     }
-    let behind = (precision as i32 - 1 - power).max(0) as usize;
-    trimmed(&format!("{double:.behind$}"))
+    let decimals = (precision as i32 - 1 - power).max(0) as usize;
+    trimmed(&format!("{double:.decimals$}"))
 }
 
 /// Inserts a separator between the thousands of the integer part.
-fn grouped(digits: &str, separator: char) -> String {
+fn group_thousands(digits: &str, separator: char) -> String {
     let len = digits.find(|part: char| !part.is_ascii_digit()).unwrap_or(digits.len());
     let (whole, rest) = digits.split_at(len);
     let mut text = String::new();
@@ -383,7 +384,7 @@ fn grouped(digits: &str, separator: char) -> String {
 
 /// Fills `{}`, `{0}` and `{:>5}`; `{{` and `}}` are braces. A value can be used any number of
 /// times, so it stops filling once the text exceeds `max_bytes`.
-fn braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
+fn format_braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
     let (mut text, mut next, mut rest) = (String::new(), 0, pattern);
     while let Some(at) = rest.find(['{', '}'])
         && text.len() <= max_bytes
@@ -391,32 +392,32 @@ fn braces(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<Strin
         text.push_str(&rest[..at]);
         let brace = &rest[at..=at];
         rest = &rest[at + 1..];
-        if let Some(behind) = rest.strip_prefix(brace) {
+        if let Some(after) = rest.strip_prefix(brace) {
             text.push_str(brace);
-            rest = behind;
+            rest = after;
             continue;
         }
-        let place = rest.split_once('}').filter(|_| brace == "{");
-        let (place, behind) = place.ok_or_else(|| format!("unmatched {brace}"))?;
-        let (number, shape) = place.split_once(':').unwrap_or((place, ""));
+        let placeholder = rest.split_once('}').filter(|_| brace == "{");
+        let (placeholder, after) = placeholder.ok_or_else(|| format!("unmatched {brace}"))?;
+        let (number, spec) = placeholder.split_once(':').unwrap_or((placeholder, ""));
         let idx = if number.is_empty() {
             next += 1;
             next - 1
         } else {
-            number.parse().map_err(|_| format!("invalid placeholder {{{place}}}"))?
+            number.parse().map_err(|_| format!("invalid placeholder {{{placeholder}}}"))?
         };
-        let shape =
-            FormatSpec::parsed(shape).ok_or_else(|| format!("invalid placeholder {{{place}}}"))?;
+        let spec = FormatSpec::parse(spec)
+            .ok_or_else(|| format!("invalid placeholder {{{placeholder}}}"))?;
         let value = values.get(idx).ok_or_else(|| format!("no argument at index {idx}"))?;
-        text.push_str(&shape.show(value)?);
-        rest = behind;
+        text.push_str(&spec.show(value)?);
+        rest = after;
     }
     text.push_str(rest);
     Ok(text)
 }
 
-/// Fills `%s`, `%-5.2f` and `%2$d`; `%%` is a percent sign. It stops as [`braces`] does.
-fn percent(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
+/// Fills `%s`, `%-5.2f` and `%2$d`; `%%` is a percent sign. It stops as [`format_braces`] does.
+fn format_printf(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<String, String> {
     let all: Vec<char> = pattern.chars().collect();
     let (mut text, mut next, mut rest) = (String::new(), 0, &all[..]);
     let mut are_numbered = None;
@@ -433,7 +434,7 @@ fn percent(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<Stri
             rest = tail;
             continue;
         }
-        let is_numbered = match number_in(rest) {
+        let is_numbered = match parse_number(rest) {
             Some((number @ 1.., ['$', tail @ ..])) => {
                 (next, rest) = (number - 1, tail);
                 true
@@ -443,31 +444,31 @@ fn percent(pattern: &str, values: &[Value<'_>], max_bytes: usize) -> Result<Stri
         if *are_numbered.get_or_insert(is_numbered) != is_numbered {
             return Err("either all placeholders must have a number, or none".to_string());
         }
-        let mut shape = FormatSpec { align: Some('>'), ..FormatSpec::default() };
+        let mut spec = FormatSpec { align: Some('>'), ..FormatSpec::default() };
         while let [flag @ ('-' | '+' | ' ' | '0' | ',' | '\''), tail @ ..] = rest {
             match flag {
-                '-' => shape.align = Some('<'),
-                '0' => shape.zeros = true,
-                ',' | '\'' => shape.separator = Some(','),
-                sign => shape.sign = Some(*sign),
+                '-' => spec.align = Some('<'),
+                '0' => spec.zeros = true,
+                ',' | '\'' => spec.separator = Some(','),
+                sign => spec.sign = Some(*sign),
             }
             rest = tail;
         }
-        if shape.zeros && shape.align == Some('>') {
-            shape.align = None;
+        if spec.zeros && spec.align == Some('>') {
+            spec.align = None;
         }
-        let zeros = shape.zeros;
-        rest = shape.sized(rest, false).ok_or("the width is too large")?;
-        shape.zeros |= zeros;
-        // Lengths of C's types.
+        let zeros = spec.zeros;
+        rest = spec.parse_width(rest, false).ok_or("the width is too large")?;
+        spec.zeros |= zeros;
+        // C's length modifiers are ignored.
         while let ['l' | 'h', tail @ ..] = rest {
             rest = tail;
         }
         let [kind, tail @ ..] = rest else { return Err("incomplete % placeholder".to_string()) };
-        (shape.kind, rest) = (Some(*kind), tail);
+        (spec.kind, rest) = (Some(*kind), tail);
         let value = values.get(next).ok_or_else(|| format!("no argument at index {next}"))?;
         next += 1;
-        text.push_str(&shape.show(value)?);
+        text.push_str(&spec.show(value)?);
     }
     Ok(text)
 }
@@ -486,7 +487,8 @@ mod tests {
     #[test]
     fn braces_are_filled_in_order_or_by_number() {
         let check = |pattern: &str, expected: &str| {
-            let found = braces(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
+            let found =
+                format_braces(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("{} and {}", "ä and -1234567");
@@ -504,7 +506,8 @@ mod tests {
     #[test]
     fn percents_are_filled_as_c_does() {
         let check = |pattern: &str, expected: &str| {
-            let found = percent(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
+            let found =
+                format_printf(pattern, &VALUES, usize::MAX).unwrap_or_else(|_| "error".into());
             assert_eq!(found, expected, "{pattern}");
         };
         check("%s|%d|%.2f|%08.1f|%%", "ä|-1234567|2.50|000012.3|%");
@@ -515,12 +518,12 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_as_long_as_they_count() {
+    fn numbers_keep_their_significant_digits() {
         let all = [0.0, 1e-5, 1234567.0, 0.1, 100_000.0];
-        let found: Vec<String> = all.iter().map(|number| general(*number, 6)).collect();
+        let found: Vec<String> = all.iter().map(|number| format_general(*number, 6)).collect();
         assert_eq!(found, ["0", "1e-05", "1.23457e+06", "0.1", "100000"]);
-        assert_eq!(fixed(Number::Exact(-5, 3), 1), (true, "0.0".to_string()));
-        assert_eq!(fixed(Number::Exact(5, 1), 0), (false, "1".to_string()));
-        assert_eq!(fixed(Number::Exact(7, 0), 2), (false, "7.00".to_string()));
+        assert_eq!(format_fixed(Number::Exact(-5, 3), 1), (true, "0.0".to_string()));
+        assert_eq!(format_fixed(Number::Exact(5, 1), 0), (false, "1".to_string()));
+        assert_eq!(format_fixed(Number::Exact(7, 0), 2), (false, "7.00".to_string()));
     }
 }

@@ -26,7 +26,7 @@ fn translate(pattern: &str) -> Option<String> {
             '[' => {
                 let is_negated = rest.as_str().starts_with('!');
                 let set = &rest.as_str()[usize::from(is_negated)..];
-                // A bracket in the first place is a member.
+                // A leading bracket is a member of the set.
                 let (end, _) = set.char_indices().skip(1).find(|(_, member)| *member == ']')?;
                 regex.push_str(&translate_set(&set[..end], is_negated));
                 rest = set[end + 1..].chars();

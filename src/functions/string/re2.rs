@@ -29,7 +29,7 @@ const COUNT_MAX: u32 = 1000;
 
 /// Translates a literal pattern, and wraps any other in a call that translates its values.
 pub(crate) fn adapt_pattern(pattern: &mut Expr, schema: &DFSchema) {
-    let has_strings = |own: DataType| decoded(&own).is_string();
+    let has_strings = |data_type: DataType| decoded(&data_type).is_string();
     if let Some(value) = pattern.as_literal() {
         if let Some(translated) = value.try_as_str().flatten().and_then(translate_if_needed) {
             *pattern = lit(translated);

@@ -35,14 +35,14 @@ pub(crate) fn extract_all() -> ScalarUDF {
     ScalarUDF::new_from_impl(RegexpList { are_between: false, signature })
 }
 
-/// `regexp_split_to_array(text, pattern)`: what lies between the matches.
+/// `regexp_split_to_array(text, pattern)`: the parts between the matches.
 pub(crate) fn split() -> ScalarUDF {
     let signature = Signature::exact(vec![DataType::Utf8View; 2], Volatility::Immutable);
     ScalarUDF::new_from_impl(RegexpList { are_between: true, signature })
 }
 
-/// `regexp_replace(text, pattern, replacement [, flags])`: DataFusion's, but for whole texts that a group of them stands
-/// for, such as the host of an address.
+/// `regexp_replace(text, pattern, replacement [, flags])`: DataFusion's function, with a fast path
+/// that replaces a whole string by one of its groups, such as the host of a URL.
 pub(crate) fn replace() -> ScalarUDF {
     ScalarUDF::new_from_impl(RegexpReplace { inner: RegexpReplaceFunc::new() })
 }
@@ -61,10 +61,11 @@ impl ScalarUDFImpl for RegexpReplace {
     }
 
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        if let Some(strings) = by_steps(&args.args) {
+        if let Some(strings) = replace_with_fast_path(&args.args) {
             return Ok(ColumnarValue::Array(strings));
         }
-        // `^(a)|b.*$` would be taken for `^((a)|b).*$`; patterns are only looked at that begin with ^.
+        // DataFusion would treat `^(a)|b.*$` as `^((a)|b).*$`. It only does that for patterns that
+        // begin with `^`.
         if let [_, ColumnarValue::Scalar(pattern), _] = args.args.as_mut_slice()
             && let Some(Some(text)) = pattern.try_as_str()
             && text.starts_with('^')
@@ -77,8 +78,9 @@ impl ScalarUDFImpl for RegexpReplace {
     }
 }
 
-/// The group of each text that fits the pattern, and the other texts as they are; None if it takes more than steps.
-fn by_steps(args: &[ColumnarValue]) -> Option<ArrayRef> {
+/// Replaces each matching string by its group, and leaves the others unchanged. `None` if the call
+/// needs the regex engine.
+fn replace_with_fast_path(args: &[ColumnarValue]) -> Option<ArrayRef> {
     let [
         ColumnarValue::Array(strings),
         ColumnarValue::Scalar(pattern),
@@ -98,9 +100,13 @@ fn by_steps(args: &[ColumnarValue]) -> Option<ArrayRef> {
     Some(Arc::new(found.finish()))
 }
 
-/// What lies between the matches. As in PostgreSQL, an empty one parts letters, but nothing at the ends or right behind
-/// another match.
-fn between(regex: &Regex, text: &str, mut push: impl FnMut(&str) -> Result<()>) -> Result<()> {
+/// Emits the parts between the matches. As in PostgreSQL, an empty match splits between characters,
+/// but not at either end or directly after another match.
+fn split_at_matches(
+    regex: &Regex,
+    text: &str,
+    mut push: impl FnMut(&str) -> Result<()>,
+) -> Result<()> {
     let mut start = 0;
     for found in regex.find_iter(text) {
         if !found.is_empty() || start < found.start() && found.end() < text.len() {
@@ -158,8 +164,8 @@ impl ScalarUDFImpl for RegexpList {
                 .hint("group 0 is the whole match, and group 1 is the first pair of parentheses")
             })?;
             let text = strings.value(row);
-            let mut push = |piece: Option<&str>| -> Result<()> {
-                lists.values().append_option(piece);
+            let mut push = |part: Option<&str>| -> Result<()> {
+                lists.values().append_option(part);
                 count += 1;
                 if count.is_multiple_of(MATCHES_PER_CHECK) {
                     bounds.check_running()?;
@@ -168,12 +174,12 @@ impl ScalarUDFImpl for RegexpList {
                 Ok(())
             };
             if self.are_between {
-                between(regex, text, |piece| push(Some(piece)))?;
+                split_at_matches(regex, text, |part| push(Some(part)))?;
             } else if group == 0 {
                 regex.find_iter(text).try_for_each(|found| push(Some(found.as_str())))?;
             } else {
                 for found in regex.captures_iter(text) {
-                    push(found.get(group).map(|piece| piece.as_str()))?;
+                    push(found.get(group).map(|part| part.as_str()))?;
                 }
             }
             lists.append(true);

@@ -9,22 +9,22 @@ use std::ops::Range;
 
 use regex_syntax::hir::{Class, Hir, HirKind, Look, Repetition};
 
-/// Each text that may be missing doubles what may have to be tried.
+/// Each optional literal doubles the number of alternatives to try.
 const OPTIONAL_MAX: usize = 4;
 
 /// A search that fails at this many positions is left to the regex engine, which takes linear time.
 const ATTEMPTS_MAX: usize = 8;
 
-/// A pattern as steps, with one group.
+/// A pattern compiled to steps that find one capture group.
 #[derive(Debug)]
 pub(crate) struct Steps(Vec<Step>);
 
 #[derive(Debug)]
 enum Step {
     Text(Box<[u8]>),
-    /// It is there if what follows fits behind it.
+    /// A literal that is consumed if the remaining steps match after it.
     OptionalText(Box<[u8]>),
-    /// All characters of a set that come.
+    /// A greedy run of the characters of a set.
     Run {
         set: Set,
         may_be_empty: bool,
@@ -40,7 +40,7 @@ enum Step {
     End,
 }
 
-/// Characters by their bytes: those beyond ASCII are all in it, or none.
+/// A set of characters, by their bytes. It has either all non-ASCII characters or none.
 #[derive(Debug)]
 enum Set {
     AllBut(u8),
@@ -71,7 +71,7 @@ impl Set {
         })
     }
 
-    fn of_byte(byte: u8) -> Set {
+    fn from_byte(byte: u8) -> Set {
         let mut bytes = [false; 256];
         bytes[usize::from(byte)] = true;
         Set::Bytes(Box::new(bytes))
@@ -88,7 +88,7 @@ impl Set {
         (0..=u8::MAX).any(|byte| self.contains(byte) && other.contains(byte))
     }
 
-    /// How many bytes at the start of a text belong to it.
+    /// The number of leading bytes of a string that are in the set.
     fn run_len(&self, text: &[u8]) -> usize {
         let end = match self {
             Set::AllBut(other) => memchr::memchr(*other, text),
@@ -99,25 +99,26 @@ impl Set {
 }
 
 impl Steps {
-    /// The steps of a pattern for a whole text, with a group that is always there; None if it is another kind of pattern.
+    /// Compiles a pattern that is anchored at both ends, and whose group is part of every match.
+    /// Returns `None` for any other pattern.
     pub(crate) fn new(pattern: &str, group: u32) -> Option<Steps> {
         let parsed = regex_syntax::parse(pattern).ok()?;
         let HirKind::Concat(parts) = parsed.kind() else { return None };
         let [start, parts @ .., end] = parts.as_slice() else { return None };
-        let is_whole =
+        let is_anchored =
             *start.kind() == HirKind::Look(Look::Start) && *end.kind() == HirKind::Look(Look::End);
         let mut steps = Vec::new();
         for part in parts {
-            add(&mut steps, part, group, false)?;
+            compile_steps(&mut steps, part, group, false)?;
         }
         steps.push(Step::End);
-        (is_whole && can_follow(&steps)).then_some(Steps(steps))
+        (is_anchored && is_supported(&steps)).then_some(Steps(steps))
     }
 
-    /// Where the group is in a text that fits.
+    /// The range of the group, if the string matches.
     pub(crate) fn group(&self, text: &str) -> Option<Range<usize>> {
         let mut group = 0..0;
-        follow(&self.0, text.as_bytes(), 0, &mut group).then_some(group)
+        match_steps(&self.0, text.as_bytes(), 0, &mut group).then_some(group)
     }
 }
 
@@ -142,10 +143,10 @@ impl Search {
         parts = &parts[..parts.len() - usize::from(has_end)];
         let mut steps = Vec::new();
         steps.extend((group == 0).then_some(Step::GroupStart));
-        parts.iter().try_for_each(|part| add(&mut steps, part, group, true))?;
+        parts.iter().try_for_each(|part| compile_steps(&mut steps, part, group, true))?;
         steps.extend((group == 0).then_some(Step::GroupEnd));
         steps.extend(has_end.then_some(Step::End));
-        can_follow(&steps).then_some(Search { steps, is_anchored })
+        is_supported(&steps).then_some(Search { steps, is_anchored })
     }
 
     /// The group of the first match, if there is one. The outer `None` means that the string needs
@@ -156,7 +157,7 @@ impl Search {
         }
         let (text, mut group) = (text.as_bytes(), 0..0);
         if self.is_anchored {
-            return Some(follow(&self.steps, text, 0, &mut group).then_some(group));
+            return Some(match_steps(&self.steps, text, 0, &mut group).then_some(group));
         }
         let first = self.steps.iter().find(|step| !matches!(step, Step::GroupStart))?;
         let mut at = 0;
@@ -171,7 +172,7 @@ impl Search {
             };
             let Some(skipped) = skipped else { return Some(None) };
             at += skipped;
-            if follow(&self.steps, text, at, &mut group) {
+            if match_steps(&self.steps, text, at, &mut group) {
                 return Some(Some(group));
             }
             // A later start within a run reaches the same end, and fails in the same way.
@@ -186,32 +187,32 @@ impl Search {
 }
 
 /// Whether the steps have the group, and leave few enough choices.
-fn can_follow(steps: &[Step]) -> bool {
+fn is_supported(steps: &[Step]) -> bool {
     let optional_count = steps.iter().filter(|step| matches!(step, Step::OptionalText(_))).count();
     optional_count <= OPTIONAL_MAX
         && steps.iter().any(|step| matches!(step, Step::GroupStart))
         && (0..steps.len()).all(|idx| ends_where_next_starts(&steps[idx..]))
 }
 
-fn add(steps: &mut Vec<Step>, part: &Hir, group: u32, is_ascii: bool) -> Option<()> {
+fn compile_steps(steps: &mut Vec<Step>, part: &Hir, group: u32, is_ascii: bool) -> Option<()> {
     let step = match part.kind() {
         HirKind::Literal(text) => Step::Text(text.0.clone()),
         HirKind::Concat(parts) => {
-            return parts.iter().try_for_each(|part| add(steps, part, group, is_ascii));
+            return parts.iter().try_for_each(|part| compile_steps(steps, part, group, is_ascii));
         }
         HirKind::Capture(capture) if capture.index == group => {
             steps.push(Step::GroupStart);
-            add(steps, &capture.sub, group, is_ascii)?;
+            compile_steps(steps, &capture.sub, group, is_ascii)?;
             Step::GroupEnd
         }
-        HirKind::Capture(capture) => return add(steps, &capture.sub, group, is_ascii),
+        HirKind::Capture(capture) => return compile_steps(steps, &capture.sub, group, is_ascii),
         HirKind::Class(class) if is_ascii => Step::Count { set: Set::new(class, true)?, count: 1 },
         HirKind::Repetition(Repetition { min, max, greedy: true, sub }) => {
             let may_be_empty = *min == 0;
             match (sub.kind(), min, max) {
                 (HirKind::Literal(text), 0, Some(1)) => Step::OptionalText(text.0.clone()),
                 (HirKind::Literal(text), 0 | 1, None) if text.0.len() == 1 => {
-                    Step::Run { set: Set::of_byte(text.0[0]), may_be_empty }
+                    Step::Run { set: Set::from_byte(text.0[0]), may_be_empty }
                 }
                 (HirKind::Class(class), 0 | 1, None) => {
                     Step::Run { set: Set::new(class, is_ascii)?, may_be_empty }
@@ -247,15 +248,15 @@ fn ends_where_next_starts(steps: &[Step]) -> bool {
 }
 
 /// Whether the steps match at a position.
-fn follow(steps: &[Step], text: &[u8], mut at: usize, group: &mut Range<usize>) -> bool {
+fn match_steps(steps: &[Step], text: &[u8], mut at: usize, group: &mut Range<usize>) -> bool {
     for (idx, step) in steps.iter().enumerate() {
         let rest = &text[at..];
         match step {
             Step::Text(part) if rest.starts_with(part) => at += part.len(),
             Step::Text(_) => return false,
             Step::OptionalText(part) => {
-                let behind = at + part.len();
-                if rest.starts_with(part) && follow(&steps[idx + 1..], text, behind, group) {
+                let after = at + part.len();
+                if rest.starts_with(part) && match_steps(&steps[idx + 1..], text, after, group) {
                     return true;
                 }
             }
@@ -287,7 +288,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_are_where_the_engine_for_all_patterns_finds_them() {
+    fn groups_agree_with_the_regex_engine() {
         let patterns = [
             r"^https?://(?:www\.)?([^/]+)/.*$",
             r"^(a?)(?:ab)?([^c]*)c(b*)$",
@@ -359,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn other_patterns_are_left_to_others() {
+    fn unsupported_patterns_are_declined() {
         let others = [
             "(a)",
             "^(a)",

@@ -1,4 +1,5 @@
-//! String similarity and edit distance: Jaro, Jaro-Winkler, Jaccard, Damerau-Levenshtein and Hamming.
+//! String similarity and edit distance: Jaro, Jaro-Winkler, Jaccard, Damerau-Levenshtein and
+//! Hamming.
 
 use std::sync::Arc;
 

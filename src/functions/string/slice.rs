@@ -22,8 +22,8 @@ pub(crate) fn type_of() -> ScalarUDF {
     ScalarUDF::new_from_impl(TypeOf { signature: Signature::any(1, Volatility::Immutable) })
 }
 
-/// `text_slice(text, from, to)`: the characters from one place to another, counted from 1, or from the
-/// end if negative; `'hello'[2:3]` means it.
+/// `text_slice(text, from, to)`, which implements `'hello'[2:3]`. Positions count from 1, or from
+/// the end if they are negative.
 pub(crate) fn slice() -> ScalarUDF {
     let arguments = vec![DataType::Utf8View, DataType::Int64, DataType::Int64];
     array_udf("text_slice", arguments, DataType::Utf8View, |arrays| {
@@ -65,14 +65,14 @@ impl ExprPlanner for StringSlicePlanner {
             let arguments = vec![access.expr.clone(), (**key).clone()];
             return Ok(PlannerResult::Planned(lookup::function().call(arguments)));
         }
-        let is_text = matches!(
+        let is_string = matches!(
             access.expr.get_type(schema),
             Ok(DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View)
         );
         let (from, to) = match &access.field_access {
-            GetFieldAccess::ListIndex { key } if is_text => (key, key),
+            GetFieldAccess::ListIndex { key } if is_string => (key, key),
             GetFieldAccess::ListRange { start, stop, stride }
-                if is_text && **stride == lit(1_i64) =>
+                if is_string && **stride == lit(1_i64) =>
             {
                 (start, stop)
             }
@@ -83,11 +83,11 @@ impl ExprPlanner for StringSlicePlanner {
     }
 }
 
-/// The characters of a text from one place to another.
+/// The characters between two positions, inclusive.
 fn sliced(text: &str, from: i64, to: i64) -> &str {
     let count = text.chars().count() as i64;
-    let place = |at: i64| if at < 0 { count.saturating_add(at).saturating_add(1) } else { at };
-    let (from, to) = (place(from).max(1), place(to).min(count));
+    let position = |at: i64| if at < 0 { count.saturating_add(at).saturating_add(1) } else { at };
+    let (from, to) = (position(from).max(1), position(to).min(count));
     if from > to {
         return "";
     }

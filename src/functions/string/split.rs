@@ -10,7 +10,8 @@ use datafusion::logical_expr::ScalarUDF;
 use super::TEXT;
 use crate::functions::array_udf;
 
-/// `split_text(text, separator)`: its parts; without a separator its characters.
+/// `split_text(text, separator)`: the parts of a string, or its characters if the separator is
+/// empty.
 pub(super) fn split_text() -> ScalarUDF {
     let returned = DataType::List(Arc::new(Field::new_list_field(TEXT, true)));
     array_udf("split_text", vec![TEXT, TEXT], returned, |arrays| {

@@ -33,7 +33,7 @@ impl ScalarUDFImpl for SplitPart {
         let is_unaffected = matches!(
             args.args[2],
             ColumnarValue::Scalar(ScalarValue::Int64(Some(0..)))
-        ) || matches!(&args.args[1], ColumnarValue::Scalar(separator) if separator.try_as_str().flatten().is_none_or(|own| own.len() < 2));
+        ) || matches!(&args.args[1], ColumnarValue::Scalar(separator) if separator.try_as_str().flatten().is_none_or(|text| text.len() < 2));
         if !is_unaffected {
             let arrays = ColumnarValue::values_to_arrays(&args.args)?;
             let strings = |idx: usize| -> Result<StringViewArray> {
@@ -56,6 +56,6 @@ fn from_start(value: &str, separator: &str, position: i64) -> i64 {
         return position;
     }
     Some(value.split(separator).count() as i64 + position + 1)
-        .filter(|own| *own > 0)
+        .filter(|forward| *forward > 0)
         .unwrap_or(position)
 }

@@ -1,5 +1,5 @@
-//! A field of a struct, which is NULL where the struct is. Arrow allows any value in the children of a
-//! NULL struct, and DataFusion's `get_field` returns that value.
+//! A field of a struct, which is NULL where the struct is. Arrow allows any value in the children
+//! of a NULL struct, and DataFusion's `get_field` returns that value.
 
 use datafusion::arrow::compute::{is_null, nullif};
 use datafusion::arrow::datatypes::{DataType, FieldRef};

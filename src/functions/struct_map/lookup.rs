@@ -1,4 +1,4 @@
-//! Map lookup by a key that is computed, or is a list or struct. DataFusion's `get_field` refuses
+//! Map lookup by a key that is computed, or is a list or struct. DataFusion's `get_field` rejects
 //! the former and panics on the latter.
 
 use datafusion::arrow::array::{Array, AsArray, UInt64Array, make_comparator};

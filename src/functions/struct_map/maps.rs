@@ -119,10 +119,10 @@ fn from_entries(call: &Call<'_>) -> Result<ArrayRef> {
 fn concatenated_type(function: &str, types: &[DataType]) -> Result<DataType> {
     let mut common = [DataType::Null, DataType::Null];
     for map in types {
-        for (common, own) in common.iter_mut().zip(map_types(function, map)?) {
-            let mixes_strings = common.is_string() != own.is_string();
-            let is_untyped = common.is_null() || own.is_null();
-            *common = common_type(common, &own, Context::Arguments)
+        for (common, next) in common.iter_mut().zip(map_types(function, map)?) {
+            let mixes_strings = common.is_string() != next.is_string();
+            let is_untyped = common.is_null() || next.is_null();
+            *common = common_type(common, &next, Context::Arguments)
                 .filter(|_| is_untyped || !mixes_strings)
                 .ok_or_else(|| wrong_argument_type(function, "maps of one type", map))?;
         }

@@ -1,9 +1,9 @@
 //! Sliding window aggregation without retraction.
 //!
 //! For variance and related aggregates, DataFusion 55 subtracts the rows that leave the frame. That
-//! causes catastrophic cancellation: after a large value, the result is negative or NaN. Its `bit_xor`
-//! is 0 instead of NULL once the last value has left. It rejects other aggregates over sliding frames
-//! altogether.
+//! causes catastrophic cancellation: after a large value, the result is negative or NaN. Its
+//! `bit_xor` is 0 instead of NULL once the last value has left. It rejects other aggregates over
+//! sliding frames altogether.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use crate::common::window::two_stacks::SlidingQueue;
 use crate::functions::bounds::frames::with_frame_checks;
 
 /// Aggregates whose states are a few numbers.
-const OF_STATES: [&str; 21] = [
+const MERGED_FROM_STATES: [&str; 21] = [
     "bit_xor",
     "corr",
     "covar_pop",
@@ -54,7 +54,7 @@ const OF_STATES: [&str; 21] = [
 ];
 
 /// Aggregates that need the rows of the frame.
-const OF_ROWS: [&str; 12] = [
+const RECOMPUTED_FROM_ROWS: [&str; 12] = [
     "approx_distinct",
     "approx_median",
     "approx_percentile_cont",
@@ -70,21 +70,21 @@ const OF_ROWS: [&str; 12] = [
 ];
 
 /// Aggregates that slide but must not be reversed, because that would reverse their lists.
-const ONE_WAY: [&str; 1] = ["array_agg"];
+const NON_REVERSIBLE: [&str; 1] = ["array_agg"];
 
 /// How an aggregate slides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-enum How {
+enum SlidingMethod {
     ByStates,
     ByRows,
     OneWay,
 }
 
-/// Lets the aggregates of a context slide.
+/// Adds support for sliding frames to the aggregates of a context.
 pub(crate) fn register(context: &mut SessionContext) {
-    let by_states = OF_STATES.map(|name| (name, How::ByStates));
-    let by_rows = OF_ROWS.map(|name| (name, How::ByRows));
-    let one_way = ONE_WAY.map(|name| (name, How::OneWay));
+    let by_states = MERGED_FROM_STATES.map(|name| (name, SlidingMethod::ByStates));
+    let by_rows = RECOMPUTED_FROM_ROWS.map(|name| (name, SlidingMethod::ByRows));
+    let one_way = NON_REVERSIBLE.map(|name| (name, SlidingMethod::OneWay));
     for (name, how) in by_states.into_iter().chain(by_rows).chain(one_way) {
         if let Ok(inner) = context.udaf(name) {
             let inner = inner.as_ref().clone();
@@ -94,28 +94,29 @@ pub(crate) fn register(context: &mut SessionContext) {
     }
 }
 
-/// Lets an aggregate slide by reading the rows of each frame.
+/// Supports sliding frames by recomputing an aggregate from the rows of each frame.
 pub(crate) fn by_rows(inner: AggregateUDF) -> AggregateUDF {
-    AggregateUDF::new_from_impl(SlidingAggregate { inner, how: How::ByRows })
+    AggregateUDF::new_from_impl(SlidingAggregate { inner, how: SlidingMethod::ByRows })
 }
 
-/// An aggregate that can also slide.
+/// An aggregate that also supports sliding frames.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct SlidingAggregate {
     inner: AggregateUDF,
-    how: How,
+    how: SlidingMethod,
 }
 
 impl AggregateUDFImpl for SlidingAggregate {
     fn create_sliding_accumulator(&self, args: AccumulatorArgs) -> Result<Box<dyn Accumulator>> {
-        let made = || AccumulatorFactory::new(self.inner.clone(), &args);
+        let new_factory = || AccumulatorFactory::new(self.inner.clone(), &args);
         let accumulator: Box<dyn Accumulator> = match self.how {
-            How::OneWay => self.inner.create_sliding_accumulator(args)?,
-            How::ByStates if !args.is_distinct => {
-                Box::new(StateMergingAccumulator { of: made(), queue: SlidingQueue::default() })
-            }
-            How::ByStates | How::ByRows => {
-                Box::new(RecomputingAccumulator { of: made(), rows: VecDeque::new() })
+            SlidingMethod::OneWay => self.inner.create_sliding_accumulator(args)?,
+            SlidingMethod::ByStates if !args.is_distinct => Box::new(StateMergingAccumulator {
+                factory: new_factory(),
+                queue: SlidingQueue::default(),
+            }),
+            SlidingMethod::ByStates | SlidingMethod::ByRows => {
+                Box::new(RecomputingAccumulator { factory: new_factory(), rows: VecDeque::new() })
             }
         };
         Ok(with_frame_checks(accumulator))
@@ -164,7 +165,7 @@ impl AggregateUDFImpl for SlidingAggregate {
 
     fn reverse_expr(&self) -> ReversedUDAF {
         match self.inner.reverse_udf() {
-            _ if self.how == How::OneWay => ReversedUDAF::NotSupported,
+            _ if self.how == SlidingMethod::OneWay => ReversedUDAF::NotSupported,
             ReversedUDAF::Reversed(inner) => {
                 let inner = SlidingAggregate { inner: inner.as_ref().clone(), how: self.how };
                 ReversedUDAF::Reversed(Arc::new(AggregateUDF::new_from_impl(inner)))
@@ -178,7 +179,7 @@ impl AggregateUDFImpl for SlidingAggregate {
     }
 }
 
-/// An aggregate with what its accumulators are made of.
+/// An aggregate and the arguments from which its accumulators are created.
 #[derive(Debug)]
 struct AccumulatorFactory {
     function: AggregateUDF,
@@ -233,7 +234,7 @@ fn state_of(accumulator: &mut dyn Accumulator) -> Result<State> {
 /// Aggregates a sliding frame by merging partial states.
 #[derive(Debug)]
 struct StateMergingAccumulator {
-    of: AccumulatorFactory,
+    factory: AccumulatorFactory,
     queue: SlidingQueue<Vec<ArrayRef>, State, Option<Box<dyn Accumulator>>>,
 }
 
@@ -243,7 +244,7 @@ impl Accumulator for StateMergingAccumulator {
         let row = |row| values.iter().map(|values| values.slice(row, 1)).collect::<Vec<_>>();
         let total = match self.queue.push((0..row_count).map(row)) {
             Some(total) => total,
-            empty => empty.insert(self.of.accumulator()?),
+            empty => empty.insert(self.factory.accumulator()?),
         };
         total.update_batch(values)
     }
@@ -251,7 +252,7 @@ impl Accumulator for StateMergingAccumulator {
     fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
         let mut suffix: Option<State> = None;
         self.queue.pop(values.first().map_or(0, |values| values.len()), |row| -> Result<State> {
-            let mut total = self.of.accumulator()?;
+            let mut total = self.factory.accumulator()?;
             if let Some(state) = &suffix {
                 total.merge_batch(state)?;
             }
@@ -265,14 +266,14 @@ impl Accumulator for StateMergingAccumulator {
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
-        let mut all = self.of.accumulator()?;
+        let mut all = self.factory.accumulator()?;
         let (older, newer) = self.queue.states();
         if let Some(older) = older {
             all.merge_batch(older)?;
         }
         if let Some(total) = newer {
             let state = state_of(total.as_mut())?;
-            let mut again = self.of.accumulator()?;
+            let mut again = self.factory.accumulator()?;
             again.merge_batch(&state)?;
             *total = again;
             all.merge_batch(&state)?;
@@ -298,7 +299,7 @@ impl Accumulator for StateMergingAccumulator {
 /// Keeps the rows of the frame and aggregates them again for each result.
 #[derive(Debug)]
 struct RecomputingAccumulator {
-    of: AccumulatorFactory,
+    factory: AccumulatorFactory,
     rows: VecDeque<Vec<ArrayRef>>,
 }
 
@@ -338,7 +339,7 @@ impl Accumulator for RecomputingAccumulator {
             let whole = (0..self.rows[0].len()).map(column).collect::<Result<_, _>>()?;
             self.rows = VecDeque::from([whole]);
         }
-        let mut all = self.of.accumulator()?;
+        let mut all = self.factory.accumulator()?;
         if let Some(rows) = self.rows.front() {
             all.update_batch(rows)?;
         }

@@ -1,4 +1,5 @@
-//! The first values of an ordered `array_agg`, for which only that many rows of each group are kept.
+//! The first values of an ordered `array_agg`, for which only that many rows of each group are
+//! kept.
 
 use std::sync::{Arc, LazyLock};
 

@@ -86,8 +86,8 @@ pub(crate) fn distinct_count_type(call: &AggregateFunctionExpr) -> Option<DataTy
     }
     let states = call.state_fields().ok()?;
     let DataType::List(item) = states.first()?.data_type() else { return None };
-    let own = item.data_type();
-    has_equal_bytes(own).then(|| own.clone())
+    let item_type = item.data_type();
+    has_equal_bytes(item_type).then(|| item_type.clone())
 }
 
 /// Whether values of a type are equal exactly if their encoded bytes are. The analyzer has replaced

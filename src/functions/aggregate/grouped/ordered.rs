@@ -2,8 +2,8 @@
 //! `array_agg` and `string_agg` with ORDER BY.
 //!
 //! Rows are appended to flat columns next to their group numbers, and sorted within their groups
-//! when these are emitted. If only the first rows of a group count, a bound on the key prefix rejects
-//! most rows on arrival, and the others are pruned whenever the columns have doubled.
+//! when these are emitted. If only the first rows of a group count, a bound on the key prefix
+//! rejects most rows on arrival, and the others are pruned whenever the columns have doubled.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use super::sort::{GroupedRows, RowOrder};
 /// Fewer new rows than this are not worth pruning.
 const PRUNED_ROWS_MIN: usize = 1024;
 
-/// What becomes of the sorted rows of a group.
+/// What is computed from the sorted rows of a group.
 #[derive(Debug, Clone)]
 pub(super) enum Output {
     /// The first value. The state is the value, the keys, and whether there is a row.
@@ -251,7 +251,7 @@ impl GroupsAccumulator for OrderedAccumulator {
         filter: Option<&BooleanArray>,
         group_count: usize,
     ) -> Result<()> {
-        // A separator or a limit may stand between the value and the keys.
+        // There may be a separator or a limit between the value and the keys.
         let keys = &values[values.len() - self.call.key_fields.len()..];
         let rows = selected_rows(&values[0], filter, self.call.skips_nulls);
         let groups = rows.iter().map(|row| group_indices[*row as usize] as u32).collect();

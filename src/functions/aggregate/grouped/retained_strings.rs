@@ -1,5 +1,5 @@
-//! DataFusion's grouped `array_agg` keeps its input arrays, but does not count the buffers that their
-//! string views point into. An aggregate would then never spill for them.
+//! DataFusion's grouped `array_agg` keeps its input arrays, but does not count the buffers that
+//! their string views point into. An aggregate would then never spill for them.
 
 use std::collections::HashSet;
 

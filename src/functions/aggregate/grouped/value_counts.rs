@@ -22,7 +22,7 @@ use super::value_keys::ValueKeys;
 use crate::common::comparison_key::{ASCENDING, has_intervals};
 use crate::functions::aggregate::mode_histogram::{entries, entropy_of};
 
-/// What becomes of the distinct values of a group. The state is a list of them.
+/// What is computed from the distinct values of a group. The state is a list of them.
 #[derive(Debug, Clone)]
 pub(in crate::functions::aggregate) enum Summary {
     Count,

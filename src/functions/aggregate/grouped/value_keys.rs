@@ -57,7 +57,7 @@ impl ValueKeys {
     }
 
     pub(super) fn encode(&mut self, values: &ArrayRef) -> Result<Buffer> {
-        // The cast also unpacks a dictionary array.
+        // The cast also decodes a dictionary array.
         let values = cast(values, &self.key_type)?;
         // Keys are decoded again, and that of a float is a value equal to it.
         let values = if self.key_type.is_floating() { equality_key(&values)? } else { values };

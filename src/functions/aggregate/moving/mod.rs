@@ -108,7 +108,7 @@ impl MovingAggregate {
     }
 }
 
-/// Stands for NULL among the numbers of values.
+/// The number that represents NULL.
 const NO_VALUE: u32 = u32::MAX;
 
 /// The values in a frame, by their numbers.

@@ -1,8 +1,8 @@
 //! Aggregates over general frames.
 //!
-//! A [`MovingAggregate`] follows the rows that enter and leave the frame. Otherwise, aggregates with
-//! small states use a segment tree, `median` looks up the middle rows, and any other aggregate reads
-//! its whole frame. Consecutive rows with the same frame then share one result.
+//! A [`MovingAggregate`] follows the rows that enter and leave the frame. Otherwise, aggregates
+//! with small states use a segment tree, `median` looks up the middle rows, and any other aggregate
+//! reads its whole frame. Consecutive rows with the same frame then share one result.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;

@@ -116,7 +116,7 @@ impl GeneralWindow {
     fn coerce_arguments(&self, types: &[DataType]) -> Option<Vec<DataType>> {
         match &self.kind {
             Kind::Aggregate(aggregate) => {
-                let field = |of: &DataType| Arc::new(Field::new("", of.clone(), true));
+                let field = |arg_type: &DataType| Arc::new(Field::new("", arg_type.clone(), true));
                 let fields: Vec<FieldRef> = types.iter().map(field).collect();
                 let coerced = match (aggregate.name(), types) {
                     // Conditions are counted.
@@ -250,7 +250,7 @@ impl PartitionEvaluator for Evaluator {
     }
 }
 
-/// The keys in a struct, or none for the NULL that stands in its place.
+/// The keys in a struct; none if the argument is NULL.
 fn columns_of(keys: &ArrayRef) -> &[ArrayRef] {
     keys.as_struct_opt().map_or(&[][..], |keys| keys.columns())
 }

@@ -48,7 +48,10 @@ impl Positional {
 
     /// The function of a lower-case name.
     pub(crate) fn from_name(name: &str) -> Option<Positional> {
-        Self::ALL.into_iter().find(|(own, _)| *own == name).map(|(_, function)| function)
+        Self::ALL
+            .into_iter()
+            .find(|(candidate, _)| *candidate == name)
+            .map(|(_, function)| function)
     }
 
     /// Whether it reads its frame even without an ORDER BY among its arguments.
@@ -66,7 +69,9 @@ impl Positional {
     }
 
     pub(super) fn coerce_arguments(self, types: &[DataType]) -> Option<Vec<DataType>> {
-        let count = |of: &DataType| (of.is_numeric() || of.is_null()).then_some(DataType::Int64);
+        let count = |arg_type: &DataType| {
+            (arg_type.is_numeric() || arg_type.is_null()).then_some(DataType::Int64)
+        };
         Some(match (self, types) {
             (FirstValue | LastValue | Lag | Lead, [value]) => vec![value.clone()],
             (NthValue | Lag | Lead, [value, n]) => vec![value.clone(), count(n)?],

@@ -1,8 +1,8 @@
 //! The rows that a window function reads, and the order in which it reads them: the effect of
 //! FILTER, IGNORE NULLS and an ORDER BY among the arguments.
 //!
-//! Selected rows are numbered from 0 without gaps. [`Selection::narrow`] translates a frame to these
-//! numbers, and the other methods take such frames.
+//! Selected rows are numbered from 0 without gaps. [`Selection::narrow`] translates a frame to
+//! these numbers, and the other methods take such frames.
 
 use std::cell::OnceCell;
 use std::ops::Range;

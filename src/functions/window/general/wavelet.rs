@@ -23,7 +23,8 @@ impl Level {
         before + (word & ((1_u64 << (position % 64)) - 1)).count_ones() as usize
     }
 
-    /// Where the numbers of a frame are in the next level: those without the bit, and those with it.
+    /// Where the numbers of a frame are in the next level: those without the bit, and those with
+    /// it.
     fn split(&self, frame: &Frame) -> (Frame, Frame) {
         let ones =
             frame.clone().map(|rows| self.ones_before(rows.start)..self.ones_before(rows.end));
