@@ -8,7 +8,7 @@
 //! | `sql` | Runs in one session and must succeed |
 //! | `text output` | Must appear in the output of the block before it, which may fail if this shows an error |
 //! | `rust` | A doctest, in `docs/library.md` |
-//! | `python` | Runs in `python/tests/test_docs.py`, in `docs/python.md`; in `tests/server/clients`, in `docs/server.md` |
+//! | `python` | Runs in `python/tests/test_docs.py`, in the README and `docs/python.md`; in `tests/server/clients`, in `docs/server.md` |
 //! | `bash`, `text` | Not run |
 
 use std::fs;
@@ -18,11 +18,13 @@ use std::process::{Command, Output, Stdio};
 
 use crate::support::{lacks_program, with_slashes};
 
+fn pages_in(directory: &str) -> Vec<PathBuf> {
+    let paths = fs::read_dir(directory).expect("pages").map(|entry| entry.expect("a page").path());
+    paths.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
+}
+
 fn pages() -> Vec<PathBuf> {
-    let docs = fs::read_dir("docs").expect("the manual").map(|entry| entry.expect("a page").path());
-    docs.filter(|path| path.extension().is_some_and(|extension| extension == "md"))
-        .chain(["README.md".into()])
-        .collect()
+    pages_in("docs").into_iter().chain(["README.md".into()]).collect()
 }
 
 /// The info string and the content of each fenced block.
@@ -106,12 +108,14 @@ fn examples_run_as_printed() {
 }
 
 #[test]
-fn links_resolve_and_the_readme_lists_every_page() {
-    let readme = fs::read_to_string("README.md").expect("the README");
+fn links_resolve_and_the_index_lists_every_page() {
+    let index = fs::read_to_string("docs/README.md").expect("the index");
     let others = ["benches/README.md", "src/ARCHITECTURE.md", "CHANGELOG.md"].map(PathBuf::from);
-    for path in pages().into_iter().chain(others) {
-        let is_listed = readme.contains(&format!("]({})", with_slashes(&path)));
-        assert!(is_listed || !path.starts_with("docs"), "{} is not in the README", path.display());
+    for path in pages().into_iter().chain(pages_in("docs/internals")).chain(others) {
+        if let Ok(name) = path.strip_prefix("docs") {
+            let is_listed = index.contains(&format!("]({})", with_slashes(name)));
+            assert!(is_listed || name == "README.md", "{} is not in the index", path.display());
+        }
         let page = fs::read_to_string(&path).expect("a page");
         // Text between backticks is code.
         let prose: String = page.split('`').step_by(2).collect();

@@ -1,5 +1,6 @@
 //! All integration tests, in one binary.
 
+mod agent;
 /// Aggregates that spill to disk.
 mod aggregate_spill;
 /// Appended values keep the types of the stored columns.

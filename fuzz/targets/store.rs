@@ -9,7 +9,7 @@ fuzz_target!(|data: &[u8]| {
     let dir = tempfile::tempdir_in("/dev/shm").expect("a folder");
     let keep = |key: &str, body: &[u8]| {
         let store = Store::new(dir.path(), 1 << 20);
-        store.keep(key, body.to_vec());
+        store.insert(key, body.to_vec());
         store.flush();
     };
     keep("first", b"one");

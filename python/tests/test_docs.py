@@ -1,4 +1,4 @@
-"""The examples of docs/python.md, and the type stubs."""
+"""The examples of the README and docs/python.md, and the type stubs."""
 
 import os
 import pathlib
@@ -29,8 +29,9 @@ def cluster(tmp_path):
 
 
 @pytest.mark.filterwarnings("ignore::swath.Note")
-def test_examples(cluster):
-    page = pathlib.Path("docs/python.md").read_text(encoding="utf-8")
+@pytest.mark.parametrize("name", ["README.md", "docs/python.md"])
+def test_examples(cluster, name):
+    page = pathlib.Path(name).read_text(encoding="utf-8")
     examples = re.findall(r"^```python\n(.*?)^```", page, re.DOTALL | re.MULTILINE)
     assert examples
     variables = {}

@@ -9,6 +9,7 @@ use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches, Parser, Val
 use super::duckdb_flags;
 use crate::common::error::{Error, Result};
 use crate::common::notes::NoteKind;
+use crate::common::units::parse_bytes;
 use crate::console::chart::ImageFormat;
 use crate::console::parse_format;
 use crate::dataset::options::{OPTIONS, OptionDoc};
@@ -61,6 +62,14 @@ pub(super) struct Args {
     /// Format of notes, errors and the summary on stderr, or off to hide all notes
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(super) notes: NotesForm,
+
+    /// Print each statement as one line of JSON on stdout: its columns, first rows and notes, or its error
+    #[arg(long, conflicts_with_all = ["format", "notes"])]
+    pub(super) agent: bool,
+
+    /// Size limit of each result with --agent [default: 20kB]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, requires = "agent")]
+    pub(super) max_result_bytes: Option<usize>,
 
     /// Run all statements in one transaction, which commits only if none fails
     #[arg(long)]
@@ -185,16 +194,20 @@ pub(super) struct Args {
     #[arg(long, value_name = "COUNT", hide = true)]
     pub(super) batch_rows: Option<usize>,
 
-    /// Options of `read_csv` that hold for all files, with the flag's text
+    /// The options of `read_csv` that the `--csv-*` flags set, with their values
     #[arg(skip)]
     pub(super) csv_options: Vec<(&'static str, String)>,
 
-    /// Where `sql`, `commands` and `files` stand among the arguments
+    /// The positions of `sql`, `commands` and `files` among the arguments
     #[arg(skip)]
-    pub(super) places: [Vec<usize>; 3],
+    pub(super) positions: [Vec<usize>; 3],
 }
 
-const EXAMPLES: &str = "\
+/// The subcommands come before the flags, of which there are many.
+const HELP_TEMPLATE: &str =
+    "{about-with-newline}\n{usage-heading} {usage}\n\n{before-help}{all-args}{after-help}";
+
+pub(super) const EXAMPLES: &str = "\
 Examples:
   swath \"SELECT region, sum(amount) FROM 'sales/**/*.csv' GROUP BY ALL\"
   swath -o totals.parquet \"SELECT * FROM read_csv('a.csv', delim => ';')\"
@@ -209,15 +222,15 @@ Exit codes:
   4    Resource limit reached
   130  Interrupted";
 
-fn given(matches: &ArgMatches) -> Vec<(&'static str, String)> {
+fn given_csv_options(matches: &ArgMatches) -> Vec<(&'static str, String)> {
     csv_options()
         .filter_map(|option| Some((option.name, matches.get_one::<String>(option.name)?.clone())))
         .collect()
 }
 
-/// A statement that begins with a comment is no flag; `--command=SELECT` is one, on any number of
-/// lines.
-fn escaped(argument: OsString) -> OsString {
+/// Prefixes a space to a statement that begins with a `--` comment, so that it is not parsed as a
+/// flag. `--command=SELECT ...` stays a flag, even if it has several lines.
+fn escape_comment(argument: OsString) -> OsString {
     let first_line = argument.to_str().and_then(|text| text.strip_prefix("--")?.split_once('\n'));
     let is_comment = first_line.is_some_and(|(line, _)| {
         line.split_once('=').is_none_or(|(name, _)| name.contains(char::is_whitespace))
@@ -252,7 +265,7 @@ pub(super) enum ProgressArg {
     Json,
 }
 
-/// When colours are used.
+/// When colors are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Color {
     /// Use colors on a terminal, unless NO_COLOR is set.
@@ -272,7 +285,7 @@ fn csv_options() -> impl Iterator<Item = &'static OptionDoc> {
 
 impl Args {
     /// All flags, with those of `read_csv`.
-    pub(super) fn whole_command() -> Command {
+    pub(super) fn full_command() -> Command {
         let flags = csv_options().map(|option| {
             Arg::new(option.name)
                 .long(format!("csv-{}", option.name.replace('_', "-")))
@@ -286,26 +299,28 @@ impl Args {
         });
         Args::command()
             .args(flags)
-            .after_help(format!("{}\n{EXAMPLES}", super::subcommands::help()))
+            .help_template(HELP_TEMPLATE)
+            .before_help(super::subcommands::help().trim_end().to_string())
+            .after_help(EXAMPLES)
     }
 
     /// Reads the process's arguments.
     ///
     /// # Errors
-    /// When they are wrong, or ask for help.
-    pub(super) fn read() -> Result<Self, clap::Error> {
-        let mut command = Args::whole_command();
+    /// When they are invalid, or ask for help.
+    pub(super) fn from_command_line() -> Result<Self, clap::Error> {
+        let mut command = Args::full_command();
         let words = duckdb_flags::translate(
             &mut command,
-            crate::common::command_line::words().into_iter().map(escaped),
+            crate::common::command_line::words().into_iter().map(escape_comment),
         )?;
         let matches = command.try_get_matches_from_mut(words)?;
         let mut args =
             Args::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
-        args.csv_options = given(&matches);
-        args.places = ["sql", "commands", "files"]
+        args.csv_options = given_csv_options(&matches);
+        args.positions = ["sql", "commands", "files"]
             .map(|name| matches.indices_of(name).map_or_else(Vec::new, Iterator::collect));
-        // That is where rows go in any case.
+        // Rows go to stdout by default.
         let _ = args.output.take_if(|path| matches!(path.to_str(), Some("-" | "/dev/stdout")));
         Ok(args)
     }
@@ -319,7 +334,7 @@ impl Args {
     ///
     /// # Errors
     /// When one is not of the form NAME=VALUE.
-    pub(super) fn bound(&self) -> Result<Params> {
+    pub(super) fn parse_params(&self) -> Result<Params> {
         self.params
             .iter()
             .map(|pair| match pair.split_once('=') {
@@ -337,19 +352,23 @@ impl Args {
             .collect()
     }
 
-    /// The format that was asked for.
+    /// The requested output format.
     ///
     /// # Errors
-    /// When there is none of that name, or the output file's extension says nothing.
+    /// When the name, or the extension of the output file, is not that of a format.
     pub(super) fn output_format(&self) -> Result<Option<OutputFormat>> {
         match (&self.format, &self.output) {
             (Some(name), _) => parse_format(name).map(Some),
-            // A picture is no format of rows.
+            // An image gets a chart instead of rows.
             (None, Some(path)) if ImageFormat::of_path(path).is_some() => Ok(None),
-            (None, Some(path)) => OutputFormat::of_path(path).map(Some),
+            (None, Some(path)) => OutputFormat::from_path(path).map(Some),
             (None, None) => Ok(None),
         }
     }
+}
+
+fn parse_size(text: &str) -> Result<usize, String> {
+    parse_bytes(text).map_err(|error| error.message().to_string())
 }
 
 fn parse_note_kind(name: &str) -> Result<NoteKind, String> {

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Parser, Subcommand};
 
-use super::network::{address, say};
+use super::network::{address, print_line};
 use crate::cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor, serve_scheduler,
@@ -27,14 +27,14 @@ use crate::exec::resources::{SpillDirectory, default_memory_bytes, default_threa
 use crate::storage::object_store::Objects;
 use crate::storage::sandbox::Sandbox;
 
-/// How often the processes of a cluster are looked after by the one that started them.
-const PARTS_LOOK: Duration = Duration::from_millis(500);
-/// An executor that ends sooner would do so again.
-const LIFE_MIN: Duration = Duration::from_secs(5);
-/// How often a job is asked after that someone waits for.
+/// How often `cluster up` checks whether its processes are still running.
+const PROCESS_POLL: Duration = Duration::from_millis(500);
+/// An executor that exits sooner is not restarted, because it would exit again.
+const UPTIME_MIN: Duration = Duration::from_secs(5);
+/// How often `job --wait` polls the scheduler.
 const JOB_POLL: Duration = Duration::from_millis(200);
 
-/// Words that this module answers to, with arguments and meaning.
+/// The name, arguments and description of each cluster subcommand.
 pub(super) const ROLES: [(&str, &str, &str); 6] = [
     ("scheduler", "", "Start a cluster scheduler"),
     ("executor", "", "Start a cluster executor"),
@@ -129,12 +129,12 @@ enum Role {
     /// Start a local cluster, or generate a cluster key.
     Cluster {
         #[command(subcommand)]
-        verb: Verb,
+        action: ClusterAction,
     },
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum ClusterAction {
     /// Start a scheduler and executors on this machine; press Ctrl-C to stop them.
     Up {
         /// Number of executors
@@ -220,8 +220,8 @@ struct Common {
     until_stdin_ends: bool,
 }
 
-/// Runs a role if the arguments ask for one; the process's exit code.
-pub(super) fn main(give_back_at_once: fn()) -> Option<std::process::ExitCode> {
+/// Runs a cluster subcommand if the arguments name one, and returns the exit code.
+pub(super) fn main(minimize_retained_memory: fn()) -> Option<std::process::ExitCode> {
     let mut words = command_line::words();
     // The address may come first, as it does before a statement.
     let address_len = match words.get(1).and_then(|word| word.to_str()) {
@@ -243,13 +243,13 @@ pub(super) fn main(give_back_at_once: fn()) -> Option<std::process::ExitCode> {
         }
     };
     if let Role::Executor { limits: Limits { memory: Some(_), .. }, .. } = &args.role {
-        give_back_at_once();
+        minimize_retained_memory();
     }
     let done = match args.role {
-        Role::Cluster { verb: Verb::Up { executors, port, jobs, limits, key } } => {
+        Role::Cluster { action: ClusterAction::Up { executors, port, jobs, limits, key } } => {
             up(executors, port, jobs.as_deref(), &limits, &key)
         }
-        Role::Cluster { verb: Verb::Key { file } } => Key::create(&file).inspect(|()| {
+        Role::Cluster { action: ClusterAction::Key { file } } => Key::create(&file).inspect(|()| {
             if cfg!(windows) {
                 let note = "note: whoever can read the directory can read the key\n";
                 let _ = std::io::stderr().write_all(note.as_bytes());
@@ -320,12 +320,13 @@ fn serve(role: Role) -> Result<()> {
     match role {
         Role::Scheduler { listen, advertise, jobs: jobs_dir, allowed_dirs, common } => {
             let stop = stopped(common.until_stdin_ends);
-            let started = |running: Running| say(&format!("scheduler df://{}", running.address));
+            let started =
+                |running: Running| print_line(&format!("scheduler df://{}", running.address));
             let key = common.key.read()?;
             let options = SchedulerOptions { listen, advertise, jobs_dir, allowed_dirs, key };
             let has_catalog = super::catalog_directory(None).is_some();
             let done = runtime.block_on(serve_scheduler(options, has_catalog, started, stop));
-            // Connections that are left have nobody who waits for them.
+            // Do not wait for the remaining connections.
             runtime.shutdown_background();
             done
         }
@@ -348,13 +349,13 @@ fn serve(role: Role) -> Result<()> {
                     .transpose()?,
                 work_dir: directory.path().to_path_buf(),
                 places: Places {
-                    roots: Sandbox::of_flags(&limits.allowed_dirs)?,
+                    roots: Sandbox::from_flags(&limits.allowed_dirs)?,
                     objects: Objects::default().with_env(),
                     ..Places::default()
                 },
                 key: common.key.read()?,
             };
-            let started = |running: Running| say(&format!("executor {}", running.address));
+            let started = |running: Running| print_line(&format!("executor {}", running.address));
             let is_stopped = Arc::new(AtomicBool::new(false));
             let heard = Arc::clone(&is_stopped);
             drop(runtime.spawn(async move {
@@ -370,7 +371,7 @@ fn serve(role: Role) -> Result<()> {
                 }
             });
             let _ = std::fs::remove_dir_all(directory.path());
-            // Tasks that are left have nobody who waits for them.
+            // Do not wait for the remaining tasks.
             runtime.shutdown_background();
             done
         }
@@ -386,7 +387,7 @@ fn submit(sql: String, output: Option<String>, at: &At) -> Result<()> {
     let cluster = at.cluster()?;
     let submission = Submission { sql, directory, output };
     let id = runtime()?.block_on(cluster.submit_job(submission))?;
-    say(&id.to_string());
+    print_line(&id.to_string());
     Ok(())
 }
 
@@ -400,7 +401,7 @@ fn jobs(at: &At) -> Result<()> {
             0 | 1 => String::new(),
             count => format!(" (attempt {count})"),
         };
-        say(&format!("{id:>5}  {:<9}  {sql}{attempts}", state.name()));
+        print_line(&format!("{id:>5}  {:<9}  {sql}{attempts}", state.name()));
     }
     Ok(())
 }
@@ -425,16 +426,16 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
             tokio::time::sleep(JOB_POLL).await;
         }
     })?;
-    let _ = std::io::stderr().write_all(record.said.as_bytes());
+    let _ = std::io::stderr().write_all(record.messages.as_bytes());
     match (record.state, &record.submission.output) {
         (JobState::Done, None) => {}
         (JobState::Done, Some(output)) => {
-            say(&format!("result written to {output}"));
+            print_line(&format!("result written to {output}"));
             return Ok(());
         }
         (JobState::Failed, _) => return Err(Error::data(format!("job {id} failed"))),
         (state, _) => {
-            say(state.name());
+            print_line(state.name());
             return Ok(());
         }
     }
@@ -444,7 +445,7 @@ fn job(id: u64, wait: bool, cancel: bool, format: Option<String>, at: &At) -> Re
     let mut file = tempfile::Builder::new().suffix(".arrow").tempfile().map_err(cannot)?;
     runtime.block_on(cluster.fetch_job(id, file.as_file_mut()))?;
     if file.as_file().metadata().map_err(cannot)?.len() == 0 {
-        say("done");
+        print_line("done");
         return Ok(());
     }
     let path = crate::common::units::quote_literal(&file.path().to_string_lossy());
@@ -467,13 +468,13 @@ async fn stopped(until_stdin_ends: bool) {
     }
 }
 
-/// Waits for the end of standard input, or for ever.
+/// Waits for the end of stdin, or forever if it is not watched.
 async fn stdin_ended(is_watched: bool) {
     if !is_watched {
         return std::future::pending().await;
     }
     let (sender, receiver) = tokio::sync::oneshot::channel();
-    // A read cannot be given up: the thread goes with the process.
+    // A read cannot be canceled, so the thread may run until the process exits.
     std::thread::spawn(move || {
         let _ = std::io::stdin().read_to_end(&mut Vec::new());
         let _ = sender.send(());
@@ -481,16 +482,16 @@ async fn stdin_ended(is_watched: bool) {
     let _ = receiver.await;
 }
 
-/// A role in a process of its own, which ends with this one.
-struct Part {
+/// A scheduler or an executor in a child process, which exits with this one.
+struct RoleProcess {
     child: Child,
     arguments: Vec<String>,
     started: Instant,
-    /// What it said when it had started.
+    /// The first line that it printed.
     line: String,
 }
 
-impl Part {
+impl RoleProcess {
     fn start(arguments: Vec<String>) -> Result<Self> {
         let cannot = |error: std::io::Error| {
             Error::data(format!("cannot start a cluster process: {error}"))
@@ -509,19 +510,23 @@ impl Part {
             BufReader::new(stdout).read_line(&mut line).map_err(cannot)?;
         }
         match line.trim() {
-            // It has said why on stderr.
+            // It has reported the cause on stderr.
             "" => Err(Error::data("a cluster process failed to start")),
-            said => Ok(Part { line: said.to_string(), child, arguments, started: Instant::now() }),
+            line => Ok(RoleProcess {
+                line: line.to_string(),
+                child,
+                arguments,
+                started: Instant::now(),
+            }),
         }
     }
 
-    /// How it ended, if it has.
-    fn ended(&mut self) -> Option<std::process::ExitStatus> {
+    fn exit_status(&mut self) -> Option<std::process::ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 }
 
-impl Drop for Part {
+impl Drop for RoleProcess {
     fn drop(&mut self) {
         drop(self.child.stdin.take());
         let _ = self.child.wait();
@@ -549,16 +554,21 @@ fn up(
         None => Vec::new(),
     };
     arguments.extend(key.clone());
-    let mut scheduler = Part::start(arguments)?;
+    let mut scheduler = RoleProcess::start(arguments)?;
     let address = scheduler.line.split_whitespace().nth(1).unwrap_or_default().to_string();
-    let share = limits.cores.unwrap_or(default_threads().div_ceil(executor_count.max(1)));
-    // All of them are on one machine.
-    let own_memory = default_memory_bytes() / executor_count.max(1);
-    let memory = limits.memory.clone().unwrap_or_else(|| own_memory.to_string());
+    let core_count = limits.cores.unwrap_or(default_threads().div_ceil(executor_count.max(1)));
+    // The executors share this machine.
+    let executor_memory = default_memory_bytes() / executor_count.max(1);
+    let memory = limits.memory.clone().unwrap_or_else(|| executor_memory.to_string());
     let mut executors = Vec::new();
     for number in 1..=executor_count {
         let mut arguments = words(&["executor", "--scheduler", &address]);
-        arguments.extend(words(&["--name", &number.to_string(), "--cores", &share.to_string()]));
+        arguments.extend(words(&[
+            "--name",
+            &number.to_string(),
+            "--cores",
+            &core_count.to_string(),
+        ]));
         arguments.extend(words(&["--memory", &memory]));
         arguments.extend(key.clone());
         for (flag, directories) in [
@@ -569,48 +579,48 @@ fn up(
                 arguments.extend(words(&[flag, &directory.to_string_lossy()]));
             }
         }
-        executors.push(Part::start(arguments)?);
+        executors.push(RoleProcess::start(arguments)?);
     }
-    let of = crate::common::units::format_counted(executor_count as u64, "executor");
-    let cores = crate::common::units::format_counted(share as u64, "core");
-    say(&format!("{address} with {of} ({cores} each); press Ctrl-C to stop"));
+    let counted = crate::common::units::format_counted(executor_count as u64, "executor");
+    let cores = crate::common::units::format_counted(core_count as u64, "core");
+    print_line(&format!("{address} with {counted} ({cores} each); press Ctrl-C to stop"));
     let key = key.iter().map(|word| format!("{word} ")).collect::<String>();
-    say(&format!("try: swath --cluster {address} {key}\"SELECT 42\""));
+    print_line(&format!("try: swath --cluster {address} {key}\"SELECT 42\""));
     let done = runtime()?.block_on(async {
         let mut stop = std::pin::pin!(crate::console::next_stop());
         loop {
             tokio::select! {
                 _ = &mut stop => return Ok(()),
-                () = tokio::time::sleep(PARTS_LOOK) => restart_exited(&mut scheduler, &mut executors)?,
+                () = tokio::time::sleep(PROCESS_POLL) => restart_exited(&mut scheduler, &mut executors)?,
             }
         }
     });
-    // Executors first, so that they can take their leave.
+    // Executors first, so that they can deregister from the scheduler.
     drop(executors);
     drop(scheduler);
     done
 }
 
-/// Puts new executors in the place of those that have ended.
+/// Replaces the executors that have exited.
 ///
 /// # Errors
 /// When the scheduler has ended, or an executor does not start.
-fn restart_exited(scheduler: &mut Part, executors: &mut [Part]) -> Result<()> {
-    if let Some(status) = scheduler.ended() {
+fn restart_exited(scheduler: &mut RoleProcess, executors: &mut [RoleProcess]) -> Result<()> {
+    if let Some(status) = scheduler.exit_status() {
         return Err(Error::data(format!("the scheduler exited ({status})"))
             .with_code(ErrorCode::ConnectionFailure)
             .hint("for details, start it separately: swath scheduler --log info"));
     }
     for executor in executors {
-        if let Some(status) = executor.ended() {
-            if executor.started.elapsed() < LIFE_MIN {
+        if let Some(status) = executor.exit_status() {
+            if executor.started.elapsed() < UPTIME_MIN {
                 return Err(Error::data(format!(
                     "an executor exited right after starting ({status})"
                 )));
             }
             let note = format!("note: an executor exited ({status}); starting a replacement");
             let _ = writeln!(std::io::stderr(), "{note}");
-            *executor = Part::start(executor.arguments.clone())?;
+            *executor = RoleProcess::start(executor.arguments.clone())?;
         }
     }
     Ok(())

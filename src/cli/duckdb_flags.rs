@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use clap::Command;
 use clap::error::ErrorKind;
 
-/// What a flag of DuckDB stands for.
+/// The equivalent of a flag of DuckDB.
 enum Meaning {
     /// An output format. The last one applies.
     Format(&'static str),
@@ -64,7 +64,7 @@ pub(super) fn translate(
     while let Some(argument) = arguments.next() {
         let word = argument.to_str().unwrap_or_default();
         let name = word.strip_prefix("--").or_else(|| word.strip_prefix('-'));
-        let kept = match name.and_then(meaning) {
+        let passed = match name.and_then(meaning) {
             None => argument,
             Some(Meaning::Flag(flag)) => flag.into(),
             Some(Meaning::Format(name)) => {
@@ -81,12 +81,12 @@ pub(super) fn translate(
                 return Err(command.error(ErrorKind::UnknownArgument, message));
             }
         };
-        let value_count = match kept.to_str() {
+        let value_count = match passed.to_str() {
             Some("--") => usize::MAX,
             Some(word) => usize::from(expects_value(command, word)),
             None => 0,
         };
-        translated.push(kept);
+        translated.push(passed);
         translated.extend(arguments.by_ref().take(value_count));
     }
     let format = format.map(|name| OsString::from(format!("--format={name}")));

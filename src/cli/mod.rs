@@ -30,10 +30,13 @@ use crate::console::{Interrupt, ProgressForm, Report, Settings, is_dumb, termina
 use crate::dataset::metadata_cache::MetadataCache;
 use crate::engine::Engine;
 use crate::exec::aggregate_cache::AggregateCache;
-use crate::output::{TableOptions, UPRIGHT_LINES_MAX};
+use crate::output::{TableOptions, VERTICAL_LINES_MAX};
 use crate::shell::Files;
 use crate::storage::disk_cache::DiskCacheStats;
 use subcommands::Task;
+
+/// The default of `--max-result-bytes`: a few thousand tokens of a language model.
+const AGENT_LIMIT_BYTES: usize = 20_000;
 
 /// What the sandbox cannot guarantee on this system.
 const SANDBOX_CAVEAT: Option<&str> = match PINS_DIRECTORIES {
@@ -49,10 +52,10 @@ const SANDBOX_CAVEAT: Option<&str> = match PINS_DIRECTORIES {
 pub fn main_hosted(
     program: Vec<OsString>,
     arguments: Vec<OsString>,
-    give_back_at_once: fn(),
+    minimize_retained_memory: fn(),
 ) -> u8 {
     command_line::set_hosted(program, arguments);
-    let code = main(give_back_at_once);
+    let code = main(minimize_retained_memory);
     // The host does not flush our buffer. A failed write was reported where it happened.
     let _ = std::io::stdout().flush();
     (0..=u8::MAX).find(|number| ExitCode::from(*number) == code).unwrap_or(u8::MAX)
@@ -60,21 +63,21 @@ pub fn main_hosted(
 
 /// Runs the program with the arguments of the process and returns its exit code.
 ///
-/// If the arguments set a memory limit, it calls `give_back_at_once`, which should make the
+/// If the arguments set a memory limit, it calls `minimize_retained_memory`, which should make the
 /// allocator return freed memory to the operating system immediately.
-pub fn main(give_back_at_once: fn()) -> ExitCode {
-    run_main(move || dispatch(give_back_at_once))
+pub fn main(minimize_retained_memory: fn()) -> ExitCode {
+    run_main(move || dispatch(minimize_retained_memory))
 }
 
-fn dispatch(give_back_at_once: fn()) -> ExitCode {
-    // A mistake of ours is reported as an error of the statement, not as a panic's text.
+fn dispatch(minimize_retained_memory: fn()) -> ExitCode {
+    // A panic is reported as an error of its statement, so the default message is not printed.
     std::panic::set_hook(Box::new(|_| {}));
     #[cfg(feature = "cluster")]
-    if let Some(code) = cluster::main(give_back_at_once) {
+    if let Some(code) = cluster::main(minimize_retained_memory) {
         return code;
     }
     #[cfg(feature = "server")]
-    if let Some(code) = serve::main(give_back_at_once) {
+    if let Some(code) = serve::main(minimize_retained_memory) {
         return code;
     }
     let words: Vec<String> = command_line::words()
@@ -82,11 +85,11 @@ fn dispatch(give_back_at_once: fn()) -> ExitCode {
         .skip(1)
         .map(|word| word.to_string_lossy().into_owned())
         .collect();
-    if let Some(help) = subcommands::help_of(&words) {
+    if let Some(help) = subcommands::find_help(&words) {
         let _ = std::io::stdout().write_all(help.as_bytes());
         return ExitCode::SUCCESS;
     }
-    let args = match Args::read() {
+    let args = match Args::from_command_line() {
         Ok(args) => args,
         Err(error) => {
             let _ = error.print();
@@ -95,7 +98,7 @@ fn dispatch(give_back_at_once: fn()) -> ExitCode {
         }
     };
     if args.memory.is_some() {
-        give_back_at_once();
+        minimize_retained_memory();
     }
     let kind = match settings(&args) {
         Ok(settings) => run(&args, &settings).err(),
@@ -108,7 +111,7 @@ fn dispatch(give_back_at_once: fn()) -> ExitCode {
 }
 
 fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
-    let shown = |error: crate::Error| {
+    let report_error = |error: crate::Error| {
         settings.report.error(&error, None);
         error.kind()
     };
@@ -118,35 +121,44 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     {
         settings.report.warn(caveat);
     }
-    let task = subcommands::parse_task(&args.sql, args.format.as_deref()).map_err(shown)?;
-    compact::check_flags(args, matches!(task, Some(Task::Compact(_)))).map_err(shown)?;
+    let task = subcommands::parse_task(&args.sql, args.format.as_deref()).map_err(report_error)?;
+    compact::check_flags(args, matches!(task, Some(Task::Compact(_)))).map_err(report_error)?;
     if args.single_transaction && matches!(task, Some(Task::Compact(_) | Task::Watch(_))) {
         let message = "--single-transaction does not apply to `swath compact` and `swath watch`";
-        return Err(shown(Error::usage(message)));
+        return Err(report_error(Error::usage(message)));
+    }
+    let sql_from_stdin = !args.has_statement() && !std::io::stdin().is_terminal();
+    let runs_statements = match task {
+        Some(Task::Statements { .. } | Task::Check { .. }) => true,
+        Some(_) => false,
+        None => args.has_statement() || sql_from_stdin,
+    };
+    if args.agent && !runs_statements {
+        let error = Error::usage("--agent requires statements, or a subcommand that runs one");
+        return Err(report_error(error.hint("example: swath --agent \"SELECT 42\"")));
     }
     match &task {
-        Some(Task::MetadataCache(what)) => return run_cache_command(what).map_err(shown),
+        Some(Task::MetadataCache(what)) => return run_cache_command(what).map_err(report_error),
         Some(Task::Completions(shell)) => {
-            return subcommands::write_completions(*shell).map_err(shown);
+            return subcommands::write_completions(*shell).map_err(report_error);
         }
-        Some(Task::Manual) => return subcommands::write_manual().map_err(shown),
+        Some(Task::Manual) => return subcommands::write_manual().map_err(report_error),
         _ => {}
     }
     let interrupt = Interrupt::install();
     if args.until_stdin_ends {
-        interrupt.when_ended(std::io::stdin());
+        interrupt.cancel_at_eof(std::io::stdin());
     }
-    let sql_from_stdin = !args.has_statement() && !std::io::stdin().is_terminal();
-    let engine = engine(args, sql_from_stdin).map_err(shown)?;
-    let _sweep = Sweep(&engine);
+    let engine = engine(args, sql_from_stdin).map_err(report_error)?;
+    let _cleanup = SpillCleanup(&engine);
     if let Some(Task::Compact(location)) = &task {
-        return compact::run(location, args, &engine, settings, &interrupt).map_err(shown);
+        return compact::run(location, args, &engine, settings, &interrupt).map_err(report_error);
     }
     if let Some(Task::Watch(sql)) = &task {
-        let every = crate::common::units::parse_duration(&args.every).map_err(shown)?;
+        let every = crate::common::units::parse_duration(&args.every).map_err(report_error)?;
         if args.output.is_some() {
             let error = Error::usage("`swath watch` does not support -o");
-            return Err(shown(
+            return Err(report_error(
                 error.hint("redirect stdout instead: swath watch \"SELECT ...\" > FILE"),
             ));
         }
@@ -161,23 +173,23 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     }
     if args.single_transaction {
         let error = Error::usage("--single-transaction requires statements to run");
-        return Err(shown(error.hint("in the shell, use BEGIN and COMMIT")));
+        return Err(report_error(error.hint("in the shell, use BEGIN and COMMIT")));
     }
     let files = Files { history: history_path(), rc: rc_path().filter(|_| !args.no_rc) };
-    crate::shell::run(&engine, settings.clone(), &interrupt, &files).map_err(shown)
+    crate::shell::run(&engine, settings.clone(), &interrupt, &files).map_err(report_error)
 }
 
-/// Deletes what was spilled when the program ends: a statement that did not stop keeps the engine from doing so.
-struct Sweep<'a>(&'a Engine);
+/// Deletes the spill files at exit. The engine does not, if a statement that is still running holds it.
+struct SpillCleanup<'a>(&'a Engine);
 
-impl Drop for Sweep<'_> {
+impl Drop for SpillCleanup<'_> {
     fn drop(&mut self) {
         crate::exec::resources::remove_spilled(self.0.spill_path());
     }
 }
 
 /// `swath cache stats` and `swath cache clear`.
-fn run_cache_command(what: &str) -> Result<()> {
+fn run_cache_command(action: &str) -> Result<()> {
     let directory = cache_dir().ok_or_else(|| {
         Error::usage("cannot determine the cache directory").hint("set XDG_CACHE_HOME or HOME")
     })?;
@@ -185,14 +197,15 @@ fn run_cache_command(what: &str) -> Result<()> {
         ("file statistics", MetadataCache::new(&directory).store().clone()),
         ("partial aggregates", AggregateCache::new(&directory).store().clone()),
     ];
-    match what {
+    match action {
         "stats" => {
-            for (of, store) in &stores {
+            for (name, store) in &stores {
                 let DiskCacheStats { entry_count, len_bytes } = store.stats();
                 let entries =
                     format!("{entry_count} {}", if entry_count == 1 { "entry" } else { "entries" });
                 let directory = store.directory().display();
-                let line = format!("{of}: {entries}, {} in {directory}\n", format_bytes(len_bytes));
+                let line =
+                    format!("{name}: {entries}, {} in {directory}\n", format_bytes(len_bytes));
                 let _ = std::io::stdout().write_all(line.as_bytes());
             }
             Ok(())
@@ -203,7 +216,7 @@ fn run_cache_command(what: &str) -> Result<()> {
                     .with_code(ErrorCode::IoError)
             })
         }),
-        _ => Err(Error::usage(format!("unknown cache action '{what}'"))
+        _ => Err(Error::usage(format!("unknown cache action '{action}'"))
             .hint("valid actions: stats, clear")),
     }
 }
@@ -213,7 +226,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     let mut builder = Engine::builder().credentials_from_env().whole_process();
     builder.has_fatal_notes = args.fatal_notes;
     builder.allowed_notes.clone_from(&args.allow_notes);
-    builder.embeds_json = args.embed_json;
+    builder.embeds_json = args.embed_json || args.agent;
     if args.trace_requests {
         // A stderr that is closed is no reason to stop.
         builder = builder.trace_requests(|line| drop(writeln!(std::io::stderr(), "{line}")));
@@ -267,7 +280,7 @@ fn engine(args: &Args, sql_from_stdin: bool) -> Result<Engine> {
     if let Some(home) = home() {
         builder = builder.home(home);
     }
-    // Who types would wait for an answer, and swath for the end of the file.
+    // `FROM stdin` on a terminal would wait for input that the user does not expect to type.
     if !sql_from_stdin && !std::io::stdin().is_terminal() {
         builder = builder.stdin(std::io::stdin());
     }
@@ -289,14 +302,18 @@ fn settings(args: &Args) -> Result<Settings> {
             rows_max: args.max_rows.unwrap_or(rows_max),
             width: terminal.then(terminal_width).flatten(),
             color: wants_color(args, terminal),
-            upright: if terminal && args.format.is_none() { UPRIGHT_LINES_MAX } else { 0 },
+            vertical_lines_max: if terminal && args.format.is_none() {
+                VERTICAL_LINES_MAX
+            } else {
+                0
+            },
             header: !args.no_header,
             null: args.null.clone(),
             escapes_formulas: args.escape_formulas,
             ..defaults
         },
         format: args.output_format()?,
-        params: args.bound()?,
+        params: args.parse_params()?,
     })
 }
 
@@ -304,7 +321,8 @@ fn report(args: &Args) -> Report {
     let terminal = std::io::stderr().is_terminal();
     Report {
         color: wants_color(args, terminal),
-        json: args.notes == NotesForm::Json,
+        json: args.notes == NotesForm::Json || args.agent,
+        agent_limit_bytes: args.agent.then(|| args.max_result_bytes.unwrap_or(AGENT_LIMIT_BYTES)),
         hides_notes: args.notes == NotesForm::Off,
         shown_notes: None,
         script: None,
@@ -321,35 +339,34 @@ fn report(args: &Args) -> Report {
     }
 }
 
-/// Whether to colour what goes to a terminal or elsewhere.
+/// Whether to use colors on a stream that is or is not a terminal.
 fn wants_color(args: &Args, terminal: bool) -> bool {
     match args.color {
         Color::Always => true,
         Color::Never => false,
         Color::Auto => {
-            let refused = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-            terminal && !is_dumb() && !refused
+            let is_disabled = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+            terminal && !is_dumb() && !is_disabled
         }
     }
 }
 
-/// Where the shell keeps its history: the XDG state folder.
+/// The history file of the shell.
 fn history_path() -> Option<PathBuf> {
-    Some(own_dir("XDG_STATE_HOME", ".local/state")?.join("history"))
+    Some(xdg_directory("XDG_STATE_HOME", ".local/state")?.join("history"))
 }
 
-/// What the shell runs at its start: a file in the XDG config folder.
+/// The startup script of the shell.
 fn rc_path() -> Option<PathBuf> {
-    Some(own_dir("XDG_CONFIG_HOME", ".config")?.join("rc.sql"))
+    Some(xdg_directory("XDG_CONFIG_HOME", ".config")?.join("rc.sql"))
 }
 
-/// Where what was learned of files is kept: the XDG cache folder.
 fn cache_dir() -> Option<PathBuf> {
-    own_dir("XDG_CACHE_HOME", ".cache")
+    xdg_directory("XDG_CACHE_HOME", ".cache")
 }
 
-/// Our folder in one of the XDG base directories, which a variable may name.
-fn own_dir(variable: &str, below_home: &str) -> Option<PathBuf> {
+/// The `swath` directory in an XDG base directory, which `variable` names or else is below the home.
+fn xdg_directory(variable: &str, below_home: &str) -> Option<PathBuf> {
     let base = std::env::var_os(variable)
         .map(PathBuf::from)
         .filter(|path| path.is_absolute())

@@ -51,6 +51,10 @@ pub(super) fn run(
             let error = Error::sql("-o cannot be combined with dot-commands");
             return Err(failed(&error.hint("use .output FILE in the script"), None));
         }
+        if args.agent {
+            let error = Error::usage("--agent cannot be combined with dot-commands");
+            return Err(failed(&error.hint("use SQL, such as SHOW TABLES or DESCRIBE"), None));
+        }
         if args.single_transaction {
             let error = Error::usage("--single-transaction cannot be combined with dot-commands");
             return Err(failed(&error.hint("use BEGIN and COMMIT in the script"), None));
@@ -66,7 +70,7 @@ pub(super) fn run(
     let last = last_with_rows(args, &statements).map_err(|error| failed(&error, None))?;
     let output = args.output.as_deref().filter(|_| last.is_some());
     let last = last.unwrap_or(statements.len() - 1);
-    // Among rows that a program reads, a count of those that were written would be one more.
+    // A program that reads the output would take the row count of a write for one more row.
     let has_data = is_subcommand && !std::io::stdout().is_terminal()
         || settings.format.is_some_and(OutputFormat::is_data)
             && statements.iter().any(|(one, _)| one.gives_rows() && !one.gives_count());
@@ -84,28 +88,28 @@ pub(super) fn run(
             destination: match output.filter(|_| idx == last) {
                 Some(path) if args.rows_if_any => Destination::JobResult(path),
                 Some(path) => Destination::File(path),
-                None if has_data && statement.gives_count() => Destination::Nowhere,
+                None if has_data && !args.agent && statement.gives_count() => Destination::Nowhere,
                 None => Destination::Stdout,
             },
-            // The extension of the output file is about the last answer only.
+            // The extension of the output file applies only to the last result.
             format: settings
                 .format
                 .filter(|_| idx == last || args.format.is_some())
                 .or(subcommand_format.filter(|_| args.output.is_none())),
             table: settings.table.clone(),
             stage_page: args.explain_html.as_deref().filter(|_| idx == last),
-            kept: None,
+            last_result: None,
         };
         match job.run(statement, &settings.report, interrupt) {
             // The statements of `swath check` come first, one for each path.
             Ok(ran) => found_any |= ran.row_count > 0 && idx < checked_count,
-            // Whoever reads has seen enough.
+            // The reader has closed the pipe.
             Err(Failure::ClosedPipe) => return Ok(()),
             Err(Failure::Error(error)) => return Err(failed(&error, Some(script))),
         }
     }
     control("COMMIT")?;
-    // `swath check` is for scripts: whatever it finds makes it fail.
+    // `swath check` is for scripts: any finding makes it fail.
     if found_any { Err(ErrorKind::Data) } else { Ok(()) }
 }
 
@@ -150,11 +154,11 @@ fn last_with_rows(args: &Args, statements: &[(Statement, &Script)]) -> Result<Op
     Ok(last)
 }
 
-/// The texts to run: those that a verb stands for, and then plain arguments, `-c` and `-f` as they were given; else
-/// stdin.
-fn scripts(args: &Args, of_verb: Option<Vec<String>>) -> Result<Vec<Script>> {
-    let [sql, commands, files] = &args.places;
-    let mut given: Vec<(usize, String)> = match of_verb {
+/// The scripts to run: those of a subcommand, then the arguments, `-c` and `-f` in the order given.
+/// Without any, stdin.
+fn scripts(args: &Args, subcommand_sql: Option<Vec<String>>) -> Result<Vec<Script>> {
+    let [sql, commands, files] = &args.positions;
+    let mut given: Vec<(usize, String)> = match subcommand_sql {
         Some(statements) => statements.into_iter().map(|text| (0, text)).collect(),
         None => sql.iter().copied().zip(args.sql.iter().cloned()).collect(),
     };
@@ -163,12 +167,12 @@ fn scripts(args: &Args, of_verb: Option<Vec<String>>) -> Result<Vec<Script>> {
         given.push((0, read_stdin()?));
     }
     let mut given: Vec<_> =
-        given.into_iter().map(|(place, text)| (place, Script { text, file: None })).collect();
-    for (place, path) in files.iter().zip(&args.files) {
+        given.into_iter().map(|(position, text)| (position, Script { text, file: None })).collect();
+    for (position, path) in files.iter().zip(&args.files) {
         let file = (path.as_os_str() != "-").then(|| path.display().to_string());
-        given.push((*place, Script { text: read_text(path)?, file }));
+        given.push((*position, Script { text: read_text(path)?, file }));
     }
-    given.sort_by_key(|(place, _)| *place);
+    given.sort_by_key(|(position, _)| *position);
     Ok(given.into_iter().map(|(_, script)| script).collect())
 }
 

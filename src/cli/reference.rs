@@ -63,7 +63,7 @@ fn the_manual_lists_every_subcommand() {
 
 #[test]
 fn the_manual_lists_every_flag() {
-    let main = Args::whole_command();
+    let main = Args::full_command();
     let is_csv = |flag: &&Arg| flag.get_help_heading().is_some();
     check_section(PAGE, "flags", &flag_table(main.get_arguments().filter(|flag| !is_csv(flag))));
     check_section(PAGE, "csv-flags", &flag_table(main.get_arguments().filter(is_csv)));

@@ -11,12 +11,12 @@ use std::time::Duration;
 use clap::Parser;
 use rand::distr::{Alphanumeric, SampleString};
 
-use super::network::{address, say};
+use super::network::{address, print_line};
 use crate::common::command_line;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::platform::paths::canonicalize;
 use crate::common::units::{parse_bytes, parse_duration};
-use crate::console::Stops;
+use crate::console::StopSignals;
 use crate::engine::Engine;
 use crate::server::{Access, DEFAULT_PORT, Limits, Server, Users};
 use crate::storage::sandbox::Sandbox;
@@ -133,7 +133,7 @@ pub(super) struct Args {
 }
 
 /// Runs the server if the arguments ask for it, and returns the exit code.
-pub(super) fn main(give_back_at_once: fn()) -> Option<ExitCode> {
+pub(super) fn main(minimize_retained_memory: fn()) -> Option<ExitCode> {
     let mut words = command_line::words();
     // These flags may come first, as they do before a statement.
     let mut at = 1;
@@ -152,7 +152,7 @@ pub(super) fn main(give_back_at_once: fn()) -> Option<ExitCode> {
         }
     };
     if args.memory.is_some() {
-        give_back_at_once();
+        minimize_retained_memory();
     }
     let result = if args.hash_password { hash_password() } else { serve(&args) };
     Some(result.map_or_else(
@@ -170,7 +170,7 @@ fn hash_password() -> Result<()> {
     }
     let line = std::io::stdin().lock().lines().next().transpose();
     let line = line.map_err(|error| Error::usage(format!("cannot read the password: {error}")))?;
-    say(&Users::hash_password(&line.unwrap_or_default())?);
+    print_line(&Users::hash_password(&line.unwrap_or_default())?);
     Ok(())
 }
 
@@ -179,7 +179,7 @@ fn serve(args: &Args) -> Result<()> {
         |error| Error::new(ErrorKind::Limit, format!("cannot listen for signals: {error}"));
     let signals =
         tokio::runtime::Builder::new_current_thread().enable_io().build().map_err(cannot_wait)?;
-    let mut stops = signals.block_on(async { Stops::listen() }).map_err(cannot_wait)?;
+    let mut stops = signals.block_on(async { StopSignals::listen() }).map_err(cannot_wait)?;
 
     let (users, generated) = users(args)?;
     let read = |path: &PathBuf| {
@@ -216,18 +216,18 @@ fn serve(args: &Args) -> Result<()> {
     }
 
     let access = if args.allow_writes { "writes are allowed" } else { "read-only" };
-    say(&format!(
+    print_line(&format!(
         "postgresql://{USER}@{}/swath ({access}; press Ctrl-C to stop)",
         server.address()
     ));
     if let Some(address) = server.flight_address() {
-        say(&format!(
+        print_line(&format!(
             "{}://{address} (Arrow Flight SQL)",
             if tls.is_some() { "grpc+tls" } else { "grpc" }
         ));
     }
     if let Some(password) = generated {
-        say(&format!("password: {password}"));
+        print_line(&format!("password: {password}"));
     }
     signals.block_on(async {
         stops.next().await;
@@ -347,7 +347,7 @@ fn engine(args: &Args, limits: &Limits) -> Result<Engine> {
     let engine = builder.roots_without_hidden(&allowed)?.build()?;
     // Hidden credentials count too: a directory that has them, such as a home, is not one to serve.
     let served = Sandbox::new(&allowed)?;
-    match secrets.iter().find(|path| served.holds(path)) {
+    match secrets.iter().find(|path| served.allows(path)) {
         Some(path) => Err(Error::usage(format!(
             "clients could read the credentials in {}",
             path.display()

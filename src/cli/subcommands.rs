@@ -10,13 +10,13 @@ use std::io::{ErrorKind, Write};
 use clap::{Arg, Command, ValueEnum, ValueHint};
 use clap_complete::Shell;
 
-use super::args::Args;
+use super::args::{Args, EXAMPLES};
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::common::units::quote_literal;
 use crate::console::inspect_queries;
 use crate::output::OutputFormat;
 
-/// Name, arguments, what it does.
+/// The name, arguments and description of each subcommand.
 const SUBCOMMANDS: [(&str, &str, &str); 12] = [
     ("schema", "PATH...", "Show column names and types"),
     ("head", "PATH...", "Show the first 10 rows"),
@@ -32,32 +32,33 @@ const SUBCOMMANDS: [(&str, &str, &str); 12] = [
     ("man", "", "Print the man page in roff format"),
 ];
 
-/// What a verb asks for.
+/// A parsed subcommand.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Task {
-    /// Statements, and what they are shown as if nothing else is asked for.
+    /// Statements, and their default output format.
     Statements { sql: Vec<String>, format: Option<OutputFormat> },
-    /// The same; each row that they find is something wrong.
+    /// Statements that return one row for each problem.
     Check { sql: Vec<String> },
     /// The location of a dataset to compact.
     Compact(String),
     /// A statement to watch.
     Watch(String),
-    /// Something to do with the cache.
+    /// An action on the disk caches.
     MetadataCache(String),
-    /// Something about the program itself.
+    /// The completion script for a shell.
     Completions(Shell),
     /// The manual page.
     Manual,
 }
 
-/// What the plain arguments ask for, if they begin with a verb.
+/// Parses the positional arguments, if they begin with a subcommand.
 ///
 /// # Errors
-/// When the verb's arguments are wrong.
+/// When the arguments of the subcommand are invalid.
 pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Option<Task>> {
-    let Some((verb, rest)) = words.split_first() else { return Ok(None) };
-    let Some((name, arguments, _)) = SUBCOMMANDS.iter().find(|(name, ..)| name == verb) else {
+    let Some((subcommand, rest)) = words.split_first() else { return Ok(None) };
+    let Some((name, arguments, _)) = SUBCOMMANDS.iter().find(|(name, ..)| name == subcommand)
+    else {
         return Ok(None);
     };
     let for_each = |sql: &str| -> Vec<String> {
@@ -108,11 +109,12 @@ pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Optio
     }))
 }
 
-/// What `swath VERB --help` shows, if these are its words.
-pub(super) fn help_of(words: &[String]) -> Option<String> {
-    let (verb, rest) = words.split_first()?;
+/// The text of `swath SUBCOMMAND --help`, if the arguments ask for it.
+pub(super) fn find_help(words: &[String]) -> Option<String> {
+    let (subcommand, rest) = words.split_first()?;
     let asks = rest.iter().any(|word| word == "--help" || word == "-h");
-    let (name, arguments, help) = SUBCOMMANDS.iter().find(|(name, ..)| name == verb && asks)?;
+    let (name, arguments, help) =
+        SUBCOMMANDS.iter().find(|(name, ..)| name == subcommand && asks)?;
     let call = format!("swath {name} {arguments}");
     let options = match *name {
         "compact" => super::compact::HELP,
@@ -121,7 +123,7 @@ pub(super) fn help_of(words: &[String]) -> Option<String> {
     Some(format!("{help}\n\nUsage: {}\n\n{options}\n", call.trim_end()))
 }
 
-/// The verb that may have been meant, or what to do with a path alone.
+/// A hint for a misspelled subcommand, or for a path without one.
 pub(super) fn suggest(text: &str) -> Option<String> {
     if std::path::Path::new(text).exists() {
         return Some(match text.to_lowercase().ends_with(".sql") {
@@ -130,8 +132,8 @@ pub(super) fn suggest(text: &str) -> Option<String> {
         });
     }
     let word = text.split_whitespace().next()?;
-    let verb = nearest(word, SUBCOMMANDS.iter().map(|(name, ..)| *name))?;
-    Some(format!("did you mean swath {verb}?"))
+    let subcommand = nearest(word, SUBCOMMANDS.iter().map(|(name, ..)| *name))?;
+    Some(format!("did you mean swath {subcommand}?"))
 }
 
 /// All subcommands, including those that other modules parse.
@@ -147,7 +149,7 @@ pub(super) fn all() -> impl Iterator<Item = (&'static str, &'static str, &'stati
     SUBCOMMANDS.into_iter().chain(serve).chain(roles)
 }
 
-/// The verbs for the help text.
+/// The list of subcommands in the help text.
 pub(super) fn help() -> String {
     let lines = all()
         .map(|(name, arguments, help)| format!("  {:<22} {help}\n", format!("{name} {arguments}")));
@@ -157,29 +159,29 @@ pub(super) fn help() -> String {
     )
 }
 
-/// Writes the script that completes flags and verbs.
+/// Writes the script that completes flags and subcommands.
 ///
 /// # Errors
 /// When stdout cannot be written to.
 pub(super) fn write_completions(shell: Shell) -> Result<()> {
     let mut script = Vec::new();
-    let verbs = all().map(|(name, _, help)| {
+    let subcommands = all().map(|(name, _, help)| {
         let paths = Arg::new("path").num_args(0..).value_hint(ValueHint::AnyPath);
         Command::new(name.split(' ').next().unwrap_or(name)).about(help).arg(paths)
     });
-    let mut verbs: Vec<_> = verbs.collect();
-    verbs.dedup_by_key(|verb| verb.get_name().to_string());
-    // A statement is nothing that could be completed, and would take the place of the verb.
-    let whole = Args::whole_command();
-    let flags = whole.get_arguments().filter(|flag| !flag.is_positional());
+    let mut subcommands: Vec<_> = subcommands.collect();
+    subcommands.dedup_by_key(|subcommand| subcommand.get_name().to_string());
+    // The positional SQL argument cannot be completed, and would hide the subcommands.
+    let full = Args::full_command();
+    let flags = full.get_arguments().filter(|flag| !flag.is_positional());
     let flags = flags.map(|flag| flag.clone().global(true));
     let mut command =
-        Command::new("swath").args(flags).subcommands(verbs).disable_help_subcommand(true);
+        Command::new("swath").args(flags).subcommands(subcommands).disable_help_subcommand(true);
     clap_complete::generate(shell, &mut command, "swath", &mut script);
     write_all(&script)
 }
 
-/// Writes to stdout, until whoever reads has seen enough.
+/// Writes to stdout. A closed pipe is not an error.
 fn write_all(text: &[u8]) -> Result<()> {
     match std::io::stdout().write_all(text) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
@@ -196,7 +198,9 @@ fn write_all(text: &[u8]) -> Result<()> {
 /// When stdout cannot be written to.
 pub(super) fn write_manual() -> Result<()> {
     let mut page = Vec::new();
-    clap_mangen::Man::new(Args::whole_command()).render(&mut page).map_err(|error| {
+    // A man page has no place for the text before the flags.
+    let command = Args::full_command().after_help(format!("{}\n{EXAMPLES}", help()));
+    clap_mangen::Man::new(command).render(&mut page).map_err(|error| {
         Error::data(format!("cannot render the man page: {error}")).with_code(ErrorCode::IoError)
     })?;
     write_all(&page)
@@ -207,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verb_stands_before_what_it_needs() {
+    fn a_subcommand_precedes_its_arguments() {
         let task = |words: &[&str]| {
             parse_task(&words.iter().map(ToString::to_string).collect::<Vec<_>>(), None)
         };

@@ -235,14 +235,14 @@ impl Task {
     /// Encodes an error for the client. A decoder's error gets the name of its file, and a resource
     /// limit the name of the executor.
     fn encode_with_context(&self, error: Error) -> DataFusionError {
-        let diagnosed = error.is_nameless().then(|| self.in_flight.diagnose());
+        let diagnosed = error.lacks_file_name().then(|| self.in_flight.diagnose());
         let error = diagnosed.flatten().unwrap_or(error);
         let error = match error.kind() {
             ErrorKind::Limit => error
                 .hint(format!("the limit was reached on executor {}", self.running.executor.name)),
             _ => error,
         };
-        DataFusionError::Execution(error.to_word())
+        DataFusionError::Execution(error.to_token())
     }
 }
 

@@ -8,7 +8,7 @@ use super::executor_state::ExecutorState;
 use crate::common::error::{Error, ErrorCode, Place};
 use crate::formats::archive::Entry as ArchiveEntry;
 use crate::formats::source_file::SourceFile;
-use crate::storage::object_store::is_same_state;
+use crate::storage::object_store::is_same_version;
 
 /// The identity of a file, as the client saw it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +57,7 @@ impl FileVersion {
         // Local files have no tag.
         let tag = file.as_object().and_then(|object| object.tag());
         let expected = (self.tag.as_deref(), self.modified_ns);
-        let is_same = is_same_state(expected, (tag, file.identity.modified_ns));
+        let is_same = is_same_version(expected, (tag, file.identity.modified_ns));
         let difference = if file.identity.len != self.len {
             format!("{} bytes on the executor, {} bytes on the client", file.identity.len, self.len)
         } else if !is_same {

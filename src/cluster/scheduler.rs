@@ -125,7 +125,7 @@ pub(crate) async fn serve_scheduler(
             .max_encoding_message_size(MESSAGE_LEN_MAX)
             .max_decoding_message_size(MESSAGE_LEN_MAX),
     );
-    let sandbox = Sandbox::of_flags(&options.allowed_dirs)?;
+    let sandbox = Sandbox::from_flags(&options.allowed_dirs)?;
     // Otherwise the first job would wait for this.
     drop(functions::registry());
     started(Running { address });
@@ -264,7 +264,7 @@ fn handle_queue_action(
         let error = Error::usage("the job queue is not enabled on this scheduler").hint(
             "start it with --jobs DIR; anyone who can connect can then write files on its machine",
         );
-        return Err(Status::failed_precondition(error.to_word()));
+        return Err(Status::failed_precondition(error.to_token()));
     };
     let response = match request {
         ActionRequest::Submit(submission) => {
@@ -276,7 +276,7 @@ fn handle_queue_action(
         }
         _ => Ok(ActionResponse::Jobs(queue.list())),
     };
-    response.map_err(|error| Status::failed_precondition(error.to_word()))
+    response.map_err(|error| Status::failed_precondition(error.to_token()))
 }
 
 fn stage_progress(id: usize, stage: &ExecutionStage) -> StageProgress {

@@ -9,7 +9,7 @@ use crate::common::error::Error;
 
 /// Encodes an error as a string, in which form Ballista carries it to the client.
 pub(super) fn encode_error(error: DataFusionError) -> DataFusionError {
-    DataFusionError::Execution(Error::from(error).to_word())
+    DataFusionError::Execution(Error::from(error).to_token())
 }
 
 /// Removes the wrappers that DataFusion and Ballista have put around an error.

@@ -120,7 +120,7 @@ fn format_rows(batches: &[RecordBatch]) -> Result<Vec<Row>> {
     let format_error = |error: std::io::Error| Error::new(ErrorKind::Internal, error.to_string());
     let mut rows = Vec::new();
     for batch in batches {
-        let columns = Values::of(batch).map_err(format_error)?;
+        let columns = Values::for_columns(batch).map_err(format_error)?;
         for row in 0..batch.num_rows() {
             let mut cells = Vec::with_capacity(columns.len());
             for (array, values) in batch.columns().iter().zip(&columns) {

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::fmt::Write;
 
-use crate::common::units::{format_bytes, format_counted, show_count};
+use crate::common::units::{format_bytes, format_count, format_counted};
 use crate::exec::stage_graph::{Stage, StageGraph};
 use crate::explain::stages::{show_exchange, show_measured};
 use crate::output::escape;
@@ -84,7 +84,7 @@ fn write_stage(page: &mut String, stage: &Stage, slowest: f64) {
         let _ = writeln!(
             page,
             "<div>scans {} of {}, {}</div>",
-            show_count(scan.file_count as u64),
+            format_count(scan.file_count as u64),
             format_counted(scan.file_total as u64, "file"),
             format_bytes(scan.len_bytes)
         );

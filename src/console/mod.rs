@@ -3,6 +3,7 @@
 //! This module runs a statement with Ctrl-C handling, writes its result, and reports on stderr. The
 //! terminal settings come from `cli`.
 
+mod agent;
 pub(crate) mod chart;
 mod explain_html;
 pub(crate) mod inspect_queries;

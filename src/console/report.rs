@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::agent;
 use super::pager::terminal_width;
 use super::progress::ProgressForm;
 use super::snippet::SourceSnippet;
 use crate::common::error::Error;
 use crate::common::notes::{Note, NoteKind, Notes};
 use crate::common::terminal::{LINE_BREAK_AND_TAB, escape_control};
-use crate::common::units::{format_bytes, format_counted, show_count, show_seconds};
+use crate::common::units::{format_bytes, format_count, format_counted, format_seconds};
 
 /// Writes a line to stderr, and ignores errors such as a closed pipe.
 macro_rules! say {
@@ -30,6 +31,8 @@ pub(crate) struct Report {
     pub color: bool,
     /// Whether to write notes and errors as JSON objects, one per line.
     pub json: bool,
+    /// With `--agent`, the size limit of a result. Notes and errors then go to stdout, as JSON.
+    pub agent_limit_bytes: Option<usize>,
     /// Whether to show no notes at all.
     pub hides_notes: bool,
     /// The notes about input files that were already shown, if each is to be shown only once.
@@ -59,7 +62,7 @@ impl Report {
                 "place": place,
                 "hints": error.hints(),
             });
-            say!("{object}");
+            self.print_json(&object);
             return;
         }
         let message = printable(error.message());
@@ -90,7 +93,9 @@ impl Report {
 
     /// Shows a warning of the program itself.
     pub(crate) fn warn(&self, message: &str) {
-        if !self.hides_notes {
+        if self.agent_limit_bytes.is_some() {
+            self.print_json(&serde_json::json!({"warning": message}));
+        } else if !self.hides_notes {
             say!("{} {}", self.paint("33", "note:"), printable(message));
         }
     }
@@ -98,13 +103,7 @@ impl Report {
     /// Shows the notes, the summary and the time of one statement.
     pub(crate) fn statement(&self, notes: &Notes, row_count: u64, elapsed: Duration) {
         if self.json {
-            let mut object = notes.to_json();
-            object["rows"] = row_count.into();
-            object["seconds"] = elapsed.as_secs_f64().into();
-            if let Some(outcome) = notes.outcome() {
-                object["outcome"] = outcome.into();
-            }
-            say!("{object}");
+            self.print_json(&summary_object(notes, row_count, elapsed));
             return;
         }
         for note in notes.list() {
@@ -140,13 +139,35 @@ impl Report {
     /// Shows an elapsed time, if the timer is on.
     pub(crate) fn time(&self, elapsed: Duration) {
         if self.timer {
-            say!("Time: {}", show_seconds(elapsed));
+            say!("Time: {}", format_seconds(elapsed));
+        }
+    }
+
+    fn print_json(&self, object: &serde_json::Value) {
+        match self.agent_limit_bytes {
+            Some(_) => drop(agent::print_line(&object.to_string())),
+            None => say!("{object}"),
         }
     }
 
     fn paint(&self, code: &str, text: &str) -> String {
         if self.color { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_string() }
     }
+}
+
+/// The object of `--notes json` for a statement that succeeded.
+pub(super) fn summary_object(
+    notes: &Notes,
+    row_count: u64,
+    elapsed: Duration,
+) -> serde_json::Value {
+    let mut object = notes.to_json();
+    object["rows"] = row_count.into();
+    object["seconds"] = elapsed.as_secs_f64().into();
+    if let Some(outcome) = notes.outcome() {
+        object["outcome"] = outcome.into();
+    }
+    object
 }
 
 /// Messages quote file names, column names and values, which may contain control characters.
@@ -169,13 +190,13 @@ fn summary(notes: &Notes, elapsed: Duration) -> Option<String> {
         0 => String::new(),
         total => format!(
             " ({} of {} partitions)",
-            show_count(counts.distinct_partitions_read()),
-            show_count(total)
+            format_count(counts.distinct_partitions_read()),
+            format_count(total)
         ),
     };
     let reused = match load(&counts.files_reused) {
         0 => String::new(),
-        count => format!(", {} from the aggregate cache", show_count(count)),
+        count => format!(", {} from the aggregate cache", format_count(count)),
     };
     let len = match (load(&counts.bytes_read), load(&counts.bytes_in_memory)) {
         (read, 0) => format_bytes(read),
@@ -186,9 +207,9 @@ fn summary(notes: &Notes, elapsed: Duration) -> Option<String> {
     };
     Some(format!(
         "read {} of {}{partitions}{reused}, {}, {len} in {}",
-        show_count(read),
+        format_count(read),
         format_counted(total, "file"),
         format_counted(load(&counts.rows_read), "row"),
-        show_seconds(elapsed)
+        format_seconds(elapsed)
     ))
 }

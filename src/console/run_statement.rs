@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
 
+use super::agent::{self, Preview};
 use super::chart::{self, Chart, Request};
 use super::explain_html::render_stage_page;
 use super::interrupt::Interrupt;
@@ -16,7 +17,7 @@ use super::last_result::LastResult;
 use super::pager::{Paged, Screen};
 use super::pipe::Pipe;
 use super::progress::{Bar, ProgressForm};
-use super::report::Report;
+use super::report::{Report, summary_object};
 use super::terminal_writer::TerminalWriter;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::notes::{NoteKind, Notes};
@@ -69,6 +70,8 @@ pub(crate) struct RunSummary {
     pub notes: Notes,
     /// The time until the last row. Time spent in a pager does not count.
     pub elapsed: Duration,
+    /// What `--agent` prints of the result.
+    preview: Option<Preview>,
 }
 
 /// Why a statement did not complete.
@@ -112,7 +115,8 @@ impl StatementRunner<'_> {
             thread_count: self.session.thread_count(),
             ..self.table.clone()
         };
-        let result = StatementRunner { table, ..*self }.execute(statement, &handle, bar, started);
+        let result =
+            StatementRunner { table, ..*self }.execute(statement, &handle, bar, started, report);
         interrupt.end();
         if let (Err(_), Some(last_result)) = (&result, self.last_result) {
             last_result.borrow_mut().discard_incomplete();
@@ -133,7 +137,14 @@ impl StatementRunner<'_> {
                 ),
             }
         }
-        report.statement(&ran.notes, ran.row_count, ran.elapsed);
+        match report.agent_limit_bytes {
+            Some(limit_bytes) => {
+                let summary = summary_object(&ran.notes, ran.row_count, ran.elapsed);
+                agent::print_statement(ran.preview.as_ref(), summary, limit_bytes)
+                    .map_err(write_failure)?;
+            }
+            None => report.statement(&ran.notes, ran.row_count, ran.elapsed),
+        }
         Ok(ran)
     }
 
@@ -143,6 +154,7 @@ impl StatementRunner<'_> {
         handle: &Handle,
         bar: Bar,
         started: Instant,
+        report: &Report,
     ) -> Result<RunSummary, Failure> {
         let answer = self.session.run(statement, self.params, handle)?;
         let is_shown = match self.destination {
@@ -159,7 +171,13 @@ impl StatementRunner<'_> {
         let notes = answer.notes().clone();
         let timed = |row_count| (row_count, started.elapsed());
         let has_result = answer.kind() != AnswerKind::Done;
+        let is_previewed = has_result && matches!(self.destination, Destination::Stdout);
+        let preview_limit = report.agent_limit_bytes.filter(|_| is_previewed);
+        let mut preview = preview_limit.map(|limit_bytes| Preview::new(&answer, limit_bytes));
         let (row_count, elapsed) = match answer.kind() {
+            _ if let Some(preview) = &mut preview => {
+                timed(self.write_rows(Box::new(preview), answer, OutputFormat::Jsonl)?)
+            }
             AnswerKind::Done => {
                 answer.collect_all()?;
                 timed(0)
@@ -173,6 +191,7 @@ impl StatementRunner<'_> {
                         row_count: answer.row_count() as u64,
                         notes,
                         elapsed: started.elapsed(),
+                        preview: None,
                     });
                 }
                 let text = answer.to_string();
@@ -199,7 +218,7 @@ impl StatementRunner<'_> {
             }
         };
         notes.check_fatal()?;
-        Ok(RunSummary { has_result, row_count, notes, elapsed })
+        Ok(RunSummary { has_result, row_count, notes, elapsed, preview })
     }
 
     /// Runs `work` with a writer for a destination that is not a file.
@@ -294,14 +313,14 @@ impl StatementRunner<'_> {
 
     /// The table options for a file or a pipe: no colors and no truncation.
     fn untruncated_table(&self) -> TableOptions {
-        TableOptions { color: false, ..self.table.whole() }
+        TableOptions { color: false, ..self.table.without_limits() }
     }
 
     /// Writes a text result unchanged if the file's format can hold it, and otherwise as one row
     /// per line.
     fn text_to_file(&self, answer: &Answer, path: &Path) -> Result<()> {
         let text = answer.to_string();
-        let format = self.format.map_or_else(|| OutputFormat::of_path(path), Ok)?;
+        let format = self.format.map_or_else(|| OutputFormat::from_path(path), Ok)?;
         let is_verbatim = match format {
             OutputFormat::Table | OutputFormat::Markdown => true,
             OutputFormat::Json => text.starts_with('{'),
@@ -329,7 +348,7 @@ impl StatementRunner<'_> {
         }
         let format = match self.format {
             Some(format) => format,
-            None => OutputFormat::of_path(path)?,
+            None => OutputFormat::from_path(path)?,
         };
         let file = self.output(path)?;
         let schema = std::sync::Arc::clone(answer.schema());
@@ -371,7 +390,7 @@ impl StatementRunner<'_> {
             Some((schema, batches)) => {
                 let table = match self.table.wraps {
                     true => TableOptions { rows_max: usize::MAX, ..self.table.clone() },
-                    false => self.table.whole(),
+                    false => self.table.without_limits(),
                 };
                 show_rows(schema, batches, OutputFormat::Table, &table, Some(screen))?;
                 let count = crate::common::units::format_counted(done.0, "row");
@@ -384,13 +403,14 @@ impl StatementRunner<'_> {
 
     /// Appends a result to a file in a text format.
     fn append_to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
-        let format = match self.format.map_or_else(|| OutputFormat::of_path(path), Ok) {
+        let format = match self.format.map_or_else(|| OutputFormat::from_path(path), Ok) {
             Ok(format) if !format.is_binary() => format,
             // A binary file holds only one result.
             _ => return self.to_file(answer, path),
         };
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
-        let file = OutputFile::behind(path, self.session.objects(), self.session.sandbox())?;
+        let file =
+            OutputFile::open_for_append(path, self.session.objects(), self.session.sandbox())?;
         let schema = std::sync::Arc::clone(answer.schema());
         let out = Box::new(io::BufWriter::new(file.handle()));
         let writer = format.writer(out, &schema, &self.untruncated_table(), true).map_err(fail)?;
@@ -432,7 +452,7 @@ impl StatementRunner<'_> {
         for batch in answer {
             let batch = batch?;
             row_count += batch.num_rows() as u64;
-            if let Some(loss) = format.loss(&batch) {
+            if let Some(loss) = format.describe_loss(&batch) {
                 notes.add(NoteKind::Lost, loss);
             }
             if let Some(last_result) = self.last_result {

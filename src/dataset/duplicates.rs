@@ -42,7 +42,7 @@ pub(super) fn report_duplicates(
             let file = &files[idx];
             let print = match file.as_object() {
                 // The metadata of an object identifies its content, so nothing is read.
-                Some(object) => object.content_print(),
+                Some(object) => object.content_fingerprint(),
                 None => {
                     let print = known.fingerprint(file).or_else(|| fingerprint(file).ok());
                     fingerprints[idx] = print;

@@ -26,7 +26,7 @@ use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::nested_types::map_scalar_types;
 use crate::common::notes::{Counts, FileNote, NoteKind, Notes};
 use crate::common::time_zone::{UTC, in_time_zone};
-use crate::common::units::show_count;
+use crate::common::units::format_count;
 use crate::formats::FileLayout;
 use crate::formats::csv::Depth;
 use crate::formats::csv::decode::ColumnSpec;
@@ -106,7 +106,7 @@ impl Dataset {
         options.report_ignored(&readable.iter().map(|(_, layout)| layout.format).collect(), notes);
         report_sampling(&seen, listed_count, notes);
         for (name, layout) in &readable {
-            layout.notes.iter().for_each(|note| notes.of_file(name).add_file_note(note));
+            layout.notes.iter().for_each(|note| notes.for_file(name).add_file_note(note));
         }
         // The sample is the same for every statement, so the types are too.
         let was_varchar = |key: &str| {
@@ -362,11 +362,12 @@ fn report_sampling(seen: &[bool], listed_count: usize, notes: &Notes) {
     let (kind, unlisted) = match seen.len() - listed_count {
         0 => ("files", String::new()),
         1 => ("listed files", "; 1 directory was not listed".to_string()),
-        count => {
-            ("listed files", format!("; {} directories were not listed", show_count(count as u64)))
-        }
+        count => (
+            "listed files",
+            format!("; {} directories were not listed", format_count(count as u64)),
+        ),
     };
-    let (count, total) = (show_count(count as u64), show_count(listed_count as u64));
+    let (count, total) = (format_count(count as u64), format_count(listed_count as u64));
     let message = format!(
         "schema inferred from {count} of {total} {kind}: those that are read, plus a sample{unlisted}"
     );

@@ -57,7 +57,7 @@ impl MetadataCache {
         if let (true, Some(key), Ok(body)) =
             (file.is_settled(), key(file, options), serde_json::to_vec(entry))
         {
-            self.store.keep(&key, body);
+            self.store.insert(&key, body);
         }
     }
 
@@ -70,7 +70,7 @@ impl MetadataCache {
     /// Stores the layouts of the files of a location.
     pub(super) fn store_layouts(&self, location: &str, files: &[LayoutEntry]) {
         if let (Some(key), Ok(body)) = (layouts_key(location), postcard::to_stdvec(files)) {
-            self.store.keep(&key, body);
+            self.store.insert(&key, body);
         }
     }
 

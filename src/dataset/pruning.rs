@@ -173,7 +173,7 @@ pub(crate) fn statistics<'a>(
 }
 
 fn column_statistics(ranges: &[Zone], column: &ColumnSpec) -> Option<ColumnStatistics> {
-    let (name, data_type) = (column.learned_name(), &column.data_type);
+    let (name, data_type) = (column.zone_map_key(), &column.data_type);
     let of = |range: &Zone| -> Option<ColumnBounds> {
         let bounds = range.columns.get(&name)?.clone();
         bounds.scalars(data_type).map(|_| bounds)

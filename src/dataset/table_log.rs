@@ -23,7 +23,7 @@ use crate::storage::delta::DeltaLog;
 use crate::storage::iceberg::TableSource;
 use crate::storage::object_store;
 use crate::storage::table_format::TableFormat;
-use crate::values::parse::{DateOrder, Notation, with_all_parts};
+use crate::values::parse::{DateOrder, Notation, normalize_local_time};
 
 /// One version of a table with a log.
 pub(crate) trait VersionedTable: TableProvider {
@@ -228,7 +228,7 @@ pub(crate) fn parse_timestamp_ms(text: &str, zone: &str) -> Result<i64> {
         if moment.zoned {
             return Some(moment.in_unit(TimeUnit::Nanosecond)?.div_euclid(1_000_000));
         }
-        let local = string_to_datetime(&zone.parse::<Zone>().ok()?, &with_all_parts(text)?);
+        let local = string_to_datetime(&zone.parse::<Zone>().ok()?, &normalize_local_time(text)?);
         Some(local.ok()?.timestamp_millis())
     };
     parse().ok_or_else(|| {

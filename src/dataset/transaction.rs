@@ -14,7 +14,7 @@ use crate::storage::delta::{DeltaLog, write::DeltaTable};
 #[cfg(feature = "iceberg")]
 use crate::storage::iceberg::{PinnedTables, TableSource, TableState};
 use crate::storage::object_store;
-use crate::storage::sandbox::{Sandbox, without_links};
+use crate::storage::sandbox::{Sandbox, resolve_links};
 
 #[derive(Debug, Default)]
 pub(crate) struct FileTransaction {
@@ -86,7 +86,7 @@ impl StorageContext {
             logs.forget(log.url());
         }
         if let Some(path) =
-            without_links(Path::new(location)).filter(|_| !object_store::is_url(location))
+            resolve_links(Path::new(location)).filter(|_| !object_store::is_url(location))
         {
             if transaction.writes.has_changed_directory(&path) {
                 return Err(is_changed());

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use super::stage_graph::Measured;
-use crate::common::units::{format_bytes, format_counted, show_count, show_seconds};
+use crate::common::units::{format_bytes, format_count, format_counted, format_seconds};
 
 const BAR_LEN: usize = 24;
 
@@ -123,8 +123,8 @@ impl Progress {
             0 => String::new(),
             total => format!(
                 " ({} of {} partitions)",
-                show_count(self.partition_count),
-                show_count(total)
+                format_count(self.partition_count),
+                format_count(total)
             ),
         };
         let files = format_counted(self.file_count, "file");
@@ -149,7 +149,11 @@ impl fmt::Display for Progress {
         }
         // The most useful figures come first, because a narrow terminal cuts off the end.
         if let Some(remaining) = self.remaining() {
-            write!(f, "{} left  ", show_seconds(Duration::from_secs(remaining.as_secs().max(1))))?;
+            write!(
+                f,
+                "{} left  ",
+                format_seconds(Duration::from_secs(remaining.as_secs().max(1)))
+            )?;
         }
         if self.spilled_bytes > 0 {
             write!(f, "{} spilled  ", format_bytes(self.spilled_bytes))?;
@@ -163,7 +167,7 @@ impl fmt::Display for Progress {
             self.task_count
         )?;
         let rate = self.rows_read as f64 / self.seconds.max(1e-3);
-        write!(f, "  {} rows/s  {}", show_count(rate as u64), format_bytes(self.bytes_read))?;
+        write!(f, "  {} rows/s  {}", format_count(rate as u64), format_bytes(self.bytes_read))?;
         write!(f, "  memory {}", format_bytes(self.memory_bytes))
     }
 }

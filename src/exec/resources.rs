@@ -136,7 +136,9 @@ impl MemoryPool for EvictingPool {
         additional: usize,
     ) -> datafusion::error::Result<()> {
         match self.pool.try_grow(reservation, additional) {
-            Err(_) if self.column_cache.give_back() => self.pool.try_grow(reservation, additional),
+            Err(_) if self.column_cache.release_memory() => {
+                self.pool.try_grow(reservation, additional)
+            }
             done => done,
         }
     }

@@ -27,7 +27,7 @@ use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 
 use super::expr;
-use crate::common::units::{format_bytes, format_counted, show_count};
+use crate::common::units::{format_bytes, format_count, format_counted};
 use crate::exec::aggregate_cache::AggregateCacheExec;
 use crate::exec::external_sort::{ExternalSortExec, SortedMergeExec};
 use crate::exec::hash_aggregate::{
@@ -234,11 +234,11 @@ fn show_rows(count: usize) -> String {
 /// Describes the partial aggregate that is cached per file, and how many files were cache hits.
 fn describe_aggregate_cache(reuse: &AggregateCacheExec) -> String {
     let aggregate = describe(&reuse.template());
-    let files = show_count(reuse.file_count() as u64);
+    let files = format_count(reuse.file_count() as u64);
     match reuse.reused_count() {
         0 => format!("Aggregate cache: {aggregate} over {files} files"),
         count => {
-            let count = show_count(count as u64);
+            let count = format_count(count as u64);
             format!("Aggregate cache: {aggregate} over {files} files, {count} cached")
         }
     }
@@ -339,7 +339,7 @@ fn describe_scan(config: &FileScanConfig) -> String {
         "Scan {} {}: {} of {}, {} in {}; columns {columns}",
         scan.format,
         scan.location,
-        show_count(scan.file_count as u64),
+        format_count(scan.file_count as u64),
         format_counted(scan.file_total as u64, "file"),
         format_bytes(scan.len_bytes),
         format_counted(config.file_groups.len() as u64, "task"),

@@ -45,7 +45,7 @@ pub(super) fn tokenize(text: &str) -> Vec<Lexeme> {
     let mut offsets = Offsets::new(text);
     let mut tokens: Vec<Lexeme> = Vec::with_capacity(raw_tokens.len() + 1);
     for found in &raw_tokens {
-        let range = offsets.of(found.span.start)..offsets.of(found.span.end);
+        let range = offsets.advance_to(found.span.start)..offsets.advance_to(found.span.end);
         tokens.push(Lexeme { range, kind: token_kind(&found.token) });
     }
     let end = tokens.last().map_or(0, |token| token.range.end);

@@ -382,7 +382,8 @@ impl<'a> Shell<'a> {
             // The terminal may have been resized.
             let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
             let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
-            let upright = self.settings.table.upright.min(height.saturating_sub(RESERVED_LINES));
+            let upright =
+                self.settings.table.vertical_lines_max.min(height.saturating_sub(RESERVED_LINES));
             let destination = match output {
                 Output::Terminal => self.screen().map_or(Destination::Stdout, Destination::Screen),
                 Output::File(path) => Destination::File(path),
@@ -401,7 +402,11 @@ impl<'a> Shell<'a> {
                     }
                     _ => self.settings.format,
                 },
-                table: TableOptions { width, upright, ..self.settings.table.clone() },
+                table: TableOptions {
+                    width,
+                    vertical_lines_max: upright,
+                    ..self.settings.table.clone()
+                },
                 stage_page: None,
                 last_result: Some(&self.last_result),
             };

@@ -27,7 +27,7 @@ use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan, Word
 use super::parser::dialect::{IN_VALUE, NOT_IN_VALUE, is_glob, is_null_test};
 use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
-use crate::common::units::show_count;
+use crate::common::units::format_count;
 use crate::sql::ast::visit::walk;
 
 /// Expressions nested deeper than this are rejected before they can exhaust the stack.
@@ -63,7 +63,7 @@ pub(crate) fn check_len(sql: &str, planning_limit: Option<Duration>) -> Result<(
             _ => weight + WORD_WEIGHT,
         };
         if weight / WORD_WEIGHT > words_max {
-            let most = show_count(words_max as u64);
+            let most = format_count(words_max as u64);
             let message = format!("the statement has more than {most} tokens");
             return Err(Error::new(ErrorKind::Limit, message)
                 .hint("move its values into a file: FROM 'values.csv'")

@@ -1,6 +1,6 @@
 //! Error mapping: turns gRPC statuses and Ballista's job failures into swath errors.
 //!
-//! Our own errors cross processes encoded by `Error::to_word`. Ballista and the transport report
+//! Our own errors cross processes encoded by `Error::to_token`. Ballista and the transport report
 //! theirs only as strings, so those are matched by text. An error is marked transient if running
 //! the statement again may succeed.
 
@@ -34,7 +34,7 @@ impl Cluster {
     /// The error for a failed gRPC call to the scheduler.
     pub(super) fn status_error(&self, status: &tonic::Status) -> Error {
         let message = status.message();
-        if let Some(decoded) = Error::from_word(message) {
+        if let Some(decoded) = Error::from_token(message) {
             return decoded;
         }
         let address = &self.inner.address;
@@ -80,7 +80,7 @@ pub(super) fn unexpected_reply(expected: &str) -> Error {
 
 /// The error of a failed job.
 pub(super) fn job_error(message: &str) -> Error {
-    if let Some(decoded) = Error::from_word(message) {
+    if let Some(decoded) = Error::from_token(message) {
         return decoded;
     }
     if message.contains("Cancelled") || message.contains("cancelled") {

@@ -33,7 +33,7 @@ use crate::common::traverse::Traverse;
 use crate::formats::compression::Compression;
 use crate::formats::csv::decode::ColumnSpec;
 use crate::formats::csv::reject::OnError;
-use crate::formats::csv::split::{Cuts, Splits};
+use crate::formats::csv::split::{SplitBoundaries, Splits};
 use crate::formats::file_source::{FilePlan, RowSource, merge_projections, visit_exprs};
 use crate::formats::parquet::TableView;
 use crate::formats::source_file::SourceFile;
@@ -61,7 +61,7 @@ struct FileDescriptor {
 #[derive(Debug, Clone)]
 struct SplitDescriptor {
     file: Arc<FileDescriptor>,
-    piece: Option<(Arc<Cuts>, usize)>,
+    piece: Option<(Arc<SplitBoundaries>, usize)>,
 }
 
 /// The reader that a scan uses, with its options.
@@ -185,7 +185,7 @@ pub(super) fn describe_scan(
         return Err(format!("it reads {}", source.file_type()));
     };
     let mut files: HashMap<*const SourceFile, Arc<FileDescriptor>> = HashMap::new();
-    let mut cuts: HashMap<*const Splits, Arc<Cuts>> = HashMap::new();
+    let mut cuts: HashMap<*const Splits, Arc<SplitBoundaries>> = HashMap::new();
     let groups = map_file_groups(&config.file_groups, |file, copy| {
         let plan = file.extension::<FilePlan>().ok_or("a scanned file has no plan")?;
         let cached = files.get(&Arc::as_ptr(&plan.file)).cloned();
@@ -193,10 +193,10 @@ pub(super) fn describe_scan(
         let descriptor =
             descriptor.ok_or_else(|| format!("{} can only be read locally", plan.file.name))?;
         files.insert(Arc::as_ptr(&plan.file), Arc::clone(&descriptor));
-        let piece = plan.piece.as_ref().map(|piece| {
+        let piece = plan.split.as_ref().map(|piece| {
             let cuts = cuts
                 .entry(Arc::as_ptr(&piece.splits))
-                .or_insert_with(|| Arc::new(piece.splits.cuts().clone()));
+                .or_insert_with(|| Arc::new(piece.splits.boundaries().clone()));
             (Arc::clone(cuts), piece.idx)
         });
         Ok::<_, LocalReason>(copy.with_extension(SplitDescriptor { file: descriptor, piece }))

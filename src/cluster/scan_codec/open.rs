@@ -24,8 +24,8 @@ use crate::common::traverse::Traverse;
 use crate::dataset::provider::CaselessAdapterFactory;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
 use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::split::{Cuts, Splits};
-use crate::formats::csv::{Depth, Piece};
+use crate::formats::csv::split::{SplitBoundaries, Splits};
+use crate::formats::csv::{Depth, Split};
 use crate::formats::file_source::{FilePlan, MIXED_LABEL, RowSource};
 use crate::formats::parquet::{InFlight, ParquetReaderFactory};
 use crate::formats::source_file::SourceFile;
@@ -115,7 +115,7 @@ fn open_scan(
         None => source,
     };
     let files = open_files(config, executor)?;
-    let mut splits: HashMap<*const Cuts, Arc<Splits>> = HashMap::new();
+    let mut splits: HashMap<*const SplitBoundaries, Arc<Splits>> = HashMap::new();
     let groups = map_file_groups(&config.file_groups, |file, copy| {
         let Some(descriptor) = file.extension::<SplitDescriptor>() else {
             return internal_err!("a scanned file has no description");
@@ -132,9 +132,13 @@ fn open_scan(
             // Only CSV needs a dialect to find the first record of a byte range.
             let dialect = || plan.layout.csv().map(|csv| csv.dialect.clone()).unwrap_or_default();
             let splits = splits.entry(Arc::as_ptr(cuts)).or_insert_with(|| {
-                Arc::new(Splits::of(Arc::clone(&plan.file), dialect(), cuts.as_ref().clone()))
+                Arc::new(Splits::from_boundaries(
+                    Arc::clone(&plan.file),
+                    dialect(),
+                    cuts.as_ref().clone(),
+                ))
             });
-            plan.piece = Some(Piece { splits: Arc::clone(splits), idx: *idx });
+            plan.split = Some(Split { splits: Arc::clone(splits), idx: *idx });
         }
         Ok(plan.attach_to(copy))
     })?;

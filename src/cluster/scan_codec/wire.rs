@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     FileDescriptor, ScanDescriptor, ScanReader, SplitDescriptor, as_described_scan, map_file_groups,
 };
-use crate::formats::csv::split::Cuts;
+use crate::formats::csv::split::SplitBoundaries;
 
 /// The serialized form of a described scan. Files and split points are stored once, however many
 /// splits refer to them.
@@ -37,7 +37,7 @@ struct EncodedScan {
     schemas: [Vec<u8>; 3],
     predicate: Option<Vec<u8>>,
     files: Vec<FileDescriptor>,
-    cuts: Vec<Cuts>,
+    cuts: Vec<SplitBoundaries>,
     groups: Vec<Vec<EncodedSplit>>,
 }
 
@@ -148,7 +148,7 @@ pub(in crate::cluster) fn decode(
     };
     let config = parse_protobuf_file_scan_config(&config, &decoding, converter, Arc::new(source))?;
     let files: Vec<Arc<FileDescriptor>> = encoded.files.into_iter().map(Arc::new).collect();
-    let cuts: Vec<Arc<Cuts>> = encoded.cuts.into_iter().map(Arc::new).collect();
+    let cuts: Vec<Arc<SplitBoundaries>> = encoded.cuts.into_iter().map(Arc::new).collect();
     let mut entries = encoded.groups.iter().flatten();
     let groups = map_file_groups(&config.file_groups, |_, copy| {
         let Some(entry) = entries.next() else {

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Datelike, NaiveDate, NaiveTime};
 
 use super::Points;
-use crate::common::units::show_count;
+use crate::common::units::format_count;
 
 /// A narrower range cannot be divided into steps.
 const RANGE_MIN: f64 = 1e-300;
@@ -156,5 +156,5 @@ pub(super) fn show(value: f64) -> String {
 }
 
 fn grouped(digits: &str) -> String {
-    digits.parse().map_or_else(|_| digits.to_string(), show_count)
+    digits.parse().map_or_else(|_| digits.to_string(), format_count)
 }

@@ -13,7 +13,7 @@ use super::axis::{bounds, show, x_ticks};
 use super::font::{self, label_font, label_width};
 use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
 use crate::common::error::{Error, Result};
-use crate::output::{escape, fit};
+use crate::output::{escape, truncate_end};
 
 const WIDTH: i32 = 960;
 /// The height of the plot with its axes, unless horizontal bars need more.
@@ -119,7 +119,7 @@ impl Layout {
         let (mut legend, mut x, mut top) = (Vec::new(), WIDTH, TITLE_HEIGHT);
         // The title names a single series.
         for name in chart.legend.iter().filter(|_| chart.legend.len() > 1) {
-            let name = fit(name, LABEL_LEN_MAX);
+            let name = truncate_end(name, LABEL_LEN_MAX);
             let width = label_width(&name) + 2 * LINE_HEIGHT;
             if x + width > WIDTH {
                 (x, top) = (2 * MARGIN, top + LINE_HEIGHT);
@@ -134,7 +134,7 @@ impl Layout {
             _ => (false, 0),
         };
         let parts = chart.caption.iter().flat_map(|caption| caption.split_inclusive("; "));
-        let caption = parts.map(|part| fit(part, CAPTION_LEN_MAX)).collect();
+        let caption = parts.map(|part| truncate_end(part, CAPTION_LEN_MAX)).collect();
         Layout { legend, plot: top..top + height.max(PLOT_HEIGHT), is_horizontal, caption }
     }
 
@@ -161,7 +161,7 @@ fn fit_side_by_side(groups: &[BarGroup]) -> bool {
     let (low, high) = bounds(bar_values(groups).chain([0.0]));
     let slot = f64::from(WIDTH - 2 * MARGIN - y_axis_width(low, high)) / slot_count(groups);
     let fits = |text: &str, slots: usize| f64::from(label_width(text) + GAP) <= slot * slots as f64;
-    groups.iter().all(|group| fits(&fit(&group.label, LABEL_LEN_MAX), group.bars.len()))
+    groups.iter().all(|group| fits(&truncate_end(&group.label, LABEL_LEN_MAX), group.bars.len()))
         && bar_values(groups).all(|value| fits(&show(value), 1))
 }
 
@@ -186,7 +186,7 @@ fn paint<B: DrawingBackend>(
 ) -> Result<()> {
     root.fill(&WHITE).map_err(failed)?;
     let style = TextStyle::from(font::sized(22.0)).pos(Pos::new(HPos::Center, VPos::Center));
-    root.draw_text(&fit(&chart.title, 90), &style, (WIDTH / 2, TITLE_HEIGHT / 2))
+    root.draw_text(&truncate_end(&chart.title, 90), &style, (WIDTH / 2, TITLE_HEIGHT / 2))
         .map_err(failed)?;
     for (((x, y), name), color) in layout.legend.iter().zip(PALETTE) {
         let swatch = Rectangle::new([(*x, y - 6), (x + 14, y + 6)], color.filled());
@@ -211,7 +211,8 @@ fn paint_bars<B: DrawingBackend>(
     root: &DrawingArea<B, Shift>,
     plot: &DrawingArea<B, Shift>,
 ) -> Result<()> {
-    let labels: Vec<String> = groups.iter().map(|group| fit(&group.label, LABEL_LEN_MAX)).collect();
+    let labels: Vec<String> =
+        groups.iter().map(|group| truncate_end(&group.label, LABEL_LEN_MAX)).collect();
     let (low, high) = bounds(bar_values(groups).chain([0.0]));
     // The value is written beyond the end of the bar.
     let room = (high - low) * if is_horizontal { 0.2 } else { 0.07 };

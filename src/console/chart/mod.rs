@@ -22,7 +22,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 
 use self::plan::Plan;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::units::show_count;
+use crate::common::units::format_count;
 use crate::output::OutputFile;
 pub(crate) use image::ImageFormat;
 
@@ -140,8 +140,8 @@ impl Chart {
         if row_count > POINTS_MAX {
             return Err(Error::usage(format!(
                 "cannot plot {} rows: the limit is {}",
-                show_count(row_count as u64),
-                show_count(POINTS_MAX as u64)
+                format_count(row_count as u64),
+                format_count(POINTS_MAX as u64)
             ))
             .with_code(ErrorCode::LimitExceeded)
             .hint("aggregate them first: SELECT time_bucket(...), avg(...) ... GROUP BY ALL"));

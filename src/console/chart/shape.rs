@@ -7,7 +7,7 @@ use super::columns::{Groups, Role, names, numbers, role, row_label};
 use super::plan::Plan;
 use super::{BarGroup, Chart, Kind, Points, SERIES_MAX, Shape};
 use crate::common::error::{Error, Result};
-use crate::common::units::{format_counted, show_count};
+use crate::common::units::{format_count, format_counted};
 
 /// More bars than this are not readable.
 const BARS_MAX: usize = 40;
@@ -101,7 +101,7 @@ fn split_series(
         return Err(all_null());
     }
     if all.len() > SERIES_MAX {
-        let total = show_count(all.len() as u64);
+        let total = format_count(all.len() as u64);
         omitted.push(format!("only the {SERIES_MAX} largest of {total} series are shown"));
         let size =
             |series: &Series| series.values.iter().map(|(_, value)| value.abs()).sum::<f64>();

@@ -10,7 +10,7 @@ use unicode_width::UnicodeWidthStr;
 
 use super::axis::{bounds, round_bounds, show, x_ticks};
 use super::{BarGroup, Chart, Points, SERIES_MAX, Shape};
-use crate::output::fit;
+use crate::output::truncate_end;
 
 /// Eighths of a block, from none to seven.
 const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
@@ -43,11 +43,13 @@ fn color_code(index: u8) -> String {
 
 fn draw_bars(groups: &[BarGroup], legend: &[String], width: usize, color: bool) -> String {
     let pad = |text: &str, width: usize| format!("{text}{}", " ".repeat(width - text.width()));
-    let labels: Vec<_> = groups.iter().map(|group| fit(&group.label, LABEL_WIDTH_MAX)).collect();
+    let labels: Vec<_> =
+        groups.iter().map(|group| truncate_end(&group.label, LABEL_WIDTH_MAX)).collect();
     let label_width = labels.iter().map(|label| label.width()).max().unwrap_or(0);
     // The title names a single series.
     let names = legend.iter().filter(|_| legend.len() > 1);
-    let names: Vec<_> = names.map(|name| format!(" {}", fit(name, LABEL_WIDTH_MAX / 2))).collect();
+    let names: Vec<_> =
+        names.map(|name| format!(" {}", truncate_end(name, LABEL_WIDTH_MAX / 2))).collect();
     let name_width = names.iter().map(|name| name.width()).max().unwrap_or(0);
     let values = || groups.iter().flat_map(|group| group.bars.iter().map(|(_, value)| *value));
     let value_width = values().map(|value| show(value).len()).max().unwrap_or(0);
@@ -83,7 +85,7 @@ fn draw_legend(legend: &[String], width: usize, color: bool) -> String {
     }
     let (mut text, mut used) = (String::new(), 0);
     for (idx, name) in legend.iter().enumerate() {
-        let name = fit(name, LABEL_WIDTH_MAX);
+        let name = truncate_end(name, LABEL_WIDTH_MAX);
         if used > 0 && used + name.width() + 2 > width {
             text.push('\n');
             used = 0;

@@ -12,7 +12,7 @@ use super::pattern::{Step, match_path};
 use super::skip::SkipReason;
 use crate::common::error::{Error, ErrorKind, Place, Result};
 use crate::common::notes::NoteKind;
-use crate::common::units::{format_bytes, show_count};
+use crate::common::units::{format_bytes, format_count};
 use crate::dataset::{REQUESTS_MAX, in_parallel};
 use crate::formats::archive::{Directory, is_archive};
 use crate::formats::source_file::SourceFile;
@@ -141,7 +141,7 @@ impl Limits<'_> {
     fn add_members(&mut self, count: usize) -> Result<()> {
         self.member_count += count;
         if self.member_count > MEMBERS_MAX {
-            let limit = show_count(MEMBERS_MAX as u64);
+            let limit = format_count(MEMBERS_MAX as u64);
             return Err(self.exceeded(format!("has more than {limit} members")));
         }
         Ok(())

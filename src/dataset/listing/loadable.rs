@@ -17,7 +17,7 @@ use crate::dataset::snapshot::Snapshot;
 use crate::formats::source_file::SourceFile;
 use crate::storage::load_record::FileEntry;
 use crate::storage::object_store::is_url;
-use crate::storage::sandbox::without_links;
+use crate::storage::sandbox::resolve_links;
 use crate::storage::table_format::TableFormat;
 
 const LOGGED_TABLE: &str = "a table with a log, such as Delta Lake";
@@ -85,7 +85,7 @@ pub(crate) fn list_loadable(
         let mut entries = None;
         for file in listing.files {
             let name = Path::new(&file.name);
-            let address = match listing.staged.find_staged(name).and_then(|_| without_links(name)) {
+            let address = match listing.staged.find_staged(name).and_then(|_| resolve_links(name)) {
                 Some(after_commit) => after_commit,
                 None => find_address(&file, &mut directories)?,
             };

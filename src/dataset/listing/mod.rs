@@ -52,9 +52,9 @@ use crate::common::parallel::{core_count, in_parallel};
 use crate::common::platform::paths::{
     canonicalize, from_file_url, is_share_or_device, path_text, strip_home, with_slashes,
 };
-use crate::common::units::show_count;
+use crate::common::units::format_count;
 use crate::formats::source_file::{Identity, SourceFile, StreamSource};
-use crate::output::commit::{DirectoryChanges, State, check_partition_spelling};
+use crate::output::commit::{DirectoryChanges, JournalState, check_partition_spelling};
 use crate::storage::object_store::{self, Objects};
 use crate::storage::sandbox::Sandbox;
 use crate::storage::table_format::TableFormat;
@@ -86,7 +86,7 @@ impl Skipped {
             let names: Vec<_> = group.iter().take(NAMES_MAX).map(|one| one.name.as_str()).collect();
             let more = match group.len() - names.len() {
                 0 => String::new(),
-                count => format!(" and {} more", show_count(count as u64)),
+                count => format!(" and {} more", format_count(count as u64)),
             };
             let reason = group[0].reason;
             (reason, format!("skipped {}{more}: {}", names.join(", "), reason.describe()))
@@ -205,7 +205,7 @@ impl Listing {
 #[derive(Debug, Default)]
 struct DirectoryStates {
     inodes: Vec<(PathBuf, (u64, u64))>,
-    journals: BTreeMap<PathBuf, State>,
+    journals: BTreeMap<PathBuf, JournalState>,
     /// The parent directories that have been checked for a journal.
     above: HashSet<PathBuf>,
 }
@@ -213,7 +213,7 @@ struct DirectoryStates {
 impl DirectoryStates {
     /// Records the state of a directory's commit journal, if it has one.
     fn read_journal(&mut self, directory: &Path) -> std::io::Result<()> {
-        if let Some(state) = State::of(directory)? {
+        if let Some(state) = JournalState::read(directory)? {
             self.journals.insert(directory.to_path_buf(), state);
         }
         Ok(())
@@ -223,7 +223,7 @@ impl DirectoryStates {
     fn read_parent_journals(&mut self, path: &Path, sandbox: &Sandbox) -> std::io::Result<()> {
         let Ok(path) = canonicalize(path) else { return Ok(()) };
         for directory in path.ancestors().skip(1) {
-            if !sandbox.holds(directory) || !self.above.insert(directory.to_path_buf()) {
+            if !sandbox.allows(directory) || !self.above.insert(directory.to_path_buf()) {
                 break;
             }
             self.read_journal(directory)?;
@@ -234,7 +234,8 @@ impl DirectoryStates {
     /// Whether no directory has changed, so that the listing is consistent.
     fn are_unchanged(&self) -> bool {
         let is_same = |(directory, inode): &(PathBuf, (u64, u64))| {
-            fs::metadata(directory).is_ok_and(|now| Identity::of(directory, &now).inode == *inode)
+            fs::metadata(directory)
+                .is_ok_and(|now| Identity::from_path(directory, &now).inode == *inode)
         };
         let parts: Vec<_> = self.inodes.chunks(DIRECTORIES_PER_PART).collect();
         let are_same = match parts.len() {
@@ -247,7 +248,7 @@ impl DirectoryStates {
         };
         are_same
             && self.journals.iter().all(|(directory, state)| {
-                State::of(directory).is_ok_and(|now| now.as_ref() == Some(state))
+                JournalState::read(directory).is_ok_and(|now| now.as_ref() == Some(state))
             })
     }
 
@@ -256,7 +257,7 @@ impl DirectoryStates {
         let mut paths = HashSet::new();
         for (directory, state) in &self.journals {
             let directory = canonicalize(directory).unwrap_or_else(|_| directory.clone());
-            paths.extend(state.left_out().map(|path| directory.join(path)));
+            paths.extend(state.invisible_files().map(|path| directory.join(path)));
         }
         paths
     }

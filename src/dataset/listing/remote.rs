@@ -147,7 +147,7 @@ pub(super) fn with_nearest(error: Error, location: &str, storage: &StorageContex
     // Finds the deepest parent directory that is not empty.
     let mut at = url;
     while let Some((directory, component)) = at.rsplit_once('/') {
-        let found = storage.objects.look_into(directory).unwrap_or_default();
+        let found = storage.objects.list_children(directory).unwrap_or_default();
         let names: Vec<String> = found.directories.into_iter().chain(found.objects).collect();
         if !names.is_empty() {
             return error.hint(suggest_entry(component, directory, &names));

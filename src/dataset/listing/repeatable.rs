@@ -17,7 +17,7 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::identity::DirectoryId;
 use crate::common::platform::paths::canonicalize;
 use crate::formats::source_file::{Identity, SourceFile};
-use crate::output::commit::State;
+use crate::output::commit::JournalState;
 
 /// The canonical directory at which a walk starts, and the pattern below it.
 pub(super) type Patterns = BTreeMap<(PathBuf, String), Option<DirectoryId>>;
@@ -31,7 +31,7 @@ struct FirstListing {
     patterns: Patterns,
     /// The journal of each directory that it has entered, and those above its start, by canonical
     /// path. Having none is the default state.
-    journals: BTreeMap<PathBuf, State>,
+    journals: BTreeMap<PathBuf, JournalState>,
     /// An overwrite replaces a directory by another one.
     inodes: BTreeMap<PathBuf, (u64, u64)>,
     files: HashSet<u64>,
@@ -41,7 +41,7 @@ struct FirstListing {
 
 impl FirstListing {
     fn new(listing: &Listing) -> Self {
-        let canonical = |(path, state): (&PathBuf, &State)| {
+        let canonical = |(path, state): (&PathBuf, &JournalState)| {
             (canonicalize(path).unwrap_or_else(|_| path.clone()), state.clone())
         };
         let mut journals: BTreeMap<_, _> =
@@ -73,8 +73,9 @@ impl FirstListing {
 
     /// One of the directories that pass a test, if it has had a commit since.
     fn find_changed(&self, is_relevant: impl Fn(&Path) -> bool) -> Option<&PathBuf> {
-        let has_commit = |(path, state): &(&PathBuf, &State)| {
-            is_relevant(path) && !State::of(path).is_ok_and(|it| it.unwrap_or_default() == **state)
+        let has_commit = |(path, state): &(&PathBuf, &JournalState)| {
+            is_relevant(path)
+                && !JournalState::read(path).is_ok_and(|it| it.unwrap_or_default() == **state)
         };
         let starts = self.patterns.iter().map(|((start, _), id)| (start, id));
         let mut replaced = starts.filter(|(start, id)| {
@@ -82,7 +83,7 @@ impl FirstListing {
         });
         let is_replaced = |(path, inode): &(&PathBuf, &(u64, u64))| {
             is_relevant(path)
-                && path.metadata().is_ok_and(|it| Identity::of(path, &it).inode != **inode)
+                && path.metadata().is_ok_and(|it| Identity::from_path(path, &it).inode != **inode)
         };
         let changed = self.journals.iter().find(has_commit).map(|(path, _)| path);
         let changed =
@@ -107,8 +108,8 @@ impl FirstListings {
             all.push(now);
             return Ok(());
         };
-        let is_new = |(path, state): &(&PathBuf, &State)| {
-            !first.journals.contains_key(*path) && **state != State::default()
+        let is_new = |(path, state): &(&PathBuf, &JournalState)| {
+            !first.journals.contains_key(*path) && **state != JournalState::default()
         };
         let new_journal = now.journals.iter().find(is_new).map(|(path, _)| path);
         let Some(directory) = new_journal.or_else(|| first.find_changed(|_| true)) else {

@@ -22,7 +22,7 @@ use crate::formats::source_file::{Identity, SourceFile, StreamSource};
 use crate::output::commit::{JOURNAL, check_partition_spelling};
 use crate::storage::archive::{archive_prefixes, is_archive_name};
 use crate::storage::object_store;
-use crate::storage::sandbox::without_links;
+use crate::storage::sandbox::resolve_links;
 
 /// The entries of a directory are walked in parallel if there are this many ...
 const PARALLEL_ENTRIES_MIN: usize = 512;
@@ -58,7 +58,7 @@ pub(super) fn walk_pattern(
     }
     // A file may really be called `a[1].csv`.
     if patterns.is_empty()
-        || fs::symlink_metadata(&path).is_ok() && storage.sandbox.holds(Path::new(&path))
+        || fs::symlink_metadata(&path).is_ok() && storage.sandbox.allows(Path::new(&path))
     {
         listing.starts.insert(path.clone());
         record_pattern(Path::new(&path), &[], storage, listing);
@@ -78,7 +78,7 @@ pub(super) fn walk_pattern(
 fn record_pattern(start: &Path, rest: &[&str], storage: &StorageContext, listing: &mut Listing) {
     if storage.transaction.is_some()
         && listing.metadata(start).is_ok_and(|found| found.is_dir())
-        && let Some(start) = without_links(start)
+        && let Some(start) = resolve_links(start)
     {
         let id = DirectoryId::read(&start).ok();
         listing.patterns.insert((start, rest.join("/")), id);
@@ -91,7 +91,7 @@ fn or_working_directory(path: &Path) -> &Path {
 }
 
 fn is_archive(at: &Path, listing: &Listing) -> bool {
-    is_archive_name(&at.to_string_lossy()) && listing.sandbox.holds(at) && at.is_file()
+    is_archive_name(&at.to_string_lossy()) && listing.sandbox.allows(at) && at.is_file()
 }
 
 /// Queues an archive in which the remaining steps select members.
@@ -124,7 +124,7 @@ fn follow(
     match step {
         Step::Literal(name) => {
             let next = at.join(name);
-            if listing.sandbox.holds(&next)
+            if listing.sandbox.allows(&next)
                 && let Ok(metadata) =
                     fs::symlink_metadata(&next).or_else(|_| listing.metadata(&next))
             {
@@ -187,7 +187,7 @@ fn follow(
 
 /// Records a hidden file, or the files in a hidden directory that the remaining steps match.
 fn skip_hidden(at: &Path, name: &str, steps: &[Step], listing: &mut Listing) {
-    if is_marker(name) || !listing.sandbox.holds(at) || !at.is_dir() {
+    if is_marker(name) || !listing.sandbox.allows(at) || !at.is_dir() {
         if steps.is_empty() || is_archive_name(name) {
             listing.skip(path_text(at), why_hidden(name));
         }
@@ -225,7 +225,7 @@ fn skip_unreadable(at: &Path, reason: SkipReason, listing: &mut Listing) {
 
 /// Whether an entry that was found leads out of the sandbox, in which case it is skipped.
 fn leads_out(at: &Path, listing: &mut Listing) -> bool {
-    let leads_out = !listing.sandbox.holds(at);
+    let leads_out = !listing.sandbox.allows(at);
     if leads_out {
         skip_unreadable(at, SkipReason::OutsideSandbox, listing);
     }
@@ -236,7 +236,7 @@ fn directory_identity(at: &Path, listing: &Listing) -> Result<Identity> {
     let metadata = listing
         .metadata(or_working_directory(at))
         .map_err(|error| Error::io("read directory", &path_text(at), &error))?;
-    Ok(Identity::of(or_working_directory(at), &metadata))
+    Ok(Identity::from_path(or_working_directory(at), &metadata))
 }
 
 /// Records that a directory is being walked; `None` if it is its own ancestor (a symlink loop).
@@ -374,7 +374,7 @@ fn walk_with_metadata(
         return Ok(());
     }
     if metadata.is_dir() {
-        let identity = Identity::of(at, &metadata);
+        let identity = Identity::from_path(at, &metadata);
         let Some(()) = enter(at, identity, ancestors, listing) else { return Ok(()) };
         let mut found = entries(at, &identity, listing)?;
         found.retain(|entry| {

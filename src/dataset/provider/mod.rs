@@ -191,7 +191,7 @@ impl DatasetTable {
             return Ok(None);
         }
         let columns = self.dataset.columns.iter();
-        let names = columns.map(|column| (column.name.clone(), column.learned_name())).collect();
+        let names = columns.map(|column| (column.name.clone(), column.zone_map_key())).collect();
         FilePruner::from_filters(state, filters, &self.dataset.schema, names)
     }
 

@@ -159,7 +159,10 @@ impl DatasetTable {
         let Some(cache) = &self.dataset.column_cache else { return false };
         let columns: Vec<&ColumnSpec> =
             projection.iter().filter_map(|&idx| self.dataset.columns.get(idx)).collect();
-        if columns.is_empty() || self.dataset.options.file_row_number || cache.is_new_to_parquet() {
+        if columns.is_empty()
+            || self.dataset.options.file_row_number
+            || cache.has_no_parquet_reads()
+        {
             return false;
         }
         let (mut len_bytes, mut total, mut read) = (0_usize, 0, 0);

@@ -16,7 +16,7 @@ use super::{DatasetTable, FILE_ROW_NUMBER, distribute_files, file_fields};
 use crate::dataset::options::ReadOptions;
 use crate::dataset::pruning::FilePruner;
 use crate::dataset::{DatasetFile, is_worth_caching, options_key};
-use crate::formats::csv::Piece;
+use crate::formats::csv::Split;
 use crate::formats::csv::reject::OnError;
 use crate::formats::csv::split::Splits;
 use crate::formats::csv::zone_map::{RANGE_LEN_BYTES, ZoneMap, ZoneMapBuilder, range_count};
@@ -105,7 +105,11 @@ impl DatasetTable {
             (Some(csv), ScanExtent::Ranges { zone_map, survivors }) => {
                 let len = file.source.identity.len;
                 let pieces = merge_surviving_ranges(zone_map, survivors, split_len, len);
-                Some(Splits::known(Arc::clone(&file.source), csv.dialect.clone(), pieces))
+                Some(Splits::from_record_ranges(
+                    Arc::clone(&file.source),
+                    csv.dialect.clone(),
+                    pieces,
+                ))
             }
             (Some(csv), _) if self.is_split(file, &layout) => {
                 let wanted = (file.source.identity.len + split_len / 2) / split_len;
@@ -116,7 +120,7 @@ impl DatasetTable {
                     wanted as usize,
                     RANGE_LEN_BYTES,
                 );
-                Some(splits).filter(|splits| splits.piece_count() > 1)
+                Some(splits).filter(|splits| splits.split_count() > 1)
             }
             (None, _) if self.is_split(file, &layout) => {
                 layout.json().and_then(|json| json.splits(&file.source, split_len))
@@ -124,7 +128,7 @@ impl DatasetTable {
             _ => None,
         };
         let plan = FilePlan {
-            learner,
+            zone_map_builder: learner,
             skipped_ranges: extent.skipped(),
             statistics: extent.whole().map(|whole| self.whole_file_statistics(file, whole)),
             ..self.plan_of(file)?
@@ -132,9 +136,9 @@ impl DatasetTable {
         let Some(splits) = splits.map(Arc::new) else {
             return Ok(vec![self.plan_file(file, plan)]);
         };
-        let pieces = (0..splits.piece_count()).map(|idx| {
-            let piece = Some(Piece { splits: Arc::clone(&splits), idx });
-            self.plan_file(file, FilePlan { piece, ..plan.clone() })
+        let pieces = (0..splits.split_count()).map(|idx| {
+            let piece = Some(Split { splits: Arc::clone(&splits), idx });
+            self.plan_file(file, FilePlan { split: piece, ..plan.clone() })
         });
         Ok(pieces.collect())
     }

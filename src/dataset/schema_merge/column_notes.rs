@@ -49,7 +49,7 @@ impl ColumnNotes<'_> {
             let message = format!("is read with the {first} first{reason}");
             self.add(NoteKind::DateOrder, Some(NoteTag::Routine), &message);
         }
-        if spec.order.is_short() {
+        if spec.order.has_two_digit_year() {
             let message = format!(
                 "has two-digit years, read as 1970 to 2039; to read it as a string: {}",
                 self.types_option("VARCHAR")

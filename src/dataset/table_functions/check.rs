@@ -41,10 +41,10 @@ pub(crate) fn pass(dataset: &Dataset, thread_count: usize) -> Vec<Reject> {
     };
     crate::dataset::in_parallel(dataset.files.len(), thread_count, |idx| {
         let file = &dataset.files[idx];
-        let notes = dataset.notes.of_file(&file.source.name);
+        let notes = dataset.notes.for_file(&file.source.name);
         let request = Arc::new(ReadRequest { notes, ..request.clone() });
         if let Some(error) = read_through(file, &request) {
-            rejects.push(Reject::of(&file.source.name, &error));
+            rejects.push(Reject::from_error(&file.source.name, &error));
         }
     });
     rejects.sorted()

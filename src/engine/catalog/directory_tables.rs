@@ -37,7 +37,7 @@ impl SessionCatalog {
     }
 
     fn is_readable_data(&self, path: &Path) -> bool {
-        self.sandbox().holds(path) && (path.is_file() || contains_data(path))
+        self.sandbox().allows(path) && (path.is_file() || contains_data(path))
     }
 
     /// The view that reads the entry with this lower-case name, unless another table hides it.

@@ -20,7 +20,7 @@ use crate::dataset::options::{AsOf, ReadOptions};
 use crate::dataset::provider::DatasetTable;
 use crate::dataset::{Dataset, OpenRequest};
 use crate::output::delta::DeltaWrite;
-use crate::output::{FileOptions, PartitionedWriteOptions, Written};
+use crate::output::{FileOptions, PartitionedWriteOptions, WrittenFile};
 use crate::sql::types::type_names::UTC;
 use crate::storage::delta::DataFile;
 use crate::storage::delta::write::Operation;
@@ -117,7 +117,12 @@ fn choose_files(files: &[DataFile], job: &Job) -> Vec<Vec<usize>> {
 }
 
 /// Writes the rows of a dataset in the order of its files, and commits them.
-fn rewrite(dataset: Dataset, write: DeltaWrite, job: &Job, notes: &Notes) -> Result<Vec<Written>> {
+fn rewrite(
+    dataset: Dataset,
+    write: DeltaWrite,
+    job: &Job,
+    notes: &Notes,
+) -> Result<Vec<WrittenFile>> {
     let footers = dataset.files.iter().filter_map(|file| file.layout.as_ref().ok()?.parquet());
     let expected_count: u64 = footers.map(|footer| footer.row_count()).sum();
     let schema = Arc::clone(&dataset.schema);

@@ -20,13 +20,13 @@ use crate::common::notes::{NoteKind, Notes};
 use crate::common::parallel::in_parallel;
 use crate::common::platform::open_files::OpenFiles;
 use crate::common::platform::paths::canonicalize;
-use crate::common::units::show_count;
+use crate::common::units::format_count;
 use crate::dataset::listing;
 use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::source_file::{Identity, SourceFile};
 use crate::formats::{self, FileLayout, FormatOptions, InputFormat};
-use crate::output::commit::{Replacement, Turn};
+use crate::output::commit::{Replacement, RowChangeLock};
 use crate::output::{OutputFile, key_and_value};
 use crate::storage::catalog;
 use crate::storage::table_format::{check_no_table_below, check_outside_table};
@@ -79,7 +79,7 @@ impl Kept {
             names.sort();
             let more = match names.split_off(names.len().min(NAMES_MAX)).len() {
                 0 => String::new(),
-                count => format!(" and {} more", show_count(count as u64)),
+                count => format!(" and {} more", format_count(count as u64)),
             };
             let message = format!("did not merge {}{more}: {reason}", names.join(", "));
             notes.add(NoteKind::Skipped, message);
@@ -106,9 +106,10 @@ pub(super) fn compact(
     check_no_table_below(directory, &storage.sandbox)?;
     let top = canonicalize(directory).map_err(|error| Error::io("open", &name, &error))?;
     // Otherwise frequent row changes would make each attempt fail.
-    let takes_turn = !job.options.is_dry_run && Turn::exists(&top);
-    let _turn =
-        takes_turn.then(|| Turn::take(&top, &storage.sandbox, &job.commit_point)).transpose()?;
+    let takes_turn = !job.options.is_dry_run && RowChangeLock::exists(&top);
+    let _turn = takes_turn
+        .then(|| RowChangeLock::acquire(&top, &storage.sandbox, &job.commit_point))
+        .transpose()?;
     let files = listing::list(&[name], storage)?.files;
     let kept = Kept::default();
     let mut datasets: BTreeMap<PathBuf, Vec<_>> = BTreeMap::new();
@@ -255,7 +256,7 @@ fn inspect((source, path): &Located, job: &Job) -> Result<Result<(MergeKey, Cand
     job.commit_point.check()?;
     let metadata =
         fs::symlink_metadata(path).map_err(|error| Error::io("open file", &source.name, &error))?;
-    if Identity::of(path, &metadata) != source.identity {
+    if Identity::from_path(path, &metadata) != source.identity {
         let error = Error::data("the file changed after it was listed");
         return Err(error.at(Place::file(&source.name)).transient());
     }

@@ -39,7 +39,7 @@ impl BoundInputs {
             let explained = spawn_blocking(move || inputs.explain_cast_error(copy));
             return explained.await.unwrap_or(error);
         }
-        if !error.is_nameless() {
+        if !error.lacks_file_name() {
             return error;
         }
         let in_flight = executor.in_flight.clone();

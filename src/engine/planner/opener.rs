@@ -142,7 +142,7 @@ impl DatasetOpener {
         // For a function that describes files, the findings are the result and not notes.
         let notes = match source.purpose {
             Purpose::Read | Purpose::Rejects | Purpose::Listed(_) => {
-                executor.notes.of_dataset(source.id)
+                executor.notes.for_dataset(source.id)
             }
             _ => Notes::default(),
         };

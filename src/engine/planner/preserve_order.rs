@@ -43,7 +43,7 @@ pub(super) fn is_expensive_scan(mut plan: &LogicalPlan) -> bool {
             Ok(TreeNodeRecursion::Continue)
         });
         plan = match plan {
-            _ if seen.is_err() || !is_plain || Marker::of(plan).is_some() => return false,
+            _ if seen.is_err() || !is_plain || Marker::from_plan(plan).is_some() => return false,
             LogicalPlan::Projection(projection) => &projection.input,
             LogicalPlan::SubqueryAlias(alias) => &alias.input,
             LogicalPlan::Filter(filter) => &filter.input,

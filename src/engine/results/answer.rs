@@ -120,6 +120,15 @@ impl AnswerStream {
             .collect()
     }
 
+    /// The SQL type of each column, as `DESCRIBE` shows it.
+    #[cfg(feature = "shell")]
+    pub(crate) fn type_names(&self) -> impl Iterator<Item = String> {
+        self.schema.fields().iter().enumerate().map(|(idx, field)| match self.types.get(idx) {
+            Some(Some(logical_type)) => logical_type.sql_name(field.data_type()),
+            _ => crate::common::sql_type::sql_type_name(field.data_type()),
+        })
+    }
+
     /// What the result consists of.
     pub fn kind(&self) -> AnswerKind {
         self.kind
@@ -286,7 +295,7 @@ impl fmt::Display for Answer {
             return f.write_str(&crate::output::text_lines(&self.batches));
         }
         let options = crate::output::TableOptions::default();
-        let table = crate::output::Table::of(&self.schema, &self.batches, &options);
+        let table = crate::output::Table::from_batches(&self.schema, &self.batches, &options);
         f.write_str(&table.to_string())
     }
 }

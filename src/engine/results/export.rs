@@ -137,7 +137,7 @@ impl Export<'_> {
         for batch in batches {
             let batch = batch?;
             report.row_count += batch.num_rows() as u64;
-            if let Some(loss) = format.loss(&batch) {
+            if let Some(loss) = format.describe_loss(&batch) {
                 losses.add(NoteKind::Lost, loss);
             }
             writer.write(&batch)?;

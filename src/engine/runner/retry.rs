@@ -69,7 +69,11 @@ impl Runner {
             let options = &self.session.runtime.engine().options;
             if options.has_fatal_notes {
                 options.allowed_notes.iter().for_each(|kind| planner.executor.notes.allow(*kind));
-                planner.executor.cancellation.commit_point.refuse_warnings(&planner.executor.notes);
+                planner
+                    .executor
+                    .cancellation
+                    .commit_point
+                    .fail_on_warnings(&planner.executor.notes);
             }
             planner.ties = if repeatable { Ties::All } else { Ties::OfFirstGroups };
             planner.overrides = Some(overrides.clone());

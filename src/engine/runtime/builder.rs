@@ -146,7 +146,7 @@ impl EngineBuilder {
             return Err(Error::usage("local verification requires a cluster")
                 .hint("add --cluster df://host:50050"));
         };
-        self.remote.cluster = Some(cluster.verified(share));
+        self.remote.cluster = Some(cluster.with_verify_fraction(share));
         Ok(self)
     }
 

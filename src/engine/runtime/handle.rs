@@ -116,7 +116,7 @@ impl Handle {
             memory_bytes: running.memory.reserved() as u64,
             spilled_bytes: measured().map(|measured| measured.spilled_bytes).sum(),
         };
-        running.remote.put_into(&mut progress);
+        running.remote.merge_into(&mut progress);
         Some(progress)
     }
 

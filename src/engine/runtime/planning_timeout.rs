@@ -29,7 +29,7 @@ use super::handle::Handle;
 use crate::common::commit_point::interrupted;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::platform::usage::cpu_time;
-use crate::common::units::show_seconds;
+use crate::common::units::format_seconds;
 
 /// The time that a canceled statement gets to stop by itself.
 pub(in crate::engine) const GRACE: Duration = Duration::from_millis(100);
@@ -185,7 +185,7 @@ impl PlanningTimer {
             0 => 1,
             minutes => minutes * 5,
         };
-        let limit = show_seconds(limit);
+        let limit = format_seconds(limit);
         Error::new(ErrorKind::Limit, format!("planning the statement took longer than {limit}"))
             .hint(format!(
                 "simplify the statement, or raise the limit: SET swath.planning_limit = '{minutes}min'"

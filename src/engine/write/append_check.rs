@@ -38,7 +38,7 @@ pub(super) fn first_data_file(directory: &Path, changes: &DirectoryChanges) -> O
 }
 
 fn format_of(file: &Path) -> Option<OutputFormat> {
-    OutputFormat::of_path(file).ok().filter(|format| {
+    OutputFormat::from_path(file).ok().filter(|format| {
         format.is_binary()
             || matches!(
                 format,

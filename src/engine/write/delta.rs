@@ -6,7 +6,7 @@ use super::options::CopyOptions;
 use super::{Directory, DirectoryKind, Target, append_check};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::dataset::listing::StorageContext;
-use crate::output::commit::{IfExists, holds_files};
+use crate::output::commit::{IfExists, contains_files};
 use crate::output::delta::DeltaWrite;
 use crate::output::{OutputFormat, PartitionedWriteOptions};
 use crate::storage::delta::DeltaLog;
@@ -48,7 +48,7 @@ impl Target {
             IfExists::ReplacePartitions => Operation::ReplacePartitions,
         };
         let keys = if keys.is_empty() { table.partition_columns() } else { keys }.to_vec();
-        if options.if_exists.adds() && table.version().is_some() {
+        if options.if_exists.keeps_existing_files() && table.version().is_some() {
             append_check::check_same_keys(table.shown(), table.partition_columns(), &keys)?;
         }
         super::options::check_keys(options.if_exists, &keys)?;
@@ -107,7 +107,7 @@ fn check_new_table(path: &Path, storage: &StorageContext) -> Result<()> {
     let is_empty = match object_store::is_url(&location) {
         true => !super::has_objects(&location, storage)?,
         false => {
-            !holds_files(path).unwrap_or(false)
+            !contains_files(path).unwrap_or(false)
                 && storage.directory_changes().find_staged(path).is_none()
         }
     };

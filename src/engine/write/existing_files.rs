@@ -20,7 +20,8 @@ pub(super) struct ExistingFiles {
 impl Target {
     /// `None` unless the write adds rows to plain files that exist already.
     pub(super) fn find_existing_files(&self) -> Option<ExistingFiles> {
-        let kind = &self.directory.as_ref().filter(|it| it.options.if_exists.adds())?.kind;
+        let kind =
+            &self.directory.as_ref().filter(|it| it.options.if_exists.keeps_existing_files())?.kind;
         let exists = match kind {
             DirectoryKind::Local(_) => self.path.is_dir(),
             DirectoryKind::Store(directory) => !directory.names().is_empty(),

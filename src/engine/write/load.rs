@@ -20,7 +20,7 @@ use crate::engine::planner::load_columns::Widening;
 use crate::engine::planner::load_source::Selection;
 use crate::formats::InputFormat;
 use crate::output::OutputFormat;
-use crate::output::commit::{DirectoryChanges, Version};
+use crate::output::commit::{DirectoryChanges, DirectoryVersion};
 use crate::output::partition::names::is_varchar_key;
 use crate::sql::binder::identifiers::is_same_name;
 use crate::sql::locations::sources::Source;
@@ -163,7 +163,7 @@ impl Target {
         match &mut self.directory {
             Some(Directory { kind: DirectoryKind::Local(changes), options, .. }) => {
                 if reads_target && path.is_dir() {
-                    options.made_from = Some(Version::of(path).map_err(fail)?);
+                    options.read_version = Some(DirectoryVersion::read(path).map_err(fail)?);
                 }
                 changes.read_load_record(path).map_err(fail)
             }
@@ -238,7 +238,7 @@ impl Target {
         let has_record = |it: &Directory| !matches!(it.kind, DirectoryKind::Store(_));
         self.format == OutputFormat::Parquet
             && self.directory.as_ref().is_some_and(has_record)
-            && !self.if_exists().adds()
+            && !self.if_exists().keeps_existing_files()
     }
 
     /// Adds the columns of the query that an existing Delta table lacks. A directory gets them with
@@ -264,7 +264,7 @@ pub(in crate::engine) fn read_record_at(
 ) -> Result<HashSet<String>> {
     let location = path.to_string_lossy();
     let is_local = !is_url(&location);
-    if is_local && !(storage.sandbox.holds(path) && path.is_dir()) {
+    if is_local && !(storage.sandbox.allows(path) && path.is_dir()) {
         return Ok(HashSet::new());
     }
     #[cfg(feature = "delta")]

@@ -38,8 +38,8 @@ use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
 use crate::formats::InputFormat;
 use crate::output::commit::{
-    DeclarationsChange, DirectoryChanges, IfExists, JOURNAL, Version, check_outside_declared,
-    holds_files,
+    DeclarationsChange, DirectoryChanges, DirectoryVersion, IfExists, JOURNAL,
+    check_outside_declared, contains_files,
 };
 #[cfg(feature = "delta")]
 use crate::output::delta::DeltaWrite;
@@ -221,7 +221,7 @@ impl Target {
             true => self.storage.objects.is_known_to_exist(&location)?,
             // A transaction that was killed leaves the journal of a table that it was creating.
             false if self.path.join(JOURNAL).is_dir() => {
-                holds_files(&self.path).unwrap_or(true)
+                contains_files(&self.path).unwrap_or(true)
                     || self.storage.directory_changes().find_staged(&self.path).is_some()
             }
             false => self.path.exists(),
@@ -271,22 +271,22 @@ impl Target {
         }
         let is_directory =
             is_directory || location.ends_with(std::path::is_separator) || path.is_dir();
-        let adds = options.if_exists.adds();
-        if adds && !is_directory && OutputFormat::of_path(&path).is_ok() {
+        let adds = options.if_exists.keeps_existing_files();
+        if adds && !is_directory && OutputFormat::from_path(&path).is_ok() {
             return Err(Error::sql(format!("cannot append to the file {}", path.display())).hint(
                 "APPEND adds a file to a directory: COPY ... TO 'directory/' (FORMAT csv, APPEND)",
             ));
         }
         let may_be_prefix = is_object
             && options.if_exists == IfExists::Overwrite
-            && OutputFormat::of_path(&path).is_err();
+            && OutputFormat::from_path(&path).is_err();
         let is_directory = is_directory || adds || may_be_prefix && has_objects(location, storage)?;
         if matches!(options.if_exists, IfExists::Overwrite | IfExists::ReplacePartitions)
             && path.is_dir()
         {
-            let version = Version::of(&path)
+            let version = DirectoryVersion::read(&path)
                 .map_err(|error| Error::cannot_write(&path, &error).transient())?;
-            options.made_from = Some(version);
+            options.read_version = Some(version);
         }
         let kind = is_directory.then(|| DirectoryKind::plain(&path, storage)).transpose()?;
         let format = choose_format(format, &path, kind.as_ref())?;
@@ -385,7 +385,7 @@ impl Target {
                 .directory_changes()
                 .read_declarations(&self.path)
                 .map_err(|it| Error::cannot_write(&self.path, &it).transient())?;
-            directory.options.declarations = Some(DeclarationsChange::keeping(text));
+            directory.options.declarations = Some(DeclarationsChange::unchanged(text));
         }
         Ok(self)
     }
@@ -436,11 +436,11 @@ impl Target {
     pub(super) fn depend_on_rows(&mut self) -> Result<()> {
         self.depends_on_rows = true;
         if let Some(Directory { kind: DirectoryKind::Local(_), options, .. }) = &mut self.directory
-            && options.made_from.is_none()
+            && options.read_version.is_none()
         {
-            let version = Version::of(&self.path)
+            let version = DirectoryVersion::read(&self.path)
                 .map_err(|it| Error::cannot_write(&self.path, &it).transient());
-            options.made_from = Some(version?);
+            options.read_version = Some(version?);
         }
         Ok(())
     }
@@ -467,7 +467,7 @@ impl Target {
         self.file.nanosecond_types = types.collect();
         let Some(directory) = &mut self.directory else { return };
         let reads_target = || self.depends_on_rows || read_set.includes(&self.path, &self.storage);
-        directory.options.made_from.take_if(|_| !reads_target());
+        directory.options.read_version.take_if(|_| !reads_target());
         let replaces = matches!(
             directory.options.if_exists,
             IfExists::Overwrite | IfExists::ReplacePartitions
@@ -542,7 +542,7 @@ fn choose_format(
             Ok(directory.and_then(|kind| kind.format(path)).unwrap_or(OutputFormat::Parquet))
         }
         None if is_stdout(path) => Ok(OutputFormat::Csv),
-        None => OutputFormat::of_path(path),
+        None => OutputFormat::from_path(path),
     }
 }
 

@@ -25,7 +25,7 @@ use crate::exec::write_spill::WriteSpill;
 use crate::output::commit::IfExists;
 use crate::output::partition::writer::StagedFiles;
 use crate::output::{
-    OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, Written,
+    OutputFile, OutputFormat, PartitionedWriteOptions, PartitionedWriter, WrittenFile,
 };
 
 /// Batches that may wait for the disk.
@@ -44,7 +44,7 @@ enum Unpublished {
     Nothing,
     /// Its BATCH is committed already.
     Duplicate,
-    File(OutputFile, Written),
+    File(OutputFile, WrittenFile),
     Directory(StagedFiles),
 }
 
@@ -98,7 +98,7 @@ impl Target {
         }
         let format = self.format;
         let batches = futures::stream::iter(first.map(Ok)).chain(batches).inspect_ok(|batch| {
-            if let Some(loss) = format.loss(batch) {
+            if let Some(loss) = format.describe_loss(batch) {
                 executor.notes.add(NoteKind::Lost, loss);
             }
         });
@@ -135,9 +135,9 @@ impl StagedWrite {
         let written = match self.files {
             Unpublished::Nothing => Some(Vec::new()),
             Unpublished::Duplicate => None,
-            Unpublished::File(file, written) => {
-                Some(file.publish_through(&cancellation.commit_point).map(|()| vec![written])?)
-            }
+            Unpublished::File(file, written) => Some(
+                file.publish_unless_canceled(&cancellation.commit_point).map(|()| vec![written])?,
+            ),
             Unpublished::Directory(files) => files.commit()?,
         };
         let written = written.unwrap_or_else(|| {
@@ -204,7 +204,7 @@ impl Directory {
             PartitionedWriteOptions { sandbox, commit_point, transaction, ..self.options.clone() };
         match &self.kind {
             DirectoryKind::Local(changes) => {
-                if options.if_exists.adds() {
+                if options.if_exists.keeps_existing_files() {
                     let first = append_check::first_parquet_file(path, changes, &storage.sandbox);
                     append_check::match_existing_file(path, first, &schema, &mut file)?;
                     let first = append_check::first_data_file(path, changes)
@@ -214,7 +214,7 @@ impl Directory {
                 PartitionedWriter::begin(path, *format, file, options, schema, keys)
             }
             DirectoryKind::Store(directory) => {
-                if options.if_exists.adds() {
+                if options.if_exists.keeps_existing_files() {
                     let first =
                         append_check::first_parquet_object(path, directory, &storage.objects)?;
                     append_check::match_existing_file(path, first, &schema, &mut file)?;
@@ -255,7 +255,7 @@ impl Writer {
             }));
         }
         let file = OutputFile::create(&target.path, &target.storage.objects, &sandbox)?
-            .replacing(target.may_replace);
+            .with_may_replace(target.may_replace);
         let fail = |error: io::Error| Error::cannot_write(&target.path, &error);
         let rows =
             format.file_writer(Box::new(file.handle()), schema, &target.file).map_err(fail)?;
@@ -290,7 +290,7 @@ impl Writer {
                 let len_bytes = file.check(format, row_count)?;
                 let path = path_text(file.target());
                 let partition = String::new();
-                Ok(Unpublished::File(file, Written { path, row_count, len_bytes, partition }))
+                Ok(Unpublished::File(file, WrittenFile { path, row_count, len_bytes, partition }))
             }
         }
     }
@@ -315,11 +315,11 @@ pub(in crate::engine) fn counted(row_count: i64) -> Result<RecordBatch> {
     result_batch(vec![("count", counts)])
 }
 
-fn statistics(written: &[Written]) -> Result<RecordBatch> {
-    let strings = |text: fn(&Written) -> &str| -> ArrayRef {
+fn statistics(written: &[WrittenFile]) -> Result<RecordBatch> {
+    let strings = |text: fn(&WrittenFile) -> &str| -> ArrayRef {
         Arc::new(StringArray::from(written.iter().map(text).collect::<Vec<_>>()))
     };
-    let numbers = |number: fn(&Written) -> u64| -> ArrayRef {
+    let numbers = |number: fn(&WrittenFile) -> u64| -> ArrayRef {
         Arc::new(Int64Array::from_iter_values(written.iter().map(|file| number(file) as i64)))
     };
     result_batch(vec![

@@ -89,9 +89,9 @@ impl CacheKey {
         let FilePlan {
             file: source,
             layout,
-            piece: None,
+            split: None,
             row_group: None,
-            learner: _,
+            zone_map_builder: _,
             skipped_ranges: _,
             statistics: _,
             dataset_file_count: _,

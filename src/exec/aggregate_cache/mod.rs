@@ -284,7 +284,7 @@ fn has_dominant_file(tasks: &[Vec<PartitionedFile>]) -> bool {
 
 /// The whole file that a byte range belongs to.
 fn whole_file(file: &PartitionedFile, plan: &FilePlan) -> PartitionedFile {
-    let plan = FilePlan { piece: None, skipped_ranges: SkippedRanges::default(), ..plan.clone() };
+    let plan = FilePlan { split: None, skipped_ranges: SkippedRanges::default(), ..plan.clone() };
     let mut whole = PartitionedFile::new(plan.file.name.clone(), plan.file.identity.len)
         .with_partition_values(file.partition_values.clone());
     whole.statistics.clone_from(&plan.statistics);

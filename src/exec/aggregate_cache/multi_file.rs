@@ -47,7 +47,7 @@ impl Index {
         bundles.insert(0, bundle);
         bundles.truncate(BUNDLES_MAX);
         if let Ok(bytes) = postcard::to_stdvec(&*bundles) {
-            store.keep(&self.name, bytes);
+            store.insert(&self.name, bytes);
         }
     }
 }

@@ -296,7 +296,7 @@ impl Task {
         self.update_bundle_size(bytes.len());
         if bytes.len() as u64 * UNCOMPRESSED_FACTOR <= len_bytes(files) {
             bytes.shrink_to_fit();
-            self.fragment.store.keep(&key, bytes);
+            self.fragment.store.insert(&key, bytes);
             return true;
         }
         // Sketches may be as large as their files, because they will soon be bundled with those of
@@ -310,7 +310,7 @@ impl Task {
             return false;
         };
         compressed.shrink_to_fit();
-        self.fragment.store.keep(&key, compressed);
+        self.fragment.store.insert(&key, compressed);
         true
     }
 

@@ -194,7 +194,7 @@ mod tests {
     use datafusion::prelude::SessionContext;
 
     use super::*;
-    use crate::functions::datetime::{date_part, date_trunc, later};
+    use crate::functions::datetime::{add_zoned_interval, date_part, date_trunc};
 
     /// Compares an expression of the column `x` with its kernel. Returns whether the kernel ran.
     fn compare(expr: &logical::Expr, column: &ArrayRef) -> bool {
@@ -248,7 +248,10 @@ mod tests {
             ] {
                 let interval = logical::lit(ScalarValue::new_interval_mdn(months, days, nanos));
                 if is_zoned {
-                    assert_eq!(compare(&later().call(vec![col("x"), interval]), &times), runs);
+                    assert_eq!(
+                        compare(&add_zoned_interval().call(vec![col("x"), interval]), &times),
+                        runs
+                    );
                 } else {
                     assert_eq!(compare(&(col("x") + interval.clone()), &times), runs);
                     assert_eq!(compare(&(col("x") - interval), &times), runs);

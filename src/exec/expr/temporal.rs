@@ -30,7 +30,7 @@ use crate::common::time_zone::{is_utc, ticks_per_second};
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::exec::Expr;
 use crate::functions::cast::from_string::CAST;
-use crate::functions::datetime::LATER;
+use crate::functions::datetime::ADD_ZONED_INTERVAL;
 
 /// The seconds that the kernels accept: about the years 1020 to 10,200.
 const SECONDS: Range<i64> = -30_000_000_000..260_000_000_000;
@@ -80,7 +80,7 @@ pub(super) fn find_kernel(expr: &Expr, result: &DataType, schema: &Schema) -> Op
         "date_part" => part_kernel(&part()?),
         "date_trunc" => trunc_kernel(&part()?, result.clone()),
         "date_bin" if type_of(1)? == *result => bin_kernel(&operands, result.clone()),
-        LATER => shift_kernel(1),
+        ADD_ZONED_INTERVAL => shift_kernel(1),
         _ => None,
     }
 }

@@ -48,7 +48,7 @@ pub(super) async fn evaluate(
     if !call.is_distinct() {
         let disk = Arc::clone(&context.runtime_env().disk_manager);
         let mut accumulator =
-            percentile_external::instead_of(call, input, &disk)?.create_accumulator()?;
+            percentile_external::with_spilling(call, input, &disk)?.create_accumulator()?;
         for batch in states.read() {
             for values in items(&batch?, column, batch_rows) {
                 accumulator.update_batch(&[values])?;

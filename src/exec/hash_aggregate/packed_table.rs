@@ -192,7 +192,7 @@ impl<const N: usize> PackedTable<N> {
                 *hash ^= hash_nulls(*nulls);
             }
             self.slots.candidates(&hashes[..keys.len()], &mut candidates);
-            if self.slots.are_far() {
+            if self.slots.exceeds_cache() {
                 for candidate in &candidates[..keys.len()] {
                     prefetch(&self.keys, (*candidate as usize).saturating_sub(1));
                 }

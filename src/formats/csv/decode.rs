@@ -278,7 +278,7 @@ impl ColumnBuilder {
             .map(|labels| labels.iter().map(|label| label.as_bytes().to_vec()).collect());
         let has_rules = labels.is_some()
             || has_null_words
-            || spec.notation.adorns_numbers()
+            || spec.notation.has_number_formatting()
             || is_narrow
             || is_cast_later;
         let local_zone = spec.local_zone().and_then(|zone| zone.parse().ok());
@@ -552,8 +552,8 @@ impl ColumnBuilder {
         let (notation, format) = (&self.spec.notation, self.spec.conversion.number.as_ref());
         match format.and_then(|format| format.to_plain(text, notation)) {
             Some(plain) => Some(plain.into()),
-            None if notation.adorns_numbers() && self.values.are_numbers() => {
-                notation.bare(trim_spaces(text))
+            None if notation.has_number_formatting() && self.values.are_numbers() => {
+                notation.strip_formatting(trim_spaces(text))
             }
             None => Some(text.into()),
         }

@@ -14,7 +14,7 @@ use super::records::{BUFFER_LEN_BYTES, Next, Position, Records};
 use super::shape::{Member, Shape};
 use super::{JsonLayout, chunks, open_text, record_options, with_read_ahead};
 use crate::common::error::{Error, ErrorCode, Place, Result};
-use crate::common::units::{quote_literal, show_count};
+use crate::common::units::{format_count, quote_literal};
 use crate::formats::compression::Compression;
 use crate::formats::csv::Depth;
 use crate::formats::csv::dialect::CsvOptions;
@@ -219,7 +219,7 @@ pub(super) fn observe_records(
 }
 
 pub(super) fn too_many_keys(file: &str, place: Place) -> Error {
-    let count = show_count(COLUMNS_MAX as u64);
+    let count = format_count(COLUMNS_MAX as u64);
     Error::data(format!("the objects have more than {count} distinct keys"))
         .with_code(ErrorCode::LimitExceeded)
         .at(place)

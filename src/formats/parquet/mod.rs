@@ -38,7 +38,7 @@ use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
 
 pub(crate) use self::metadata::inspect;
 use self::schema::FileSchema;
-use super::column_cache::kept_type;
+use super::column_cache::cached_type;
 use super::compression::Compression;
 use super::csv::Depth;
 use super::csv::decode::ColumnSpec;
@@ -193,7 +193,7 @@ impl ParquetLayout {
             let (start, len) = column.byte_range();
             let (value_len, strings_len) = match data_type {
                 DataType::Utf8View => (size_of::<u128>(), column.uncompressed_size()),
-                other => (kept_type(other).primitive_width().unwrap_or(1), 0),
+                other => (cached_type(other).primitive_width().unwrap_or(1), 0),
             };
             let row_count = usize::try_from(group.num_rows()).unwrap_or(usize::MAX);
             let strings_len = usize::try_from(strings_len).unwrap_or(usize::MAX);

@@ -210,7 +210,7 @@ impl Reader {
 
     fn check(&self, range: &Range<u64>) -> Result<()> {
         if let Some((columns, key)) = &self.column_cache {
-            columns.saw_range(key, range);
+            columns.record_range_read(key, range);
         }
         if range.end > self.file.identity.len {
             return Err(Error::data("a page has a byte range outside the file")

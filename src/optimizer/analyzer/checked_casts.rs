@@ -55,7 +55,7 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
     {
         let rounded: fn(Expr) -> Expr = match inner.get_type(schema)? {
             DataType::Float32 | DataType::Float64 => {
-                |inner| range_check::whole().call(vec![cast(inner, DataType::Float64)])
+                |inner| range_check::round_to_integer().call(vec![cast(inner, DataType::Float64)])
             }
             DataType::Decimal32(_, 1..)
             | DataType::Decimal64(_, 1..)

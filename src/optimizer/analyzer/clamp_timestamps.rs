@@ -69,7 +69,7 @@ fn clamp_operand(side: &Expr, schema: &DFSchema) -> Option<Expr> {
         return ScalarValue::from(last).cast_to(target).ok().map(lit);
     }
     let is_coarse = is_coarse(&inner.get_type(schema).ok()?);
-    is_coarse.then(|| datetime::within_reach().call(vec![cast(inner.clone(), micros_type)]))
+    is_coarse.then(|| datetime::clamp_to_nanos().call(vec![cast(inner.clone(), micros_type)]))
 }
 
 /// Compares a coarser value with a literal in microseconds, if that keeps the literal exact.

@@ -72,7 +72,7 @@ fn rewrite_extract(expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
 
 fn as_interval(duration: &Expr) -> Expr {
     let nanos = cast(duration.clone(), DataType::Duration(TimeUnit::Nanosecond));
-    operators::days_and_rest().call(vec![nanos])
+    operators::duration_to_interval().call(vec![nanos])
 }
 
 fn ticks(duration: &Expr, unit: TimeUnit) -> Expr {

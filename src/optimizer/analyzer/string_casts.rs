@@ -11,7 +11,7 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 
-use crate::functions::cast::nested_to_string::{self, has_own_format};
+use crate::functions::cast::nested_to_string::{self, has_custom_format};
 use crate::functions::cast::{from_string, implicit};
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
@@ -88,7 +88,7 @@ fn needs_parsing(source: &DataType, target: &DataType) -> bool {
             needs_parsing(source, target)
                 || is_string(source) && target.is_temporal()
                 || (source.is_floating() || source.is_decimal()) && target.is_integer()
-                || has_own_format(source) && target.is_string()
+                || has_custom_format(source) && target.is_string()
         }
         (DataType::Struct(_) | DataType::Map(..), DataType::Struct(_) | DataType::Map(..)) => {
             source != target
@@ -133,7 +133,7 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
             DataType::Timestamp(_, Some(zone)) => {
                 datetime::instant_in_zone(text, zone).unwrap_or_else(|| text.to_string())
             }
-            DataType::Timestamp(_, None) => datetime::clock_of(text).into_owned(),
+            DataType::Timestamp(_, None) => datetime::timestamp_of(text).into_owned(),
             DataType::Date32 => datetime::date_of(text).into_owned(),
             _ => datetime::time_of(text).into_owned(),
         };
@@ -146,9 +146,9 @@ fn rewrite_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> 
         return parse(expr);
     }
     if target.is_string()
-        && inner.get_type(schema).is_ok_and(|data_type| has_own_format(&data_type))
+        && inner.get_type(schema).is_ok_and(|data_type| has_custom_format(&data_type))
     {
-        *inner = nested_to_string::shown().call(vec![std::mem::take(inner)]);
+        *inner = nested_to_string::display_function().call(vec![std::mem::take(inner)]);
         return Ok(Transformed::yes(expr));
     }
     Ok(Transformed::no(expr))

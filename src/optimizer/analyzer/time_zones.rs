@@ -131,7 +131,7 @@ fn add_interval(expr: Expr, is_instant: impl Fn(&Expr) -> bool) -> Transformed<E
         (false, true, Operator::Plus) => vec![right, left],
         _ => return Transformed::no(expr),
     };
-    Transformed::yes(datetime::later().call(args))
+    Transformed::yes(datetime::add_zoned_interval().call(args))
 }
 
 fn convert_local_times(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {

@@ -34,7 +34,7 @@ fn hide_lossy_cast(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr
         None => false,
     };
     Ok(match is_lossy {
-        true => Transformed::yes(range_check::kept().call(vec![expr])),
+        true => Transformed::yes(range_check::identity().call(vec![expr])),
         false => Transformed::no(expr),
     })
 }
@@ -49,7 +49,7 @@ fn unhide_casts(expr: Expr) -> Result<Transformed<Expr>> {
         _ => false,
     };
     Ok(match expr {
-        Expr::ScalarFunction(mut call) if call.name() == range_check::kept().name() => {
+        Expr::ScalarFunction(mut call) if call.name() == range_check::identity().name() => {
             Transformed::yes(call.args.remove(0))
         }
         expr if is_arithmetic => Transformed::no(expr),

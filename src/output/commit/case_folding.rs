@@ -57,7 +57,7 @@ impl Commit {
 pub(crate) fn check_partition_spelling(path: &Path, sandbox: &Sandbox) -> Result<()> {
     for typed in path.ancestors().take_while(|_| FOLDS_NAMES) {
         if let Some(partition) = parse_partition(typed)
-            && sandbox.holds(typed)
+            && sandbox.allows(typed)
             && typed.symlink_metadata().is_ok_and(|found| found.is_dir())
             && let Ok(stored) = canonicalize(typed)
             && parse_partition(&stored).is_some_and(|found| found != partition)

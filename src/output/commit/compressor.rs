@@ -1,5 +1,6 @@
 //! Whole-file compression of an output file, and the handle through which encoders write to it.
 
+use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -28,7 +29,8 @@ impl std::fmt::Debug for Compressor {
 
 impl Compressor {
     pub(super) fn new(file: File, target: &Path) -> io::Result<Self> {
-        Ok(match target.extension().and_then(|extension| extension.to_str()) {
+        let extension = target.extension().map(OsStr::to_ascii_lowercase);
+        Ok(match extension.as_deref().and_then(OsStr::to_str) {
             Some("gz") => Compressor::Gzip(GzEncoder::new(file, flate2::Compression::default())),
             Some("zst") => Compressor::Zstd(zstd::Encoder::new(file, 0)?),
             _ => Compressor::Plain(file),

@@ -68,7 +68,7 @@ pub(crate) fn check_outside_declared(path: &Path, sandbox: &Sandbox) -> Result<(
         .or_else(|| std::path::absolute(path).ok())
         .unwrap_or_default();
     let Some(table) =
-        resolved.ancestors().skip(1).find(|it| has_declarations(it) && sandbox.holds(it))
+        resolved.ancestors().skip(1).find(|it| has_declarations(it) && sandbox.allows(it))
     else {
         return Ok(());
     };

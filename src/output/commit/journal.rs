@@ -42,7 +42,7 @@ use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::platform::identity::Inode;
 use crate::common::platform::paths::canonicalize;
-use crate::storage::sandbox::without_links;
+use crate::storage::sandbox::resolve_links;
 
 /// The name of the journal directory.
 pub(crate) const JOURNAL: &str = ".swath";
@@ -182,7 +182,7 @@ impl Journal {
         let directories: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
         let is_outside = |directory: &&Path| {
             directory.components().any(|part| !matches!(part, Component::Normal(_)))
-                || !without_links(&target.join(directory))
+                || !resolve_links(&target.join(directory))
                     .is_some_and(|found| found.starts_with(&target))
         };
         directories.into_iter().find(is_outside).map_or(Ok(()), |directory| {

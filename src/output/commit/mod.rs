@@ -187,7 +187,7 @@ impl Commit {
         // Nothing can be staged next to the target if the sandbox excludes its parent or conceals
         // its name.
         let must_stage_inside =
-            target.parent().is_some_and(|parent| !options.sandbox.holds(parent))
+            target.parent().is_some_and(|parent| !options.sandbox.allows(parent))
                 || target.file_name().is_some_and(|name| options.sandbox.conceals(name));
         let (outside, inside) = (parent_and_name(&target), target.join(JOURNAL));
         let outside = outside.map(|(parent, name)| (parent, format!(".{name}.swath-")));

@@ -49,7 +49,7 @@ pub(crate) fn origin_key(path: &Path, stamp: u64) -> u64 {
 }
 
 pub(super) fn origin_key_from_metadata(path: &Path, metadata: &Metadata) -> u64 {
-    let Identity { len, modified_ns, .. } = Identity::of(path, metadata);
+    let Identity { len, modified_ns, .. } = Identity::from_path(path, metadata);
     origin_key(path, hash_stamp(len, modified_ns))
 }
 
@@ -150,7 +150,7 @@ impl OriginFinder {
     fn find_markers(&mut self, file: &Path, id: &str) -> Option<Vec<String>> {
         file.ancestors().skip(1).find_map(|directory| {
             let read = || {
-                let is_allowed = directory.is_absolute() && self.sandbox.holds(directory);
+                let is_allowed = directory.is_absolute() && self.sandbox.allows(directory);
                 is_allowed.then(|| read_markers_by_id(directory).ok()).flatten().unwrap_or_default()
             };
             self.markers.entry(directory.to_path_buf()).or_insert_with(read).get(id).cloned()

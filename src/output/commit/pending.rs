@@ -25,7 +25,7 @@ use crate::common::commit_point::transaction_ended;
 use crate::common::error::{Error, Result};
 use crate::common::platform::paths::canonicalize;
 use crate::storage::load_record::Load;
-use crate::storage::sandbox::without_links;
+use crate::storage::sandbox::resolve_links;
 
 /// The directories that an open transaction has changed.
 #[derive(Debug)]
@@ -121,7 +121,7 @@ impl PendingDirectories {
     /// The changes so far to a directory that a statement is about to write to.
     pub(super) fn open(&self, target: &Path, disk: &Disk) -> Result<Arc<PendingChanges>> {
         let (all, fail) = (self.changes(), |error| Error::cannot_write(target, &error));
-        let root = without_links(target).ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
+        let root = resolve_links(target).ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
         if let Some(changes) = all.0.get(&root) {
             return Ok(Arc::clone(changes));
         }
@@ -158,7 +158,7 @@ impl DirectoryChanges {
 
     /// The changes to the directory that contains a path, and the rest of the path.
     fn locate(&self, path: &Path) -> Option<(&PendingChanges, PathBuf)> {
-        let path = (!self.is_empty()).then(|| without_links(&Path::new(".").join(path)))??;
+        let path = (!self.is_empty()).then(|| resolve_links(&Path::new(".").join(path)))??;
         let below = |root| Some(path.strip_prefix(root).ok()?.to_path_buf());
         self.0.iter().find_map(|(root, changes)| Some((changes.as_ref(), below(root)?)))
     }

@@ -8,7 +8,7 @@ use std::io::{self, Write};
 
 use crate::formats::csv::SAMPLE_LEN_BYTES;
 use crate::formats::csv::dialect::CsvOptions;
-use crate::formats::csv::sniff::{encoding_of, sniff};
+use crate::formats::csv::sniff::{detect_encoding, sniff};
 
 /// Takes the marked text of a result, and holds it back from the first mark on while it is short.
 pub(super) struct ShortResult<W> {
@@ -82,7 +82,7 @@ impl<W: Write> ShortResult<W> {
 impl PlainText {
     fn reads_back(&self, column_count: usize) -> bool {
         let options = CsvOptions::default();
-        let encoding = encoding_of(&self.text, false, &options);
+        let encoding = detect_encoding(&self.text, false, &options);
         sniff("", &self.text, false, encoding, &options).is_ok_and(|found| {
             found.names.len() == column_count
                 && found.row_count + usize::from(found.dialect.header) == self.row_count + 1

@@ -33,7 +33,7 @@ impl<W: Write> HtmlWriter<W> {
 
 impl<W: Write + Send> RowWriter for HtmlWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let columns = Values::of(batch)?;
+        let columns = Values::for_columns(batch)?;
         for row in 0..batch.num_rows() {
             self.out.write_all(b"<tr>")?;
             for column in &columns {

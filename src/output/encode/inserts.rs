@@ -27,7 +27,7 @@ impl<W: Write> InsertWriter<W> {
 
 impl<W: Write + Send> RowWriter for InsertWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let columns = Values::of(batch)?;
+        let columns = Values::for_columns(batch)?;
         let schema = batch.schema();
         let is_bare = |idx: usize, text: &str| {
             let data_type = schema.field(idx).data_type();

@@ -29,7 +29,7 @@ impl<W: Write> ListWriter<W> {
 
 impl<W: Write + Send> RowWriter for ListWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let columns = Values::of(batch)?;
+        let columns = Values::for_columns(batch)?;
         for row in 0..batch.num_rows() {
             for (idx, column) in columns.iter().enumerate() {
                 let separator = if idx == 0 { "" } else { "|" };

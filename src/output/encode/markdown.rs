@@ -50,7 +50,7 @@ fn escape(text: &str) -> String {
 
 impl<W: Write + Send> RowWriter for MarkdownWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let columns = Values::of(batch)?;
+        let columns = Values::for_columns(batch)?;
         for row in 0..batch.num_rows() {
             let cells = columns
                 .iter()

@@ -12,7 +12,7 @@ use rust_xlsxwriter::utility::row_col_to_cell;
 use rust_xlsxwriter::{DocProperties, Format, Workbook, Worksheet, XlsxError};
 
 use crate::common::error::{Error, ErrorKind};
-use crate::common::units::show_count;
+use crate::common::units::format_count;
 use crate::formats::excel::written::WrittenTable;
 use crate::output::format::RowWriter;
 use crate::values::display::{Values, names};
@@ -68,7 +68,7 @@ impl<W: Write + Send> RowWriter for XlsxWriter<W> {
         if self.table.row_count as usize + batch.num_rows() > SHEET_ROWS_MAX {
             return Err(limit_error(SHEET_ROWS_MAX, "rows"));
         }
-        let columns = Values::of(batch)?;
+        let columns = Values::for_columns(batch)?;
         for idx in 0..batch.num_rows() {
             let row = self.table.row_count + idx as u32;
             for ((column, values), array) in (0u16..).zip(&columns).zip(batch.columns()) {
@@ -147,7 +147,7 @@ fn day_fraction(time: NaiveTime) -> Option<f64> {
 }
 
 fn limit_error(limit: usize, what: &str) -> io::Error {
-    let limit = show_count(limit as u64);
+    let limit = format_count(limit as u64);
     Error::new(ErrorKind::Limit, format!("an Excel sheet holds at most {limit} {what}"))
         .hint("write CSV or Parquet instead")
         .into()

@@ -30,7 +30,7 @@ impl<W: Write> LineWriter<W> {
 
 impl<W: Write + Send> RowWriter for LineWriter<W> {
     fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let columns = Values::of(batch)?;
+        let columns = Values::for_columns(batch)?;
         for row in 0..batch.num_rows() {
             if self.row_count > 0 {
                 writeln!(self.out)?;

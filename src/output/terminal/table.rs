@@ -16,7 +16,7 @@ use datafusion::arrow::datatypes::SchemaRef;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use crate::common::terminal::escape_control;
-use crate::common::units::{format_counted, show_count};
+use crate::common::units::{format_count, format_counted};
 use crate::output::format::RowWriter;
 use crate::values::display::{Values, is_number};
 
@@ -159,7 +159,7 @@ impl Table {
     }
 
     fn add(&mut self, batch: &RecordBatch) -> io::Result<()> {
-        let columns = Values::of(batch)?;
+        let columns = Values::for_columns(batch)?;
         let tail_max = self.options.rows_max / 2;
         let head_max = self.options.rows_max - tail_max;
         let row_count = batch.num_rows();
@@ -257,7 +257,7 @@ impl Table {
         let mut text = format_counted(self.row_count as u64, "row");
         let shown = self.head.len() + self.tail.len();
         if self.hidden_rows() > 0 {
-            text.push_str(&format!(" ({} shown)", show_count(shown as u64)));
+            text.push_str(&format!(" ({} shown)", format_count(shown as u64)));
         }
         let column_count = layout.iter().flatten().count();
         if column_count < self.columns.len() {

@@ -147,7 +147,7 @@ impl Shell<'_> {
     pub(super) fn last(&self) -> CommandResult {
         let last_result = self.last_result.borrow();
         let (schema, batches) = last_result.rows()?;
-        let table = self.settings.table.whole();
+        let table = self.settings.table.without_limits();
         let format = self.settings.format.unwrap_or(OutputFormat::Table);
         show_rows(schema, batches, format, &table, self.screen())?;
         CONTINUE
@@ -407,7 +407,7 @@ impl Shell<'_> {
             return Ok(Output::Terminal);
         }
         if !implies_format(&path) && self.settings.format.is_none() {
-            OutputFormat::of_path(&path)?;
+            OutputFormat::from_path(&path)?;
         }
         // Fail now rather than after a long query.
         let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty());

@@ -348,13 +348,13 @@ impl Shell<'_> {
 /// Whether the extension of a file determines its format. `.txt` accepts any text format.
 pub(super) fn implies_format(path: &Path) -> bool {
     ImageFormat::of_path(path).is_some()
-        || OutputFormat::of_path(path).is_ok_and(|format| format != OutputFormat::Table)
+        || OutputFormat::from_path(path).is_ok_and(|format| format != OutputFormat::Table)
 }
 
 /// Whether the format of a file allows only one result, so that nothing can be appended.
 pub(super) fn holds_one_result(path: &Path) -> bool {
     ImageFormat::of_path(path).is_some()
-        || OutputFormat::of_path(path).is_ok_and(OutputFormat::fills_file)
+        || OutputFormat::from_path(path).is_ok_and(OutputFormat::is_single_result)
 }
 
 fn unknown(name: &str) -> Error {

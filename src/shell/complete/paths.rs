@@ -30,7 +30,7 @@ pub(super) fn list_paths(
 /// The names in a directory, each with whether it is a directory.
 fn entries(directory: &str, home: Option<&Path>, objects: &Objects) -> Vec<(String, bool)> {
     if object_store::is_url(directory) {
-        let found = objects.look_into(directory).unwrap_or_default();
+        let found = objects.list_children(directory).unwrap_or_default();
         let directories = found.directories.into_iter().map(|name| (name, true));
         return directories.chain(found.objects.into_iter().map(|name| (name, false))).collect();
     }

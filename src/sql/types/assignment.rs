@@ -169,7 +169,7 @@ pub(crate) fn check_assignment(source: &DataType, column: &Field) -> Result<()> 
 
 /// What to write instead, if one of two types is a number and the other a date or time.
 pub(crate) fn number_as_time_hint(types: [&DataType; 2]) -> Option<&'static str> {
-    let classes = types.map(TypeClass::of);
+    let classes = types.map(TypeClass::from_type);
     let time = classes.into_iter().flatten().find(|class| class.is_temporal())?;
     classes.into_iter().flatten().any(TypeClass::is_number).then_some(match time {
         TypeClass::Interval => "give the number a unit: INTERVAL (x) DAY",

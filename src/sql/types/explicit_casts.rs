@@ -27,7 +27,7 @@ pub(crate) fn explicit_cast(
             .with_code(ErrorCode::DatatypeMismatch)
             .hint(format!("to read its text as that type: x::VARCHAR::{to}")));
     }
-    let needs_check = TypeClass::of(&source).is_some_and(TypeClass::is_number)
+    let needs_check = TypeClass::from_type(&source).is_some_and(TypeClass::is_number)
         && match target {
             DataType::Date32 => !has_16_bits(&value, schema),
             _ => matches!(target, DataType::Timestamp(..)),

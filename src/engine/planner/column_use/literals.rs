@@ -13,7 +13,7 @@ pub(super) fn is_standard(text: &str, data_type: &DataType, spec: Option<&Column
     match data_type {
         DataType::Boolean => ["true", "false"].iter().any(|word| word.eq_ignore_ascii_case(text)),
         DataType::Date32 => is_valid(&datetime::date_of(text)),
-        DataType::Timestamp(..) => is_valid(&datetime::clock_of(text)),
+        DataType::Timestamp(..) => is_valid(&datetime::timestamp_of(text)),
         DataType::Time64(_) => is_valid(&datetime::time_of(text)),
         // In a file with decimal commas, '1.200' is 1200.
         _ if data_type.is_numeric() => text.trim().parse::<f64>().is_ok_and(|number| {

@@ -197,7 +197,7 @@ impl<'a> ResultWriter<'a> {
             Some(bytes)
         };
         if let Some((key, bytes)) = key.and_then(|key| Some((key, encode()?))) {
-            store.cache.store().keep(key, bytes);
+            store.cache.store().insert(key, bytes);
         }
         Ok(match path {
             Some(path) => Rows::ArrowFile(path),

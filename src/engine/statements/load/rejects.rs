@@ -37,7 +37,7 @@ pub(super) fn remove_stale_rejects(
     directory: &Path,
 ) -> Result<()> {
     let sandbox = &planner.executor.storage.sandbox;
-    let Some(Ok(listing)) = sandbox.holds(directory).then(|| fs::read_dir(directory)) else {
+    let Some(Ok(listing)) = sandbox.allows(directory).then(|| fs::read_dir(directory)) else {
         return Ok(());
     };
     let loaded: HashSet<String> = files.iter().map(|it| stem_for(&it.entry).0).collect();

@@ -34,7 +34,8 @@ pub(in crate::engine) async fn open_existing(
     planner: &Planner<'_>,
     target: &Target,
 ) -> Result<Option<Definition>> {
-    let Some(text) = target.declarations().filter(|_| target.if_exists().adds()) else {
+    let Some(text) = target.declarations().filter(|_| target.if_exists().keeps_existing_files())
+    else {
         return Ok(None);
     };
     let Some(rows) = scan_target(planner, target).await? else { return Ok(None) };
@@ -66,7 +67,7 @@ pub(in crate::engine) async fn stage_checked(
     };
     let mut validator = Validator::compile(planner, &definition).await?;
     let mut old = OldRows::None;
-    if validator.keys.has_keys() && target.if_exists().adds() {
+    if validator.keys.has_keys() && target.if_exists().keeps_existing_files() {
         target.depend_on_rows()?;
         let kept = if target.if_exists() == IfExists::Append {
             OldRows::All

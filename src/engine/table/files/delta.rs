@@ -31,7 +31,7 @@ use crate::engine::table::{AppendTarget, Staged, Table};
 use crate::engine::write::Target;
 use crate::output::commit::CreateFile;
 use crate::output::delta::{DeltaChange, storable_schema};
-use crate::output::{PartitionedWriter, Written};
+use crate::output::{PartitionedWriter, WrittenFile};
 use crate::sql::statement::alter::AlterOperation;
 use crate::sql::statement::change::Verb;
 use crate::sql::statement::spark_conditions::parse_checks;
@@ -209,7 +209,7 @@ impl FileTable for ChangedTable {
         self.change.row_writer()
     }
 
-    fn commit(self, removed: Vec<Removed>, added: Vec<Written>) -> Result<()> {
+    fn commit(self, removed: Vec<Removed>, added: Vec<WrittenFile>) -> Result<()> {
         let files = self.reader.files();
         let removed = removed.into_iter().map(|(idx, new)| (files[idx].path.as_str(), new));
         self.change.commit(removed.collect(), added, (self.is_reopened)())

@@ -34,11 +34,11 @@ use crate::engine::table::validator::cast_exactly;
 use crate::formats::parquet::viewed;
 use crate::formats::source_file::Identity;
 use crate::output::commit::{
-    CreateFile, DeclarationsChange, DirectoryChange, NewFiles, Turn, Version,
+    CreateFile, DeclarationsChange, DirectoryChange, DirectoryVersion, NewFiles, RowChangeLock,
     check_outside_declared,
 };
 use crate::output::partition::names;
-use crate::output::{ParquetTemplate, PartitionedWriter, Written, has_nanoseconds};
+use crate::output::{ParquetTemplate, PartitionedWriter, WrittenFile, has_nanoseconds};
 use crate::sql::locations::sources::Source;
 use crate::sql::statement::change::Verb;
 use crate::sql::statement::table_names::quote_name;
@@ -70,7 +70,7 @@ impl ChangedDirectory {
         check_outside_declared(path, &storage.sandbox)?;
         // A transaction takes its turn when it commits.
         let takes_turn = storage.transaction.is_none();
-        if takes_turn && !Turn::exists(&top) {
+        if takes_turn && !RowChangeLock::exists(&top) {
             // A directory that is refused must not get a lock file.
             open_checked(&planner.quiet(), source, path, shown).await?;
         }
@@ -79,11 +79,11 @@ impl ChangedDirectory {
         let take = move || {
             check_no_table_below(&top, &sandbox)?;
             check_no_catalog_below(&top, &top, &sandbox)?;
-            takes_turn.then(|| Turn::take(&top, &sandbox, &commit_point)).transpose()
+            takes_turn.then(|| RowChangeLock::acquire(&top, &sandbox, &commit_point)).transpose()
         };
         let turn = blocking(take).await?;
         let failed = |error| Error::cannot_write(path, &error).transient();
-        let version = Version::of(path).map_err(failed)?;
+        let version = DirectoryVersion::read(path).map_err(failed)?;
         let text = storage.directory_changes().read_declarations(path).map_err(failed)?;
         let mut dataset = open_checked(planner, source, path, shown).await?;
         let fields = dataset.schema.fields()[..dataset.columns.len()].to_vec();
@@ -103,7 +103,7 @@ impl ChangedDirectory {
         definition.partition_columns =
             (dataset.columns.len()..dataset.schema.fields().len()).collect();
         let mut new = plan_new_files(planner, &dataset, path, fields);
-        new.options.declarations = Some(DeclarationsChange::keeping(text));
+        new.options.declarations = Some(DeclarationsChange::unchanged(text));
         let is_reopened = watch_reads(planner, path.clone(), &definition);
         let (path, shown) = (path.clone(), shown.clone());
         Ok((
@@ -194,8 +194,8 @@ pub(super) struct ChangedDirectory {
     change: Option<DirectoryChange>,
     only_deletes: bool,
     has_moved_rows: bool,
-    turn: Option<Turn>,
-    version: Version,
+    turn: Option<RowChangeLock>,
+    version: DirectoryVersion,
     is_reopened: IsReopened,
     path: PathBuf,
     shown: String,
@@ -214,7 +214,9 @@ impl ChangedDirectory {
             let path = self.relative_path(file)?;
             let full = file.source.path().unwrap_or(&path);
             match fs::metadata(full) {
-                Ok(now) if Identity::of(full, &now) == file.source.identity => Ok((path, now)),
+                Ok(now) if Identity::from_path(full, &now) == file.source.identity => {
+                    Ok((path, now))
+                }
                 _ => Err(Error::data("another writer changed the file after it was listed")
                     .with_code(ErrorCode::SerializationFailure)
                     .at(Place::file(&file.source.name))
@@ -341,7 +343,7 @@ impl FileTable for ChangedDirectory {
         self.change()?.row_writer()
     }
 
-    fn commit(mut self, removed: Vec<Removed>, added: Vec<Written>) -> Result<()> {
+    fn commit(mut self, removed: Vec<Removed>, added: Vec<WrittenFile>) -> Result<()> {
         if added.is_empty()
             && let Some(partition) = self.place_empty_file(&removed)?
         {

@@ -20,7 +20,7 @@ use crate::engine::table::Staged;
 use crate::engine::table::change::ChangeWriter;
 use crate::output::commit::CreateFile;
 use crate::output::patch::{OpenOutput, PatchOptions, Patcher};
-use crate::output::{OutputFile, OutputFormat, PartitionedWriter, Written};
+use crate::output::{OutputFile, OutputFormat, PartitionedWriter, WrittenFile};
 
 /// The index of a removed file, with the size and the footer of its replacement if rows remain.
 pub(super) type Removed = (usize, Option<(u64, ParquetMetaData)>);
@@ -55,7 +55,7 @@ pub(super) trait FileTable: Send {
 
     fn row_writer(&mut self) -> Result<PartitionedWriter>;
 
-    fn commit(self, removed: Vec<Removed>, added: Vec<Written>) -> Result<()>;
+    fn commit(self, removed: Vec<Removed>, added: Vec<WrittenFile>) -> Result<()>;
 }
 
 pub(super) struct FileWriter<T> {

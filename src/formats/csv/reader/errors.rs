@@ -6,7 +6,7 @@
 use super::CsvReader;
 use super::table_end::TrailingLines;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Place, TypeMismatch};
-use crate::common::units::{format_bytes, format_counted, quote_literal, show_count};
+use crate::common::units::{format_bytes, format_count, format_counted, quote_literal};
 use crate::formats::csv::decode::{ColumnSpec, ValueIssue};
 use crate::formats::csv::tokenizer::{FIELDS_MAX, Field, Malformed};
 
@@ -162,7 +162,7 @@ pub(crate) fn too_long(name: &str, len_max_bytes: usize) -> Error {
 
 /// The error for [`Malformed::TooWide`], without a position.
 pub(crate) fn too_wide(file_name: &str) -> Error {
-    Error::data(format!("record has more than {} fields", show_count(FIELDS_MAX as u64)))
+    Error::data(format!("record has more than {} fields", format_count(FIELDS_MAX as u64)))
         .with_code(ErrorCode::BadFileFormat)
         .hint(format!("if the file uses another delimiter: read_csv('{file_name}', delim => ';')"))
 }

@@ -10,7 +10,7 @@ use super::sample::{Record, is_text, values_of};
 use crate::common::notes::{FileNote, NoteKind, NoteTag};
 use crate::common::units;
 use crate::formats::text::type_inference::{Evidence, NumberHints};
-use crate::values::parse::{parts_by, starts_with_plain_word};
+use crate::values::parse::{parse_fields, starts_with_plain_word};
 
 /// Shares the number notation between columns, so that `1.000` beside a column with `2,50` is a
 /// thousand.
@@ -117,7 +117,7 @@ pub(super) fn report_repeated_header(
 fn month_note(name: &str, values: &[&str]) -> Option<FileNote> {
     let example = units::quote_literal(values.first()?);
     let fits = |value: &str, format: &str| {
-        parts_by(value, format).is_some_and(|parts| parts.year() > Some(999))
+        parse_fields(value, format).is_some_and(|parts| parts.year() > Some(999))
     };
     let formats = ["%b %Y", "%B %Y", "%b-%Y"];
     let format =

@@ -4,7 +4,7 @@
 
 use super::Records;
 use crate::common::error::{Error, ErrorCode, ErrorKind};
-use crate::common::units::{format_bytes, quote_literal, show_count};
+use crate::common::units::{format_bytes, format_count, quote_literal};
 use crate::formats::json::tokenizer::{DEPTH_MAX, Problem, SyntaxError};
 
 const EXCERPT_CHARS_MAX: usize = 60;
@@ -37,7 +37,7 @@ impl Records {
                     .hint("the file may be truncated or still being written")
             }
             Problem::TooDeep => {
-                let depth = show_count(DEPTH_MAX as u64);
+                let depth = format_count(DEPTH_MAX as u64);
                 self.error_at(at, format!("values are nested more than {depth} levels deep"))
             }
             Problem::ExpectedValue => self.unexpected(at, "a value"),

@@ -249,7 +249,8 @@ impl Evidence {
             return self.force_text();
         }
         self.value_count += 1;
-        if !has_formats && !notation.adorns_numbers() && parse::starts_with_plain_word(text) {
+        if !has_formats && !notation.has_number_formatting() && parse::starts_with_plain_word(text)
+        {
             self.string_count += 1;
             return self.observe_word(text);
         }

@@ -205,13 +205,13 @@ impl NumberEvidence {
     #[inline]
     pub(super) fn observe_short(&mut self, text: &[u8], notation: &Notation) -> bool {
         let tally =
-            Tally::from_short(text, notation.decimal).filter(|_| !notation.adorns_numbers());
+            Tally::from_short(text, notation.decimal).filter(|_| !notation.has_number_formatting());
         tally.map(|tally| self.add_plain(text, tally, notation)).is_some()
     }
 
     /// Observes a value and returns whether it is a number in some reading.
     pub(super) fn observe(&mut self, text: &str, notation: &Notation) -> bool {
-        if let Some(bare) = notation.bare(text.as_bytes())
+        if let Some(bare) = notation.strip_formatting(text.as_bytes())
             && let Some(tally) = Tally::from_plain(&bare, notation.decimal)
         {
             self.add_plain(&bare, tally, notation);

@@ -68,7 +68,7 @@ impl SpellingEvidence {
             return;
         }
         let text = text.trim_matches(' ');
-        let Some(spelling) = Spelling::of(text.as_bytes()) else {
+        let Some(spelling) = Spelling::parse(text.as_bytes()) else {
             // Among codes, a negative integer stands for a missing value.
             self.has_other_values = parse_integer(text.as_bytes(), true).is_none();
             return;

@@ -82,7 +82,7 @@ impl Binder<'_> {
         use TypeClass::{Date, Decimal, Float, Integer, Timestamp, TimestampTz};
         let class = |operand: &Expr| match string_literal(operand) {
             Some(text) => NaiveDate::parse_and_remainder(text, "%Y-%m-%d").ok().map(|_| Date),
-            None => TypeClass::of(&scope.type_of(operand).ok()?),
+            None => TypeClass::from_type(&scope.type_of(operand).ok()?),
         };
         // The right operand is tested first, because the left one may be a long chain.
         let is_unified = match class(right) {

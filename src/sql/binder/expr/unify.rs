@@ -87,7 +87,7 @@ impl Operand {
     }
 
     fn class(&self) -> Option<TypeClass> {
-        TypeClass::of(&self.data_type)
+        TypeClass::from_type(&self.data_type)
     }
 
     pub(in crate::sql::binder) fn is_string(&self) -> bool {

@@ -1,0 +1,119 @@
+//! `--agent`: each statement as one line of JSON on stdout, with a limited size.
+//!
+//! Invariant: the line is valid JSON, has only complete values, and says if any are missing.
+
+use std::io::{self, IsTerminal, Write};
+use std::sync::Arc;
+
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::SchemaRef;
+use serde_json::{Value, json};
+
+use super::terminal_writer::TerminalWriter;
+use crate::engine::AnswerStream;
+use crate::output::{OutputFormat, RowWriter, TableOptions, with_unique_names};
+
+/// Rows are encoded in slices of this size, so that few are encoded after the limit is reached.
+const SLICE_ROWS: usize = 64;
+
+/// The columns and the first rows of a result.
+#[derive(Debug)]
+pub(super) struct Preview {
+    schema: SchemaRef,
+    budget: Budget,
+    columns: Vec<String>,
+    rows: Vec<String>,
+}
+
+/// The bytes that are left for the elements of JSON arrays.
+#[derive(Debug)]
+struct Budget {
+    remaining_bytes: usize,
+    is_exceeded: bool,
+}
+
+impl Budget {
+    fn new(limit_bytes: usize) -> Self {
+        Budget { remaining_bytes: limit_bytes, is_exceeded: false }
+    }
+
+    /// Whether an element and its comma fit. After one that does not, none does, so there is no gap.
+    fn admit(&mut self, element: &str) -> bool {
+        self.is_exceeded |= element.len() >= self.remaining_bytes;
+        if !self.is_exceeded {
+            self.remaining_bytes -= element.len() + 1;
+        }
+        !self.is_exceeded
+    }
+}
+
+impl Preview {
+    pub(super) fn new(result: &AnswerStream, limit_bytes: usize) -> Self {
+        let (named, mut budget) = (with_unique_names(result.schema()), Budget::new(limit_bytes));
+        let types = named.fields().iter().zip(result.type_names());
+        let columns =
+            types.map(|(field, name)| json!({"name": field.name(), "type": name}).to_string());
+        let columns = columns.take_while(|column| budget.admit(column)).collect();
+        Preview { schema: Arc::clone(result.schema()), budget, columns, rows: Vec::new() }
+    }
+}
+
+impl RowWriter for &mut Preview {
+    fn write(&mut self, batch: &RecordBatch) -> io::Result<()> {
+        for start in (0..batch.num_rows()).step_by(SLICE_ROWS) {
+            if self.budget.is_exceeded {
+                break;
+            }
+            let (mut lines, options) = (Vec::new(), TableOptions::default());
+            let mut writer =
+                OutputFormat::Jsonl.writer(Box::new(&mut lines), &self.schema, &options, false)?;
+            writer.write(&batch.slice(start, SLICE_ROWS.min(batch.num_rows() - start)))?;
+            writer.finish()?;
+            let Preview { budget, rows, .. } = &mut **self;
+            let lines = String::from_utf8_lossy(&lines);
+            rows.extend(lines.lines().take_while(|row| budget.admit(row)).map(str::to_string));
+        }
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Prints a statement. `summary` is its object of `--notes json`.
+pub(super) fn print_statement(
+    preview: Option<&Preview>,
+    mut summary: Value,
+    limit_bytes: usize,
+) -> io::Result<()> {
+    if let Some(notes) = summary["notes"].as_array_mut() {
+        let (total, mut budget) = (notes.len(), Budget::new(limit_bytes));
+        notes.retain(|note| budget.admit(&note.to_string()));
+        let omitted = total - notes.len();
+        if omitted > 0 {
+            summary["notes_omitted"] = omitted.into();
+        }
+    }
+    let summary = summary.to_string();
+    match preview {
+        None => print_line(&summary),
+        // The rows are not parsed into a `Value`, which would round large numbers.
+        Some(Preview { columns, rows, budget, .. }) => print_line(&format!(
+            r#"{{"columns":[{}],"data":[{}],"truncated":{},{}"#,
+            columns.join(","),
+            rows.join(","),
+            budget.is_exceeded,
+            &summary[1..]
+        )),
+    }
+}
+
+pub(super) fn print_line(line: &str) -> io::Result<()> {
+    let mut out: Box<dyn Write> = match io::stdout().is_terminal() {
+        true => Box::new(TerminalWriter::new(io::stdout())),
+        false => Box::new(io::stdout()),
+    };
+    writeln!(out, "{line}")?;
+    out.flush()
+}
