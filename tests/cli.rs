@@ -375,6 +375,17 @@ fn data_comes_from_a_pipe_once() {
 }
 
 #[test]
+fn the_extension_compresses_in_any_case() {
+    let dir = tempfile::tempdir().expect("dir");
+    for (name, magic) in [("A.CSV.GZ", [0x1f, 0x8b]), ("b.csv.Zst", [0x28, 0xb5])] {
+        let path = dir.path().join(name).display().to_string();
+        assert_eq!(swath(&["-o", &path, "SELECT 7 AS n"]).code, 0);
+        assert_eq!(std::fs::read(&path).expect("read")[..2], magic, "{name}");
+        assert_eq!(swath(&["--format", "csv", &format!("FROM '{path}'")]).stdout, "n\n7\n");
+    }
+}
+
+#[test]
 fn an_output_file_is_whole_or_as_it_was() {
     let dir = tempfile::tempdir().expect("dir");
     for name in ["out.csv", "out.parquet", "out.jsonl", "out.arrow", "out.csv.gz", "out.tsv.zst"] {

@@ -50,6 +50,16 @@ fn each_partition_has_one_file_in_the_order_of_the_query() {
 }
 
 #[test]
+fn every_type_of_key_is_sorted_as_the_buffer_groups_it() {
+    let numbers = ["TINYINT", "UBIGINT", "DOUBLE", "DECIMAL(30, 2)"].map(|to| format!("n::{to}"));
+    let others = ["repeat('é', n)", "DATE '1969-12-25' + n::INT", "to_timestamp(n - 9)", "n - 9"];
+    for key in numbers.iter().map(String::as_str).chain(others) {
+        let query = format!("SELECT {key} AS k, s FROM ({}) t(n, s)", rows("nullif(i % 20, 0)"));
+        assert!(write(limited(), &query) == write(Engine::builder().threads(1), &query), "{key}");
+    }
+}
+
+#[test]
 fn standard_input_is_read_once() {
     let padding = "x".repeat(300);
     let lines: Vec<String> = (0..40000).map(|i| format!("{},{i}{padding}\n", i % 20)).collect();

@@ -35,7 +35,6 @@ pub(super) enum ActionRequest {
     /// The summary of a finished Ballista job: [`ActionResponse::Ended`].
     Ended(String),
     /// The activity of an executor, for one job or for all: [`ActionResponse::Activity`].
-    #[serde(rename = "Busy")]
     Activity(Option<String>),
     /// Makes the scheduler recount the free cores of idle executors, after a job has stalled.
     Recount,
@@ -46,10 +45,8 @@ pub(super) enum ActionRequest {
     /// Cancels a job of the queue: [`ActionResponse::Done`].
     Cancel(u64),
     /// Reads the result of a job of the queue, by ID and offset: [`ActionResponse::ResultChunk`].
-    #[serde(rename = "Piece")]
     ResultChunk(u64, u64),
     /// Checks that an executor sees these file versions: [`ActionResponse::Missing`].
-    #[serde(rename = "Look")]
     CheckFiles(Vec<FileVersion>),
     /// Waits until a Ballista job has finished, or for a short time: [`ActionResponse::Done`].
     AwaitEnd(String),
@@ -63,13 +60,11 @@ pub(super) enum ActionResponse {
     /// The stages of a job; empty if it is not running.
     Progress(Vec<StageProgress>),
     Ended(JobSummary),
-    #[serde(rename = "Busy")]
     Activity(Activity),
     /// The ID of the job in the queue.
     Submitted(u64),
     /// The job queue, ordered by ID.
     Jobs(Vec<JobRecord>),
-    #[serde(rename = "Piece")]
     ResultChunk(Vec<u8>),
     Done,
     /// The error for the first missing or changed file, and the number of such files.
@@ -80,7 +75,6 @@ pub(super) enum ActionResponse {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct JobSummary {
     /// The notes of its tasks, each with its count.
-    #[serde(rename = "said")]
     pub(super) notes: Vec<(Record, u64)>,
     /// Why the shuffle consistency check failed, if it did.
     pub(super) fault: Option<String>,

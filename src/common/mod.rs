@@ -5,6 +5,7 @@ pub(crate) mod command_line;
 pub(crate) mod commit_point;
 pub(crate) mod comparison_key;
 pub(crate) mod cpu;
+pub(crate) mod disk_sort;
 pub(crate) mod error;
 pub(crate) mod forward_scan;
 #[cfg(test)]
@@ -24,7 +25,6 @@ pub(crate) mod replaced;
 pub(crate) mod row_edits;
 pub(crate) mod scan_budget;
 pub(crate) mod secrets;
-pub(crate) mod spill_store;
 pub(crate) mod sql_type;
 pub(crate) mod string_store;
 pub(crate) mod string_view;

@@ -81,7 +81,7 @@ fn render_table(answer: &Answer, settings: &Settings) -> String {
     let room = height.saturating_sub(notes.len() + RESERVED_LINES).max(2);
     let rows_max = settings.table.rows_max.min(room);
     let options = TableOptions { rows_max, ..settings.table.clone() };
-    let table = Table::from_batches(answer.schema(), answer.batches(), &options);
+    let table = Table::format_batches(answer.schema(), answer.batches(), &options);
     let now = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
     let now = now.format("%H:%M:%S");
     let clear = if super::pager::is_dumb() { "\n" } else { "\x1b[H\x1b[2J" };

@@ -52,7 +52,6 @@ pub(crate) mod top_n_filter;
 pub(crate) mod unnest;
 pub(crate) mod unpivot;
 pub(crate) mod window;
-pub(crate) mod write_spill;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

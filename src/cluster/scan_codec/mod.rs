@@ -46,7 +46,6 @@ pub(super) use self::wire::{decode, encode};
 /// What an executor needs to open a file.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct FileDescriptor {
-    #[serde(rename = "seen")]
     version: FileVersion,
     format: InputFormat,
     compression: Compression,

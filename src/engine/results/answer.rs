@@ -295,7 +295,7 @@ impl fmt::Display for Answer {
             return f.write_str(&crate::output::text_lines(&self.batches));
         }
         let options = crate::output::TableOptions::default();
-        let table = crate::output::Table::from_batches(&self.schema, &self.batches, &options);
-        f.write_str(&table.to_string())
+        let table = crate::output::Table::format_batches(&self.schema, &self.batches, &options);
+        f.write_str(&table)
     }
 }

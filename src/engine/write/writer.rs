@@ -21,7 +21,7 @@ use crate::engine::planner::Planner;
 use crate::engine::runtime::allocations::spawn_blocking;
 use crate::engine::runtime::executor::Executor;
 use crate::engine::runtime::shared::{blocking, done};
-use crate::exec::write_spill::WriteSpill;
+use crate::exec::external_sort::BlockingSortFactory;
 use crate::output::commit::IfExists;
 use crate::output::partition::writer::StagedFiles;
 use crate::output::{
@@ -76,7 +76,7 @@ impl Target {
             Arc::new(ReplacedRows::new(&self.storage, self.file.thread_count, &commit_point));
         if let Some(directory) = &mut self.directory {
             directory.options.observer = Some(Arc::clone(&replaced) as _);
-            directory.options.spill = Some(Arc::new(WriteSpill(runtime.task_context())));
+            directory.options.spill = Some(Arc::new(BlockingSortFactory(runtime.task_context())));
         }
         let mut staged = StagedWrite {
             files: Unpublished::Nothing,

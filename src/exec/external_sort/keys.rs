@@ -39,6 +39,13 @@ impl SortKeys {
         SortKeys { columns, time, computed, schema }
     }
 
+    /// Columns in ascending order with NULLs first, for batches that need no [`Self::append_to`].
+    pub(super) fn ascending(columns: &[usize]) -> Self {
+        let columns = columns.iter().map(|column| (*column, SortOptions::default())).collect();
+        let schema = Arc::new(Schema::empty());
+        SortKeys { columns, time: Time::new(), computed: Vec::new(), schema }
+    }
+
     /// Appends the computed keys to an input batch.
     pub(super) fn append_to(&self, mut batch: RecordBatch) -> Result<RecordBatch> {
         let _timer = self.time.timer();

@@ -4,6 +4,7 @@
 //! DataFusion's sort (55) needs more memory in order to spill, and its top-N and its merge fail
 //! when memory is refused. Here a refused allocation only moves the sorted runs to disk.
 
+mod blocking;
 mod keys;
 mod merge;
 mod merge_exec;
@@ -35,6 +36,7 @@ use datafusion::physical_plan::{
 use futures::stream;
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 
+pub(crate) use self::blocking::BlockingSortFactory;
 use self::keys::SortKeys;
 pub(crate) use self::merge_exec::SortedMergeExec;
 use self::sorter::Sorter;

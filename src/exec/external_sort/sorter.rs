@@ -103,8 +103,26 @@ impl Sorter {
         }
     }
 
+    /// Sizes the blocks and the merges for memory that the caller has set aside.
+    pub(super) fn with_memory(self, len_bytes: usize) -> Self {
+        Sorter { granted_bytes: len_bytes.max(MERGE_BYTES_MIN), ..self }
+    }
+
     pub(super) async fn sort(mut self, input: SendableRecordBatchStream) -> Result<Batches> {
         self.consume(input).await?;
+        self.finish().await
+    }
+
+    /// Moves rows to disk at once, after those that were added before.
+    pub(super) async fn spill_batches(&mut self, batches: Vec<RecordBatch>) -> Result<()> {
+        for batch in batches {
+            self.push(&batch)?;
+            self.timer.rest().await;
+        }
+        self.spill().await
+    }
+
+    pub(super) async fn finish(mut self) -> Result<Batches> {
         if self.spilled.is_empty() {
             self.finish_run()?;
         } else {

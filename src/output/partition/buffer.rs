@@ -4,15 +4,17 @@
 
 use std::collections::HashMap;
 
-use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
-use datafusion::arrow::compute::{CastOptions, cast_with_options, interleave_record_batch};
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, RecordBatch};
+use datafusion::arrow::compute::{
+    CastOptions, cast_with_options, filter_record_batch, interleave_record_batch,
+};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::row::{RowConverter, SortField};
 use datafusion::common::hash_utils::RandomState;
 
 /// The rows that are gathered into one batch.
-pub(super) const GATHER_ROWS_MAX: usize = 8192;
+const GATHER_ROWS_MAX: usize = 8192;
 
 /// The buffered rows of one partition.
 pub(super) struct Partition {
@@ -100,6 +102,20 @@ impl Partition {
             interleave_record_batch(&used, &rows)
         })
     }
+}
+
+/// The rows of some partitions, in their original order. Each batch is freed as soon as it has been
+/// filtered, so the buffer is not held twice.
+pub(super) fn retain_partitions(
+    batches: Vec<RecordBatch>,
+    partitions: Vec<Partition>,
+) -> Result<Vec<RecordBatch>, ArrowError> {
+    let mut masks: Vec<_> = batches.iter().map(|batch| vec![false; batch.num_rows()]).collect();
+    for (batch, row) in partitions.into_iter().flat_map(|partition| partition.rows) {
+        masks[batch][row] = true;
+    }
+    let masked = batches.into_iter().zip(masks);
+    masked.map(|(batch, mask)| filter_record_batch(&batch, &BooleanArray::from(mask))).collect()
 }
 
 fn to_string(column: &ArrayRef, row: usize) -> Result<Option<String>, ArrowError> {

@@ -2,5 +2,4 @@
 
 pub(super) mod buffer;
 pub(crate) mod names;
-pub(super) mod sorter;
 pub(crate) mod writer;

@@ -15,13 +15,12 @@ use datafusion::arrow::datatypes::SchemaRef;
 use datafusion::arrow::error::ArrowError;
 use parking_lot::Mutex;
 
-use super::buffer::{Partition, PartitionBuffer, unshared_len_bytes};
+use super::buffer::{Partition, PartitionBuffer, retain_partitions, unshared_len_bytes};
 use super::names::{self, ExistingPartitions};
-use super::sorter::PartitionSorter;
 use crate::common::commit_point::CommitPoint;
+use crate::common::disk_sort::{DiskSort, DiskSortFactory};
 use crate::common::error::{Error, Result};
 use crate::common::parallel::in_parallel;
-use crate::common::spill_store::SpillStore;
 use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::Destination;
 use crate::output::commit::{Commit, DeclarationsChange, DirectoryVersion, IfExists};
@@ -80,8 +79,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub keeps_keys: bool,
     /// Whether rows arrive sorted by partition key.
     pub is_sorted: bool,
-    /// Spill storage, which bounds the number of open files if the rows are not sorted.
-    pub spill: Option<Arc<dyn SpillStore>>,
+    /// The sort on disk, which bounds the number of open files if the rows are not sorted.
+    pub spill: Option<Arc<dyn DiskSortFactory>>,
     /// The memory for buffered rows, and likewise for encoders and for row groups.
     pub memory_bytes: usize,
 }
@@ -117,7 +116,7 @@ pub(crate) struct PartitionedWriter {
     columns: Vec<usize>,
     buffer: PartitionBuffer,
     open_files_max: usize,
-    sorter: Option<PartitionSorter>,
+    sorter: Option<Box<dyn DiskSort>>,
     /// The partitions that may get more rows, by [`Partition::key`].
     open: BTreeMap<Box<[u8]>, OpenPartition>,
 }
@@ -199,13 +198,8 @@ impl PartitionedWriter {
         };
         let key_types = keys.iter().map(|key| schema.field(*key).data_type().clone());
         let buffer = PartitionBuffer::new(key_types).map_err(data_error)?;
-        let sorter = options.spill.clone().map(|store| {
-            PartitionSorter::new(
-                store,
-                options.commit_point.clone(),
-                keys.clone(),
-                options.buffer_len_bytes(),
-            )
+        let sorter = options.spill.as_ref().map(|factory| {
+            factory.create(&keys, options.buffer_len_bytes(), options.commit_point.clone())
         });
         let files = Files {
             destination,
@@ -275,18 +269,33 @@ impl PartitionedWriter {
     fn flush(&mut self, is_last: bool) -> Result<()> {
         let (mut partitions, batches) = self.buffer.take();
         let is_sorted = self.files.options.is_sorted;
-        let is_new = |partition: &&Partition| !self.open.contains_key(&partition.key);
-        let count = self.open.len() + partitions.iter().filter(is_new).count();
+        let is_new = |partition: &Partition| !self.open.contains_key(&partition.key);
+        let count = self.open.len() + partitions.iter().filter(|it| is_new(it)).count();
         let has_too_many = !is_last && !is_sorted && count > self.open_files_max;
-        if let Some(sorter) = &mut self.sorter
-            && (has_too_many || sorter.is_active())
-        {
-            let spilled = partitions.extract_if(.., |it| !self.open.contains_key(&it.key));
-            let rows: Vec<_> = spilled.flat_map(|partition| partition.rows).collect();
-            sorter.add_run(&batches, &rows)?;
+        // Once rows are on disk, any partition without an open file may have earlier rows there.
+        let spills = self.sorter.as_ref().is_some_and(|sorter| has_too_many || sorter.is_active());
+        let spilled: Vec<_> = partitions.extract_if(.., |it| spills && is_new(it)).collect();
+        self.write_partitions(&partitions, &batches, count, is_last)?;
+        match &mut self.sorter {
+            Some(sorter) if !spilled.is_empty() => {
+                sorter.add_run(retain_partitions(batches, spilled).map_err(data_error)?)
+            }
+            _ => Ok(()),
         }
-        let project = |batch: RecordBatch| batch.project(&self.columns).map_err(data_error);
-        let batches = batches.into_iter().map(project).collect::<Result<Vec<_>>>()?;
+    }
+
+    /// Appends rows to the files of their partitions, of which `count` share the threads and the
+    /// memory.
+    fn write_partitions(
+        &mut self,
+        partitions: &[Partition],
+        batches: &[RecordBatch],
+        count: usize,
+        is_last: bool,
+    ) -> Result<()> {
+        let is_sorted = self.files.options.is_sorted;
+        let project = |batch: &RecordBatch| batch.project(&self.columns).map_err(data_error);
+        let batches = batches.iter().map(project).collect::<Result<Vec<_>>>()?;
         let last_key = partitions.last().map(|partition| &partition.key);
         let stays_open = |key| !is_last && (!is_sorted || Some(key) == last_key);
         for group in partitions.chunks(self.open_files_max) {
@@ -356,7 +365,7 @@ impl PartitionedWriter {
         self.flush(true)?;
         if let Some(sorter) = self.sorter.take() {
             self.files.options.is_sorted = true;
-            sorter.finish(|batch| self.buffer_rows(batch))?;
+            sorter.finish(&mut |batch| self.buffer_rows(batch))?;
             self.flush(true)?;
         }
         Ok(StagedFiles {
@@ -476,6 +485,6 @@ pub(in crate::output) fn try_map_parallel<T: Send, R: Send>(
     results.into_iter().map(|result| result.flatten().unwrap_or_else(failed)).collect()
 }
 
-pub(super) fn data_error(error: ArrowError) -> Error {
+fn data_error(error: ArrowError) -> Error {
     Error::data(error.to_string())
 }

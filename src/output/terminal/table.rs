@@ -144,18 +144,17 @@ impl Table {
         Table { columns, head: Vec::new(), tail: VecDeque::new(), row_count: 0, options }
     }
 
-    /// A table of batches that share a schema.
-    pub(crate) fn from_batches(
+    /// Formats batches that share a schema. An error replaces the table, so that no row is missing.
+    pub(crate) fn format_batches(
         schema: &SchemaRef,
         batches: &[RecordBatch],
         options: &TableOptions,
-    ) -> Self {
+    ) -> String {
         let mut table = Table::new(schema, options.clone());
-        for batch in batches {
-            // Ignore formatting errors, so that the rows before them are still shown.
-            let _ = table.add(batch);
+        match batches.iter().try_for_each(|batch| table.add(batch)) {
+            Ok(()) => table.to_string(),
+            Err(error) => format!("cannot display the result: {}", printable(&error.to_string())),
         }
-        table
     }
 
     fn add(&mut self, batch: &RecordBatch) -> io::Result<()> {
@@ -611,7 +610,7 @@ mod tests {
             Arc::new(StringArray::from(vec!["data/sales/a.csv", "data/sales/b.csv"]));
         let batch = RecordBatch::try_from_iter([("path", paths)]).expect("a batch");
         let options = TableOptions { width: Some(14), ..TableOptions::default() };
-        let shown = Table::from_batches(&batch.schema(), &[batch], &options).to_string();
+        let shown = Table::format_batches(&batch.schema(), &[batch], &options);
         assert!(shown.contains("…les/a.csv") && shown.contains("…les/b.csv"), "{shown}");
     }
 }

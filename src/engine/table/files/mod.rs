@@ -37,7 +37,7 @@ use crate::engine::planner::open::OpenTable;
 use crate::engine::runtime::batches::relabel;
 use crate::engine::runtime::shared::blocking;
 use crate::engine::write::{Target, rewrite_options};
-use crate::exec::write_spill::WriteSpill;
+use crate::exec::external_sort::BlockingSortFactory;
 use crate::output::commit::IfExists;
 use crate::output::{FileOptions, PartitionedWriteOptions};
 use crate::sql::ast::{ObjectName, build};
@@ -257,7 +257,7 @@ fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions
         commit_point: planner.executor.cancellation.commit_point.clone(),
         transaction: planner.executor.storage.pending_writes(),
         if_exists: IfExists::Append,
-        spill: Some(Arc::new(WriteSpill(runtime.task_context()))),
+        spill: Some(Arc::new(BlockingSortFactory(runtime.task_context()))),
         memory_bytes,
         ..PartitionedWriteOptions::default()
     };
