@@ -551,6 +551,28 @@ fn scans_have_a_limit() {
     assert_eq!(swath(&["--max-scan-bytes", "1kB", &pruned]).code, 0);
     assert_eq!(swath(&["--max-scan-bytes", "1kB", &format!("EXPLAIN {sql}")]).code, 0);
     assert_eq!(swath(&["--max-scan-bytes", "lots", sql]).code, 2);
+    for (value, has_note) in [("2kB", true), ("off", true), ("1kB", false), ("500", false)] {
+        let set = format!("SET swath.max_scan_bytes = '{value}'");
+        let run = swath(&["--max-scan-bytes", "1kB", "--fatal-notes", &set]);
+        assert_eq!((run.code, run.stderr.contains("cannot raise")), (0, has_note), "{value}");
+    }
+}
+
+#[test]
+fn a_backslash_terminator_needs_no_dot_command() {
+    assert_eq!(swath(&["-c", "SELECT 1 AS a \\G"]).stdout.trim(), "a = 1");
+    let quoted = swath(&["--format", "csv", "--single-transaction", "SELECT 'x\\G\n' AS a"]);
+    assert_eq!(quoted.stdout, "a\n\"x\\G\n\"\n");
+}
+
+#[test]
+fn help_lists_the_subcommands_before_the_flags() {
+    for flag in ["-h", "--help"] {
+        let help = swath(&[flag]).stdout;
+        let at = |text| help.find(text).unwrap_or_else(|| panic!("no {text} in {help}"));
+        assert!(at("Usage:") < at("convert PATH") && at("convert PATH") < at("--format"));
+    }
+    assert!(swath(&["man"]).stdout.contains("convert PATH"));
 }
 
 /// Rows that are sent to stdout by name go there, behind what a file has that it is redirected to.

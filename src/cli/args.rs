@@ -360,7 +360,7 @@ impl Args {
         match (&self.format, &self.output) {
             (Some(name), _) => parse_format(name).map(Some),
             // An image gets a chart instead of rows.
-            (None, Some(path)) if ImageFormat::of_path(path).is_some() => Ok(None),
+            (None, Some(path)) if ImageFormat::from_path(path).is_some() => Ok(None),
             (None, Some(path)) => OutputFormat::from_path(path).map(Some),
             (None, None) => Ok(None),
         }

@@ -342,7 +342,7 @@ impl StatementRunner<'_> {
 
     fn to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
         if self.format.is_none()
-            && let Some(image_format) = chart::ImageFormat::of_path(path)
+            && let Some(image_format) = chart::ImageFormat::from_path(path)
         {
             return Ok(self.draw(answer, image_format, path)?);
         }

@@ -151,11 +151,15 @@ fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
     }
 }
 
-/// Whether a script contains dot-commands between its statements.
+/// Whether a script contains dot-commands between its statements, or a terminator such as `\G`.
 pub(crate) fn has_commands(text: &str) -> bool {
     // The first check saves tokenizing most scripts.
-    text.lines().any(|line| command::is_command(line.trim()))
-        && script::items(text).iter().any(|(_, item)| command::is_command(item))
+    let needs_shell =
+        |item: &str| command::is_command(item) || lexer::split_terminator(item).is_some();
+    text.lines()
+        .map(str::trim)
+        .any(|line| command::is_command(line) || lexer::ends_with_terminator(line))
+        && script::items(text).iter().any(|(_, item)| needs_shell(item))
 }
 
 /// Runs scripts of statements and dot-commands non-interactively. Shows the first error and stops.
@@ -382,7 +386,7 @@ impl<'a> Shell<'a> {
             // The terminal may have been resized.
             let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
             let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
-            let upright =
+            let vertical_lines_max =
                 self.settings.table.vertical_lines_max.min(height.saturating_sub(RESERVED_LINES));
             let destination = match output {
                 Output::Terminal => self.screen().map_or(Destination::Stdout, Destination::Screen),
@@ -402,11 +406,7 @@ impl<'a> Shell<'a> {
                     }
                     _ => self.settings.format,
                 },
-                table: TableOptions {
-                    width,
-                    vertical_lines_max: upright,
-                    ..self.settings.table.clone()
-                },
+                table: TableOptions { width, vertical_lines_max, ..self.settings.table.clone() },
                 stage_page: None,
                 last_result: Some(&self.last_result),
             };

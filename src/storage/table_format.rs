@@ -66,7 +66,7 @@ impl TableFormat {
     }
 
     /// The format of the table whose root is a local directory.
-    pub(crate) fn of_root(directory: &Path, sandbox: &Sandbox) -> Option<Self> {
+    pub(crate) fn from_root(directory: &Path, sandbox: &Sandbox) -> Option<Self> {
         Self::ALL.into_iter().find(|format| format.is_root(directory, sandbox))
     }
 
@@ -94,7 +94,7 @@ impl TableFormat {
     }
 
     /// The format of the table whose log contains a file, and the start of the path up to the log.
-    pub(crate) fn of_log_file(path: &str) -> Option<(&str, Self)> {
+    pub(crate) fn from_log_file(path: &str) -> Option<(&str, Self)> {
         let mut rest = path;
         while let Some((directory, below)) = rest.split_once('/') {
             let is_log = |format: &Self| {
@@ -275,7 +275,7 @@ impl LocalSearch {
             let resolved = resolve(written);
             let is_new = |up: &&Path| self.resolved.insert(up.to_path_buf());
             for directory in resolved.ancestors().take_while(is_new) {
-                if let Some(format) = TableFormat::of_root(directory, sandbox) {
+                if let Some(format) = TableFormat::from_root(directory, sandbox) {
                     return Some(Table::local(format, directory));
                 }
             }

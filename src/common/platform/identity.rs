@@ -17,11 +17,11 @@ pub(crate) struct Inode {
 
 #[cfg(unix)]
 impl Inode {
-    pub(crate) fn of_path(_path: &Path, metadata: &Metadata) -> Self {
+    pub(crate) fn from_path(_path: &Path, metadata: &Metadata) -> Self {
         Inode::from_metadata(metadata)
     }
 
-    pub(crate) fn of_file(_file: &File, metadata: &Metadata) -> Self {
+    pub(crate) fn from_file(_file: &File, metadata: &Metadata) -> Self {
         Inode::from_metadata(metadata)
     }
 
@@ -34,15 +34,15 @@ impl Inode {
 
 #[cfg(windows)]
 impl Inode {
-    pub(crate) fn of_path(path: &Path, metadata: &Metadata) -> Self {
+    pub(crate) fn from_path(path: &Path, metadata: &Metadata) -> Self {
         use std::os::windows::fs::OpenOptionsExt;
         use windows_sys::Win32::Storage::FileSystem::FILE_READ_ATTRIBUTES;
         let file = super::files::open_any(path, File::options().access_mode(FILE_READ_ATTRIBUTES));
-        file.map(|file| Inode::of_file(&file, metadata)).unwrap_or_default()
+        file.map(|file| Inode::from_file(&file, metadata)).unwrap_or_default()
     }
 
     #[expect(unsafe_code, reason = "system calls")]
-    pub(crate) fn of_file(file: &File, _metadata: &Metadata) -> Self {
+    pub(crate) fn from_file(file: &File, _metadata: &Metadata) -> Self {
         use std::os::windows::io::AsRawHandle;
         use windows_sys::Win32::Storage::FileSystem as win;
         /// Windows counts units of 100 ns since 1601.
@@ -89,6 +89,6 @@ impl DirectoryId {
         let metadata = path.metadata()?;
         // Unix soon reuses the number of a deleted directory. That of NTFS includes a counter.
         let created = metadata.created().ok().filter(|_| cfg!(unix));
-        Ok(DirectoryId(Inode::of_path(path, &metadata).id, created))
+        Ok(DirectoryId(Inode::from_path(path, &metadata).id, created))
     }
 }

@@ -55,7 +55,7 @@ pub(crate) enum ImageFormat {
 
 impl ImageFormat {
     /// The format for a file's extension.
-    pub(crate) fn of_path(path: &Path) -> Option<Self> {
+    pub(crate) fn from_path(path: &Path) -> Option<Self> {
         match path.extension()?.to_str()?.to_lowercase().as_str() {
             "svg" => Some(ImageFormat::Svg),
             "png" => Some(ImageFormat::Png),

@@ -56,7 +56,7 @@ pub(crate) fn list_loadable(
             return Err(not_loadable(LOGGED_TABLE));
         }
         let is_table =
-            |path: String| TableFormat::of_root(Path::new(&path), &storage.sandbox).is_some();
+            |path: String| TableFormat::from_root(Path::new(&path), &storage.sandbox).is_some();
         let mut listing = match list(location, storage) {
             // The data files of a table that the transaction has created are not in place yet.
             Err(_)

@@ -34,7 +34,7 @@ pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &
         report_streaming_log(&root(), listing);
     }
     if (names.is_none() || TableFormat::ALL.iter().any(|format| has(format.log_directory())))
-        && let Some(format) = TableFormat::of_root(at, &listing.sandbox)
+        && let Some(format) = TableFormat::from_root(at, &listing.sandbox)
     {
         listing.tables.insert((root(), format));
     }
@@ -43,7 +43,7 @@ pub(super) fn detect_in_directory(at: &Path, names: Option<&[Entry]>, listing: &
 /// Records the table whose log contains an object or a member. `name` ends with `path`.
 pub(super) fn detect_in_path(name: &str, path: &str, listing: &mut Listing) {
     let Some(base) = name.strip_suffix(path) else { return };
-    if let Some((root, format)) = TableFormat::of_log_file(path) {
+    if let Some((root, format)) = TableFormat::from_log_file(path) {
         listing.tables.insert((format!("{base}{root}"), format));
     } else if let Some((root, _)) = path.split_once(STREAMING_LOG) {
         report_streaming_log(&format!("{base}{root}"), listing);

@@ -93,7 +93,7 @@ impl DatasetTable {
         split_len: u64,
     ) -> Result<Vec<PartitionedFile>> {
         let layout = file.layout.clone()?;
-        let learner = self.zone_map_builder(file, extent, projection);
+        let zone_map_builder = self.zone_map_builder(file, extent, projection);
         // A split of an object stays in memory between the two passes over it; see `Splits`.
         let is_long = file.source.identity.len >= split_len.saturating_add(split_len / 2);
         let split_len = match file.source.as_object() {
@@ -104,11 +104,11 @@ impl DatasetTable {
             (_, ScanExtent::Nothing) => return Ok(Vec::new()),
             (Some(csv), ScanExtent::Ranges { zone_map, survivors }) => {
                 let len = file.source.identity.len;
-                let pieces = merge_surviving_ranges(zone_map, survivors, split_len, len);
+                let parts = merge_surviving_ranges(zone_map, survivors, split_len, len);
                 Some(Splits::from_record_ranges(
                     Arc::clone(&file.source),
                     csv.dialect.clone(),
-                    pieces,
+                    parts,
                 ))
             }
             (Some(csv), _) if self.is_split(file, &layout) => {
@@ -128,7 +128,7 @@ impl DatasetTable {
             _ => None,
         };
         let plan = FilePlan {
-            zone_map_builder: learner,
+            zone_map_builder,
             skipped_ranges: extent.skipped(),
             statistics: extent.whole().map(|whole| self.whole_file_statistics(file, whole)),
             ..self.plan_of(file)?
@@ -136,11 +136,11 @@ impl DatasetTable {
         let Some(splits) = splits.map(Arc::new) else {
             return Ok(vec![self.plan_file(file, plan)]);
         };
-        let pieces = (0..splits.split_count()).map(|idx| {
-            let piece = Some(Split { splits: Arc::clone(&splits), idx });
-            self.plan_file(file, FilePlan { split: piece, ..plan.clone() })
+        let parts = (0..splits.split_count()).map(|idx| {
+            let part = Some(Split { splits: Arc::clone(&splits), idx });
+            self.plan_file(file, FilePlan { split: part, ..plan.clone() })
         });
-        Ok(pieces.collect())
+        Ok(parts.collect())
     }
 
     /// Whether several tasks may read parts of a file.
@@ -252,7 +252,7 @@ fn merge_surviving_ranges(
     file_len: u64,
 ) -> Vec<(u64, u64)> {
     let len_max = split_len.div_ceil(RANGE_LEN_BYTES);
-    let mut pieces: Vec<(u64, u64)> = Vec::new();
+    let mut parts: Vec<(u64, u64)> = Vec::new();
     let mut len = 0;
     for (idx, range) in zone_map.ranges.iter().enumerate() {
         if !survivors[idx] {
@@ -260,16 +260,16 @@ fn merge_surviving_ranges(
             continue;
         }
         let end = ((idx as u64 + 1) * RANGE_LEN_BYTES).min(file_len);
-        match pieces.last_mut() {
-            Some(piece) if len > 0 && len < len_max => piece.1 = end,
+        match parts.last_mut() {
+            Some(part) if len > 0 && len < len_max => part.1 = end,
             _ => {
-                pieces.push((range.start, end));
+                parts.push((range.start, end));
                 len = 0;
             }
         }
         len += 1;
     }
-    pieces
+    parts
 }
 
 /// The name that EXPLAIN shows for a scan of these files.

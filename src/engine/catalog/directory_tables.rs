@@ -47,7 +47,7 @@ impl SessionCatalog {
         Some(View { query, is_materialized: false, source: None, unexpanded: None })
     }
 
-    /// Rejects to drop an entry of the directory.
+    /// Rejects dropping an entry of the directory.
     pub(in crate::engine) fn check_directory_table(&self, names: &[ObjectName]) -> Result<()> {
         let mut entries = names.iter().filter_map(|name| self.directory_entry(&view_key(name)));
         let Some(path) = entries.next() else { return Ok(()) };

@@ -5,7 +5,9 @@ use datafusion::logical_expr::{LogicalPlan, Statement as LogicalStatement};
 
 use super::set::TIME_ZONE;
 use crate::common::error::{Error, ErrorCode, Result};
+use crate::common::notes::NoteKind;
 use crate::common::sql_type::sql_type_name;
+use crate::common::units::{format_bytes, parse_bytes};
 use crate::common::zone::canonical_name;
 use crate::engine::catalog::schema::SessionSchema;
 use crate::engine::catalog::session_catalog::SessionCatalog;
@@ -74,6 +76,11 @@ async fn execute_command(
         {
             set.value = canonical_name(&set.value).to_string();
         }
+        if let LogicalPlan::Statement(LogicalStatement::SetVariable(set)) = &command
+            && name == "swath.max_scan_bytes"
+        {
+            note_scan_limit(executor, &set.value);
+        }
         if matches!(command, LogicalPlan::Statement(LogicalStatement::ResetVariable(_)))
             && let Some(set) = settings::reset(&name, executor.runtime.engine())
         {
@@ -86,6 +93,19 @@ async fn execute_command(
     let plan = with_partitions(state, 1).create_physical_plan(&logical).await?;
     let kind = if plan.schema().fields().is_empty() { AnswerKind::Done } else { AnswerKind::Rows };
     Ok(Planned { kind, ..Planned::from_plan(plan, None) })
+}
+
+/// Reports a scan limit above that of the engine, which a session can only lower.
+fn note_scan_limit(executor: &Executor, value: &str) {
+    let Some(limit) = executor.runtime.engine().options.max_scan_bytes else { return };
+    let is_off = ["off", "none"].iter().any(|word| value.eq_ignore_ascii_case(word));
+    if is_off || parse_bytes(value).is_ok_and(|len| len as u64 > limit) {
+        let message = format!(
+            "swath.max_scan_bytes is {}, because SET cannot raise the limit of --max-scan-bytes",
+            format_bytes(limit)
+        );
+        executor.notes.add(NoteKind::NoEffect, message);
+    }
 }
 
 /// Returns the lower-case name of the setting that a plan changes. Resource limits are set by

@@ -101,7 +101,7 @@ impl Target {
     }
 }
 
-/// Rejects to create a table among other files, which it would hide, or in another table.
+/// Rejects creating a table among other files, which it would hide, or in another table.
 fn check_new_table(path: &Path, storage: &StorageContext) -> Result<()> {
     let location = path.to_string_lossy();
     let is_empty = match object_store::is_url(&location) {

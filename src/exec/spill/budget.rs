@@ -11,7 +11,7 @@ const GRANTED_BYTES: usize = 1 << 20;
 /// A reservation exceeds the requested size by that size divided by this.
 const SLACK_SHARE: usize = 16;
 
-/// An extension of the session configuration: `swath.low_memory` is on, so operators spill their
+/// An extension of the session configuration: `swath.frugal` is on, so operators spill their
 /// input without waiting for memory to run out.
 #[derive(Debug)]
 pub(crate) struct LowMemoryMode;

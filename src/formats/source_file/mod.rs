@@ -70,7 +70,7 @@ impl SourceFile {
         path: PathBuf,
         metadata: &Metadata,
     ) -> Self {
-        let inode = Inode::of_path(&path, metadata);
+        let inode = Inode::from_path(&path, metadata);
         SourceFile {
             name: name.into(),
             identity: Identity::new(metadata, inode),

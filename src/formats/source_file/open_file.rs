@@ -148,7 +148,7 @@ impl OpenFile {
         let metadata = file
             .metadata()
             .map_err(|error| Error::io("read file metadata", &self.source.name, &error))?;
-        let now = Identity::new(&metadata, Inode::of_file(file, &metadata));
+        let now = Identity::new(&metadata, Inode::from_file(file, &metadata));
         if now == self.source.identity {
             return Ok(());
         }

@@ -31,7 +31,7 @@ pub struct Identity {
 impl Identity {
     /// The identity of the file at a path, whose metadata has been read.
     pub fn from_path(path: &Path, metadata: &Metadata) -> Self {
-        Identity::new(metadata, Inode::of_path(path, metadata))
+        Identity::new(metadata, Inode::from_path(path, metadata))
     }
 
     pub(super) fn new(metadata: &Metadata, inode: Inode) -> Self {

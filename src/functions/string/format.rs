@@ -1,5 +1,5 @@
-//! String formatting: `format('{} from_array {:.2f}', a, b)` and
-//! `printf('%s from_array %.2f', a, b)`.
+//! String formatting: `format('{} of {:.2f}', a, b)` and
+//! `printf('%s of %.2f', a, b)`.
 //!
 //! Placeholders follow `format` in Python and fmtlib, and `printf` in C. A comma adds thousands
 //! separators.

@@ -97,8 +97,8 @@ impl Journal {
             commit_point.check_lock_wait(started).map_err(io::Error::other)?;
             std::thread::sleep(POLL_INTERVAL);
         }
-        let locked = Inode::of_file(&lock, &lock.metadata()?);
-        if locked.id != Inode::of_path(&lock_path, &fs::metadata(&lock_path)?).id {
+        let locked = Inode::from_file(&lock, &lock.metadata()?);
+        if locked.id != Inode::from_path(&lock_path, &fs::metadata(&lock_path)?).id {
             let message = "another writer replaced the directory";
             return Err(io::Error::new(io::ErrorKind::NotFound, message));
         }

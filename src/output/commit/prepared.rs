@@ -112,7 +112,8 @@ impl Commit {
                 .schema
                 .allows_append(&DirectorySchema::read(&self.target, &self.disk.0)?, &changes.added),
         };
-        let is_conflict = is_conflict || TableFormat::of_root(&self.target, &self.disk.0).is_some();
+        let is_conflict =
+            is_conflict || TableFormat::from_root(&self.target, &self.disk.0).is_some();
         if is_conflict { Err(conflict("another writer has changed it")) } else { Ok(()) }
     }
 

@@ -114,7 +114,7 @@ impl StoreDirectory {
             IfExists::Overwrite | IfExists::ReplacePartitions => {}
         }
         let Some((root, format)) =
-            self.names.iter().find_map(|name| TableFormat::of_log_file(name))
+            self.names.iter().find_map(|name| TableFormat::from_log_file(name))
         else {
             return Ok(());
         };

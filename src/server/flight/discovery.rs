@@ -92,7 +92,7 @@ fn handle_get_schema(
     request: Request<FlightDescriptor>,
 ) -> BoxFuture<'static, Reply<SchemaResult>> {
     Box::pin(async move {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         let command = Any::decode(request.into_inner().cmd).map_err(malformed)?;
         Ok(Response::new(SchemaResult { schema: describe_command(&call, command).await? }))
     })

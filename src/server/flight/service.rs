@@ -48,7 +48,7 @@ impl FlightSqlService for Service {
         &self,
         request: Request<Streaming<HandshakeRequest>>,
     ) -> Reply<Pin<Box<dyn Stream<Item = Result<HandshakeResponse, Status>> + Send>>> {
-        let token = Call::of(&request)?.token.clone();
+        let token = Call::from_request(&request)?.token.clone();
         let header =
             format!("Bearer {token}").parse().map_err(|_| Status::internal("invalid token"))?;
         let answer = HandshakeResponse { protocol_version: 0, payload: token.into() };
@@ -62,7 +62,7 @@ impl FlightSqlService for Service {
         command: sql::CommandStatementQuery,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         let result = call.start(&call.parse(&command.query).await?, Params::new()).await?;
         announce(result, request)
     }
@@ -72,7 +72,7 @@ impl FlightSqlService for Service {
         command: sql::CommandPreparedStatementQuery,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         let prepared = call.prepared(&command.prepared_statement_handle)?;
         announce(call.start(&prepared, prepared.params.clone()).await?, request)
     }
@@ -82,7 +82,7 @@ impl FlightSqlService for Service {
         ticket: TicketStatementQuery,
         request: Request<Ticket>,
     ) -> Reply<<Self as FlightService>::DoGetStream> {
-        let (call, ticket) = (Call::of(&request)?, ticket.statement_handle);
+        let (call, ticket) = (Call::from_request(&request)?, ticket.statement_handle);
         let result = call.redeem(&ticket)?;
         let (sender, receiver) = mpsc::channel(MESSAGES_WAITING_MAX);
         // A task of its own encodes the next batch while the previous one is sent.
@@ -106,7 +106,7 @@ impl FlightSqlService for Service {
         command: sql::CommandStatementUpdate,
         request: Upload,
     ) -> Result<i64, Status> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         let result = call.start(&call.parse(&command.query).await?, Params::new()).await?;
         Ok(result.into_count().await?.cast_signed())
     }
@@ -116,7 +116,7 @@ impl FlightSqlService for Service {
         command: sql::ActionCreatePreparedStatementRequest,
         request: Request<Action>,
     ) -> Result<sql::ActionCreatePreparedStatementResult, Status> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         let (handle, prepared) = (new_handle(), call.parse(&command.query).await?);
         let (dataset_schema, parameter_schema) = describe(&call, &prepared).await?;
         call.keep(handle.clone(), prepared)?;
@@ -132,7 +132,7 @@ impl FlightSqlService for Service {
         command: sql::ActionClosePreparedStatementRequest,
         request: Request<Action>,
     ) -> Result<(), Status> {
-        Call::of(&request).map(|call| call.forget(&command.prepared_statement_handle))
+        Call::from_request(&request).map(|call| call.forget(&command.prepared_statement_handle))
     }
 
     async fn do_put_prepared_statement_query(
@@ -140,7 +140,7 @@ impl FlightSqlService for Service {
         command: sql::CommandPreparedStatementQuery,
         request: Upload,
     ) -> Result<sql::DoPutPreparedStatementResult, Status> {
-        let (call, handle) = (Call::of(&request)?, command.prepared_statement_handle);
+        let (call, handle) = (Call::from_request(&request)?, command.prepared_statement_handle);
         let mut prepared = call.prepared(&handle)?;
         let mut batches =
             pin!(parameters::batches(request.into_inner(), call.client.server.limits.idle_timeout));
@@ -166,7 +166,7 @@ impl FlightSqlService for Service {
         command: sql::CommandPreparedStatementUpdate,
         request: Upload,
     ) -> Result<i64, Status> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         let prepared = call.prepared(&command.prepared_statement_handle)?;
         let run = async |params| call.start(&prepared, params).await?.into_count().await;
         if prepared.parameter_keys.is_empty() {
@@ -201,7 +201,10 @@ impl FlightSqlService for Service {
         command: sql::ActionCancelQueryRequest,
         request: Request<Action>,
     ) -> Result<sql::ActionCancelQueryResult, Status> {
-        cancel(&Call::of(&request)?, &FlightInfo::decode(command.info).map_err(malformed)?)?;
+        cancel(
+            &Call::from_request(&request)?,
+            &FlightInfo::decode(command.info).map_err(malformed)?,
+        )?;
         Ok(sql::ActionCancelQueryResult { result: SUCCEEDED })
     }
 
@@ -209,7 +212,7 @@ impl FlightSqlService for Service {
         &self,
         request: Request<Action>,
     ) -> Reply<<Self as FlightService>::DoActionStream> {
-        let (call, action) = (Call::of(&request)?, request.into_inner());
+        let (call, action) = (Call::from_request(&request)?, request.into_inner());
         let body = match action.r#type.as_str() {
             "CancelFlightInfo" => {
                 let command = CancelFlightInfoRequest::decode(action.body).map_err(malformed)?;
@@ -243,7 +246,7 @@ impl FlightSqlService for Service {
         command: sql::CommandGetDbSchemas,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         list(listings::schemas(command, &call).await?, request)
     }
 
@@ -252,7 +255,7 @@ impl FlightSqlService for Service {
         command: sql::CommandGetTables,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         list(listings::tables(command, &call).await?, request)
     }
 
@@ -269,7 +272,7 @@ impl FlightSqlService for Service {
         command: sql::CommandGetSqlInfo,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         list(listings::capabilities(command, &call)?, request)
     }
 
@@ -278,7 +281,7 @@ impl FlightSqlService for Service {
         command: sql::CommandGetPrimaryKeys,
         request: InfoRequest,
     ) -> Reply<FlightInfo> {
-        let call = Call::of(&request)?;
+        let call = Call::from_request(&request)?;
         list(listings::primary_keys(command, &call).await?, request)
     }
 
@@ -320,8 +323,9 @@ impl FlightSqlService for Service {
 /// Stores a result, and sends the client its schema and its ticket.
 fn announce(result: OpenResult, request: InfoRequest) -> Reply<FlightInfo> {
     let info = FlightInfo::new().try_with_schema(&result.schema).map_err(ClientError::from)?;
-    let ticket =
-        TicketStatementQuery { statement_handle: Call::of(&request)?.issue_ticket(result) };
+    let ticket = TicketStatementQuery {
+        statement_handle: Call::from_request(&request)?.issue_ticket(result),
+    };
     let endpoint = FlightEndpoint::new().with_ticket(Ticket::new(ticket.as_any().encode_to_vec()));
     Ok(Response::new(
         info.with_endpoint(endpoint).with_descriptor(request.into_inner()).with_ordered(true),

@@ -163,7 +163,7 @@ impl Call {
         Call(Arc::new(CallGuard(session)))
     }
 
-    pub(super) fn of<T>(request: &Request<T>) -> Result<Call, Status> {
+    pub(super) fn from_request<T>(request: &Request<T>) -> Result<Call, Status> {
         request.extensions().get().cloned().ok_or_else(|| Status::unauthenticated("no session"))
     }
 }

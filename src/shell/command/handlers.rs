@@ -186,7 +186,7 @@ impl Shell<'_> {
             );
             return CONTINUE;
         };
-        let image_format = ImageFormat::of_path(&file).ok_or_else(|| {
+        let image_format = ImageFormat::from_path(&file).ok_or_else(|| {
             Error::usage(format!("cannot determine the image format of {}", file.display()))
                 .hint("use .svg, .png or .html")
         })?;

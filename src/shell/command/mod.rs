@@ -347,13 +347,13 @@ impl Shell<'_> {
 
 /// Whether the extension of a file determines its format. `.txt` accepts any text format.
 pub(super) fn implies_format(path: &Path) -> bool {
-    ImageFormat::of_path(path).is_some()
+    ImageFormat::from_path(path).is_some()
         || OutputFormat::from_path(path).is_ok_and(|format| format != OutputFormat::Table)
 }
 
 /// Whether the format of a file allows only one result, so that nothing can be appended.
 pub(super) fn holds_one_result(path: &Path) -> bool {
-    ImageFormat::of_path(path).is_some()
+    ImageFormat::from_path(path).is_some()
         || OutputFormat::from_path(path).is_ok_and(OutputFormat::is_single_result)
 }
 

@@ -191,7 +191,7 @@ enum Precedence {
 }
 
 impl Precedence {
-    fn of_operator(op: &BinaryOperator) -> Self {
+    fn from_operator(op: &BinaryOperator) -> Self {
         use BinaryOperator as Op;
         match op {
             Op::Or => Self::Or,
@@ -204,9 +204,9 @@ impl Precedence {
         }
     }
 
-    fn of_expr(expr: &Expr) -> Self {
+    fn from_expr(expr: &Expr) -> Self {
         match expr {
-            Expr::BinaryOp { op, .. } => Self::of_operator(op),
+            Expr::BinaryOp { op, .. } => Self::from_operator(op),
             Expr::UnaryOp { op: UnaryOperator::Not, .. } | Expr::Exists { negated: true, .. } => {
                 Self::Not
             }
@@ -237,12 +237,12 @@ impl Precedence {
 
 /// An operand, in parentheses unless its precedence satisfies `binds`.
 fn operand(expr: Expr, binds: impl FnOnce(Precedence) -> bool) -> Box<Expr> {
-    Box::new(if binds(Precedence::of_expr(&expr)) { expr } else { nested(expr) })
+    Box::new(if binds(Precedence::from_expr(&expr)) { expr } else { nested(expr) })
 }
 
 /// `left op right`
 pub(crate) fn binary(left: Expr, op: BinaryOperator, right: Expr) -> Expr {
-    let precedence = Precedence::of_operator(&op);
+    let precedence = Precedence::from_operator(&op);
     let binds = |other, is_left| match precedence {
         Precedence::Unknown => other == Precedence::Atom,
         // Operators associate to the left.

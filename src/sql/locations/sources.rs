@@ -122,7 +122,7 @@ pub(crate) enum Purpose {
 
 impl Purpose {
     /// The purpose of a function that is about files and not their rows.
-    fn of_function(name: &str) -> Option<Self> {
+    fn from_function(name: &str) -> Option<Self> {
         match name {
             "sniff" => Some(Purpose::Sniff),
             "sniff_csv" => Some(Purpose::SniffCsv),
@@ -140,7 +140,7 @@ impl Purpose {
 
 /// Whether the first argument of the table function with this lower-case name is a location.
 pub(crate) fn takes_locations(function: &str) -> bool {
-    Purpose::of_function(function).is_some_and(|purpose| purpose != Purpose::Answer)
+    Purpose::from_function(function).is_some_and(|purpose| purpose != Purpose::Answer)
         || ReadOptions::for_function(function).is_some()
 }
 
@@ -278,7 +278,7 @@ impl Binder<'_> {
         let (locations, options) = match args {
             Some(args) => {
                 let function = name.to_string().to_lowercase();
-                let options = if let Some(found) = Purpose::of_function(&function) {
+                let options = if let Some(found) = Purpose::from_function(&function) {
                     purpose = found;
                     match found {
                         Purpose::Listed(_) => ReadOptions::default(),

@@ -188,7 +188,7 @@ fn lower_clause(
     Ok(clause)
 }
 
-/// Rejects to assign a column of the source to another than the one of its name.
+/// Rejects assigning a source column to a target column of another name.
 fn check_positions(targets: &[&String], sources: &[String]) -> Result<()> {
     let is_misplaced = |(target, source): &(&&String, &String)| {
         !target.eq_ignore_ascii_case(source)

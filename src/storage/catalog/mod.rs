@@ -66,7 +66,7 @@ struct FileState {
 impl FileState {
     /// `None` if a later state of the file might look the same.
     fn if_settled(path: &Path, metadata: &fs::Metadata) -> Option<Self> {
-        let Inode { id: (_, inode), changed_ns } = Inode::of_path(path, metadata);
+        let Inode { id: (_, inode), changed_ns } = Inode::from_path(path, metadata);
         let since_epoch =
             Duration::from_nanos(u64::try_from(changed_ns).ok().filter(|ns| *ns > 0)?);
         let changed = SystemTime::UNIX_EPOCH.checked_add(since_epoch)?;

@@ -187,7 +187,7 @@ fn has_other_values(footer: &ParquetLayout, column: &Field, value: &ScalarValue)
     Some(false)
 }
 
-/// Rejects to delete all rows below a directory that is more than one table.
+/// Rejects deleting all rows below a directory that is more than one table.
 pub(super) fn check_one_table(dataset: &Dataset, directory: &Path, shown: &str) -> Result<()> {
     let mut schemas = footers(dataset).map(|footer| footer.schema.fields());
     let first = schemas.next().cloned().unwrap_or_default();

@@ -95,7 +95,7 @@ impl DeltaTable {
                     let modified_ms = i64::try_from(since.as_millis()).unwrap_or(i64::MAX);
                     files.push(StoredFile { name, size: metadata.len(), modified_ms });
                 } else if metadata.is_dir()
-                    && TableFormat::of_root(&entry.path(), sandbox).is_none()
+                    && TableFormat::from_root(&entry.path(), sandbox).is_none()
                 {
                     pending.push(format!("{name}/"));
                 }
@@ -107,8 +107,10 @@ impl DeltaTable {
     fn list_objects(&self, prefix: &str) -> Result<Vec<StoredFile>> {
         let objects = self.log.engine.storage.objects.list(prefix, usize::MAX)?;
         let named = objects.iter().filter_map(|it| Some((it.url.strip_prefix(prefix)?, it)));
-        let tables: HashSet<&str> =
-            named.clone().filter_map(|(name, _)| Some(TableFormat::of_log_file(name)?.0)).collect();
+        let tables: HashSet<&str> = named
+            .clone()
+            .filter_map(|(name, _)| Some(TableFormat::from_log_file(name)?.0))
+            .collect();
         let table_objects = named.filter(|(name, object)| {
             // An empty object may represent a directory.
             object.len_bytes() > 0
