@@ -9,15 +9,20 @@ Needs: pip install duckdb pytz, or datafusion, or psycopg and the DSN of a datab
 """
 
 import argparse
+import ctypes
 import datetime
+import os
 import pathlib
 import re
 import sys
+import threading
 from decimal import Decimal
 
 FILES = "testdata/slt/**/*.slt"
 SECONDS = {"mons": 30 * 86400, "days": 86400, "hours": 3600, "mins": 60, "secs": 1}
 INTERVAL = "".join(rf"(?: (-?\d+(?:\.\d+)?) {unit}\b)?" for unit in SECONDS)
+TIMEOUT_SECONDS = 2
+CHANGED_TABLE = r"(?im)^(?:INSERT INTO|UPDATE|DELETE FROM|MERGE INTO) (?:\w+\.)*(\w+)"
 
 
 def records(text, peer):
@@ -55,6 +60,8 @@ def shown(value):
         return str(value).lower()
     if isinstance(value, float) and value != value:
         return "NaN"
+    if isinstance(value, bytes):
+        return value.hex()
     if isinstance(value, datetime.datetime) and value.tzinfo:
         return value.isoformat().replace("+00:00", "Z")
     if isinstance(value, datetime.timedelta):
@@ -63,6 +70,8 @@ def shown(value):
         return length(value.months, value.days, 0, 0, Decimal(value.nanoseconds) / 10**9)
     if isinstance(value, list) and value and all(type(item) is tuple for item in value):
         value = dict(value)
+    if isinstance(value, tuple):
+        value = {f"c{position}": item for position, item in enumerate(value)}
     if isinstance(value, list):
         return "[" + ", ".join(shown(item) for item in value) + "]"
     if isinstance(value, dict):
@@ -76,17 +85,38 @@ def comparable(row):
         number = float(match.group())
         return f"{number:.10g}"
 
+    row = re.sub(r"(\d\d:\d\d:\d\d(?:\.\d+)?[-+]\d\d)(?![:\d])", r"\1:00", row).replace("[", "[ ")
     words = re.sub(INTERVAL, lambda match: match.group() and " " + length(*match.groups()), " " + row)
+    words = words.replace("[ ", "[")
     words = re.sub(r"(?<![\w.:-])-?\d+(\.\d+)?([eE][-+]?\d+)?(?![\w.:-])", plain, words.strip())
     words = re.sub(r"(\d\d:\d\d:\d\d)(?:(\.\d*[1-9])0*|\.0+)", r"\1\2", words)
     return re.sub(r"\s+", " ", words.replace("T00:00:00", " 00:00:00"))
 
 
+def shortest_real(value):
+    """A REAL with the fewest digits that identify it. Python widens it to a double, which adds digits."""
+    candidates = (float(f"{value:.{digits}g}") for digits in range(1, 10))
+    return next((short for short in candidates if ctypes.c_float(short).value == value), value)
+
+
 def duckdb(_):
+    os.environ["TZ"] = "UTC"
     import duckdb
 
     connection = duckdb.connect()
-    return lambda sql: connection.execute(sql).fetchall()
+
+    def rows(sql):
+        timer = threading.Timer(TIMEOUT_SECONDS, connection.interrupt)
+        timer.start()
+        try:
+            found = connection.execute(sql).fetchall()
+        finally:
+            timer.cancel()
+            timer.join()
+        reals = [str(column[1]) == "FLOAT" for column in connection.description or []]
+        return [[shortest_real(value) if real and value else value for real, value in zip(reals, row)] for row in found]
+
+    return rows
 
 
 def datafusion(_):
@@ -128,6 +158,7 @@ def main():
     same, refused, explained, different = 0, 0, 0, 0
     for name in names:
         answer = PEERS[asked.peer](asked.dsn)
+        stale = set()  # tables that lack a change, because the peer refused it
         for comment, head, sql, expected in records(pathlib.Path(name).read_text(), asked.peer):
             kind, *rest = head.split()
             if rest and rest[0] == "error":
@@ -138,6 +169,7 @@ def main():
                 if isinstance(error, KeyboardInterrupt):
                     raise
                 refused += kind == "query"
+                stale.update(re.findall(CHANGED_TABLE, sql.lower()))
                 continue
             if kind != "query":
                 continue
@@ -148,6 +180,8 @@ def main():
                 same += 1
             elif asked.peer in comment:
                 explained += 1
+            elif stale.intersection(re.findall(r"\w+", sql.lower())):
+                refused += 1
             else:
                 different += 1
                 print(f"-- {name}\n{sql}\n   here:   {wanted}\n   there:  {found}\n")
