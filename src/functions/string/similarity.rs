@@ -98,7 +98,7 @@ impl<I: Iterator + Clone> IntoIterator for &Restartable<I> {
     }
 }
 
-/// Compares the sets of bytes, as DuckDB does.
+/// Compares the sets of bytes.
 fn jaccard(one: &str, other: &str) -> Result<f64, Error> {
     if one.is_empty() || other.is_empty() {
         return Err(Error::data("`jaccard` requires strings that are not empty")

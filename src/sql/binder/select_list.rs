@@ -293,8 +293,8 @@ pub(super) fn filter_wildcard(
     Ok(kept)
 }
 
-/// For each column, whether its name passes a filter. As in DuckDB, SIMILAR TO searches the name
-/// for a regular expression, while NOT SIMILAR TO drops only names that match as a whole.
+/// For each column, whether its name passes a filter. SIMILAR TO searches the name for a regular
+/// expression, as `COLUMNS` does, while NOT SIMILAR TO drops only names that match as a whole.
 fn match_names(columns: &[&ScopeColumn], filter: NameFilter, pattern: &str) -> Result<Vec<bool>> {
     let search = |regex: &str, is_wanted: bool| -> Result<Vec<bool>> {
         let regex = regex::RegexBuilder::new(regex).size_limit(1 << 20).build();
