@@ -190,7 +190,7 @@ fn serve(args: &Args) -> Result<()> {
     let tls = certificates.zip(args.tls_key.as_ref().map(read).transpose()?);
     let limits = limits(args)?;
     let engine = engine(args, &limits)?;
-    let _sweep = super::Sweep(&engine);
+    let _cleanup = super::SpillCleanup(&engine);
     let mut builder = Server::builder(engine.clone(), users)
         .listen(args.listen)
         .allow_writes(args.allow_writes)

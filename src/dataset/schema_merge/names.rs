@@ -104,7 +104,7 @@ pub(super) fn have_same_names(one: &FileLayout, other: &FileLayout) -> bool {
 /// Whether some row has two of these columns, whose names are equal apart from case.
 fn has_case_collision(sources: &[Source], files: &Files<'_>) -> bool {
     let is_collision =
-        |source: Source| source.json_member(files).is_none_or(|key| key.has_collision);
+        |source: Source| source.json_member(files).is_none_or(|key| key.has_case_twin);
     sources
         .windows(2)
         .any(|pair| pair[0].file == pair[1].file && pair.iter().copied().any(is_collision))
