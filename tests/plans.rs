@@ -292,8 +292,6 @@ fn small_inputs_are_joined_first_and_sums_are_shared() {
     assert_eq!(plan(&tuned, &eager).matches("Aggregate (final").count(), 2, "{eager}");
     let not_in = format!("SELECT id FROM '{facts}' WHERE a NOT IN (SELECT a FROM '{small}')");
     assert!(plan(&tuned, &not_in).contains("RightAnti"), "{not_in}");
-    let sample = plan(&tuned, &format!("FROM '{}' USING SAMPLE 1000 ROWS", path("facts")));
-    assert!(sample.contains("Top-N filter"), "{sample}");
     let sums = (0..9).map(|add| format!("sum(CAST(b AS INTEGER) + {add})")).collect::<Vec<_>>();
     let sums = plan(&tuned, &format!("SELECT {} FROM '{}'", sums.join(", "), path("facts")));
     assert!(sums.contains("count("), "{sums}");
@@ -587,7 +585,7 @@ fn the_trace_names_the_rules_that_changed_a_plan_and_its_operators() {
     for name in ["tie_break", "range_ordering", "HashAggregateExec"] {
         assert!(found.contains(name), "{name} is not in {found}");
     }
-    for name in ["join_reorder", "not_in", "time_zones", "top_n_filter", "HashWindowExec"] {
+    for name in ["join_reorder", "not_in", "time_zones", "HashWindowExec"] {
         assert!(!found.contains(name), "{name} is in {found}");
     }
 }

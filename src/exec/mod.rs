@@ -48,7 +48,6 @@ pub(crate) mod shared_subplan;
 pub(crate) mod spill;
 pub(crate) mod spool;
 pub(crate) mod stage_graph;
-pub(crate) mod top_n_filter;
 pub(crate) mod unnest;
 pub(crate) mod unpivot;
 pub(crate) mod window;

@@ -41,7 +41,6 @@ use crate::exec::range_join::{JoinSpec, RangeJoinExec};
 use crate::exec::recursive_cte::RecursiveCteExec;
 use crate::exec::shared_subplan::SharedSubplanExec;
 use crate::exec::stage_graph::Scan;
-use crate::exec::top_n_filter::TopNFilterExec;
 use crate::exec::window::HashWindowExec;
 use crate::formats::file_source::{FilePlan, SkippedRanges};
 use crate::plan::work_table::WorkTableScanExec;
@@ -96,8 +95,6 @@ pub(crate) fn describe(plan: &Arc<dyn ExecutionPlan>) -> String {
     } else if let Some(sort) = plan.downcast_ref::<SortExec>() {
         let top = sort.fetch().map_or_else(String::new, |count| format!(", top {count}"));
         ("Sort".into(), expr::order(sort.expr()) + &top)
-    } else if let Some(filter) = plan.downcast_ref::<TopNFilterExec>() {
-        return filter.describe();
     } else if let Some(sort) = plan.downcast_ref::<ExternalSortExec>() {
         let top = plan.fetch().map_or_else(String::new, |count| format!(", top {count}"));
         ("Sort".into(), expr::order(sort.order()) + &top)

@@ -39,7 +39,7 @@ use logical::{
 };
 use physical::{
     late_materialization, memoize_expr, nan_pruning, parquet_filter_pushdown,
-    partition_wise_aggregate, partitioned_top_n, predicate_reorder, top_n_filter,
+    partition_wise_aggregate, partitioned_top_n, predicate_reorder,
 };
 use workarounds::{
     aggregate_order_by, computed_sort_keys, constant_equivalence, disabled_rules, filter_barriers,
@@ -197,7 +197,6 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
         let position = last.map_or(rules.len(), |position| position + 1);
         rules.insert(position, Arc::new(nan_pruning::RULE));
         rules.insert(position + 1, Arc::new(parquet_filter_pushdown::RULE));
-        rules.insert(position + 2, Arc::new(top_n_filter::RULE));
         rules.insert(position + 2, Arc::new(physical::list_unnest::RULE));
         rules.push(Arc::new(predicate_reorder::PredicateReorder));
         rules.push(Arc::new(memoize_expr::RULE));
@@ -222,7 +221,6 @@ pub(crate) fn apply_executor_rules(
         &nan_pruning::RULE,
         &parquet_filter_pushdown::RULE,
         &physical::list_unnest::RULE,
-        &top_n_filter::RULE,
         &predicate_reorder::PredicateReorder,
         &memoize_expr::RULE,
     ];

@@ -4,6 +4,9 @@
 //! characters that end at whatever may follow. Only an optional literal leaves a choice, so a
 //! capture group is found at the speed of a search for one character. A general regex engine
 //! inspects every byte, and some of them twice.
+//!
+//! With the `regex` crate alone, q28 of the `clickbench` suite and `regexp_extract` of `everyday`
+//! take 2.5 times as long. That is 10% more time for all of `clickbench`, and 2% of its mean ratio.
 
 use std::ops::Range;
 

@@ -17,7 +17,6 @@
 //! | `predicate_reorder` | no | Cheap conjuncts run first, and those that can fail last |
 //! | `range_join` | yes | A join on inequalities searches a sorted index |
 //! | `recursive_cte` | no | The step of a recursive CTE can read the previous iteration several times |
-//! | `top_n_filter` | yes | A top-N of many rows, such as a sample, sees only candidates |
 //!
 //! `hash_window`, `range_join` and `parquet_scan` run after all other rules; see [`super::passes`].
 
@@ -35,5 +34,4 @@ pub(crate) mod partitioned_top_n;
 pub(crate) mod predicate_reorder;
 pub(crate) mod range_join;
 pub(crate) mod recursive_cte;
-pub(crate) mod top_n_filter;
 pub(crate) mod unpivot;
