@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""`swath serve` against the library, and under load.
+"""`swath serve` against the library.
 
     python3 benches/compare/server.py lookup PROGRAM [--repeat 500]
     python3 benches/compare/server.py fetch PROGRAM [--repeat 5]
-    python3 benches/compare/server.py soak PROGRAM [--clients 64] [--seconds 600]
 
 Run it with a Python that has swath (the library), pyarrow, psycopg, asyncpg and
 adbc-driver-flightsql. The server and its clients share the machine. Every result is checked.
@@ -11,25 +10,21 @@ adbc-driver-flightsql. The server and its clients share the machine. Every resul
 
 import argparse
 import asyncio
-import collections
 import contextlib
 import importlib
 import os
 import pathlib
 import random
-import socket
 import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
 import adbc_driver_flightsql.dbapi
-import adbc_driver_manager
 import asyncpg
 import psycopg
 import pyarrow
@@ -45,7 +40,6 @@ DATA = f"""
     FROM range({ROWS}) AS t(i) ORDER BY i
 """
 LOOKUP = "SELECT value FROM 'sales.parquet' WHERE id = $1"
-ENDLESS = "SELECT max(i * 7 % 1001) FROM range(1000000000000000) t(i)"
 
 
 def value_of(key: int) -> int:
@@ -54,20 +48,12 @@ def value_of(key: int) -> int:
 
 @dataclass
 class Server:
-    process_id: int
     url: str
     flight_url: str
 
     def flight(self) -> Any:
         login = {"username": "swath", "password": PASSWORD}
         return adbc_driver_flightsql.dbapi.connect(self.flight_url, login, autocommit=True)
-
-    def usage(self) -> tuple[int, int, int]:
-        """Its resident memory in MB, its threads and its open files."""
-        process = pathlib.Path("/proc", str(self.process_id))
-        status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
-        memory = int(status["RssAnon"].split()[0]) * 1024 // 10**6
-        return memory, int(status["Threads"]), len(os.listdir(process / "fd"))
 
 
 @contextlib.contextmanager
@@ -80,7 +66,7 @@ def serve(program: str) -> Iterator[Server]:
         try:
             assert process.stdout
             url, flight_url = (process.stdout.readline().split()[0] for _ in range(2))
-            yield Server(process.pid, url.replace("@", f":{PASSWORD}@"), flight_url)
+            yield Server(url.replace("@", f":{PASSWORD}@"), flight_url)
         finally:
             process.terminate()
 
@@ -131,7 +117,7 @@ FETCHES = {
 
 def fetch_once(sql: str, flight_url: str) -> None:
     """Prints the seconds until all rows are in an Arrow table. An empty URL means the library."""
-    connection = Server(0, "", flight_url).flight() if flight_url else importlib.import_module("swath")
+    connection = Server("", flight_url).flight() if flight_url else importlib.import_module("swath")
     cursor = connection.cursor() if flight_url else connection.connect()
     # The first call loads modules.
     cursor.execute("SELECT 1").fetchall()
@@ -162,114 +148,13 @@ def fetch(program: str, repeat: int) -> None:
         print(f"| {name} | {theirs:.0f} | {ours:.0f} | {ours / theirs:.2f} |", flush=True)
 
 
-def random_query(generator: random.Random) -> tuple[str, list[int], list[tuple[Any, ...]]]:
-    """A query, its parameters and its result."""
-    start = generator.randrange(ROWS - 20_000)
-    keys = range(start, start + generator.randint(1, 20_000))
-    rows = "FROM 'sales.parquet' WHERE id BETWEEN $1 AND $2"
-    kind = generator.randrange(4)
-    if kind == 0:
-        return LOOKUP, [start], [(value_of(start),)]
-    if kind == 1:
-        total = [(len(keys), sum(map(value_of, keys)))]
-        return f"SELECT count(*), sum(value)::BIGINT {rows}", [start, keys[-1]], total
-    if kind == 2:
-        groups = sorted(collections.Counter(map(value_of, keys)).items())
-        return f"SELECT value, count(*) {rows} GROUP BY 1 ORDER BY 1", [start, keys[-1]], list(groups)
-    return f"SELECT id, value {rows} ORDER BY id", [start, keys[-1]], [(k, value_of(k)) for k in keys]
-
-
-def use_postgres(server: Server, generator: random.Random, counts: collections.Counter[str]) -> None:
-    """One connection, which ends in an orderly way or by closing its socket."""
-    with contextlib.closing(psycopg.connect(server.url, autocommit=True)) as connection:
-        cursor = psycopg.RawCursor(connection)
-        for _ in range(generator.randint(1, 30)):
-            sql, parameters, expected = random_query(generator)
-            is_canceled = generator.random() < 0.15
-            timer = threading.Timer(generator.random() / 2, connection.cancel_safe)
-            if is_canceled:
-                timer.start()
-            try:
-                found = cursor.execute(sql, parameters, binary=generator.random() < 0.5).fetchall()
-                check(found, expected)
-                counts["correct results"] += 1
-            except psycopg.errors.QueryCanceled:
-                check(is_canceled, True)
-                counts["canceled"] += 1
-            if is_canceled:
-                timer.cancel()
-                timer.join()
-        abandoned = [ENDLESS, "FROM 'sales.parquet'", "BEGIN; DECLARE c CURSOR FOR FROM 'sales.parquet'"]
-        if generator.random() < 0.5:
-            connection.pgconn.send_query(generator.choice(abandoned).encode())
-            time.sleep(generator.random() / 2)
-            with socket.socket(fileno=socket.dup(connection.fileno())) as peer:
-                peer.shutdown(socket.SHUT_RDWR)
-            counts["abandoned"] += 1
-
-
-def use_flight(server: Server, generator: random.Random, counts: collections.Counter[str]) -> None:
-    with server.flight() as connection, connection.cursor() as cursor:
-        for _ in range(generator.randint(1, 30)):
-            sql, parameters, expected = random_query(generator)
-            table = cursor.execute(sql, parameters).fetch_arrow_table()
-            check(list(zip(*table.to_pydict().values(), strict=True)), expected)
-            counts["correct results"] += 1
-        if generator.random() < 0.5:
-            cursor.execute("FROM 'sales.parquet'").fetchone()
-            cursor.adbc_cancel()
-            with contextlib.suppress(adbc_driver_manager.Error, OSError):
-                cursor.fetch_arrow_table()
-            counts["canceled"] += 1
-        else:
-            cursor.execute("FROM 'sales.parquet'").fetchone()
-            counts["abandoned"] += 1
-
-
-def soak(program: str, client_count: int, seconds: int) -> None:
-    """A quarter of the clients use Flight SQL. Any error that was not asked for is a failure."""
-    deadline = time.monotonic() + seconds
-    all_counts = [collections.Counter[str]() for _ in range(client_count)]
-
-    def run(server: Server, number: int) -> None:
-        generator, counts = random.Random(number), all_counts[number]
-        while time.monotonic() < deadline:
-            try:
-                (use_postgres if number % 4 else use_flight)(server, generator, counts)
-                counts["connections"] += 1
-            except Exception as error:
-                print(f"client {number}: {error!r:.300}", file=sys.stderr)
-                counts["failures"] += 1
-
-    with serve(program) as server:
-        clients = [threading.Thread(target=run, args=(server, n)) for n in range(client_count)]
-        for client in clients:
-            client.start()
-        print("| Until second | Median MB | Peak MB | Threads | Open files |\n|--:|--:|--:|--:|--:|")
-        for part in range(1, 11):
-            samples = []
-            while time.monotonic() < deadline - seconds * (10 - part) / 10:
-                samples.append(server.usage())
-                time.sleep(0.25)
-            memory, threads, files = zip(*samples, strict=True)
-            figures = [seconds * part // 10, round(statistics.median(memory)), max(memory), max(threads), max(files)]
-            print("| " + " | ".join(map(str, figures)) + " |", flush=True)
-        for client in clients:
-            client.join()
-    total = sum(all_counts, collections.Counter[str]())
-    print(", ".join(f"{total[name]} {name}" for name in sorted({*total, "failures"})))
-    sys.exit(bool(total["failures"]))
-
-
 def main() -> None:
     if sys.argv[1:2] == ["fetch-once"]:
         fetch_once(*sys.argv[2:])
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("case", choices=["lookup", "fetch", "soak"])
+    parser.add_argument("case", choices=["lookup", "fetch"])
     parser.add_argument("program", type=os.path.abspath)
     parser.add_argument("--repeat", type=int)
-    parser.add_argument("--clients", type=int, default=64)
-    parser.add_argument("--seconds", type=int, default=600)
     args = parser.parse_args()
     directory = pathlib.Path(tempfile.gettempdir(), "swath-server-benchmark")
     directory.mkdir(exist_ok=True)
@@ -279,10 +164,8 @@ def main() -> None:
             subprocess.run([args.program, "-o", name, DATA], check=True)
     if args.case == "lookup":
         lookup(args.program, args.repeat or 500)
-    elif args.case == "fetch":
-        fetch(args.program, args.repeat or 5)
     else:
-        soak(args.program, args.clients, args.seconds)
+        fetch(args.program, args.repeat or 5)
 
 
 if __name__ == "__main__":

@@ -38,6 +38,11 @@ def compare(check: str, found: pyarrow.Table, expected: pyarrow.Table) -> None:
         raise Mismatch(check, "\n".join(f"{rows.total()} {name}: {min(rows)}" for name, rows in sides.items() if rows))
 
 
+def read_with_deltalake(path: pathlib.Path) -> pyarrow.Table:
+    builder = deltalake.QueryBuilder().register("t", deltalake.DeltaTable(path))
+    return pyarrow.table(builder.execute("SELECT * FROM t").read_all())
+
+
 class Trial:
     """One table and its model."""
 
@@ -96,10 +101,8 @@ class Trial:
         if self.kind.storage != "memory":
             self.flush()
         if self.kind.storage == "delta":
-            table = deltalake.DeltaTable(self.directory / "t")
-            read = deltalake.QueryBuilder().register("t", table).execute("SELECT * FROM t").read_all()
-            compare("rows that deltalake reads", pyarrow.table(read), rows)
-            self.versions.append((table.version(), number))
+            compare("rows that deltalake reads", read_with_deltalake(self.directory / "t"), rows)
+            self.versions.append((deltalake.DeltaTable(self.directory / "t").version(), number))
 
     def expect(self, name: str, sql: str, result: pyarrow.Table) -> None:
         self.pending.append(f".once {name}.parquet\n{sql}")
@@ -112,7 +115,9 @@ class Trial:
         (self.directory / "script.sql").write_text("\n".join([*self.setup, *self.pending, refused]))
         command = [str(self.program), "--notes", "json", "--timeout", "120s", "--batch-rows", "64", "-f", "script.sql"]
         command += ["--catalog", "catalog"] * (self.kind.storage == "catalog")
-        done = subprocess.run(command, cwd=self.directory, env={"HOME": str(self.directory)}, capture_output=True, check=False)
+        done = subprocess.run(
+            command, cwd=self.directory, env={"HOME": str(self.directory)}, capture_output=True, check=False
+        )
         error = done.stderr.decode(errors="replace").strip()[-1000:]
         if done.returncode and not (refused and '_violation"' in error):
             raise Mismatch(f"exit code {done.returncode}", error)
@@ -157,9 +162,16 @@ def check_sequence(arguments: argparse.Namespace, seed: int, kind: Kind) -> bool
     for length in (16, 4, 1):
         for end in range(len(steps) - (length > 1), 1, -length):
             fewer = steps[: max(end - length, 1)] + steps[end:]
-            if time.monotonic() < deadline and (other := find_failure(program, kind, macro, fewer)) and other[0] == failure[0]:
+            if (
+                time.monotonic() < deadline
+                and (other := find_failure(program, kind, macro, fewer))
+                and other[0] == failure[0]
+            ):
                 steps, failure = fewer, other
-    print(f"failed ({failure[0]}): --seed {seed} --seeds 1 --steps {arguments.steps} --only {kind}\n{failure[1]}\n", flush=True)
+    print(
+        f"failed ({failure[0]}): --seed {seed} --seeds 1 --steps {arguments.steps} --only {kind}\n{failure[1]}\n",
+        flush=True,
+    )
     return False
 
 

@@ -3,10 +3,13 @@
 Each writer owns some counters, which share files with those of the others. After a kill it reads
 them: they must be as before or as after the whole statement. Every merge also increments a counter
 that all writers share. All writers load from one directory, whose rows must each arrive once.
+
+Then the writers append to a new Delta table while readers scan it; see `Appends`.
 """
 
 import argparse
 import collections
+import itertools
 import json
 import pathlib
 import random
@@ -25,6 +28,7 @@ SHARED, LOADED = -1, -2
 COUNTERS = 12
 FILE_ROWS = 6
 PARTITIONS = 3
+READERS = 2
 HANG_SECONDS = 600
 TABLES = {"delta": "t", "parquet": "t", "s3": "s3://bucket/t"}
 
@@ -35,6 +39,9 @@ def require(condition: bool, message: str) -> None:
 
 
 class Stress:
+    # A forced VACUUM can delete the files that a statement reads. It must then have no effect.
+    RERUN_ERRORS: tuple[bytes, ...] = (b'"serialization_failure"', b'"undefined_file"')
+
     def __init__(self, arguments: argparse.Namespace, kind: str, directory: pathlib.Path, endpoint: str) -> None:
         self.arguments, self.kind, self.directory = arguments, kind, directory
         self.table = f"'{TABLES[kind]}'"
@@ -67,8 +74,7 @@ class Stress:
                 return None
             if not done.returncode:
                 return [json.loads(line) for line in done.stdout.splitlines()]
-            # A forced VACUUM can delete the files that a statement reads. It must then have no effect.
-            if not any(code in done.stderr for code in (b'"serialization_failure"', b'"undefined_file"')):
+            if not any(code in done.stderr for code in self.RERUN_ERRORS):
                 break
             self.events.append("reruns after an error")
         raise RuntimeError(f"{sql}: exit code {done.returncode}: {done.stderr.decode()}")
@@ -138,7 +144,9 @@ class Stress:
                 elif action == "load":
                     self.load(chance)
                 else:
-                    self.write(f"{action.upper()} {self.table}" + " RETAIN 0 HOURS FORCE" * (action == "vacuum"), chance)
+                    self.write(
+                        f"{action.upper()} {self.table}" + " RETAIN 0 HOURS FORCE" * (action == "vacuum"), chance
+                    )
         finally:
             self.stop.set()
         return counters
@@ -146,7 +154,10 @@ class Stress:
     def check_loaded(self) -> None:
         counts = collections.Counter(key - key % FILE_ROWS for key in self.read(LOADED))
         for first, is_confirmed in self.files.items():
-            require(counts[first] == FILE_ROWS or not (counts[first] or is_confirmed), f"{counts[first]} rows of {first}.csv")
+            require(
+                counts[first] == FILE_ROWS or not (counts[first] or is_confirmed),
+                f"{counts[first]} rows of {first}.csv",
+            )
 
     def run(self) -> str:
         for name in ("raw", "bucket"):
@@ -167,12 +178,81 @@ class Stress:
         return ", ".join(f"{count} {event}" for event, count in counts.most_common())
 
 
+class Appends(Stress):
+    """Each append has one ID, in several partitions. Every read must equal one version of the table.
+
+    An append with an even ID has a BATCH name and is repeated until it is confirmed; the others are sent
+    once. A confirmed append must be in the table exactly once, and any other at most once.
+    """
+
+    # Appends never conflict, not even those that race to create the table.
+    RERUN_ERRORS = ()
+
+    def __init__(self, arguments: argparse.Namespace, kind: str, directory: pathlib.Path, endpoint: str) -> None:
+        super().__init__(arguments, kind, directory, endpoint)
+        self.table = f"'{TABLES[kind]}-appends'"
+        self.ids = itertools.count()
+        self.is_confirmed: dict[int, bool] = {}
+        self.reads: set[frozenset[int]] = set()
+
+    def confirmed(self) -> set[int]:
+        return {key for key, is_confirmed in self.is_confirmed.copy().items() if is_confirmed}
+
+    def append(self, chance: random.Random) -> None:
+        key = next(self.ids)
+        rows = f"SELECT {key} AS id, i, i % {PARTITIONS} AS k FROM range({FILE_ROWS}) r(i)"
+        batch = "" if key % 2 else f", BATCH '{key}'"
+        sql = f"COPY ({rows}) TO {self.table} (FORMAT delta, PARTITION_BY (k), APPEND{batch})"
+        self.is_confirmed[key] = self.write(sql, chance)
+        while batch and not self.is_confirmed[key]:
+            self.is_confirmed[key] = self.write(sql, chance)
+
+    def read_ids(self, source: str) -> frozenset[int]:
+        rows = self.execute(f"SELECT id, list(i ORDER BY i) AS items FROM {source} GROUP BY id") or []
+        require(all(row["items"] == list(range(FILE_ROWS)) for row in rows), f"partial or doubled appends: {rows}")
+        return frozenset(row["id"] for row in rows)
+
+    def read_latest(self) -> None:
+        if not (confirmed := self.confirmed()):
+            self.stop.wait(0.05)
+            return
+        ids = self.read_ids(self.table)
+        require(confirmed <= ids, f"lost appends: {sorted(confirmed - ids)}")
+        self.reads.add(ids)
+
+    def run_client(self, number: int) -> None:
+        chance = random.Random(f"{self.arguments.seed}-{number}")
+        try:
+            while not self.stop.is_set() and len(self.confirmed()) < self.arguments.appends:
+                self.read_latest() if number < READERS else self.append(chance)
+        finally:
+            self.stop.set()
+
+    def run(self) -> str:
+        with ThreadPoolExecutor(READERS + self.arguments.writers) as pool:
+            list(pool.map(self.run_client, range(READERS + self.arguments.writers)))
+        self.read_latest()
+        # Each version adds one ID, so the size of a read says which version it must be.
+        for ids in self.reads:
+            version = self.read_ids(f"delta_scan({self.table}, version => {len(ids) - 1})")
+            require(ids == version, f"a read of {len(ids)} appends is not a version")
+        count = len(self.execute(f"SELECT version FROM history({self.table})") or [])
+        # The version is named because the last request of a killed process may still be on its way.
+        ids = self.read_ids(f"delta_scan({self.table}, version => {count - 1})")
+        require(len(ids) == count and ids <= set(self.is_confirmed), f"{count} versions have the IDs {sorted(ids)}")
+        kills = self.events.count("kills")
+        return f"{len(self.confirmed())} confirmed appends, {kills} kills, {len(self.reads)} versions read"
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("swath", type=pathlib.Path, help="the program")
     parser.add_argument("--only", nargs="+", choices=TABLES, default=list(TABLES))
-    parser.add_argument("--commits", type=int, default=500, help="confirmed commits that change rows, for each local table")
+    parser.add_argument(
+        "--commits", type=int, default=500, help="confirmed commits that change rows, for each local table"
+    )
     parser.add_argument("--s3-commits", type=int, default=200)
+    parser.add_argument("--appends", type=int, default=200, help="confirmed appends, for each Delta table")
     parser.add_argument("--writers", type=int, default=8)
     parser.add_argument("--kill-rate", type=float, default=0.3)
     parser.add_argument("--seed", type=int, default=0)
@@ -181,7 +261,8 @@ def main() -> None:
     for kind in arguments.only:
         with tempfile.TemporaryDirectory() as name, object_store.serve(pathlib.Path(name), arguments.port) as endpoint:
             try:
-                print(f"{kind}: {Stress(arguments, kind, pathlib.Path(name), endpoint).run()}", flush=True)
+                for trial in [Stress, Appends] if kind != "parquet" and arguments.appends else [Stress]:
+                    print(f"{kind}: {trial(arguments, kind, pathlib.Path(name), endpoint).run()}", flush=True)
             except RuntimeError as error:
                 sys.exit(f"{kind} failed: {error}\nthe files are in {pathlib.Path(name).rename(f'{name}-failed')}")
 

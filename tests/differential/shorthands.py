@@ -1,5 +1,7 @@
 """Each shorthand of the grammar beside its long form, as templates over generated tables and expressions.
 
+The last pairs are not shorthands, but other queries that must have equal results.
+
 Both forms read `t(id, k, a, b, n, s, l)` and `u(uid, k, v)`. `id` and `uid` are unique, and `k` joins the
 tables. `a` and `b` are of one random kind, `n` is a number, `s` a string and `l` a list of integers.
 A placeholder has the same value wherever it occurs in a pair:
@@ -42,6 +44,13 @@ JOINED_KEY = "«t.k|t.k|u.k|coalesce(t.k, u.k)»"
 # DuckDB gives false instead of NULL when it searches an empty list for NULL; see `array_has` in exclusions.py.
 SEARCHABLE = "($i IS NOT NULL OR len(l) > 1)"
 WINDOW = "PARTITION BY $a ORDER BY id"
+JOINED = f"t {OUTER} JOIN u ON t.k = u.k"
+# The number of alternatives is coprime to that of OUTER, so each meets every kind of join.
+CONDITION = (
+    "(«$p|$p AND uid < id|$p OR v IS NULL|$p OR t.k IN (SELECT k FROM u WHERE uid % 2 = 0)"
+    "|$p AND NOT EXISTS (SELECT 1 FROM u w WHERE w.k = t.k AND w.uid > u.uid)»)"
+)
+PARTITIONS = [CONDITION, f"NOT {CONDITION}", f"{CONDITION} IS NULL"]
 
 PAIRS = {
     # Query shape
@@ -177,6 +186,12 @@ PAIRS = {
                      "SELECT id, TIMESTAMP '2024-01-31' + ($i % 50) * INTERVAL '1 «month|day|minute»' + INTERVAL '6 months' FROM t"),
     "conditionals": Pair("SELECT id, if($p, $a, $b), ifnull($a, $b), CASE $a WHEN $b THEN 1 WHEN $c THEN 2 END, TRY(($s)::INTEGER) FROM t",
                          "SELECT id, CASE WHEN $p THEN $a ELSE $b END, coalesce($a, $b), CASE WHEN $a = $b THEN 1 WHEN $a = $c THEN 2 END, TRY_CAST($s AS INTEGER) FROM t"),
+    # The test oracles of Rigger and Su. Ternary logic partitioning (TLP): in each row, a predicate is true, false or NULL.
+    "tlp": Pair(f"SELECT id, $a, v FROM {JOINED}",
+                " UNION ALL ".join(f"SELECT id, $a, v FROM {JOINED} WHERE {it}" for it in PARTITIONS)),
+    # Non-optimizing reference engine construction (NoREC): a predicate in the select list is not pushed down.
+    "norec": Pair(f"SELECT count(*) FROM {JOINED} WHERE {CONDITION}",
+                  f"SELECT coalesce(sum(CASE WHEN {CONDITION} THEN 1 ELSE 0 END), 0)::BIGINT FROM {JOINED}"),
 }  # fmt: skip
 
 

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Soak test: no client of `swath serve` harms another. Needs psycopg 3 and Linux.
+"""Soak test: no client of `swath serve` harms another.
 
 It starts a server on loopback. Eight clients of one user send oversized, endless or abandoned
-statements, while 56 clients of other users check their results. It fails if one of those gets an
-error, or if the memory and the threads of the server do not return to their level.
+statements, while 56 clients of other users check their results, a quarter of them over Flight SQL.
+It fails if one of those gets an error that it did not ask for, or if the memory and the threads of
+the server do not return to their level. Needs Linux, psycopg 3, adbc-driver-flightsql and pyarrow.
 """
 
 import argparse
@@ -11,17 +12,20 @@ import collections
 import contextlib
 import dataclasses
 import random
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import adbc_driver_flightsql.dbapi as flight
 import psycopg
 
 PASSWORD = "secret"
-GREEDY_CLIENTS, ORDINARY_CLIENTS = 8, 56
+GREEDY_CLIENTS, ORDINARY_CLIENTS, FLIGHT_CLIENTS = 8, 42, 14
 ORDINARY_USERS = ["alice", "bob", "carol"]
 ROW_COUNT = 20_000
 SETTLE_SECONDS = 60
@@ -61,18 +65,20 @@ UNREAD = [
 class Server:
     pid: int
     port: int
+    flight_url: str
 
     def connect(self, user):
         url = f"postgresql://{user}:{PASSWORD}@127.0.0.1:{self.port}/swath"
-        return psycopg.connect(url, autocommit=True, connect_timeout=30)
+        return psycopg.connect(url, autocommit=True, connect_timeout=30, cursor_factory=psycopg.RawCursor)
 
     def usage(self):
-        """The resident megabytes without the program's code, and the number of threads."""
+        """The resident megabytes without the program's code, and the numbers of threads and open files."""
         lines = Path(f"/proc/{self.pid}/status").read_text().splitlines()
         fields = dict(line.split(":", 1) for line in lines)
         if "RssAnon" not in fields:
             sys.exit("the server has exited")
-        return int(fields["RssAnon"].split()[0]) >> 10, int(fields["Threads"])
+        files = list(Path(f"/proc/{self.pid}/fd").iterdir())
+        return int(fields["RssAnon"].split()[0]) >> 10, int(fields["Threads"]), len(files)
 
 
 @contextlib.contextmanager
@@ -80,42 +86,87 @@ def serve(args, home):
     (home / "data").mkdir()
     rows = "".join(f"{number},{number % 7}\n" for number in range(ROW_COUNT))
     (home / "data/orders.csv").write_text("id,region\n" + rows)
+    convert = [args.program.resolve(), "--quiet", "-o", "data/archive.parquet", "FROM 'data/orders.csv'"]
+    subprocess.run(convert, cwd=home, env={"HOME": str(home)}, check=True)
     command = [args.program.resolve(), "serve"]
     verifier = subprocess.check_output([*command, "--hash-password"], input=PASSWORD, text=True)
     users = "".join(f"{user} read {verifier}" for user in ["greedy", *ORDINARY_USERS])
     (home / "users").write_text(users)
     command += ["data", "--quiet", "--users", "users", "--listen", f"127.0.0.1:{args.port}"]
-    command += ["--memory", args.memory, "--timeout", "60s", "--spill-dir", "spill"]
+    command += ["--memory", args.memory, "--timeout", "60s", "--spill-dir", "spill", "--flight", "127.0.0.1:0"]
     options = {"cwd": home, "env": {"HOME": str(home)}, "stdout": subprocess.PIPE, "text": True}
     with subprocess.Popen(command, **options) as process:
         try:
-            url = process.stdout.readline().split()[0]
-            yield Server(process.pid, int(url.rsplit(":", 1)[1].split("/")[0]))
+            url, flight_url = (process.stdout.readline().split()[0] for _ in range(2))
+            yield Server(process.pid, int(url.rsplit(":", 1)[1].split("/")[0]), flight_url)
         finally:
             process.kill()
 
 
-def check_request(connection, generator):
-    count = generator.randrange(7, ROW_COUNT)
+def random_query(generator):
+    """A query, its parameters and its result."""
+    count, table = generator.randrange(7, ROW_COUNT), generator.choice(["orders", "archive"])
     match generator.randrange(4):
         case 0:
-            rows = connection.execute("SELECT region FROM orders WHERE id = %s", [count]).fetchall()
-            expected = [(count % 7,)]
+            return f"SELECT region FROM {table} WHERE id = $1", [count], [(count % 7,)]
         case 1:
-            sql = "SELECT region, sum(id) FROM orders WHERE id < %s GROUP BY 1 ORDER BY 1"
-            rows = connection.execute(sql, [count]).fetchall()
-            expected = [(region, sum(range(region, count, 7))) for region in range(7)]
+            sql = f"SELECT region, sum(id) FROM {table} WHERE id < $1 GROUP BY 1 ORDER BY 1"
+            return sql, [count], [(region, sum(range(region, count, 7))) for region in range(7)]
         case 2:
-            sql = f"SELECT count(DISTINCT id) FROM orders JOIN range({count}) t(x) ON id = x"
-            rows, expected = connection.execute(sql).fetchall(), [(count,)]
+            return f"SELECT count(DISTINCT id) FROM {table} JOIN range({count}) t(x) ON id = x", None, [(count,)]
         case _:
-            with connection.transaction():
-                connection.execute("DECLARE c CURSOR FOR FROM range(200000); FETCH c")
-                time.sleep(generator.random())
-                connection.execute(f"MOVE {100_000 + count} c")
-                rows, expected = connection.execute("FETCH c").fetchall(), [(100_001 + count,)]
+            return f"FROM {table} WHERE id < $1 ORDER BY id", [count], [(key, key % 7) for key in range(count)]
+
+
+def check_rows(rows, expected):
     if rows != expected:
-        raise ValueError(f"wrong result: {rows} instead of {expected}")
+        raise ValueError(f"wrong result: {rows!r:.200} instead of {expected!r:.200}")
+
+
+def check_request(connection, generator):
+    if generator.random() < 0.25:
+        count = generator.randrange(ROW_COUNT)
+        with connection.transaction():
+            connection.execute("DECLARE c CURSOR FOR FROM range(200000); FETCH c")
+            time.sleep(generator.random())
+            connection.execute(f"MOVE {100_000 + count} c")
+            check_rows(connection.execute("FETCH c").fetchall(), [(100_001 + count,)])
+        return
+    sql, parameters, expected = random_query(generator)
+    # A cancel request races with the statement. It must not affect a later one, or another client.
+    is_canceled = generator.random() < 0.15
+    timer = threading.Timer(generator.random() / 20, connection.cancel_safe if is_canceled else lambda: None)
+    timer.start()
+    try:
+        check_rows(connection.execute(sql, parameters, binary=generator.random() < 0.5).fetchall(), expected)
+    except psycopg.errors.QueryCanceled:
+        if not is_canceled:
+            raise
+    finally:
+        timer.join()
+
+
+def run_flight(server, seed, deadline):
+    """Returns the error of each connection, or None. Each ends by canceling or abandoning a result."""
+    generator, errors = random.Random(seed), []
+    login = {"username": ORDINARY_USERS[seed % len(ORDINARY_USERS)], "password": PASSWORD}
+    while time.monotonic() < deadline:
+        try:
+            with flight.connect(server.flight_url, login, autocommit=True) as connection, connection.cursor() as cursor:
+                for _ in range(generator.randint(1, 10)):
+                    sql, parameters, expected = random_query(generator)
+                    check_rows(cursor.execute(sql, parameters).fetchall(), expected)
+                    time.sleep(generator.random())
+                cursor.execute("FROM range(10000000)").fetchone()
+                if generator.random() < 0.5:
+                    cursor.adbc_cancel()
+                    with contextlib.suppress(flight.Error, OSError):
+                        cursor.fetch_arrow_table()
+            errors.append(None)
+        except (flight.Error, OSError, ValueError) as error:
+            errors.append(str(error).partition("\n")[0])
+            time.sleep(generator.random())
+    return errors
 
 
 def run_ordinary(server, seed, deadline):
@@ -138,7 +189,7 @@ def run_ordinary(server, seed, deadline):
 
 
 def misbehave(connection, generator):
-    kind = generator.choice(["oversized", "endless", "canceled", "abandoned"])
+    kind = generator.choice(["oversized", "endless", "canceled", "abandoned", "dropped"])
     if kind in ("oversized", "endless"):
         connection.execute(f"SET statement_timeout = {generator.randint(100, 10_000)}")
         connection.execute(generator.choice(OVERSIZED if kind == "oversized" else ENDLESS))
@@ -148,6 +199,10 @@ def misbehave(connection, generator):
     time.sleep(3 * generator.random())
     if kind == "canceled":
         connection.cancel_safe()
+    elif kind == "dropped":
+        # Unlike `close`, this sends no Terminate message.
+        with socket.socket(fileno=socket.dup(connection.fileno())) as peer, contextlib.suppress(OSError):
+            peer.shutdown(socket.SHUT_RDWR)
     return kind
 
 
@@ -181,24 +236,27 @@ def soak(server, seconds):
             check_request(connection, random.Random(seed))
     before = peak = server.usage()
     end = time.monotonic() + seconds
-    with ThreadPoolExecutor(GREEDY_CLIENTS + ORDINARY_CLIENTS) as pool:
+    with ThreadPoolExecutor(GREEDY_CLIENTS + ORDINARY_CLIENTS + FLIGHT_CLIENTS) as pool:
         greedy = [pool.submit(run_greedy, server, seed, end) for seed in range(GREEDY_CLIENTS)]
         others = [pool.submit(run_ordinary, server, seed, end) for seed in range(ORDINARY_CLIENTS)]
-        while not all(client.done() for client in greedy + others):
+        flights = [pool.submit(run_flight, server, seed, end) for seed in range(FLIGHT_CLIENTS)]
+        while not all(client.done() for client in greedy + others + flights):
             peak = tuple(map(max, peak, server.usage()))
             time.sleep(0.1)
     outcomes = sum((client.result() for client in greedy), collections.Counter())
     print(f"greedy clients: {dict(outcomes)}")
     is_correct = report_requests([request for client in others for request in client.result()[0]])
+    errors = collections.Counter(error for client in flights for error in client.result())
+    print(f"Flight SQL clients: {errors.pop(None, 0)} correct connections, errors: {dict(errors)}")
     for _ in range(SETTLE_SECONDS):
         time.sleep(1)
         after = server.usage()
         is_level = after[0] <= before[0] + SLACK_MB and after[1] <= before[1] + SLACK_THREADS
         if is_level:
             break
-    for name, (megabytes, threads) in [("before", before), ("peak", peak), ("after", after)]:
-        print(f"{name}: {megabytes} MB, {threads} threads")
-    return is_correct and is_level
+    for name, (megabytes, threads, files) in [("before", before), ("peak", peak), ("after", after)]:
+        print(f"{name}: {megabytes} MB, {threads} threads, {files} open files")
+    return is_correct and not errors and is_level
 
 
 def main():

@@ -1,14 +1,13 @@
 """Checks that the `deltalake` package reads what swath writes, and the reverse.
 
-    python tests/stress/delta_interop.py target/release/swath
-
-Needs `deltalake` and `pyarrow`. After each write by either side, both must read the expected rows.
+After each write by either side, both must read the expected rows. Unlike model.py, this has extreme
+values of each type, also as partition keys, and tables that deltalake creates with optional features.
 """
 
+import argparse
 import datetime as dt
 import string
 import subprocess
-import sys
 import tempfile
 from decimal import Decimal
 from pathlib import Path
@@ -16,7 +15,10 @@ from typing import Any
 
 import pyarrow as pa
 import pyarrow.parquet as pq
-from deltalake import DeltaTable, QueryBuilder, write_deltalake
+from deltalake import DeltaTable, write_deltalake
+
+from .model import read_with_deltalake
+from .writers import require
 
 # The values of each column in two rows. A third row has NULL everywhere.
 COLUMNS: dict[str, tuple[Any, list[Any]]] = {
@@ -47,7 +49,7 @@ def make_rows(first_id: int) -> pa.Table:
 
 
 class Table:
-    def __init__(self, swath: str, directory: Path) -> None:
+    def __init__(self, swath: Path, directory: Path) -> None:
         directory.mkdir()
         self.swath = swath
         self.path = directory / "table"
@@ -55,11 +57,9 @@ class Table:
         self.expected: list[pa.Table] = []
 
     def run_swath(self, sql: str) -> None:
-        subprocess.run([self.swath, sql], check=True, stdout=subprocess.DEVNULL)
-
-    def query_deltalake(self, sql: str) -> pa.Table:
-        builder = QueryBuilder().register("t", DeltaTable(self.path))
-        return pa.table(builder.execute(sql).read_all())
+        subprocess.run(
+            [self.swath, "--quiet", sql], env={"HOME": str(self.path.parent)}, check=True, stdout=subprocess.DEVNULL
+        )
 
     def next_rows(self, replaces: bool) -> pa.Table:
         rows = make_rows(self.expected[-1]["id"][-1].as_py() + 1 if self.expected else 0)
@@ -81,43 +81,38 @@ class Table:
     def check(self, step: str) -> None:
         self.run_swath(f"COPY (FROM '{self.path}') TO '{self.scratch}'")
         expected = pa.concat_tables(self.expected).to_pylist()
-        results = {
-            "swath": pq.read_table(self.scratch),
-            "deltalake": self.query_deltalake("SELECT * FROM t"),
-        }
-        for reader, result in results.items():
-            rows = sorted(result.to_pylist(), key=lambda row: row["id"])
-            if rows != expected:
-                sys.exit(f"{self.path} after {step}: {reader} read\n{rows}\nnot\n{expected}")
+        for reader, result in [("swath", pq.read_table(self.scratch)), ("deltalake", read_with_deltalake(self.path))]:
+            rows = result.to_pylist()
+            is_equal = len(rows) == len(expected) and all(row in rows for row in expected)
+            require(is_equal, f"{self.path} after {step}: {reader} read\n{rows}\nnot\n{expected}")
 
     def check_skipping(self) -> None:
         """No statistic may make deltalake skip a file that has the value."""
         for name in SCALARS:
             for value in make_rows(0)[name].to_pylist()[:2]:
                 rows = DeltaTable(self.path).to_pyarrow_table(filters=[(name, "=", value)])
-                if rows.num_rows != len(self.expected):
-                    sys.exit(f"{name} = {value!r} finds {rows.num_rows} rows")
+                require(rows.num_rows == len(self.expected), f"{name} = {value!r} finds {rows.num_rows} rows")
 
 
-def check_maintenance(swath: str, directory: Path) -> None:
+def check_maintenance(swath: Path, directory: Path) -> None:
     """deltalake must be able to remove our files, whatever characters their partitions have."""
     table = Table(swath, directory)
     keys = [f"a{character}b" for character in string.punctuation + " \té東"]
 
+    def rows(number: int) -> pa.Table:
+        return pa.table({"n": [number] * len(keys), "k": keys})
+
     def insert(number: int) -> None:
-        pq.write_table(pa.table({"n": [number] * len(keys), "k": keys}), table.scratch)
+        pq.write_table(rows(number), table.scratch)
         options = "FORMAT delta, APPEND, PARTITION_BY (k)"
         table.run_swath(f"COPY (FROM '{table.scratch}') TO '{table.path}' ({options})")
 
     def check(step: str, numbers: list[int]) -> None:
         DeltaTable(table.path).vacuum(0, dry_run=False, enforce_retention_duration=False, full=True)
-        table.run_swath(f"COPY (FROM '{table.path}') TO '{table.scratch}'")
-        for result in [pq.read_table(table.scratch), table.query_deltalake("SELECT * FROM t")]:
-            rows = sorted((row["n"], row["k"]) for row in result.to_pylist())
-            if rows != sorted((number, key) for number in numbers for key in keys):
-                sys.exit(f"{table.path} after {step}: read {rows}")
-        if len(list(table.path.glob("k=*/*.parquet"))) != len(DeltaTable(table.path).file_uris()):
-            sys.exit(f"{table.path} after {step}: VACUUM left removed files")
+        table.expected = [rows(number) for number in numbers]
+        table.check(step)
+        files = list(table.path.glob("k=*/*.parquet"))
+        require(len(files) == len(DeltaTable(table.path).file_uris()), f"VACUUM left removed files after {step}")
 
     for number in range(3):
         insert(number)
@@ -128,11 +123,11 @@ def check_maintenance(swath: str, directory: Path) -> None:
     DeltaTable(table.path).optimize.compact()
     check("optimize", [2, 11])
     insert(3)
-    write_deltalake(table.path, pa.table({"n": [4] * len(keys), "k": keys}), mode="overwrite")
+    write_deltalake(table.path, rows(4), mode="overwrite")
     check("overwrite", [4])
 
 
-def main(swath: str, root: Path) -> None:
+def check_all(swath: Path, root: Path) -> None:
     check_maintenance(swath, root / "maintenance")
 
     table = Table(swath, root / "checkpoints")
@@ -167,5 +162,7 @@ def main(swath: str, root: Path) -> None:
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("swath", type=Path, help="the program")
     with tempfile.TemporaryDirectory() as temporary:
-        main(sys.argv[1], Path(temporary))
+        check_all(parser.parse_args().swath.resolve(), Path(temporary))
