@@ -62,7 +62,7 @@ fn each_statement_has_one_line_and_an_error_ends_the_run() {
     assert!(objects.iter().zip(keys).all(|(object, key)| object.get(key).is_some()), "{objects:?}");
     // An error after the limit is still found.
     let late = "SELECT CASE WHEN i < 90000 THEN '1' ELSE 'x' END::INT FROM range(100000) t(i)";
-    assert_eq!(run(&[late]).1[0]["error_code"], "InvalidTextRepresentation");
+    assert_eq!(run(&[late]).1[0]["error_code"], "invalid_text_representation");
 }
 
 #[test]

@@ -247,7 +247,7 @@ fn a_checkpoint_replaces_the_commits_before_it() {
 }
 
 /// Each write has two rows in two partitions, whose values cancel. Writers choose from the same few
-/// batch names, so they race for versions and for names. tests/stress/ also kills writers.
+/// batch names, so they race for versions and for names. tests/changes also kills writers.
 #[test]
 fn concurrent_writers_commit_each_batch_once() {
     let table = Table::new();

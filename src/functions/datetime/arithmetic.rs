@@ -73,7 +73,7 @@ pub(crate) fn make_timestamp() -> ScalarUDF {
                 );
                 Error::data(error)
                     .with_code(ErrorCode::DatetimeOverflow)
-                    .hint("hours range from 0 to 23, minutes and seconds from 0 to 59")
+                    .hint("the date must exist; hours range from 0 to 23, minutes and seconds from 0 to 59")
                     .into()
             })
         };

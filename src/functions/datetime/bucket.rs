@@ -140,7 +140,9 @@ impl ScalarUDFImpl for DateTrunc {
             DataType::Date32 | DataType::Date64 => Ok(TIMESTAMP),
             other => {
                 let error = wrong_argument_type("date_trunc", "a date, time or timestamp", other);
-                Err(error.hint("add a cast: date_trunc('month', x::DATE)").into())
+                let hint = "for 20240105 use strptime(x::VARCHAR, '%Y%m%d'); for seconds since \
+                            1970 use to_timestamp(x)";
+                Err(if other.is_numeric() { error.hint(hint) } else { error }.into())
             }
         }
     }

@@ -94,7 +94,23 @@ fn instant_of(text: &str) -> Option<String> {
     let padded = format!(
         "{year}-{month:0>2}-{day:0>2} {hour:0>2}:{minute:0>2}:{second:0>2}{fraction}{zone}"
     );
-    string_to_datetime(&Utc, &padded).is_ok().then_some(padded)
+    is_timestamp(&padded).then_some(padded)
+}
+
+/// Whether Arrow accepts a string, or rejects it only because its zone skips or repeats its time.
+fn is_timestamp(text: &str) -> bool {
+    let is_local = |local: &str| {
+        local.get(DATE_LEN + 1..).is_some_and(|time| time.chars().all(is_in_time))
+            && string_to_datetime(&Utc, local).is_ok()
+    };
+    string_to_datetime(&Utc, text).is_ok()
+        || text
+            .rsplit_once(' ')
+            .is_some_and(|(local, zone)| is_local(local.trim_end()) && zone.parse::<Zone>().is_ok())
+}
+
+fn is_in_time(character: char) -> bool {
+    character.is_ascii_digit() || matches!(character, ':' | '.')
 }
 
 /// `9:5` as `09:05`, without a date or an offset. A number alone gets a trailing space, because
@@ -159,10 +175,8 @@ pub(crate) fn date_of(text: &str) -> Cow<'_, str> {
 fn without_zone(text: &str) -> &str {
     const TIME_START: usize = DATE_LEN + 1;
     let Some(time) = text.get(TIME_START..) else { return text };
-    match time.find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.') {
-        Some(end) if string_to_datetime(&Utc, text.trim_end()).is_ok() => {
-            text[..TIME_START + end].trim_end()
-        }
+    match time.find(|character| !is_in_time(character)) {
+        Some(end) if is_timestamp(text.trim_end()) => text[..TIME_START + end].trim_end(),
         _ => text,
     }
 }
@@ -170,7 +184,7 @@ fn without_zone(text: &str) -> &str {
 /// Removes the time from a valid timestamp. An invalid one is kept, so that the error shows it.
 fn without_time(text: &str) -> &str {
     match text.as_bytes().get(DATE_LEN) {
-        Some(b' ' | b'T') if string_to_datetime(&Utc, text).is_ok() => &text[..DATE_LEN],
+        Some(b' ' | b'T') if is_timestamp(text) => &text[..DATE_LEN],
         _ => text,
     }
 }
