@@ -101,9 +101,7 @@ fn answers_are_the_same_from_memory_and_from_files() {
         parquet.display()
     );
     engine.query(&copy).expect("written");
-    for file in fs::read_dir(&parquet).into_iter().flatten().flatten() {
-        age(&file.path(), 60);
-    }
+    age(&parquet, 60);
     let (session, plain) = (engine.session(), plain(&engine));
     for folder in [&texts, &parquet] {
         for statement in STATEMENTS {
