@@ -217,7 +217,7 @@ pub(crate) fn physical(purpose: PlanTarget) -> Vec<Arc<dyn PhysicalOptimizerRule
 pub(crate) fn apply_executor_rules(
     mut plan: Arc<dyn ExecutionPlan>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
-    let rules: [&dyn PhysicalOptimizerRule; 6] = [
+    let rules: [&dyn PhysicalOptimizerRule; 5] = [
         &nan_pruning::RULE,
         &parquet_filter_pushdown::RULE,
         &physical::list_unnest::RULE,

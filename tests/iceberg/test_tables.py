@@ -131,7 +131,7 @@ def test_transforms_that_pyiceberg_cannot_write_prune_correctly(swath):
     # A file that is pruned is not opened.
     paths[0].unlink()
     assert "is missing" in swath.error("FROM 't' WHERE t = TIME '00:00:00'")
-    for condition in ["t = TIME '01:00:00'", "b = 'abc'::BLOB"]:
+    for condition in ["t = '01:00:00'", "b = 'abc'::BLOB"]:
         assert swath.lines(f"SELECT count(*) FROM 't' WHERE {condition}") == ["1"]
 
 
