@@ -35,9 +35,13 @@ mod formats {
             }
         }
     }
+}
 
-    mod text {
-        pub(crate) use crate::stubs as parse;
+#[path = "../../../src/values"]
+mod values {
+    pub(crate) mod parse {
+        pub(crate) mod digits;
+        pub(crate) use crate::stubs::{DUMP_NULL, EXACT_MAX};
     }
 }
 

@@ -3,6 +3,7 @@
 use datafusion::arrow::buffer::NullBuffer;
 
 pub const DUMP_NULL: &str = "\\N";
+pub const EXACT_MAX: u64 = 999_999_999_999_999;
 pub const HASH_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
