@@ -179,7 +179,7 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     crate::shell::run(&engine, settings.clone(), &interrupt, &files).map_err(report_error)
 }
 
-/// Deletes the spill files at exit. The engine does not, if a statement that is still running holds it.
+/// Deletes the spill files at exit, which the engine does not while a statement still holds it.
 struct SpillCleanup<'a>(&'a Engine);
 
 impl Drop for SpillCleanup<'_> {
@@ -365,7 +365,7 @@ fn cache_dir() -> Option<PathBuf> {
     xdg_directory("XDG_CACHE_HOME", ".cache")
 }
 
-/// The `swath` directory in an XDG base directory, which `variable` names or else is below the home.
+/// The `swath` directory in the XDG directory that `variable` names, or else in `~/below_home`.
 fn xdg_directory(variable: &str, below_home: &str) -> Option<PathBuf> {
     let base = std::env::var_os(variable)
         .map(PathBuf::from)

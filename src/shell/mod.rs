@@ -153,9 +153,9 @@ fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
 
 /// Whether a script contains dot-commands between its statements, or a terminator such as `\G`.
 pub(crate) fn has_commands(text: &str) -> bool {
-    // The first check saves tokenizing most scripts.
     let needs_shell =
         |item: &str| command::is_command(item) || lexer::split_terminator(item).is_some();
+    // The first check saves tokenizing most scripts.
     text.lines()
         .map(str::trim)
         .any(|line| command::is_command(line) || lexer::ends_with_terminator(line))

@@ -573,7 +573,7 @@ mod tests {
         assert_eq!(back.to_string(), original.to_string());
         assert_eq!((back.kind(), back.type_mismatch()), (ErrorKind::Data, Some(&misfit)));
         assert!(Error::from_token("swath-error<zz>").is_none());
-        assert!(Error::from_token("nothing of ours").is_none());
+        assert!(Error::from_token("a message without a token").is_none());
     }
 
     #[test]

@@ -120,7 +120,7 @@ impl AnswerStream {
             .collect()
     }
 
-    /// The SQL type of each column, as `DESCRIBE` shows it.
+    /// The SQL type of each column, including the logical types JSON, UUID and ENUM.
     #[cfg(feature = "shell")]
     pub(crate) fn type_names(&self) -> impl Iterator<Item = String> {
         self.schema.fields().iter().enumerate().map(|(idx, field)| match self.types.get(idx) {
