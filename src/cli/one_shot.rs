@@ -48,15 +48,16 @@ pub(super) fn run(
     let scripts = scripts(args, subcommand_sql).map_err(|error| failed(&error, None))?;
     if scripts.iter().any(|script| shell::has_commands(&script.text)) {
         if args.output.is_some() {
-            let error = Error::sql("-o cannot be combined with dot-commands");
+            let error = Error::sql("-o cannot be combined with dot-commands or \\G");
             return Err(failed(&error.hint("use .output FILE in the script"), None));
         }
         if args.agent {
-            let error = Error::usage("--agent cannot be combined with dot-commands");
+            let error = Error::usage("--agent cannot be combined with dot-commands or \\G");
             return Err(failed(&error.hint("use SQL, such as SHOW TABLES or DESCRIBE"), None));
         }
         if args.single_transaction {
-            let error = Error::usage("--single-transaction cannot be combined with dot-commands");
+            let error =
+                Error::usage("--single-transaction cannot be combined with dot-commands or \\G");
             return Err(failed(&error.hint("use BEGIN and COMMIT in the script"), None));
         }
         return shell::run_scripts(engine, settings.clone(), interrupt, &scripts);

@@ -151,10 +151,13 @@ fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
     }
 }
 
-/// Whether a script contains dot-commands between its statements, or a terminator such as `\G`.
+/// Whether a script contains dot-commands between its statements, or a terminator that runs a
+/// statement, such as `\G`. A stray `\e` must not open an editor, so it stays a syntax error.
 pub(crate) fn has_commands(text: &str) -> bool {
-    let needs_shell =
-        |item: &str| command::is_command(item) || lexer::split_terminator(item).is_some();
+    let needs_shell = |item: &str| {
+        command::is_command(item)
+            || lexer::split_terminator(item).is_some_and(|(_, action)| action != Terminator::Edit)
+    };
     // The first check saves tokenizing most scripts.
     text.lines()
         .map(str::trim)
