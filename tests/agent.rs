@@ -66,6 +66,22 @@ fn each_statement_has_one_line_and_an_error_ends_the_run() {
 }
 
 #[test]
+fn a_long_error_keeps_its_start_and_its_end() {
+    for (len, limit, is_truncated) in
+        [(100_000, "20kB", true), (5000, "1", true), (5000, "20kB", false)]
+    {
+        let sql = format!("SELECT error('start' || repeat('é\"' || chr(1), {len} // 10) || 'end')");
+        let (_, objects) = run(&["--max-result-bytes", limit, &sql]);
+        let message = objects[0]["error"].as_str().expect("a message");
+        assert!(message.contains("start") && message.ends_with("end"), "{message}");
+        assert_eq!(objects[0].get("truncated"), is_truncated.then_some(&json!(true)), "{len}");
+        assert!(objects[0].to_string().len() < if limit == "1" { 1200 } else { 20_700 }, "{len}");
+    }
+    let (_, objects) = run(&["--max-result-bytes", "1", "SELECT amont FROM 'testdata/sales'"]);
+    assert!(objects[0].get("truncated").is_none() && objects[0]["hints"][0].is_string());
+}
+
+#[test]
 fn files_get_every_row() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("all.csv").display().to_string();

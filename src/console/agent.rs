@@ -15,6 +15,8 @@ use crate::output::{OutputFormat, RowWriter, TableOptions, with_unique_names};
 
 /// Rows are encoded in slices of this size, so that few are encoded after the limit is reached.
 const SLICE_ROWS: usize = 64;
+/// An error may be this long even if the limit is lower, so that an ordinary one is complete.
+const ERROR_MIN_BYTES: usize = 1000;
 
 /// The columns and the first rows of a result.
 #[derive(Debug)]
@@ -106,6 +108,26 @@ pub(super) fn print_statement(
             budget.is_exceeded,
             &summary[1..]
         )),
+    }
+}
+
+/// Limits the size of an error object of `--notes json`. Its message may quote a value of any
+/// length, and loses its middle, because the cause can be at either end.
+pub(super) fn truncate_error(error: &mut Value, limit_bytes: usize) {
+    let mut budget = Budget::new(limit_bytes.max(ERROR_MIN_BYTES));
+    if !budget.admit(&error["error"].to_string()) {
+        let message = error["error"].as_str().unwrap_or_default();
+        // JSON needs up to six bytes for a control character.
+        let len = budget.remaining_bytes / 6 / 2;
+        let start = &message[..message.floor_char_boundary(len)];
+        let end = &message[message.ceil_char_boundary(message.len().saturating_sub(len))..];
+        error["error"] = format!("{start} ... {end}").into();
+    }
+    if let Some(hints) = error["hints"].as_array_mut() {
+        hints.retain(|hint| budget.admit(&hint.to_string()));
+    }
+    if budget.is_exceeded {
+        error["truncated"] = true.into();
     }
 }
 

@@ -56,12 +56,15 @@ impl Report {
     pub(crate) fn error(&self, error: &Error, sql: Option<&str>) {
         if self.json {
             let place = error.place().map(ToString::to_string);
-            let object = serde_json::json!({
+            let mut object = serde_json::json!({
                 "error": error.message(),
                 "error_code": error.code().name(),
                 "place": place,
                 "hints": error.hints(),
             });
+            if let Some(limit_bytes) = self.agent_limit_bytes {
+                agent::truncate_error(&mut object, limit_bytes);
+            }
             self.print_json(&object);
             return;
         }
