@@ -47,15 +47,23 @@ pub(crate) fn instant_in_zone(text: &str, zone: &str) -> Option<String> {
 
 /// Adds the offset to those strings that are after 2099 in a named zone: their own, or else `zone`.
 pub(crate) fn with_late_offsets(strings: &ArrayRef, zone: &str) -> Result<ArrayRef> {
-    let needs_offset = |text: &str| {
-        let is_name = |letter: char| letter.is_ascii_alphabetic() && !matches!(letter, 'T' | 'Z');
+    let is_name = |letter: char| letter.is_ascii_alphabetic() && !matches!(letter, 'T' | 'Z');
+    normalize_instants(strings, zone, &|text| {
         text.trim_start() >= "2100" && (is_named(zone) || text.contains(is_name))
-    };
+    })
+}
+
+/// Applies [`instant_in_zone`] to the selected strings, and keeps those that are not timestamps.
+pub(super) fn normalize_instants(
+    strings: &ArrayRef,
+    zone: &str,
+    is_selected: &dyn Fn(&str) -> bool,
+) -> Result<ArrayRef> {
     let strings = cast(strings, &DataType::Utf8View)?;
     let mut rewritten = StringViewBuilder::with_capacity(strings.len());
     for text in strings.as_string_view() {
         let with_offset =
-            text.filter(|text| needs_offset(text)).and_then(|it| instant_in_zone(it, zone));
+            text.filter(|text| is_selected(text)).and_then(|it| instant_in_zone(it, zone));
         rewritten.append_option(with_offset.as_deref().or(text));
     }
     Ok(Arc::new(rewritten.finish()))

@@ -2,8 +2,8 @@
 //! that is too large and 1970 for NaN, and counts integer seconds from 1970 in local time.
 //!
 //! In this function and its variants for other units, a valid timestamp that nanoseconds cannot
-//! hold is an error that TRY does not turn into NULL, and daylight saving time continues after
-//! 2099.
+//! hold is an error that TRY does not turn into NULL, daylight saving time continues after
+//! 2099, and a string without a format is read as in a cast to TIMESTAMPTZ.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::prelude::SessionContext;
 
-use super::with_late_offsets;
+use super::normalize::{normalize_instants, with_late_offsets};
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::common::time_zone::UTC;
 use crate::common::zone::{TABLES_END, has_time_outside};
@@ -80,8 +80,15 @@ impl ScalarUDFImpl for ToTimestamp {
 
 impl ToTimestamp {
     /// Converts strings, dates or timestamps.
-    fn convert_times(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let result = self.inner.inner().invoke_with_args(args.clone());
+    fn convert_times(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let mut result = self.inner.inner().invoke_with_args(args.clone());
+        if result.is_err()
+            && rewrite_strings(&mut args, |strings, zone| {
+                normalize_instants(strings, zone, &|_| true)
+            })?
+        {
+            result = self.inner.inner().invoke_with_args(args.clone());
+        }
         let times = result.map_err(|error| match find_far_value(&args.args) {
             Ok(Some(far)) => Error::far_timestamp(&far)
                 .hint("for other years, cast to TIMESTAMPTZ(6) or use strptime")
@@ -101,13 +108,8 @@ impl ToTimestamp {
     /// Converts values of which some are after 2099. Those whose instant depends on the session
     /// time zone are read as local times in UTC, and then get the offset of that zone.
     fn convert_late_times(&self, mut args: ScalarFunctionArgs) -> Result<ArrayRef> {
-        let zone = args.config_options.execution.time_zone.clone().unwrap_or_else(|| UTC.into());
-        if let [strings] = &mut args.args[..]
-            && strings.data_type().is_string()
-        {
-            let given = strings.to_array(args.number_rows)?;
-            *strings = ColumnarValue::Array(with_late_offsets(&given, &zone)?);
-        }
+        rewrite_strings(&mut args, with_late_offsets)?;
+        let zone = session_zone(&args.config_options);
         let ticks_at = |offset: &str| -> Result<(ArrayRef, DataType)> {
             let mut args = args.clone();
             Arc::make_mut(&mut args.config_options).execution.time_zone = Some(offset.into());
@@ -125,6 +127,26 @@ impl ToTimestamp {
         let has_offset = eq(&in_utc, &ticks_at("+01:00")?.0)?;
         let ticks = zip(&has_offset, &in_utc, &cast(&in_zone, &DataType::Int64)?)?;
         Ok(cast(&ticks, args.return_type())?)
+    }
+}
+
+fn session_zone(config: &ConfigOptions) -> &str {
+    config.execution.time_zone.as_deref().unwrap_or(UTC)
+}
+
+/// Rewrites strings that come without a format, given the session time zone. Returns whether the
+/// arguments are such strings.
+fn rewrite_strings(
+    args: &mut ScalarFunctionArgs,
+    rewrite: fn(&ArrayRef, &str) -> Result<ArrayRef>,
+) -> Result<bool> {
+    match &mut args.args[..] {
+        [strings] if strings.data_type().is_string() => {
+            let given = strings.to_array(args.number_rows)?;
+            *strings = ColumnarValue::Array(rewrite(&given, session_zone(&args.config_options))?);
+            Ok(true)
+        }
+        _ => Ok(false),
     }
 }
 
