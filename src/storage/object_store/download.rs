@@ -6,7 +6,6 @@
 
 use std::io::{self, Write};
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -16,7 +15,7 @@ use object_store::{GetOptions, GetResult, ObjectMeta, ObjectStore};
 use parking_lot::Mutex;
 use tempfile::SpooledTempFile;
 
-use super::{Action, Object, ReadBudget, failed, find_swath_error, shown};
+use super::{Action, Object, Objects, failed, find_swath_error, shown};
 use crate::common::error::{Error, Result};
 
 /// A copy up to this length stays in memory, so that many small files need no file descriptors.
@@ -39,8 +38,7 @@ pub(super) async fn find(
     url: String,
     store: Arc<dyn ObjectStore>,
     key: Path,
-    temp_dir: PathBuf,
-    budget: Arc<ReadBudget>,
+    objects: Objects,
 ) -> Result<Option<Object>> {
     use object_store::Error::NotFound;
     let first = get(store.as_ref(), &key, Some(0..1)).await;
@@ -52,12 +50,12 @@ pub(super) async fn find(
     };
     let response = if needs_whole { get(store.as_ref(), &key, None).await } else { first };
     match response {
-        Ok(Response::Partial(meta)) => Ok(Some(Object::new(url, store, meta, budget))),
+        Ok(Response::Partial(meta)) => Ok(Some(Object::new(url, store, meta, &objects))),
         Ok(Response::Whole(response)) => {
             let meta = response.meta.clone();
-            let (copy, size) = copy_body(&url, response, &temp_dir).await?;
+            let (copy, size) = copy_body(&url, response, &objects.temp_dir()).await?;
             let meta = ObjectMeta { location: key, size, ..meta };
-            Ok(Some(Object::new(url, store, meta, budget).with_copy(copy)))
+            Ok(Some(Object::new(url, store, meta, &objects).with_copy(copy)))
         }
         Err(NotFound { .. }) => Ok(None),
         Err(error) => Err(failed(Action::ReadMetadata, &url, &error)),

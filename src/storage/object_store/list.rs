@@ -92,7 +92,7 @@ impl Objects {
         let listed: Vec<Result<ListResult>> = wait(all.try_collect())??;
         let object = |meta: ObjectMeta| {
             let url = format!("{bucket}/{}", meta.location);
-            Object::new(url, Arc::clone(&store), meta, self.budget())
+            Object::new(url, Arc::clone(&store), meta, self)
         };
         let entries = |listed: ListResult| Entries {
             directories: listed.common_prefixes.iter().map(last_name).collect(),
@@ -115,7 +115,7 @@ impl Objects {
             version: None,
         };
         let object = |directory: &String| {
-            Object::new(format!("{directory}/"), Arc::clone(&store), meta.clone(), self.budget())
+            Object::new(format!("{directory}/"), Arc::clone(&store), meta.clone(), self)
         };
         Ok(directories.iter().map(object).collect())
     }

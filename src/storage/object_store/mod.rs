@@ -236,7 +236,7 @@ impl Objects {
     pub fn find(&self, url: &str) -> Result<Option<Object>> {
         let (store, key) = self.resolve(url)?;
         if is_web(url) {
-            let find = download::find(url.to_string(), store, key, self.temp_dir(), self.budget());
+            let find = download::find(url.to_string(), store, key, self.clone());
             return wait(find)?;
         }
         if key.as_ref().is_empty() {
@@ -245,7 +245,7 @@ impl Objects {
         let client = Arc::clone(&store);
         let found = wait(async move { client.head(&key).await })?;
         match found {
-            Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta, self.budget()))),
+            Ok(meta) => Ok(Some(Object::new(url.to_string(), store, meta, self))),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(failed(Action::ReadMetadata, url, &error)),
         }

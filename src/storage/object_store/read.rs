@@ -3,6 +3,7 @@
 use std::fmt;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -16,7 +17,8 @@ use super::budget::ReadBudget;
 use super::connect::is_azure;
 use super::download::copy_body;
 use super::{
-    AbortOnDrop, Action, ObjectReader, changed, digest, failed, is_web, reason, shown, wait,
+    AbortOnDrop, Action, ObjectReader, Objects, changed, digest, failed, is_web, reason, shown,
+    wait,
 };
 use crate::common::error::{Error, Place, Result};
 
@@ -39,6 +41,8 @@ pub struct Object {
     first_tag: OnceLock<String>,
     /// A local copy of the whole object, if it cannot be read in ranges.
     local_copy: OnceLock<Mutex<SpooledTempFile>>,
+    /// Where that copy is kept.
+    temp_dir: PathBuf,
     fetching: tokio::sync::Mutex<()>,
     pub(super) blocks: Mutex<Blocks>,
     pub(super) budget: Arc<ReadBudget>,
@@ -55,11 +59,11 @@ impl Object {
         url: String,
         store: Arc<dyn ObjectStore>,
         meta: ObjectMeta,
-        budget: Arc<ReadBudget>,
+        objects: &Objects,
     ) -> Self {
-        let name = shown(&url);
+        let (name, temp_dir, budget) = (shown(&url), objects.temp_dir(), objects.budget());
         let (first_tag, local_copy, fetching, blocks) = Default::default();
-        Object { url, name, store, meta, first_tag, local_copy, fetching, blocks, budget }
+        Object { url, name, store, meta, first_tag, local_copy, temp_dir, fetching, blocks, budget }
     }
 
     /// Returns this object with a local copy of its bytes, from which all reads are served.
@@ -274,7 +278,7 @@ impl Object {
         let response =
             self.get(None).await.map_err(|error| failed(Action::Read, &self.url, &error))?;
         self.check(&response.meta)?;
-        let (file, len) = copy_body(&self.url, response, &std::env::temp_dir()).await?;
+        let (file, len) = copy_body(&self.url, response, &self.temp_dir).await?;
         if len != self.meta.size {
             let message = format!("the server returned {len} bytes, expected {}", self.meta.size);
             return Err(Error::data(message).at(Place::file(&self.name)).transient());

@@ -38,7 +38,7 @@ impl Objects {
         let (bucket, _) = bucket_and_key(directory)?;
         let object = |meta: ObjectMeta| {
             let url = format!("{bucket}/{}", meta.location);
-            Object::new(url, Arc::clone(&store), meta, self.budget())
+            Object::new(url, Arc::clone(&store), meta, self)
         };
         let metas = metas.map_err(|error| failed(Action::List, directory, &error))?;
         Ok(metas.into_iter().map(object).collect())
