@@ -215,6 +215,20 @@ mod tests {
         assert_eq!(jobs.list().len(), 40);
     }
 
+    #[tokio::test]
+    async fn an_outcome_is_saved_once_the_directory_is_writable_again() {
+        let dir = tempfile::tempdir().expect("dir");
+        let (queue, moved) = (dir.path().join("queue"), dir.path().join("moved"));
+        let jobs = JobQueue::open(&queue).expect("jobs");
+        let record = jobs.get(jobs.submit(submission()).expect("saved")).expect("the job exists");
+        std::fs::rename(&queue, &moved).expect("renamed");
+        let mut save = Box::pin(jobs.save_outcome(JobRecord { state: JobState::Done, ..record }));
+        assert!(futures::poll!(&mut save).is_pending());
+        std::fs::rename(&moved, &queue).expect("renamed");
+        save.await;
+        assert_eq!(JobQueue::open(&queue).expect("jobs").list()[0].state, JobState::Done);
+    }
+
     #[test]
     fn jobs_survive_a_restart_and_ids_are_not_reused() {
         let dir = tempfile::tempdir().expect("dir");

@@ -104,7 +104,16 @@ impl JobQueue {
             tokio::time::sleep(RETRY_DELAY * attempt_count).await;
         }
         let ended = state.has_ended().then(now);
-        self.save_unless_cancelled(JobRecord { state, messages, ended, ..record }).map(drop)
+        self.save_outcome(JobRecord { state, messages, ended, ..record }).await;
+        Ok(())
+    }
+
+    /// Saves the state after an attempt, and retries while that fails, as on a full disk. Otherwise
+    /// the job would count as running until the scheduler restarts.
+    pub(super) async fn save_outcome(&self, record: JobRecord) {
+        while self.save_unless_cancelled(record.clone()).is_err() && self.get(record.id).is_ok() {
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
     }
 
     /// Waits until an executor has joined or the job is cancelled, so that a job's only attempt is
