@@ -196,22 +196,27 @@ impl TableLog {
     }
 }
 
-/// `FROM` reads the metadata file of an Iceberg table as JSON, which is easily taken for the table.
+/// `FROM` reads the metadata files of an Iceberg table as JSON, which is easily taken for the table.
 #[cfg(feature = "iceberg")]
-pub(crate) fn note_metadata_file(locations: &[String], request: &OpenRequest<'_>) {
+pub(crate) fn note_metadata_files(dataset: &Dataset, notes: &crate::common::notes::Notes) {
     use crate::common::notes::{NoteKind, NoteTag};
     use crate::common::units::quote_literal;
     use crate::storage::table_format::is_iceberg_metadata;
 
-    if let ([location], None) = (locations, request.options.format.format)
-        && location.rsplit(['/', '\\']).next().is_some_and(is_iceberg_metadata)
-    {
-        let file = quote_literal(&object_store::shown(location));
-        let message = format!(
-            "{file} was read as JSON; for the rows of its Iceberg table: FROM iceberg_scan({file})"
-        );
-        request.notes.add_tagged(NoteKind::Layout, NoteTag::Routine, message);
+    let Some(first) = dataset.files.first().map(|file| file.source.name.as_str()) else { return };
+    let (directory, name) = first.rsplit_once(['/', '\\']).unwrap_or(("", first));
+    if !is_iceberg_metadata(name) {
+        return;
     }
+    // Of several versions, the first is not the current one.
+    let root = directory.strip_suffix("metadata").filter(|_| dataset.files.len() > 1);
+    let table = root.map_or(first, |root| if root.is_empty() { "." } else { root });
+    let message = format!(
+        "{} was read as JSON; for the rows of its Iceberg table: FROM iceberg_scan({})",
+        quote_literal(first),
+        quote_literal(table)
+    );
+    notes.add_tagged(NoteKind::Layout, NoteTag::Routine, message);
 }
 
 /// Whether it is worth a request to look for a log below a URL.

@@ -38,7 +38,9 @@ def test_each_spelling_reads_the_same_rows(swath):
         assert swath.lines(f"{view} {SUM} {table}") == ["8,36"], table
     as_json = swath.run(f"SELECT \"format-version\" FROM '{file}'", "--fatal-notes")
     assert as_json.stdout.split() == ["format-version", "3"]
-    assert swath.lines(f"SELECT count(*) {as_json.stderr.split('Iceberg table: ')[1].splitlines()[0]}") == ["6"]
+    for location in [file, "t/metadata/*.metadata.json", "t/metadata/v*.json"]:
+        note = swath.run(f"SELECT count(*) FROM '{location}'").stderr
+        assert swath.lines(f"SELECT count(*) {note.split('Iceberg table: ')[1].splitlines()[0]}") == ["6"], location
     assert "iceberg_scan" not in swath.run(f"SELECT count(*) FROM read_json('{file}')").stderr
     assert [line[:12] for line in swath.lines("DESCRIBE HISTORY 't' LIMIT 2")] == ["3,1970-01-04", "2,1970-01-03"]
     assert swath.lines("SELECT parse_filename(filename), file_row_number FROM 't' WHERE id = 8") == ["2.parquet,3"]

@@ -238,8 +238,12 @@ impl DatasetOpener {
             }
         }
         #[cfg(feature = "iceberg")]
-        crate::dataset::table_log::note_metadata_file(&source.locations, &request);
+        let is_format_inferred = request.options.format.format.is_none();
         let dataset = Arc::new(Dataset::open(request)?);
+        #[cfg(feature = "iceberg")]
+        if is_format_inferred {
+            crate::dataset::table_log::note_metadata_files(&dataset, &notes);
+        }
         if let Some(reads) = read_set {
             reads.add_files(dataset.files.iter().map(|file| &file.source));
             reads.add_dataset(&source.locations, &dataset);
