@@ -120,9 +120,21 @@ fn links_resolve_and_the_index_lists_every_page() {
         // Text between backticks is code.
         let prose: String = page.split('`').step_by(2).collect();
         for link in prose.split("](").skip(1).filter(|link| !link.starts_with("http")) {
-            let target = link.split([')', '#']).next().unwrap_or_default();
-            let exists = target.is_empty() || path.with_file_name(target).exists();
-            assert!(exists, "{} links to {target}", path.display());
+            let link = link.split(')').next().unwrap_or_default();
+            let (name, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if name.is_empty() { path.clone() } else { path.with_file_name(name) };
+            let exists = target.exists() && (anchor.is_empty() || has_anchor(&target, anchor));
+            assert!(exists, "{} links to {link}", path.display());
         }
     }
+}
+
+/// Whether GitHub derives this anchor from a heading of a page.
+fn has_anchor(page: &Path, anchor: &str) -> bool {
+    let is_kept = |c: char| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_');
+    let page = fs::read_to_string(page).expect("a page");
+    page.lines().filter(|line| line.starts_with('#')).any(|line| {
+        let heading = line.to_lowercase().replace(|c| !is_kept(c), "");
+        heading.trim().replace(' ', "-") == anchor
+    })
 }
