@@ -305,7 +305,7 @@ pub(crate) fn check_outside_table(
             LocalSearch::default().enclosing(target, sandbox)
         }
     };
-    table.map_or(Ok(()), |table| Err(refusal(target, "it is part of", &table)))
+    table.map_or(Ok(()), |table| Err(protected_target(target, "it is part of", &table)))
 }
 
 /// Rejects replacing the contents of a local directory that contains a table.
@@ -314,7 +314,7 @@ pub(crate) fn check_outside_table(
 /// When there is a table at any depth.
 pub(crate) fn check_no_table_below(directory: &Path, sandbox: &Sandbox) -> Result<()> {
     let table = Table::below(directory, sandbox);
-    table.map_or(Ok(()), |table| Err(refusal(directory, "it contains", &table)))
+    table.map_or(Ok(()), |table| Err(protected_target(directory, "it contains", &table)))
 }
 
 /// The error for a version that a table does not have.
@@ -327,7 +327,7 @@ pub(crate) fn time_travel_error(table: &str, message: String) -> Error {
         .hint(format!("to list the versions: FROM history({quoted})"))
 }
 
-fn refusal(target: &Path, relation: &str, Table { format, root }: &Table) -> Error {
+fn protected_target(target: &Path, relation: &str, Table { format, root }: &Table) -> Error {
     let target = object_store::shown(&target.to_string_lossy());
     let hint = match format {
         TableFormat::Delta => "write to another directory; to change the table, write to its \

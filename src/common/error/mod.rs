@@ -161,7 +161,8 @@ struct Inner {
     message: String,
     place: Option<Place>,
     hints: Vec<String>,
-    misfit: Option<TypeMismatch>,
+    #[serde(rename = "misfit")]
+    type_mismatch: Option<TypeMismatch>,
     #[serde(rename = "is_passing")]
     is_transient: bool,
     #[serde(default)]
@@ -232,7 +233,7 @@ impl Error {
             message: message.into(),
             place: None,
             hints: Vec::new(),
-            misfit: None,
+            type_mismatch: None,
             is_transient: false,
             code: None,
             details: Vec::new(),
@@ -410,8 +411,8 @@ impl Error {
 
     /// Marks the error as a type mismatch, which widening the column would fix.
     #[must_use]
-    pub fn misfit(mut self, misfit: TypeMismatch) -> Self {
-        self.0.misfit = Some(misfit);
+    pub fn misfit(mut self, mismatch: TypeMismatch) -> Self {
+        self.0.type_mismatch = Some(mismatch);
         self
     }
 
@@ -486,7 +487,7 @@ impl Error {
 
     /// The type mismatch, if widening a column would fix the error.
     pub(crate) fn type_mismatch(&self) -> Option<&TypeMismatch> {
-        self.0.misfit.as_ref()
+        self.0.type_mismatch.as_ref()
     }
 }
 
@@ -564,14 +565,14 @@ mod tests {
 
     #[test]
     fn an_error_token_survives_inside_other_messages() {
-        let misfit = TypeMismatch { dataset: 7, column: "x".into(), text: "\"n/a\"".into() };
+        let mismatch = TypeMismatch { dataset: 7, column: "x".into(), text: "\"n/a\"".into() };
         let place = Place::File { path: "a\\b.csv".into(), line: Some(3), column: None };
-        let original = Error::data("no number").at(place).hint("try").misfit(misfit.clone());
+        let original = Error::data("no number").at(place).hint("try").misfit(mismatch.clone());
         let text =
             format!("{:?}", DataFusionError::Execution(format!("task: {}", original.to_token())));
         let back = Error::from_token(&text).expect("it is in there");
         assert_eq!(back.to_string(), original.to_string());
-        assert_eq!((back.kind(), back.type_mismatch()), (ErrorKind::Data, Some(&misfit)));
+        assert_eq!((back.kind(), back.type_mismatch()), (ErrorKind::Data, Some(&mismatch)));
         assert!(Error::from_token("swath-error<zz>").is_none());
         assert!(Error::from_token("a message without a token").is_none());
     }

@@ -123,9 +123,12 @@ impl AnswerStream {
     /// The SQL type of each column, including the logical types JSON, UUID and ENUM.
     #[cfg(feature = "shell")]
     pub(crate) fn type_names(&self) -> impl Iterator<Item = String> {
-        self.schema.fields().iter().enumerate().map(|(idx, field)| match self.types.get(idx) {
-            Some(Some(logical_type)) => logical_type.sql_name(field.data_type()),
-            _ => crate::common::sql_type::sql_type_name(field.data_type()),
+        self.schema.fields().iter().enumerate().map(|(idx, field)| {
+            let logical_type = self.types.get(idx).and_then(Option::as_ref);
+            crate::common::logical_type::LogicalType::column_type_name(
+                logical_type,
+                field.data_type(),
+            )
         })
     }
 

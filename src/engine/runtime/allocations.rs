@@ -45,7 +45,7 @@ impl Account {
     }
 
     /// Waits until an allocation is refused, and returns its size.
-    pub(in crate::engine) async fn refusal(&self) -> usize {
+    pub(in crate::engine) async fn wait_for_rejection(&self) -> usize {
         let mut receiver = self.refused_bytes.subscribe();
         let bytes = receiver.wait_for(Option::is_some).await.ok().and_then(|bytes| *bytes);
         bytes.expect("the sender is borrowed, so the channel is open")

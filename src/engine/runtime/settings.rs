@@ -91,6 +91,14 @@ pub(in crate::engine) fn reset(name: &str, engine: &Inner) -> Option<SetVariable
     Some(SetVariable { variable: entry.key, value: entry.value? })
 }
 
+/// Parses a value of `swath.max_scan_bytes`. `None` is no limit.
+pub(in crate::engine) fn parse_scan_limit(value: &str) -> crate::Result<Option<u64>> {
+    match value.to_lowercase().as_str() {
+        "off" | "none" => Ok(None),
+        size => Ok(Some(crate::common::units::parse_bytes(size)? as u64)),
+    }
+}
+
 impl ConfigExtension for Settings {
     const PREFIX: &'static str = "swath";
 }
@@ -143,11 +151,9 @@ impl ExtensionOptions for Settings {
                 Ok(limit) => self.planning_limit = Some(limit),
                 Err(error) => return fail(error),
             },
-            ("max_scan_bytes", "off" | "none") => self.max_scan_bytes = self.engine_scan_bytes,
-            ("max_scan_bytes", text) => match crate::common::units::parse_bytes(text) {
-                Ok(len) => {
-                    self.max_scan_bytes =
-                        Some(self.engine_scan_bytes.unwrap_or(u64::MAX).min(len as u64))
+            ("max_scan_bytes", text) => match parse_scan_limit(text) {
+                Ok(limit) => {
+                    self.max_scan_bytes = limit.into_iter().chain(self.engine_scan_bytes).min();
                 }
                 Err(error) => return fail(error),
             },

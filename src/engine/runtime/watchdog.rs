@@ -51,7 +51,7 @@ pub(in crate::engine) async fn run_watchdog(
 pub(in crate::engine) async fn memory_exceeded(engine: &Inner, lease: &Lease) -> Error {
     let message = tokio::select! {
         message = resident_memory_exceeded(engine, &lease.account) => message,
-        bytes = lease.account.refusal() => {
+        bytes = lease.account.wait_for_rejection() => {
             format!("a single allocation of {} exceeds the limit", format_bytes(bytes as u64))
         }
     };

@@ -260,7 +260,7 @@ mod tests {
         let [greedy, other] = [(); 2].map(|()| workers.lease().expect("a pool"));
         let allocate = async { crate::engine::granted(1 << 30, 0, std::ptr::null_mut).is_null() };
         drop(greedy.spawn(allocate));
-        assert_eq!(pollster::block_on(greedy.account.refusal()), 1 << 30);
+        assert_eq!(pollster::block_on(greedy.account.wait_for_rejection()), 1 << 30);
         assert_eq!(pollster::block_on(other.spawn(async { 7 })).ok(), Some(7));
         assert_eq!(*other.account.refused_bytes.borrow(), None);
     }

@@ -7,7 +7,7 @@ use super::set::TIME_ZONE;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::common::sql_type::sql_type_name;
-use crate::common::units::{format_bytes, parse_bytes};
+use crate::common::units::format_bytes;
 use crate::common::zone::canonical_name;
 use crate::engine::catalog::schema::SessionSchema;
 use crate::engine::catalog::session_catalog::SessionCatalog;
@@ -98,8 +98,7 @@ async fn execute_command(
 /// Reports a scan limit above that of the engine, which a session can only lower.
 fn note_scan_limit(executor: &Executor, value: &str) {
     let Some(limit) = executor.runtime.engine().options.max_scan_bytes else { return };
-    let is_off = ["off", "none"].iter().any(|word| value.eq_ignore_ascii_case(word));
-    if is_off || parse_bytes(value).is_ok_and(|len| len as u64 > limit) {
+    if settings::parse_scan_limit(value).is_ok_and(|wanted| wanted.is_none_or(|len| len > limit)) {
         let message = format!(
             "swath.max_scan_bytes is {}, because SET cannot raise the limit of --max-scan-bytes",
             format_bytes(limit)

@@ -44,11 +44,11 @@ pub(super) fn store_macros(
     let text = |(_, statement): &NewMacro| {
         definition_text(planner.resolver(), Kind::Macro, statement, source, &persistent.store)
     };
-    let definition_texts = macros.iter().map(text).collect::<Result<Vec<_>>>()?;
+    let definition_sqls = macros.iter().map(text).collect::<Result<Vec<_>>>()?;
     let keys = || macros.iter().map(|((key, _), _)| key);
     persistent.commit(None, &planner.executor, |now| {
         let mut changes = Vec::new();
-        for (key, text) in keys().zip(definition_texts) {
+        for (key, text) in keys().zip(definition_sqls) {
             changes.extend(now.create_macro(key, text, if_exists, &changes)?);
         }
         Ok(changes)

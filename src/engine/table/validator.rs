@@ -11,7 +11,7 @@ use super::definition::Definition;
 use super::row_projection::RowProjection;
 use super::unique::{KeyCheck, format_row};
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::sql_type::sql_type_name;
+use crate::common::logical_type::LogicalType;
 use crate::engine::planner::Planner;
 use crate::sql::ast::{Expr as SqlExpr, build};
 use crate::sql::parser::markers::as_written;
@@ -112,11 +112,8 @@ impl Validator {
 
 /// A value with a cast to the type of its column. A type that SQL cannot name is that of the value.
 fn cast_to_column(value: SqlExpr, column: &TargetColumn, state: &SessionState) -> SqlExpr {
-    let data_type = column.field.data_type();
-    let name = column
-        .logical_type
-        .as_ref()
-        .map_or_else(|| sql_type_name(data_type), |declared| declared.sql_name(data_type));
+    let name =
+        LogicalType::column_type_name(column.logical_type.as_ref(), column.field.data_type());
     match parse_sql_type(&name, state, |_| {}) {
         Some(sql_type) => build::cast(value, sql_type),
         None => value,

@@ -111,7 +111,7 @@ impl Task {
         let peers = presorted::arrange(&self.plan.window, &mut batches).await?;
         footprint.memory.resize(footprint.len_bytes);
         let input = Arc::new(Input::new(batches, footprint.memory, is_limited));
-        let is_refusal = |error: &DataFusionError| {
+        let is_out_of_memory = |error: &DataFusionError| {
             is_limited && matches!(error.find_root(), DataFusionError::ResourcesExhausted(_))
         };
         let output = match evaluate::evaluate(
@@ -123,7 +123,7 @@ impl Task {
         )
         .await
         {
-            Err(error) if is_refusal(&error) => None,
+            Err(error) if is_out_of_memory(&error) => None,
             other => other?,
         };
         let Some(output) = output else {

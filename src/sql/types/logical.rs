@@ -44,11 +44,13 @@ impl LogicalType {
         }
     }
 
+    /// The SQL name of the type of a column or a field, which may have a logical type.
+    pub(crate) fn column_type_name(logical_type: Option<&Self>, data_type: &DataType) -> String {
+        logical_type.map_or_else(|| sql_type_name(data_type), |it| it.sql_name(data_type))
+    }
+
     /// The SQL name of this type, for values that have the given Arrow type.
     pub(crate) fn sql_name(&self, data_type: &DataType) -> String {
-        let inner = |nested: Option<&Self>, data_type: &DataType| {
-            nested.map_or_else(|| sql_type_name(data_type), |nested| nested.sql_name(data_type))
-        };
         match (self, data_type) {
             (Self::Json, _) => "JSON".to_string(),
             (Self::Uuid, _) => "UUID".to_string(),
@@ -62,15 +64,19 @@ impl LogicalType {
             (Self::Struct(_), DataType::Struct(fields)) => {
                 let fields = fields.iter().map(|field| {
                     let name = ast::Ident::with_quote('"', field.name());
-                    format!("{name} {}", inner(self.field(field.name()), field.data_type()))
+                    let logical_type = self.field(field.name());
+                    format!("{name} {}", Self::column_type_name(logical_type, field.data_type()))
                 });
                 format!("STRUCT({})", Vec::from_iter(fields).join(", "))
             }
             (Self::Map(nested), DataType::Map(entries, _))
                 if let DataType::Struct(fields) = entries.data_type() =>
             {
-                let key = inner(nested.field(KEY), fields[0].data_type());
-                format!("MAP({key}, {})", inner(nested.field(VALUE), fields[1].data_type()))
+                let key = Self::column_type_name(nested.field(KEY), fields[0].data_type());
+                format!(
+                    "MAP({key}, {})",
+                    Self::column_type_name(nested.field(VALUE), fields[1].data_type())
+                )
             }
             _ => sql_type_name(data_type),
         }

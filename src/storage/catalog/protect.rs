@@ -64,12 +64,12 @@ pub(crate) fn check_outside_catalog(target: &Path, sandbox: &Sandbox) -> Result<
     // The directory of the data files may be a link to another disk.
     for path in std::path::absolute(target).ok().into_iter().chain(resolve_links(target)) {
         if is_catalog(&path, sandbox) {
-            return Err(refusal(target, "it is", &path));
+            return Err(protected_target(target, "it is", &path));
         }
         let owner =
             if path.is_file() { find_user(&path, sandbox) } else { find_owner(&path, sandbox) };
         if let Some(catalog) = owner {
-            return Err(refusal(target, "it is part of", catalog));
+            return Err(protected_target(target, "it is part of", catalog));
         }
     }
     Ok(())
@@ -89,7 +89,7 @@ pub(crate) fn check_no_catalog_below(
     while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(&directory).into_iter().flatten().flatten() {
             if entry.file_name() == VERSION_FILE && is_catalog(&directory, sandbox) {
-                return Err(refusal(target, "it contains", &directory));
+                return Err(protected_target(target, "it contains", &directory));
             }
             if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                 pending.push(entry.path());
@@ -99,7 +99,7 @@ pub(crate) fn check_no_catalog_below(
     Ok(())
 }
 
-fn refusal(target: &Path, relation: &str, catalog: &Path) -> Error {
+fn protected_target(target: &Path, relation: &str, catalog: &Path) -> Error {
     let (target, catalog) = (target.display(), catalog.display());
     Error::usage(format!("cannot write {target}: {relation} the catalog {catalog}"))
         .with_code(ErrorCode::FeatureNotSupported)

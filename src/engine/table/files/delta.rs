@@ -14,7 +14,7 @@ use datafusion::error::DataFusionError;
 
 use super::writer::{FileTable, FileWriter, Removed, count_rows};
 use super::{
-    FileAppender, IsReopened, Location, open_whole, parse_declarations, refusal, watch_reads,
+    FileAppender, IsReopened, Location, cannot_modify, open_whole, parse_declarations, watch_reads,
     write_options,
 };
 use crate::common::error::{Error, ErrorCode, Result};
@@ -44,8 +44,8 @@ impl DeltaLocation {
     pub(super) async fn open(&self, planner: &Planner<'_>) -> Result<(TableReader, DeltaTable)> {
         self.0.check_changeable()?;
         let reader = open_whole(planner, &self.0.source).await?.as_delta_table().cloned();
-        let reader =
-            reader.ok_or_else(|| refusal(&self.0.shown, "it is not read as a Delta table"))?;
+        let reader = reader
+            .ok_or_else(|| cannot_modify(&self.0.shown, "it is not read as a Delta table"))?;
         let (location, version) =
             (self.0.path.to_string_lossy().into_owned(), reader.version().number());
         let storage = planner.executor.storage.clone();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::directory_checks::{find_lossy_column, is_geometry};
 use super::directory_writer::ChangedDirectory;
 use super::writer::{FileTable, FileWriter};
-use super::{Location, check_not_generated, refusal, rewrite};
+use super::{Location, cannot_modify, check_not_generated, rewrite};
 use crate::common::error::Result;
 use crate::common::notes::NoteKind;
 use crate::dataset::hive_partitions;
@@ -24,7 +24,7 @@ pub(super) async fn alter(
     let (dataset, shown) = (Arc::clone(&directory.dataset), &location.shown);
     let (keys, above) = (&dataset.partitions.fields, format!("{}/", location.path.display()));
     if keys.iter().any(|key| hive_partitions::has_key(&above, key.name())) {
-        return Err(refusal(shown, "it is a partition of a larger directory"));
+        return Err(cannot_modify(shown, "it is a partition of a larger directory"));
     }
     let is_key = |name: &str| keys.iter().any(|key| is_same_name(key.name(), name));
     for operation in operations {
@@ -33,7 +33,10 @@ pub(super) async fn alter(
         | AlterOperation::AlterColumn(name, ColumnChange::Type(..)) = operation
             && is_key(&name.value)
         {
-            return Err(refusal(shown, &format!("column `{}` is a partition key", name.value)));
+            return Err(cannot_modify(
+                shown,
+                &format!("column `{}` is a partition key", name.value),
+            ));
         }
     }
     let alteration = old.alter(planner, operations)?;
@@ -46,7 +49,7 @@ pub(super) async fn alter(
     if alteration.changes_columns() {
         for file in &dataset.files {
             if directory.relative_path(file)?.components().count() != keys.len() + 1 {
-                return Err(refusal(shown, "it has subdirectories that are not partitions"));
+                return Err(cannot_modify(shown, "it has subdirectories that are not partitions"));
             }
         }
         let replaces = |column: &str, operation: &AlterOperation| {
@@ -56,7 +59,7 @@ pub(super) async fn alter(
         if let Some(reason) =
             find_lossy_column(&dataset, |column| operations.iter().any(|it| replaces(column, it)))
         {
-            return Err(refusal(shown, &reason));
+            return Err(cannot_modify(shown, &reason));
         }
         for operation in operations {
             if let AlterOperation::RenameColumn { old, .. } = operation

@@ -20,7 +20,8 @@ use super::directory_checks::{
 };
 use super::writer::{FileTable, Removed, count_rows};
 use super::{
-    IsReopened, Location, open_whole, refusal, unsupported_location, watch_reads, write_options,
+    IsReopened, Location, cannot_modify, open_whole, unsupported_location, watch_reads,
+    write_options,
 };
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::platform::paths::{canonicalize, path_text};
@@ -148,7 +149,7 @@ async fn open_checked(
     let dataset =
         dataset.ok_or_else(|| unsupported_location(planner, &source.locations[0], shown))?;
     match find_obstacle(dataset, path) {
-        Some(reason) => Err(refusal(shown, &reason)),
+        Some(reason) => Err(cannot_modify(shown, &reason)),
         None => Ok(Arc::clone(dataset)),
     }
 }
@@ -236,7 +237,7 @@ impl ChangedDirectory {
             );
             path.strip_prefix(base).map(Path::to_path_buf).ok()
         });
-        relative.ok_or_else(|| refusal(&self.shown, "it has files outside its directory"))
+        relative.ok_or_else(|| cannot_modify(&self.shown, "it has files outside its directory"))
     }
 
     /// The partition for a file without rows, if a column or a type would be lost without one.
@@ -338,7 +339,7 @@ impl FileTable for ChangedDirectory {
         if let Some(name) = find_unwritable_column(&self.dataset) {
             let reason =
                 format!("new or moved rows cannot keep the Parquet type of column `{name}`");
-            return Err(refusal(&self.shown, &reason));
+            return Err(cannot_modify(&self.shown, &reason));
         }
         self.change()?.row_writer()
     }

@@ -74,7 +74,7 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
     };
     (source.options.filename, source.options.file_row_number) = (false, false);
     let [location] = &source.locations[..] else {
-        return Err(refusal(&name.to_string(), "it is a list of locations"));
+        return Err(cannot_modify(&name.to_string(), "it is a list of locations"));
     };
     let shown = match as_location(name) {
         Some(_) => quote_literal(&object_store::shown(location)),
@@ -104,7 +104,7 @@ pub(super) fn find_files(planner: &Planner<'_>, name: &ObjectName) -> Result<Box
 
 /// `table` is a name or a quoted location.
 pub(in crate::engine) fn read_only_iceberg(table: &str) -> Error {
-    refusal(table, "Iceberg tables and catalogs are read-only")
+    cannot_modify(table, "Iceberg tables and catalogs are read-only")
 }
 
 impl Location {
@@ -112,10 +112,10 @@ impl Location {
     fn check_changeable(&self) -> Result<()> {
         let options = &self.source.options;
         if options.as_of.is_some() {
-            return Err(refusal(&self.shown, "it is a fixed version of a table"));
+            return Err(cannot_modify(&self.shown, "it is a fixed version of a table"));
         }
         if options.first_schema || options.no_partitions || options.ignore_table_log {
-            return Err(refusal(&self.shown, "its options hide columns or a table log"));
+            return Err(cannot_modify(&self.shown, "its options hide columns or a table log"));
         }
         Ok(())
     }
@@ -200,7 +200,7 @@ async fn rewrite(
     };
     let staged = table.write(planner, write).await?;
     match planner.executor.notes.tagged(&NoteTag::LossyRead).first() {
-        Some(note) => Err(refusal(&table.definition.name, &note.message)),
+        Some(note) => Err(cannot_modify(&table.definition.name, &note.message)),
         None => Ok(staged),
     }
 }
@@ -265,7 +265,7 @@ fn write_options(planner: &Planner<'_>) -> (FileOptions, PartitionedWriteOptions
 }
 
 /// `table` is a view or a quoted location.
-fn refusal(table: &str, reason: &str) -> Error {
+fn cannot_modify(table: &str, reason: &str) -> Error {
     Error::sql(format!("cannot modify {table}: {reason}"))
         .with_code(ErrorCode::FeatureNotSupported)
         .hint(conversion_hint(table))

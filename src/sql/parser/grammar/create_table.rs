@@ -225,7 +225,7 @@ fn parse_identity(parser: &mut Parser<'_>) -> Parse<ColumnOption> {
 /// Rejects the options of a column that would have no effect.
 pub(super) fn check_column(column: &ColumnDef) -> Result<()> {
     let unsupported = |feature: &str, hint: &str| Error::unsupported(feature).hint(hint);
-    let refusal = |option: &ColumnOption| match option {
+    let unsupported_option = |option: &ColumnOption| match option {
         ColumnOption::Default(_) if is_generated(column) => {
             Some(unsupported("DEFAULT for a generated column", "remove it"))
         }
@@ -268,5 +268,5 @@ pub(super) fn check_column(column: &ColumnDef) -> Result<()> {
         | ColumnOption::Options(_)
         | ColumnOption::Tags(_) => None,
     };
-    column.options.iter().find_map(|it| refusal(&it.option)).map_or(Ok(()), Err)
+    column.options.iter().find_map(|it| unsupported_option(&it.option)).map_or(Ok(()), Err)
 }

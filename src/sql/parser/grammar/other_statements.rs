@@ -69,7 +69,7 @@ fn parse_pragma_assignment(parser: &mut Parser<'_>) -> Parse<Option<ast::Set>> {
 
 fn convert(statement: ast::Statement) -> Result<Statement> {
     use ast::Statement as Node;
-    if let Some(error) = refusal(&statement) {
+    if let Some(error) = unsupported_statement(&statement) {
         return Err(error);
     }
     if let Some(control) = transaction::convert(&statement)? {
@@ -222,7 +222,7 @@ fn convert(statement: ast::Statement) -> Result<Statement> {
 }
 
 /// The error for a statement that has a better hint than DataFusion's.
-fn refusal(statement: &ast::Statement) -> Option<Error> {
+fn unsupported_statement(statement: &ast::Statement) -> Option<Error> {
     use ast::Statement::{Pragma, ShowDatabases};
     let (feature, hint) = match statement {
         ShowDatabases { .. } => (

@@ -193,8 +193,8 @@ impl DeltaTable {
             let Err(failure) = storage.put(url, bytes.clone(), false) else { return Ok(Race::Won) };
             let failure = self.log.error(failure);
             sent_count += 1;
-            let refusals = [ErrorCode::InsufficientPrivilege, ErrorCode::FeatureNotSupported];
-            let is_denied = sent_count == 1 && refusals.contains(&failure.code());
+            let denial_codes = [ErrorCode::InsufficientPrivilege, ErrorCode::FeatureNotSupported];
+            let is_denied = sent_count == 1 && denial_codes.contains(&failure.code());
             match self.read_commit(url) {
                 Ok(Some(stored)) if stored == bytes => return Ok(Race::Won),
                 Ok(Some(_)) => return Ok(Race::Lost),

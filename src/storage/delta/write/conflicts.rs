@@ -36,7 +36,9 @@ impl DeltaTable {
     /// where a commit adds new rows or removes whole files.
     pub(crate) fn check_no_change_feed(&self) -> Result<()> {
         match self.is_enabled("delta.enableChangeDataFeed") {
-            true => Err(self.refusal("this change needs change files (feature `changeDataFeed`)")),
+            true => {
+                Err(self.unsupported("this change needs change files (feature `changeDataFeed`)"))
+            }
             false => Ok(()),
         }
     }

@@ -69,15 +69,15 @@ impl DeltaTable {
         let protocol = self.protocol()?;
         let version = protocol["minWriterVersion"].as_i64().unwrap_or_default();
         if version > LISTING_WRITER_VERSION {
-            return Err(self.refusal(&format!("it requires writer version {version}")));
+            return Err(self.unsupported(&format!("it requires writer version {version}")));
         }
         if let Some(name) = writer_features(&protocol).find(|name| !KNOWN_FEATURES.contains(name)) {
-            return Err(self.refusal(&format!("it requires the writer feature `{name}`")));
+            return Err(self.unsupported(&format!("it requires the writer feature `{name}`")));
         }
         let schema = snapshot.table_configuration().metadata().schema_string();
         let schema: Value = serde_json::from_str(schema).map_err(|error| self.invalid(error))?;
         if let Some(reason) = find_unsupported(&schema, "", operation.changes_data()) {
-            return Err(self.refusal(&reason));
+            return Err(self.unsupported(&reason));
         }
         if !operation.changes_data() {
             return Ok(());
@@ -117,7 +117,7 @@ impl DeltaTable {
         Ok(Some(protocol))
     }
 
-    pub(super) fn refusal(&self, reason: &str) -> Error {
+    pub(super) fn unsupported(&self, reason: &str) -> Error {
         self.invalid(format!("{reason}, which is not supported"))
             .with_code(ErrorCode::FeatureNotSupported)
             .hint("write to a new table, or use a tool that supports this")

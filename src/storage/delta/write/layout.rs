@@ -70,7 +70,7 @@ impl DeltaTable {
     ) -> Result<Layout> {
         if self.maps_columns() {
             let reason = "OVERWRITE would change the schema under the feature `columnMapping`";
-            return Err(self.refusal(reason));
+            return Err(self.unsupported(reason));
         }
         let given = StructType::try_from_arrow(schema).map_err(|error| self.invalid(error))?;
         let current = self.snapshot.as_ref().map(|snapshot| snapshot.schema());

@@ -95,7 +95,7 @@ impl Alteration {
         if self.table.maps_columns() {
             let mut last_id = self
                 .last_column_id()
-                .ok_or_else(|| self.table.refusal(&format!("it lacks `{MAX_COLUMN_ID}`")))?;
+                .ok_or_else(|| self.table.unsupported(&format!("it lacks `{MAX_COLUMN_ID}`")))?;
             // Files may still have a dropped or renamed column of the same name.
             map_fields(&mut declared, &mut last_id, &|_| format!("col-{}", uuid::Uuid::new_v4()));
             self.properties.insert(MAX_COLUMN_ID.to_string(), last_id.to_string());
@@ -165,9 +165,9 @@ impl Alteration {
 
     fn check_unmapped(&self) -> Result<()> {
         match self.table.maps_columns() {
-            true => Err(self
-                .table
-                .refusal("ALTER TABLE would rewrite its rows under the feature `columnMapping`")),
+            true => Err(self.table.unsupported(
+                "ALTER TABLE would rewrite its rows under the feature `columnMapping`",
+            )),
             false => Ok(()),
         }
     }
@@ -321,7 +321,7 @@ impl Alteration {
             add_feature(&mut self.protocol, "columnMapping");
         } else if mode != current {
             let change = format!("column mapping would change from '{current}' to '{mode}'");
-            return Err(self.table.refusal(&change));
+            return Err(self.table.unsupported(&change));
         }
         Ok(())
     }

@@ -113,7 +113,7 @@ impl DeltaTable {
     fn restore_metadata(&self, old: &DeltaTable) -> Result<Option<Value>> {
         let (needed, protocol) = (old.protocol()?, self.protocol()?);
         if let Some(name) = writer_features(&needed).find(|name| !supports(&protocol, name)) {
-            return Err(self.refusal(&format!("that version has the dropped feature `{name}`")));
+            return Err(self.unsupported(&format!("that version has the dropped feature `{name}`")));
         }
         let (mut metadata, mut properties) = (old.metadata_json()?, old.properties());
         for key in KEPT_PROPERTIES {

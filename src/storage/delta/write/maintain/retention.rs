@@ -70,7 +70,8 @@ impl DeltaTable {
     /// For how long the table keeps removed files.
     pub(crate) fn retention(&self) -> Result<Duration> {
         let Some(text) = self.property(DELETED_FILES) else { return Ok(DELETED_FILES_DEFAULT) };
-        parse_duration(text).ok_or_else(|| self.refusal(&format!("`{DELETED_FILES}` is '{text}'")))
+        parse_duration(text)
+            .ok_or_else(|| self.unsupported(&format!("`{DELETED_FILES}` is '{text}'")))
     }
 
     /// Fails if the kernel would drop actions from a checkpoint that the table asks to keep.
