@@ -44,9 +44,9 @@ fn aggregates_spill_under_a_limit() {
     let setup = "CREATE VIEW t AS SELECT id, id * 7919 % 200003 AS k FROM range(400000) t(id)";
     let (small, plain) = (open("10MB", false, setup), open("1GB", true, setup));
     for sql in [
-        // Grouping hardly reduces these rows, so they are spilled as they are.
+        // Grouping barely reduces these rows, so they are spilled without partial aggregation.
         "SELECT count(*), sum(n * k), sum(s) FROM (SELECT k, count(*) AS n, sum(id) FILTER (id % 3 = 0) AS s FROM t GROUP BY k)",
-        // Each group is larger than the memory of a task.
+        // Each group exceeds the memory budget of a partition.
         "SELECT id % 2, count(DISTINCT id), count(DISTINCT k), median(k) FROM t GROUP BY 1 ORDER BY 1",
         "SELECT count(DISTINCT id), count(DISTINCT k), median(k) FROM t",
     ] {
@@ -76,7 +76,7 @@ fn grouping_sets_spill_under_a_limit() {
 }
 
 #[test]
-fn the_strings_of_a_list_count_as_its_memory() {
+fn strings_in_a_list_count_toward_its_memory_usage() {
     let sql = "SELECT sum(len(l)) FROM (SELECT list(repeat(n::VARCHAR, 200)::VARCHAR) AS l FROM range(40000) t(n) GROUP BY n % 5000)";
     assert_eq!(
         run_spilling(&open("30MB", false, "SET datafusion.execution.batch_size = 500"), sql),

@@ -6,7 +6,7 @@ use swath::{Engine, Error};
 
 const FORMATS: [&str; 4] = ["parquet", "arrow", "csv", "jsonl"];
 
-/// A scratch directory, which statements call `$`.
+/// A scratch directory, written as `$` in statements.
 struct Scratch(tempfile::TempDir, Engine);
 
 impl Scratch {
@@ -37,13 +37,13 @@ impl Scratch {
     }
 }
 
-/// What a hint says to type.
+/// The text that a hint suggests typing.
 fn suggestion(error: &Error, idx: usize) -> &str {
     error.hints()[idx].split_once(": ").expect("a suggestion").1
 }
 
 #[test]
-fn a_typo_is_refused_with_its_line_and_the_hints_work() {
+fn a_typo_is_rejected_with_its_line_and_the_hints_work() {
     let filler = "2,5\n".repeat(100_000);
     let long = format!("k,v\n{filler}2,1O\n{filler}");
     for (format, added, line, sum) in [
@@ -78,7 +78,7 @@ fn the_error_names_a_parquet_file_and_keeps_the_options_of_a_call() {
 }
 
 #[test]
-fn values_of_another_kind_are_refused() {
+fn values_of_another_type_are_rejected() {
     for format in FORMATS {
         for (stored, added) in [
             ("1", "'x'"),
@@ -131,7 +131,7 @@ fn values_that_keep_or_widen_the_type_are_added() {
 }
 
 #[test]
-fn the_type_is_that_of_the_whole_directory() {
+fn the_column_type_comes_from_the_whole_directory() {
     let append = |value: &str| format!("COPY (SELECT 1 AS n, {value} AS v) TO '$/d' (APPEND)");
     // The first file lacks the column, or has no value in it.
     for first in ["COPY (SELECT 1 AS n) TO '$/d' (APPEND)".into(), append("NULL::VARCHAR")] {
@@ -149,7 +149,7 @@ fn the_type_is_that_of_the_whole_directory() {
 }
 
 #[test]
-fn keys_fields_and_notations_are_guarded_too() {
+fn partition_keys_struct_fields_and_notations_are_checked_too() {
     let keyed =
         |key: &str| format!("COPY (SELECT {key} AS k, 1 AS n) TO '$/d' (PARTITION_BY (k), APPEND)");
     let dir = Scratch::new(&[]);
@@ -184,7 +184,7 @@ fn a_copy_into_one_partition_is_checked_against_the_others() {
         dir.refuse(&append("1O", "d/k=2/m=1"));
         dir.run(&append("10", "d/k=2/m=1"));
         assert_eq!(dir.run("SELECT max(v) FROM '$/d'"), "10", "{format}");
-        // `d` lies beside this directory, but is not another partition.
+        // `d` is a sibling of this directory, but is not another partition.
         dir.run(&append("1O", "k=2"));
     }
 }

@@ -126,7 +126,7 @@ fn a_replaced_archive_is_read_again() {
 }
 
 #[test]
-fn writes_into_an_archive_are_refused() {
+fn writes_into_an_archive_are_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let (path, archive) = (dir.path().join("t.zip"), zip(&[("a.csv", b"n\n1\n")]));
     fs::write(&path, &archive).expect("written");

@@ -1,4 +1,4 @@
-//! What a pass over a file has shown is used by the next statements, and never changes an answer.
+//! File statistics collected by a scan are reused by later statements, and never change a result.
 
 use std::fmt::Write;
 use std::fs::{File, write};
@@ -7,7 +7,8 @@ use std::time::{Duration, SystemTime};
 
 use swath::{Engine, EngineBuilder};
 
-/// A file of some ranges: sorted ids, words, numbers with gaps, quoted newlines.
+/// A file that spans several byte ranges, with sorted ids, words, numbers with missing values, and
+/// quoted newlines.
 fn text(row_count: u32) -> String {
     let mut text = String::from("id,word,number,day,mostly\n");
     for id in 0..row_count {
@@ -24,7 +25,7 @@ fn text(row_count: u32) -> String {
     text
 }
 
-/// Writes a file that is old enough to be remembered.
+/// Writes a file that is old enough to be cached.
 fn write_old(path: &Path, text: &str, age_seconds: u64) {
     write(path, text).expect("written");
     let open = File::options().write(true).open(path).expect("opens");
@@ -44,7 +45,7 @@ fn answer(engine: &Engine, sql: &str) -> String {
 }
 
 #[test]
-fn later_statements_count_and_skip_by_what_earlier_ones_showed() {
+fn later_statements_count_and_prune_with_cached_statistics() {
     let dir = tempfile::tempdir().expect("dir");
     let (path, cache) = (dir.path().join("f.csv"), dir.path().join("cache"));
     write_old(&path, &text(250_000), 60);
@@ -67,7 +68,7 @@ fn later_statements_count_and_skip_by_what_earlier_ones_showed() {
         ),
         format!("SELECT sum(mostly), count(*) FROM '{file}' WHERE id > 200000"),
         format!("SELECT max(file_row_number) FROM '{file}' WHERE id = 240000"),
-        // Nothing of the file need be read, whatever stands above.
+        // The whole file is pruned, whichever operators are above the scan.
         format!("SELECT day, count(*) FROM '{file}' WHERE id < 0 GROUP BY day ORDER BY day"),
         format!(
             "SELECT a.id FROM '{file}' a JOIN '{file}' b ON a.id = b.id WHERE a.id < 0 AND b.id < 0"
@@ -77,7 +78,7 @@ fn later_statements_count_and_skip_by_what_earlier_ones_showed() {
     ];
     let plain = Engine::open().expect("opens");
     let expected: Vec<String> = questions.iter().map(|sql| answer(&plain, sql)).collect();
-    // Twice with each number of tasks: what one pass shows, another one uses.
+    // Run twice with each partition count, so that one scan uses the statistics of another.
     for threads in [2, 1, 16, 3] {
         for _ in 0..2 {
             let engine = engine(&cache, |builder| builder.threads(threads).batch_rows(1000));
@@ -95,16 +96,16 @@ fn later_statements_count_and_skip_by_what_earlier_ones_showed() {
         assert!(plan(question).contains("ranges skipped"), "{}", plan(question));
     }
     assert!(!plan(&questions[5]).contains("Scan"), "{}", plan(&questions[5]));
-    // What is known of a file does not change how long it is.
+    // Cached statistics do not change the reported size of a file.
     let whole = format!("EXPLAIN SELECT id FROM '{file}'");
     assert_eq!(answer(&engine, &whole), answer(&plain_in_two, &whole));
-    // A column with a word read as NULL is read again, because that is a note.
+    // A column in which a word is read as NULL is scanned again, because it produces a warning.
     let noted = answer(&engine, &format!("SELECT sum(mostly) FROM '{file}'"));
     assert!(noted.contains("'NA'"), "{noted}");
 }
 
 #[test]
-fn a_changed_file_is_read_anew() {
+fn a_changed_file_is_read_again() {
     let dir = tempfile::tempdir().expect("dir");
     let (path, cache) = (dir.path().join("f.csv"), dir.path().join("cache"));
     let sql = format!("SELECT count(*) AS n, sum(id) AS s FROM '{}'", path.display());
@@ -117,9 +118,9 @@ fn a_changed_file_is_read_anew() {
     }
 }
 
-/// A value that forced a wider type in one process is known to the next.
+/// A type that one process had to widen is cached for the next process.
 #[test]
-fn widened_types_are_known_to_the_next_process() {
+fn widened_types_are_cached_across_processes() {
     let dir = tempfile::tempdir().expect("dir");
     let (path, cache) = (dir.path().join("f.csv"), dir.path().join("cache"));
     let mut text = String::from("a,b\n");
@@ -136,7 +137,7 @@ fn widened_types_are_known_to_the_next_process() {
     };
     assert!(says(&first, "widened the type of `a`: found \"odd\""), "{:?}", first.notes());
     assert!(says(&second, "widened the type of `a`: found \"odd\""), "{:?}", second.notes());
-    // A sample of all rows sees it beforehand.
+    // Sampling all rows finds the value before execution.
     let call = format!("read_csv('{}', sample_size => -1)", path.display());
     let plain = Engine::open().expect("opens");
     let third = plain.query(&format!("SELECT min(a) FROM {call}")).expect("answers");
@@ -144,7 +145,7 @@ fn widened_types_are_known_to_the_next_process() {
     assert!(says(&third, "VARCHAR because of 'odd'"), "{:?}", third.notes());
 }
 
-/// What gives a note is never counted from memory.
+/// The row count of a file that produces a warning is never taken from the cache.
 #[test]
 fn padded_rows_are_reported_each_time() {
     let dir = tempfile::tempdir().expect("dir");
@@ -159,9 +160,9 @@ fn padded_rows_are_reported_each_time() {
     }
 }
 
-/// How the files of a folder are written is known to the next process; an answer does not depend on it.
+/// The layouts of the files in a directory are cached across processes, and do not affect results.
 #[test]
-fn known_layouts_never_change_an_answer() {
+fn cached_layouts_never_change_a_result() {
     let dir = tempfile::tempdir().expect("dir");
     let (data, cache) = (dir.path().join("data"), dir.path().join("cache"));
     std::fs::create_dir(&data).expect("made");
@@ -193,15 +194,16 @@ fn known_layouts_never_change_an_answer() {
     }
 }
 
-/// So many rows that their file is remembered: `value,x` on each line but for a few.
+/// Enough rows for the file to be cached. All but a few lines are `value,x`.
 fn rows(header: &str, value: impl Fn(u32) -> String) -> String {
     let rows: Vec<String> = (1..=97_000).map(|row| format!("{},x", value(row))).collect();
     format!("{header}\n{}\n", rows.join("\n"))
 }
 
-/// What was learned of a column is of no use where it is read in another way, or is another one.
+/// Cached min/max statistics do not apply to another column, or to the same column read with other
+/// options.
 #[test]
-fn bounds_are_those_of_one_reading() {
+fn cached_statistics_are_specific_to_the_read_options() {
     let dir = tempfile::tempdir().expect("dir");
     let (cache, at) = (dir.path().join("cache"), |name: &str| dir.path().join(name));
     let show = |name: &str| at(name).display().to_string();
@@ -214,14 +216,14 @@ fn bounds_are_those_of_one_reading() {
             "{first}, then {second}"
         );
     };
-    // A partition key that the file has too.
+    // A partition key that is also a column of the file.
     std::fs::create_dir_all(at("h/year=2024")).expect("made");
     write_old(&at("h/year=2024/f.csv"), &rows("year,b", |_| "2001".into()), 60);
     check(
         &format!("SELECT max(year) FROM '{}'", show("h/year=2024/f.csv")),
         &format!("SELECT count(*) FROM '{}' WHERE year = 2024", show("h")),
     );
-    // The day first, or the month.
+    // Dates parsed day-first or month-first.
     std::fs::create_dir_all(at("t")).expect("made");
     let day = |row: u32| format!("{:02}/{:02}/2024", row % 12 + 1, row % 3 + 1);
     write_old(&at("t/a.csv"), &rows("d,x", day), 60);
@@ -230,7 +232,7 @@ fn bounds_are_those_of_one_reading() {
     write_old(&at("t/b.csv"), "d,x\n12/25/2024,1\n", 50);
     let autumn = "d BETWEEN DATE '2024-10-01' AND DATE '2024-11-30'";
     check("SELECT 1", &format!("SELECT count(*) FROM '{}' WHERE {autumn}", show("t")));
-    // `007` is a number only for who says so.
+    // `007` is a number only if the statement declares a numeric type.
     let code = |row: u32| match row {
         60_000 => "99".to_string(),
         60_001 => "007".to_string(),
@@ -245,9 +247,9 @@ fn bounds_are_those_of_one_reading() {
     check("SELECT 1", &format!("SELECT max(a) FROM '{file}'"));
 }
 
-/// A value that did not fit a whole number is none that fits no number.
+/// A value that does not fit an integer type may still fit another numeric type.
 #[test]
-fn what_did_not_fit_may_fit_later() {
+fn a_value_that_did_not_fit_one_type_may_fit_a_wider_one() {
     let dir = tempfile::tempdir().expect("dir");
     let cache = dir.path().join("cache");
     let folder = dir.path().join("t");
@@ -261,7 +263,7 @@ fn what_did_not_fit_may_fit_later() {
     for engine in [shell, engine(&cache, |builder| builder)] {
         assert!(answer(&engine, &sql).contains("DOUBLE"));
     }
-    // Once it is gone it does not matter any more, in the same session too.
+    // A deleted file no longer affects the type, even in the same session.
     let word = |row: u32| if row == 60_000 { "n.a.".into() } else { (row % 100 + 1).to_string() };
     let sql = format!("SELECT max(a) FROM '{}'", dir.path().join("w.csv").display());
     let shell = engine(&cache, |builder| builder);
@@ -271,9 +273,9 @@ fn what_did_not_fit_may_fit_later() {
     assert!(answer(&shell, &sql).contains("100"));
 }
 
-/// Another file under the same name, as long and as old.
+/// A different file with the same name, size and modification time.
 #[test]
-fn a_copy_with_the_times_of_another_file_is_another_one() {
+fn a_replacement_with_the_same_size_and_modification_time_is_detected() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("f.csv");
     let sql = format!("SELECT sum(a) FROM '{}'", path.display());
@@ -291,7 +293,7 @@ fn a_copy_with_the_times_of_another_file_is_another_one() {
     assert!(answer(&engine, &sql).contains("300"));
 }
 
-/// No row has the partition key of a file without rows.
+/// The partition key of an empty file appears in no row.
 #[test]
 fn files_without_rows_have_no_partition() {
     let dir = tempfile::tempdir().expect("dir");

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use crate::reuse::{rows, settle};
 
-/// Parquet files that statements call `@`, and a small table `d`.
+/// Parquet files, written as `@` in statements, and a small table `d`.
 struct Fixture {
     fast: Engine,
     plain: Engine,
@@ -80,7 +80,7 @@ impl Fixture {
 }
 
 #[test]
-fn cached_aggregates_use_our_scan_except_in_plain_plans() {
+fn cached_aggregates_use_the_custom_scan_except_in_plain_plans() {
     let fixture = Fixture::new();
     for sql in [
         "SELECT s, sum(n), avg(k) FROM @ WHERE k > 2 GROUP BY s",
@@ -99,7 +99,7 @@ fn cached_aggregates_use_our_scan_except_in_plain_plans() {
 }
 
 #[test]
-fn incremental_views_use_our_joins() {
+fn incremental_views_use_the_custom_joins() {
     let cases = [
         ("SELECT name, sum(n) FROM @ JOIN d USING (k) GROUP BY 1", "Hash join"),
         ("SELECT name, sum(n) FROM @ LEFT JOIN d USING (k) GROUP BY 1", "Hash join"),
@@ -124,7 +124,7 @@ fn views_that_cannot_be_incremental_share_subplans() {
 }
 
 #[test]
-fn files_that_our_scan_cannot_read_are_marked() {
+fn files_that_the_custom_scan_cannot_read_are_marked() {
     let fixture = Fixture::new();
     fixture.write(4, "brotli");
     let sql = "SELECT s, sum(n) FROM @ WHERE k > 2 GROUP BY s";

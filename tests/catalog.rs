@@ -1,4 +1,4 @@
-//! The persistent catalog: what survives, edits by hand, concurrent use and killed writers.
+//! The persistent catalog: durability, manual edits, concurrent use and killed writers.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -170,7 +170,7 @@ fn edits_are_picked_up_and_never_executed() {
     let table = fs::read_to_string(dir.path().join("tables/t.sql")).expect("a definition");
     write("tables/t.sql", &table.replace("n BIGINT", "m BIGINT"));
     check_error(&session, "FROM t", ErrorCode::BadFileFormat);
-    // As when another git branch is checked out.
+    // This simulates checking out another git branch.
     fs::remove_file(dir.path().join("tables/t.sql")).expect("removed");
     rows(&open(dir.path()), "CREATE TABLE u AS SELECT 1; DROP TABLE u");
     write("tables/t.sql", &table);
@@ -318,7 +318,7 @@ fn killed_writers_lose_nothing() {
         let mut confirmed: u64 = steps.next().expect("a first step");
         let started = std::time::Instant::now();
         confirmed = confirmed.max(steps.next().expect("a second step"));
-        // The kill falls at a random point of the next steps.
+        // The process is killed at a random point during the next steps.
         std::thread::sleep(started.elapsed().mul_f64(3.0 * rand::random::<f64>()));
         writer.kill().expect("killed");
         writer.wait().expect("ended");
@@ -369,7 +369,7 @@ fn writes_and_compactions_leave_a_catalog_intact() {
             let error = session.query(&sql).expect_err(&sql);
             assert!(error.message().contains("the catalog"), "{sql}: {error}");
         }
-        // Other files in the directory of a catalog are the user's.
+        // Other files in the directory of a catalog belong to the user.
         for target in ["'$/k=1/shop/data/own.parquet'", "'$/k=1/shop/data/own/' (APPEND)"] {
             check(&session, &format!("{0}; {0}", copy(target)), "1");
         }

@@ -8,7 +8,7 @@ use super::table_formats::contents;
 
 const FORMATS: [&str; 2] = ["parquet", "delta"];
 
-/// A directory, which statements call `$`, with the table `'$/t'`.
+/// A directory, written as `$` in statements, with the table `'$/t'`.
 struct Lake {
     dir: tempfile::TempDir,
     engine: Engine,
@@ -101,7 +101,7 @@ fn columns_may_have_the_names_of_virtual_columns() {
 }
 
 #[test]
-fn a_directory_keeps_its_order_batches_and_spelling() {
+fn a_directory_keeps_its_order_batches_and_partition_names() {
     let options = "PARTITION_BY (month), APPEND, BATCH 'b'";
     let lake = Lake::new("n, '0' || (n % 2 + 1) AS month", options);
     lake.check("UPDATE '$/t' SET month = 2 WHERE n = 0", "1");
@@ -134,7 +134,7 @@ fn all_files_of_a_large_directory_are_changed() {
 }
 
 #[test]
-fn other_locations_are_refused_with_a_conversion() {
+fn other_locations_are_rejected_with_a_conversion_hint() {
     for (format, before, target) in [
         ("csv", "SELECT 1", "'$/t'"),
         ("parquet", "COPY (SELECT 9 AS n) TO '$/t/z.csv'", "'$/t'"),

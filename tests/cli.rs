@@ -8,7 +8,7 @@ use datafusion::arrow::ipc::writer::StreamWriter;
 
 use crate::support::isolated_swath;
 
-/// Runs the program in an environment that no machine's settings reach.
+/// Runs the program in an environment that is isolated from the machine's settings.
 pub(crate) fn swath(args: &[&str]) -> Run {
     swath_with_input(args, None)
 }
@@ -113,7 +113,7 @@ fn every_format_writes_every_row() {
 }
 
 #[test]
-fn counts_of_what_was_written_are_no_data() {
+fn affected_row_counts_are_not_printed_as_data() {
     let text = "CREATE TABLE k AS SELECT 1 AS a; INSERT INTO k VALUES (2); FROM k ORDER BY a";
     assert_eq!(swath(&["--format", "csv", text]).stdout, "a\n1\n2\n");
     let text = "CREATE TABLE k AS SELECT 1 AS a; TRUNCATE k; SELECT 5 AS x";
@@ -121,7 +121,7 @@ fn counts_of_what_was_written_are_no_data() {
 }
 
 #[test]
-fn what_samples_do_not_show_is_read_right() {
+fn values_outside_the_sample_are_read_correctly() {
     let dir = tempfile::tempdir().expect("a folder");
     let note = format!("\"Leave it {}near\nMain St 5, Ulm\"", "very ".repeat(400));
     let ticket = |id| format!("{id},{},1\n", if id % 25 == 0 { &note } else { "ok" });
@@ -171,7 +171,7 @@ fn what_samples_do_not_show_is_read_right() {
 }
 
 #[test]
-fn a_broken_arrow_file_ends_its_statement_only() {
+fn a_corrupt_arrow_file_fails_only_its_statement() {
     let dir = tempfile::tempdir().expect("a folder");
     let path = dir.path().join("x.arrow");
     swath(&[&format!("COPY (SELECT 1 AS a) TO '{}'", path.display())]);
@@ -224,7 +224,7 @@ fn long_tables_show_both_ends() {
 }
 
 #[test]
-fn exit_codes_say_whose_turn_it_is() {
+fn exit_codes_distinguish_sql_usage_and_data_errors() {
     let code = |args: &[&str]| swath(args).code;
     assert_eq!(code(&["SELECT 1"]), 0);
     assert_eq!(code(&["SELECT nothing"]), 1);
@@ -295,7 +295,7 @@ fn errors_have_a_place_and_a_hint() {
     );
 }
 
-/// Who computes rows knows nothing of the statement.
+/// A cast fails during execution, where the SQL text is not available.
 #[test]
 fn values_that_a_cast_refuses_name_it() {
     let error = |sql: &str| swath(&[sql]).show();
@@ -339,9 +339,9 @@ fn values_that_a_cast_refuses_name_it() {
     );
 }
 
-/// What expressions build is counted by no operator.
+/// No operator accounts for the memory that expressions allocate.
 #[test]
-fn a_statement_that_outgrows_the_limit_ends_and_not_the_process() {
+fn exceeding_the_memory_limit_fails_the_statement_and_not_the_process() {
     let sql =
         "SELECT max(length(repeat(value::VARCHAR, 200000))) FROM generate_series(1, 10000000)";
     let run = swath(&["--memory", "100MB", sql]);
@@ -361,7 +361,7 @@ fn statements_come_from_arguments_files_and_pipes() {
 }
 
 #[test]
-fn data_comes_from_a_pipe_once() {
+fn piped_data_is_read_once() {
     let sql = "SELECT id, sum(value) AS total FROM stdin GROUP BY id ORDER BY id";
     let input = std::fs::read_to_string("queries/seeds/pairs.csv").expect("the seed");
     let run = swath_with_input(&["--format", "csv", sql], Some(&input));
@@ -375,7 +375,7 @@ fn data_comes_from_a_pipe_once() {
 }
 
 #[test]
-fn the_extension_compresses_in_any_case() {
+fn the_compression_extension_is_case_insensitive() {
     let dir = tempfile::tempdir().expect("dir");
     for (name, magic) in [("A.CSV.GZ", [0x1f, 0x8b]), ("b.csv.Zst", [0x28, 0xb5])] {
         let path = dir.path().join(name).display().to_string();
@@ -386,7 +386,7 @@ fn the_extension_compresses_in_any_case() {
 }
 
 #[test]
-fn an_output_file_is_whole_or_as_it_was() {
+fn an_output_file_is_written_atomically() {
     let dir = tempfile::tempdir().expect("dir");
     for name in ["out.csv", "out.parquet", "out.jsonl", "out.arrow", "out.csv.gz", "out.tsv.zst"] {
         let path = dir.path().join(name);
@@ -446,7 +446,7 @@ fn a_closed_pipe_ends_quietly() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("starts");
-    // Reads a little, then goes away.
+    // Reads a little, then closes the pipe.
     let mut start = [0; 100];
     let mut stdout = child.stdout.take().expect("a pipe");
     std::io::Read::read_exact(&mut stdout, &mut start).expect("some rows");
@@ -456,7 +456,7 @@ fn a_closed_pipe_ends_quietly() {
     assert!(output.stderr.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// A statement may begin with a comment, and a flag's statement may span lines.
+/// A statement may begin with a comment, and a statement passed in a flag may span lines.
 #[test]
 fn statements_of_several_lines_are_told_from_flags() {
     let csv = |statement: &str| swath(&["--format", "csv", statement]).show();
@@ -472,7 +472,7 @@ fn statements_of_several_lines_are_told_from_flags() {
     ");
 }
 
-/// Options of reading may be flags, for all files at once.
+/// Reader options can be given as flags, which apply to all files.
 #[test]
 fn flags_say_how_csv_is_written() {
     let european = "SELECT sum(price) AS total FROM 'testdata/traps/european.csv'";
@@ -490,7 +490,7 @@ fn flags_say_how_csv_is_written() {
 }
 
 #[test]
-fn verbs_stand_for_statements() {
+fn subcommands_expand_to_statements() {
     let dir = tempfile::tempdir().expect("dir");
     let out = dir.path().join("sales.parquet").display().to_string();
     let run = swath(&["convert", "testdata/sales", &out]);
@@ -523,7 +523,7 @@ fn verbs_stand_for_statements() {
 }
 
 #[test]
-fn an_answer_can_be_a_picture() {
+fn a_result_can_be_written_as_an_image() {
     let dir = tempfile::tempdir().expect("dir");
     let sql = "SELECT region, sum(amount) AS total FROM 'testdata/sales' GROUP BY region";
     for (name, start) in
@@ -575,10 +575,11 @@ fn help_lists_the_subcommands_before_the_flags() {
     assert!(swath(&["man"]).stdout.contains("convert PATH"));
 }
 
-/// Rows that are sent to stdout by name go there, behind what a file has that it is redirected to.
+/// Rows written to a path that names stdout go to stdout. If it is redirected to a file, they
+/// follow the existing contents.
 #[cfg(unix)]
 #[test]
-fn stdout_by_its_names() {
+fn paths_that_name_stdout_write_to_stdout() {
     let dir = tempfile::tempdir().expect("dir");
     let program = env!("CARGO_BIN_EXE_swath");
     let log = dir.path().join("log.txt");
@@ -594,9 +595,10 @@ fn stdout_by_its_names() {
     assert_eq!(text, "before\na\n1\na\n2\na\n3\n");
 }
 
-/// JSON has no number for it, `-o` no rows of a statement that only does something, and a plan is a document.
+/// JSON cannot represent NaN, `-o` has nothing to write for a statement without a result, and a
+/// JSON plan is written as a document.
 #[test]
-fn what_a_format_cannot_hold_is_said() {
+fn output_that_a_format_cannot_represent_is_reported() {
     let nan = "SELECT 'nan'::DOUBLE AS x";
     let run = swath(&["--format", "json", nan]);
     assert_eq!((run.stdout.trim(), run.code), (r#"[{"x":null}]"#, 0));
@@ -618,11 +620,11 @@ fn what_a_format_cannot_hold_is_said() {
 }
 
 #[test]
-fn a_command_that_takes_all_answers_and_fails_fails_the_script() {
+fn a_failing_output_command_fails_the_script() {
     let run = swath_with_input(&[], Some(".output |exit 3\nSELECT 1 AS one;\n"));
     assert_eq!(run.code, 2, "{}", run.stderr);
     assert!(run.stderr.contains("command `exit 3` failed: exit status: 3"), "{}", run.stderr);
-    // The second begins when the first has ended.
+    // The second command starts after the first has exited.
     let folder = tempfile::tempdir().expect("dir");
     let file = |name: &str| folder.path().join(name).display().to_string();
     let (first, second) = (file("first"), file("second"));
@@ -650,7 +652,7 @@ fn errors_point_at_calls_clauses_and_operators() {
 }
 
 #[test]
-fn what_was_decided_of_dates_and_commas_is_said() {
+fn inferred_date_formats_and_commas_are_reported() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t.csv").display().to_string();
     for (text, said, check_code) in [
@@ -665,7 +667,7 @@ fn what_was_decided_of_dates_and_commas_is_said() {
 }
 
 #[test]
-fn a_box_of_many_rows_goes_out_as_they_come() {
+fn box_output_streams_large_results() {
     let run = swath(&["--format", "box", "FROM range(30000)"]);
     assert!(run.stdout.ends_with("│  29999 │\n└────────┘\n30,000 rows\n"));
     assert_eq!(run.stdout.lines().count(), 30_006);
@@ -673,9 +675,9 @@ fn a_box_of_many_rows_goes_out_as_they_come() {
     assert!(run.code == 3 && run.stdout.lines().count() > 10_000);
 }
 
-/// A value that widens its column comes when rows are in the pipe already.
+/// A value widens its column after rows have already been written to the pipe.
 #[test]
-fn a_copy_into_a_pipe_gives_no_row_twice() {
+fn a_copy_into_a_pipe_writes_no_row_twice() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("late.csv");
     let row = |row| if row == 60_000 { "odd,1\n".to_string() } else { format!("{row},1\n") };

@@ -10,8 +10,8 @@ use swath::cluster::{
 };
 use swath::{Engine, NoteKind};
 
-/// The cluster that SWATH_TEST_CLUSTER names, or one within this process, which lives as long as it:
-/// one scheduler, two executors.
+/// The cluster that SWATH_TEST_CLUSTER names, or else an in-process cluster with one scheduler and
+/// two executors, which runs until the process exits.
 pub(crate) fn address() -> &'static str {
     static ADDRESS: OnceLock<String> = OnceLock::new();
     ADDRESS.get_or_init(|| {
@@ -69,7 +69,7 @@ pub(crate) fn address() -> &'static str {
         }
         receiver.recv().expect("one executor");
         receiver.recv().expect("two executors");
-        // They have still to be heard of.
+        // The executors may not have registered yet.
         let session = Engine::open().expect("an engine").session();
         let both = || session.connect(Some(&scheduler)).is_ok_and(|members| members.len() == 2);
         for _ in 0..200 {
@@ -87,7 +87,7 @@ fn engine() -> Engine {
 }
 
 #[test]
-fn a_statement_runs_on_the_executors_and_says_what_it_read() {
+fn a_statement_runs_on_the_executors_and_reports_what_it_read() {
     let sql = "SELECT region, sum(amount) AS total, count(*) AS n
                FROM 'testdata/sales' GROUP BY region ORDER BY total DESC";
     let (there, here) = (engine().query(sql).expect("there"), Engine::open().expect("an engine"));
@@ -126,7 +126,7 @@ fn exchanges_and_repartitioned_joins_give_the_local_result() {
 
 #[test]
 #[ignore = "slow: fuzz/all runs it"]
-fn no_statement_of_the_sql_files_runs_here() {
+fn no_statement_of_the_sql_files_runs_locally() {
     let mut here: Vec<String> = Vec::new();
     let mut there = 0;
     for file in super::slt::files(std::path::Path::new("testdata/slt")) {
@@ -151,7 +151,7 @@ fn no_statement_of_the_sql_files_runs_here() {
 }
 
 #[test]
-fn a_sample_of_the_files_is_run_here_and_compared() {
+fn a_sample_of_the_files_is_run_locally_and_compared() {
     let builder = || Engine::builder().cluster(address()).expect("an address");
     assert!(builder().verify_local(1.5).is_err() && Engine::builder().verify_local(0.5).is_err());
     let engine = builder().verify_local(0.5).expect("a share").build().expect("an engine");
@@ -170,7 +170,7 @@ fn explain_stages_shows_what_the_cluster_will_run() {
                WHERE amount > (SELECT avg(amount) FROM 'testdata/sales')
                GROUP BY region ORDER BY total DESC";
     let drawn = engine().query(sql).expect("stages").to_string();
-    // The subquery is a job of its own, before the other.
+    // The subquery runs as a separate job, before the main query.
     assert_eq!(drawn.matches("  output: query result").count(), 2, "{drawn}");
     for part in ["Stage 1: 6 tasks", "exchange: hash(region) into 4 tasks", "merge into 1 task"] {
         assert!(drawn.contains(part), "{part}:\n{drawn}");
@@ -195,16 +195,17 @@ fn explain_analyze_measures_the_stages_on_the_executors() {
     assert!(read > 0, "{graph:#}");
 }
 
-/// A number with the digits that do not depend on the order of additions: `stddev` has others.
+/// Rounds a number to the digits that do not depend on the order of additions, which affects
+/// `stddev`.
 fn rounded(cell: &mut String) {
     if let (true, Ok(number)) = (cell.contains('.'), cell.parse::<f64>()) {
         *cell = format!("{number:.9e}");
     }
 }
 
-/// Queries that stop where it does not matter which rows come first have answers in many orders.
+/// Rows are sorted before the comparison, because some queries leave their order undefined.
 #[test]
-fn all_queries_give_the_answers_that_they_give_here() {
+fn all_queries_return_the_same_results_as_locally() {
     let (there, here) = (engine(), Engine::open().expect("an engine"));
     let mut count = 0;
     for folder in ["seeds", "tour", "graph", "h2o", "hits", "tpch"] {
@@ -232,10 +233,10 @@ fn all_queries_give_the_answers_that_they_give_here() {
 }
 
 #[test]
-fn a_value_far_down_widens_its_column_on_the_executors() {
+fn a_late_value_widens_its_column_on_the_executors() {
     let dir = tempfile::tempdir().expect("a folder");
     let mut text = String::from("id,v\n");
-    // Beyond what is looked at before planning.
+    // The value is outside the sample that is read before planning.
     for id in 0..400_000 {
         let value = if id == 150_000 { "oops".to_string() } else { (id % 10).to_string() };
         text += &format!("{id},{value}\n");
@@ -247,7 +248,7 @@ fn a_value_far_down_widens_its_column_on_the_executors() {
     assert!(answer.notes().iter().any(|note| note.kind == NoteKind::Widened));
 }
 
-/// A process of a cluster, killed with the test.
+/// A cluster process that is killed when the test ends.
 struct Part(Child);
 
 impl Part {
@@ -272,7 +273,7 @@ impl Drop for Part {
     }
 }
 
-/// Rows of two kinds that are joined and counted.
+/// Two sets of rows that are joined and counted.
 fn many_rows(folder: &Path) -> String {
     for part in 0..6 {
         let mut file = std::fs::File::create(folder.join(format!("{part}.csv"))).expect("made");
@@ -291,7 +292,7 @@ fn many_rows(folder: &Path) -> String {
 }
 
 #[test]
-fn executors_that_are_killed_leave_the_answer_right() {
+fn the_result_is_correct_when_executors_are_killed() {
     let (_scheduler, address) = Part::start(&["scheduler", "--listen", "127.0.0.1:0"]);
     let folder = tempfile::tempdir().expect("a folder");
     let work = tempfile::tempdir().expect("a folder");
@@ -327,7 +328,8 @@ fn executors_that_are_killed_leave_the_answer_right() {
         assert!(begun.elapsed() < Duration::from_secs(120), "in bounded time");
         executors[round] = start();
     }
-    // What a dead executor left behind is swept by the next one that starts beside it.
+    // The files of a dead executor are removed by the next executor that starts in the same
+    // directory.
     drop(executors);
     drop(start());
     let left = std::fs::read_dir(work.path()).expect("a folder").count();
@@ -335,7 +337,7 @@ fn executors_that_are_killed_leave_the_answer_right() {
 }
 
 #[test]
-fn without_scheduler_or_executors_the_error_says_what_to_start() {
+fn a_missing_scheduler_or_executor_is_an_error_with_a_hint() {
     let (scheduler, address) = Part::start(&["scheduler", "--listen", "127.0.0.1:0"]);
     let engine = || Engine::builder().cluster(&address).expect("an address").build();
     let ask = || engine().expect("an engine").query("SELECT * FROM 'testdata/sales'");
@@ -349,7 +351,7 @@ fn without_scheduler_or_executors_the_error_says_what_to_start() {
 }
 
 #[test]
-fn jobs_are_run_tried_again_and_fetched_later() {
+fn jobs_are_run_retried_and_fetched_later() {
     let kept = tempfile::tempdir().expect("a folder");
     let kept = kept.path().to_str().expect("a path");
     let (scheduler, address) =
@@ -365,21 +367,21 @@ fn jobs_are_run_tried_again_and_fetched_later() {
     };
     let sql = "SELECT region, count(*) AS n FROM 'testdata/sales' GROUP BY ALL ORDER BY region";
     assert_eq!(swath(&["submit", sql], &address).1, "1");
-    // Nobody works yet: the job is tried again until there is someone.
+    // No executor is running yet, so the job is retried until one registers.
     let (_executor, _) = Part::start(&["executor", "--scheduler", &address, "--cores", "1"]);
     let (ended, rows, said) = swath(&["job", "1", "--wait", "--format", "csv"], &address);
     assert!(ended && rows == "region,n\neast,43\nnorth,41\nsouth,48\nwest,41", "{rows}{said}");
     assert_eq!(swath(&["submit", "SELECT nothing FROM 'testdata/sales'"], &address).1, "2");
     let (ended, _, said) = swath(&["job", "2", "--wait"], &address);
     assert!(!ended && said.contains("column `nothing` does not exist"), "{said}");
-    // What only makes something has no rows to fetch.
+    // A statement that only writes has no rows to fetch.
     let made = format!("{kept}/made.csv");
     let sql = format!("CREATE TABLE '{made}' AS FROM 'testdata/sales' LIMIT 3");
     assert_eq!(swath(&["submit", &sql], &address).1, "3");
     let (ended, rows_made, said) = swath(&["job", "3", "--wait", "--format", "csv"], &address);
     assert!(ended && rows_made == "done", "{rows_made}{said}");
     assert_eq!(std::fs::read_to_string(made).expect("it is there").lines().count(), 4);
-    // They outlive the scheduler.
+    // Jobs survive a restart of the scheduler.
     drop(scheduler);
     let (_scheduler, address) =
         Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", kept]);
@@ -426,7 +428,8 @@ fn a_restart_resumes_only_the_jobs_that_cannot_repeat_a_write() {
     std::fs::create_dir(&jobs).expect("created");
     let append = |options: &str| format!("COPY (SELECT 1 AS n) TO '{}' ({options})", log.display());
     let (plain, named) = (append("APPEND"), append("APPEND, BATCH 'a'"));
-    // What a scheduler leaves behind. The jobs that were running have committed their writes.
+    // The state that a stopped scheduler leaves. The jobs that were running have committed their
+    // writes.
     let queue = [(&plain, "Running", 1), (&plain, "Queued", 0), (&named, "Running", 1)];
     for (id, (sql, state, attempt_count)) in (1..).zip(queue) {
         if attempt_count > 0 {
@@ -484,7 +487,7 @@ fn has_shuffle_files(path: &Path) -> bool {
 }
 
 #[test]
-fn jobs_are_confined_to_the_roots_of_the_scheduler_wherever_they_come_from() {
+fn all_jobs_are_confined_to_the_sandbox_of_the_scheduler() {
     let elsewhere = tempfile::tempdir().expect("a folder");
     std::fs::create_dir(elsewhere.path().join("testdata")).expect("made");
     let kept = elsewhere.path().to_str().expect("a path");
@@ -518,7 +521,7 @@ fn jobs_are_confined_to_the_roots_of_the_scheduler_wherever_they_come_from() {
     }
 }
 
-/// A key for a cluster, in a folder.
+/// Creates a cluster key in a directory.
 fn new_key(folder: &Path) -> String {
     let path = folder.join("cluster.key").to_str().expect("a path").to_string();
     let made = Command::new(env!("CARGO_BIN_EXE_swath")).args(["cluster", "key", &path]).status();
@@ -527,7 +530,7 @@ fn new_key(folder: &Path) -> String {
 }
 
 #[test]
-fn who_has_no_key_is_not_let_in() {
+fn connections_without_the_key_are_rejected() {
     let (own, other) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
     let (key, other_key) = (new_key(own.path()), new_key(other.path()));
     let kept = own.path().join("jobs").to_str().expect("a path").to_string();
@@ -573,13 +576,13 @@ fn who_has_no_key_is_not_let_in() {
     assert!(Engine::builder().cluster_key("README.md").is_err());
 }
 
-/// Hosts of their own on one machine: namespaces of the network on one bridge.
+/// Separate hosts on one machine, simulated by network namespaces on one bridge.
 #[cfg(target_os = "linux")]
 struct Hosts(String);
 
 #[cfg(target_os = "linux")]
 impl Hosts {
-    /// This many hosts, or None where the system does not let us make any.
+    /// Creates this many hosts, or returns `None` if the system does not allow it.
     fn new(count: u8) -> Option<Self> {
         let hosts = Hosts(format!("sw{}", std::process::id() % 100_000));
         let name = &hosts.0;
@@ -628,12 +631,12 @@ impl Drop for Hosts {
     }
 }
 
-/// Where namespaces may not be made, there is nothing to be seen.
+/// The test is skipped if namespaces cannot be created.
 #[cfg(target_os = "linux")]
 #[test]
 #[ignore = "slow: fuzz/all runs it"]
 #[expect(clippy::print_stderr, reason = "says why the test is skipped")]
-fn a_host_that_is_cut_off_leaves_the_answer_right() {
+fn the_result_is_correct_when_a_host_is_disconnected() {
     let Some(hosts) = Hosts::new(4) else {
         return eprintln!("skipped: cannot create network namespaces with `ip`");
     };
@@ -641,7 +644,7 @@ fn a_host_that_is_cut_off_leaves_the_answer_right() {
     let sql = many_rows(folder.path());
     let expected = Engine::open().expect("an engine").query(&sql).expect("here");
     let expected = super::slt::rows(&expected);
-    // What goes from host to host is encrypted.
+    // Traffic between hosts is encrypted.
     let kept = tempfile::tempdir().expect("a folder");
     let key = new_key(kept.path());
     let _scheduler =
@@ -679,7 +682,7 @@ fn a_host_that_is_cut_off_leaves_the_answer_right() {
 fn progress_counts_what_executors_have_read() {
     let folder = tempfile::tempdir().expect("a folder");
     many_rows(folder.path());
-    // Slow, row by row: whoever looks on sees the rows come.
+    // The query is slow for each row, so that an observer sees the row count increase.
     let sql = format!(
         "SELECT count(*) FROM '{}' WHERE regexp_replace(repeat(md5(id::VARCHAR), 4), '[a-f]+', 'x', 'g') <> ''",
         folder.path().display()

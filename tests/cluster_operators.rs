@@ -149,7 +149,7 @@ fn a_union_with_more_partitions_adds_no_exchange_to_a_stage() {
 }
 
 #[test]
-fn executors_spill_when_the_session_is_frugal() {
+fn executors_spill_in_low_memory_mode() {
     let fixture = Fixture::new();
     assert_eq!(fixture.spilled_bytes(JOIN), 0);
     fixture.cluster.query("SET swath.frugal = on").expect("a setting");

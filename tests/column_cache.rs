@@ -1,4 +1,4 @@
-//! Columns that stay in memory never change an answer, a note or an error, and spare reading.
+//! The column cache avoids reads, and never changes a result, a warning or an error.
 
 use std::fmt::Write;
 use std::fs::{self, File};
@@ -7,12 +7,12 @@ use std::time::{Duration, SystemTime};
 
 use swath::{Engine, Handle, Params, Session};
 
-/// Times that a statement is asked: the third answer comes from memory.
+/// How many times a statement is run. The third result comes from the cache.
 const TIMES: usize = 4;
 
 const ROWS: u32 = 30_000;
 
-/// Writes a CSV file that is long enough to be kept, and old enough.
+/// Writes a CSV file that is large enough and old enough to be cached.
 fn write_csv(path: &Path, seed: u32, word: &str) {
     let mut text = String::from("key,number,half,day,text\n");
     for row in 0..ROWS {
@@ -33,11 +33,11 @@ fn write_csv(path: &Path, seed: u32, word: &str) {
 fn age(path: &Path, seconds: u64) {
     let time = SystemTime::now() - Duration::from_secs(seconds);
     File::options().write(true).open(path).expect("opens").set_modified(time).expect("dated");
-    // The clock of changes must have gone on.
+    // The inode change time must be in the past.
     std::thread::sleep(Duration::from_millis(60));
 }
 
-/// The answer with all notes, as text, and how many bytes of files were in memory.
+/// Returns the result and all warnings as a string, and how many bytes of the files were cached.
 fn ask(session: &Session, sql: &str) -> (String, u64) {
     let mut answer = match session.query_stream(sql, &Params::new(), &Handle::default()) {
         Ok(answer) => answer,
@@ -60,7 +60,7 @@ fn ask(session: &Session, sql: &str) -> (String, u64) {
     (format!("{}\n{said}", rows.join("\n")), notes["bytes_in_memory"].as_u64().expect("a count"))
 }
 
-/// How much of the last of several answers came from memory.
+/// Runs a statement several times, and returns how much of the last run came from the cache.
 fn in_memory(session: &Session, sql: &str) -> u64 {
     (0..TIMES).fold(0, |_, _| ask(session, sql).1)
 }
@@ -87,7 +87,7 @@ const STATEMENTS: [&str; 12] = [
 ];
 
 #[test]
-fn answers_are_the_same_from_memory_and_from_files() {
+fn results_are_the_same_from_the_cache_and_from_files() {
     let dir = tempfile::tempdir().expect("dir");
     let (texts, parquet) = (dir.path().join("texts"), dir.path().join("parquet"));
     fs::create_dir(&texts).expect("made");
@@ -118,7 +118,7 @@ fn answers_are_the_same_from_memory_and_from_files() {
 }
 
 #[test]
-fn what_changes_is_read_anew() {
+fn changed_files_are_read_again() {
     let dir = tempfile::tempdir().expect("dir");
     let file = dir.path().join("a.csv");
     write_csv(&file, 1, "");
@@ -130,7 +130,7 @@ fn what_changes_is_read_anew() {
             assert_eq!(ask(&engine.session(), &sql).0, ask(&plain(&engine), &sql).0);
         }
         assert!(ask(&engine.session(), &sql).1 > 0);
-        // Other rows under the same time.
+        // Different rows with the same modification time.
         write_csv(&file, seed, "");
         File::options()
             .write(true)
@@ -142,7 +142,7 @@ fn what_changes_is_read_anew() {
 }
 
 #[test]
-fn notes_and_errors_come_each_time() {
+fn warnings_and_errors_are_reported_on_every_run() {
     let dir = tempfile::tempdir().expect("dir");
     let (noted, broken) = (dir.path().join("noted.csv"), dir.path().join("broken.csv"));
     write_csv(&noted, 1, "NA");
@@ -161,7 +161,7 @@ fn notes_and_errors_come_each_time() {
 }
 
 #[test]
-fn memory_is_given_back_to_statements() {
+fn cache_memory_is_released_to_statements() {
     let dir = tempfile::tempdir().expect("dir");
     let file = dir.path().join("a.csv");
     write_csv(&file, 1, "");
@@ -170,16 +170,16 @@ fn memory_is_given_back_to_statements() {
     let sql = format!("SELECT sum(number), max(day) FROM '{}'", file.display());
     let session = engine.default_session();
     assert!(in_memory(session, &sql) > 0);
-    // The sort keeps all of its rows, which need nearly all memory.
+    // The sort buffers all of its rows, which need nearly all the memory.
     let sort = "SELECT max(n) FROM (SELECT value AS n, row_number() OVER (ORDER BY value % 1000, value) AS r FROM range(600000))";
     let (answer, _) = ask(session, sort);
     assert!(answer.contains("599999"), "{answer}");
     assert!(in_memory(session, &sql) > 0);
 }
 
-/// Pieces that come late are of the same pass as those before them.
+/// Splits that start late belong to the same scan as the earlier ones.
 #[test]
-fn a_first_pass_in_pieces_keeps_nothing() {
+fn the_first_scan_of_a_split_file_caches_nothing() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("long.csv");
     let rows = format!("1,{}\n", "x".repeat(997)).repeat(48_000);

@@ -1,4 +1,5 @@
-//! What `slt/dataset/column_use.slt` cannot show: notes, standard input and appended files.
+//! Cases that `slt/dataset/column_use.slt` cannot test: warnings, standard input and appended
+//! files.
 
 use super::cli::{swath, swath_with_input};
 

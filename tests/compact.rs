@@ -40,7 +40,7 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     found
 }
 
-/// Compacts a table, and checks that its contents stay and that a second run does nothing.
+/// Compacts a table, and checks that its contents are unchanged and that a second run does nothing.
 fn check_with(path: &Path, options: &CompactOptions) -> CompactReport {
     let engine = Engine::open().expect("opens");
     let compact = || engine.compact(&path.to_string_lossy(), options).expect("compacts");

@@ -1,4 +1,4 @@
-//! Awkward values in every place that compares.
+//! Edge-case values in every SQL construct that compares values.
 //!
 //! Each type has eight values with stated ranks. A query must give the same result for the values as
 //! for their ranks, which are integers.
@@ -133,8 +133,8 @@ fn session() -> Session {
     session
 }
 
-/// The result of each place, or its error, for an expression over `source`. Values in the results
-/// are replaced by their ranks.
+/// The result or error of each query, for an expression over `source`. Values in the results are
+/// replaced by their ranks.
 fn results(session: &Session, value: &str, rank: &str) -> Vec<Result<Vec<Vec<String>>, String>> {
     let query = |sql: &str| session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
     let values =

@@ -1,5 +1,5 @@
-//! Reports that are composed of known parts give their table, at once or by following their notes,
-//! and never lose a row of it.
+//! Generated CSV reports are read as their table, either directly or by following the hints, and
+//! never lose a row.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use swath::Engine;
 use super::oracle::Random;
 use super::reader_hints::Reading;
 
-/// `SWATH_SEEDS=10000` searches longer.
+/// `SWATH_SEEDS=10000` runs more cases.
 const SEED_COUNT: u64 = 300;
 /// Each of the header, the units and the totals may need a hint.
 const HINTS_MAX: usize = 3;
@@ -18,7 +18,7 @@ type Row = Vec<String>;
 struct Report {
     /// An empty row is an empty line.
     lines: Vec<Row>,
-    /// The names, and then the data.
+    /// The column names, followed by the data.
     table: Vec<Row>,
 }
 
@@ -128,7 +128,7 @@ impl Report {
         workbook.save(path).expect("saved");
     }
 
-    /// What is wrong with the way in which the file is read.
+    /// Describes the error, if any, in how the file is read.
     fn find_fault(&self, engine: &Engine, path: &Path) -> Option<String> {
         let first = Reading::default().run(engine, path);
         let is_lost = |row: &&Row| !first.table.iter().any(|read| read.starts_with(row));

@@ -1,4 +1,4 @@
-//! Statements of constants are evaluated without the optimizer, and must not show it.
+//! Constant statements are evaluated without the optimizer, and must behave the same as with it.
 
 use swath::{Engine, Session};
 
@@ -16,7 +16,7 @@ const TYPES: &[&str] = &[
     "TIMESTAMP_NS", "TIMESTAMPTZ", "INTERVAL", "INT[]",
 ];
 
-/// A session with the short path, and one without.
+/// A session with the fast path, and one without.
 fn sessions() -> [Session; 2] {
     [false, true].map(|is_plain| {
         let session = Engine::builder().plain_plans(is_plain).build().expect("an engine").session();

@@ -11,7 +11,7 @@ use swath::Engine;
 use super::cli::swath;
 use super::oracle::Random;
 
-/// The seeds of each test. `SWATH_SEEDS=10000` searches longer.
+/// The number of seeds for each test. `SWATH_SEEDS=10000` runs more cases.
 const SEED_COUNT: u64 = 100;
 const NAMES: [&str; 5] = ["alpha", "beta", "gamma", "delta", "epsilon"];
 const LABELS: &str = "Total|Suma|Grand Total|Subtotal|合計|Total Wine|East Total|Max|Average";
@@ -89,7 +89,8 @@ impl Table {
         Table { kinds, rows }
     }
 
-    /// Whether plain CSV could not tell a row from an empty spreadsheet row or from a true total.
+    /// Whether a row in plain CSV would be indistinguishable from an empty spreadsheet row or a
+    /// real total.
     fn is_ambiguous(&self) -> bool {
         let is_total = |idx: usize, column: usize| {
             let Some(total) = number(&self.rows[idx][column]) else { return false };
@@ -138,7 +139,7 @@ impl Table {
     }
 }
 
-/// The file has these rows.
+/// Checks that the file is read as these rows.
 fn check(engine: &Engine, path: &Path, expected: &[Row], seed: u64) {
     let text = std::fs::read_to_string(path).expect("read");
     let shown = &text[text.floor_char_boundary(text.len().saturating_sub(1000))..];

@@ -16,8 +16,9 @@ fn write(dir: &Path, name: &str, bytes: &[u8]) -> String {
     dir.join(name).display().to_string()
 }
 
-/// Each text reads as the expected rows, with a note that contains the given words (or with no
-/// note), and the call that `sniff` prints reads the same rows. A slash stands for a line break.
+/// Checks that each input is read as the expected rows, with a warning that contains the given
+/// words (or with none), and that the call that `sniff` prints reads the same rows. A slash
+/// represents a line break.
 fn check(cases: &[(&str, &str, &str)]) {
     let dir = tempfile::tempdir().expect("dir");
     for (idx, (text, rows, note)) in cases.iter().enumerate() {
@@ -211,7 +212,7 @@ fn a_byte_order_mark_is_written_on_request() {
     assert_eq!(query(&format!("FROM '{path}'")).stdout, "k,25%\né,5\n");
 }
 
-/// The rows of a text that is read with some options.
+/// The rows of an input that is read with the given options.
 fn read_with(text: &str, options: &str) -> Run {
     let dir = tempfile::tempdir().expect("dir");
     let path = write(dir.path(), "t.csv", text.replace('/', "\n").as_bytes());
@@ -219,7 +220,7 @@ fn read_with(text: &str, options: &str) -> Run {
 }
 
 #[test]
-fn options_win() {
+fn options_override_detection() {
     for (text, options, count) in [
         (
             "Account:,12/Balance,1250//Payments/Day,Text,Out/1,a,16/,card/2,b,9/,x/",
@@ -239,7 +240,7 @@ fn options_win() {
 }
 
 #[test]
-fn hints_give_the_right_rows() {
+fn hints_give_the_correct_rows() {
     let bank = "Account,12-345/Balance,1250//Transactions/Day,Text,Out,In/1,a,16,/,card/2,b,,9/,x/";
     for (text, given, hint, count) in [
         (bank, "", "ragged => 'pad'", Some(4)),

@@ -70,7 +70,7 @@ fn constraints_hold_for_old_and_new_rows() {
 }
 
 #[test]
-fn properties_are_honored_or_refused() {
+fn properties_are_honored_or_rejected() {
     check(
         "ALTER TABLE 'T' SET TBLPROPERTIES ('delta.enableRowTracking' = true) !! not supported
         ALTER TABLE 'T' SET TBLPROPERTIES ('delta.checkpointInterval' = 0) !! invalid value
@@ -130,7 +130,7 @@ fn vacuum_erases_what_no_retained_version_uses() {
 
 #[cfg(unix)]
 #[test]
-fn vacuum_keeps_what_is_needed_or_not_its_own() {
+fn vacuum_keeps_needed_and_unrelated_files() {
     use std::fs::File;
     use std::time::UNIX_EPOCH;
 

@@ -151,7 +151,7 @@ fn render(answer: &Answer, schema: &SchemaRef) -> Vec<String> {
 }
 
 #[test]
-fn the_log_decides_the_files_the_columns_and_their_order() {
+fn the_log_determines_the_files_the_columns_and_their_order() {
     let fields = [field("day", "date"), field("n", "integer"), field("city", "string")];
     let mut table = Table::new(&fields, &["city", "day"], json!({}));
     table.check("SELECT count(*), max(n) FROM $t WHERE city = 'x'", &["0|NULL"]);
@@ -204,7 +204,7 @@ fn deleted_rows_stay_deleted_in_every_kind_of_scan_and_cache() {
     ]
     .map(|builder| builder.build().expect("an engine"));
     let scattered: Vec<u16> = (0..200).map(|row| row * 200).chain([39_999]).collect();
-    // The last two have the same length, so only the rows tell them apart.
+    // The last two have the same length, so only their rows distinguish them.
     for deleted in [vec![], scattered, vec![0, 1, 39_999], vec![2, 15_000, 39_998]] {
         if !deleted.is_empty() {
             add = table.delete_rows(&add, &deleted);
@@ -315,7 +315,7 @@ fn an_unsupported_feature_is_named() {
 
 #[cfg(unix)]
 #[test]
-fn a_log_cannot_lead_out_of_the_sandbox() {
+fn a_log_cannot_escape_the_sandbox() {
     let mut table = Table::new(&[field("n", "long")], &[], json!({}));
     let other = Table::new(&[field("n", "long")], &[], json!({}));
     let path = json!({"path": file_url(&other.dir.path().join("a.parquet"))});
@@ -324,7 +324,7 @@ fn a_log_cannot_lead_out_of_the_sandbox() {
     let engine = Engine::builder().roots(&[table.dir.path().into()]).expect("a directory");
     let error = engine.build().expect("an engine").query(&format!("FROM '{}'", table.root()));
     assert_eq!(error.expect_err("outside").code(), ErrorCode::InsufficientPrivilege);
-    // The same file, by another spelling of its path.
+    // The same file, through an equivalent path.
     table.commit(&[remove(&json!({"add": {"path": format!("{}/a.parquet", other.root())}}))]);
     table.check("FROM $t", &[]);
 }

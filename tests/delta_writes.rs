@@ -11,7 +11,7 @@ use swath::{CompactOptions, Engine, ErrorCode};
 
 use crate::support::file_url;
 
-/// A table, which statements call `'T'`.
+/// A table, written as `'T'` in statements.
 pub(super) struct Table {
     directory: tempfile::TempDir,
     engine: Engine,
@@ -172,7 +172,7 @@ fn a_failed_creation_leaves_nothing() {
 }
 
 #[test]
-fn rows_that_do_not_fit_the_table_are_refused() {
+fn rows_that_do_not_fit_the_table_are_rejected() {
     let table = Table::foreign(&["invariants"], json!({}), json!({"nullable": false}));
     for (sql, expected) in [
         (copy("(1, 'a')", "FORMAT delta"), "already exists"),
@@ -194,7 +194,7 @@ fn rows_that_do_not_fit_the_table_are_refused() {
 }
 
 #[test]
-fn features_are_honored_or_refused_by_name() {
+fn features_are_honored_or_rejected_by_name() {
     let none = || json!({});
     let generated = json!({"metadata": {"delta.generationExpression": "1"}});
     for (feature, properties, column) in [
@@ -317,7 +317,7 @@ impl Table {
         json!({kind: action}).to_string().replace("%26", "&")
     }
 
-    /// Writes a checkpoint as a program does that compares paths as text.
+    /// Writes a checkpoint like a program that compares paths as strings.
     fn write_checkpoint(&self, version: u64) {
         let commits = self.path("_delta_log/*.json").display().to_string();
         let checkpoint = self.directory.path().join("checkpoint.parquet");
@@ -341,7 +341,7 @@ impl Table {
 const NUMBERS: &str = "SELECT n FROM 'T' ORDER BY n";
 
 #[test]
-fn actions_match_whatever_the_spelling_of_their_paths() {
+fn actions_match_regardless_of_path_encoding() {
     let table = Table::with_needless_escapes();
     assert!(table.query(NUMBERS).expect("read").notes().is_empty());
     let restore = |version: &str| {
@@ -385,7 +385,7 @@ fn a_tombstone_in_a_checkpoint_removes_a_path_with_needless_escapes() {
 }
 
 #[test]
-fn removals_have_the_spelling_of_the_add_action() {
+fn removals_use_the_path_encoding_of_the_add_action() {
     for sql in
         ["COPY (FROM 'T') TO 'T' (OVERWRITE)", "COPY (FROM 'T') TO 'T' (REPLACE_PARTITIONS)", ""]
     {
@@ -442,7 +442,7 @@ fn compaction_keeps_partition_values_as_they_are_logged() {
 }
 
 #[test]
-fn row_changes_log_their_name_and_new_bounds() {
+fn row_changes_log_their_name_and_new_statistics() {
     for mode in ["name", "id"] {
         let properties = json!({"delta.columnMapping.mode": mode});
         let table = Table::foreign(&["columnMapping"], properties, json!({"nullable": false}));

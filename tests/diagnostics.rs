@@ -1,4 +1,4 @@
-//! What reaches a terminal: which notes are shown, and that names cannot control it.
+//! Terminal output: which warnings are shown, and that names cannot inject control sequences.
 
 use super::cli::swath;
 

@@ -29,7 +29,7 @@ fn flags_and_modes_select_formats() {
 }
 
 #[test]
-fn values_are_not_taken_for_flags() {
+fn values_are_not_parsed_as_flags() {
     let query = "FROM 'testdata/traps/zeros.csv'";
     assert_eq!(stdout(&["--csv-nullstr", "-json", query]), stdout(&[query]));
     assert_eq!(stdout(&["-cselect 1"]), stdout(&["select 1"]));
@@ -48,7 +48,7 @@ fn maxwidth_limits_tables() {
 }
 
 #[test]
-fn our_settings_are_listed_first() {
+fn swath_settings_are_listed_first() {
     let listed = stdout(&["-csv", "-noheader", "-c", ".set"]);
     assert!(listed.starts_with("swath.") && listed.contains("\ndatafusion."), "{listed}");
 }

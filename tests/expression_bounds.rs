@@ -13,7 +13,7 @@ fn check_refused(engine: &Engine, sql: &str) {
 }
 
 #[test]
-fn a_huge_value_is_refused_before_it_is_built() {
+fn a_huge_value_is_rejected_before_it_is_built() {
     let engine = engine();
     for value in [
         "repeat('x', N * N)",

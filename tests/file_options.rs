@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use crate::slt::rows;
 use crate::support::with_slashes;
 
-/// The rows of a statement, in which `@` stands for the directory.
+/// The rows of a statement, in which `@` represents the directory.
 fn run(dir: &TempDir, sql: &str) -> Result<String, String> {
     let sql = sql.replace('@', &with_slashes(dir.path()));
     let answer =
@@ -93,7 +93,7 @@ fn copy_writes_arrays_and_time_formats() {
 }
 
 #[test]
-fn intervals_read_back_from_parquet_or_are_refused() {
+fn intervals_round_trip_through_parquet_or_are_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let value = "nullif(INTERVAL '1 month 2 days' + INTERVAL (n) MILLISECOND, INTERVAL 32 DAY)";
     let query =

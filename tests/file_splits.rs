@@ -6,7 +6,7 @@ use swath::Engine;
 
 use super::oracle::Random;
 
-/// The seeds of each test. `SWATH_SEEDS=1000` searches longer.
+/// The number of seeds for each test. `SWATH_SEEDS=1000` runs more cases.
 const SEED_COUNT: u64 = 24;
 
 /// Kinds of CSV columns, each with the values that it draws from, separated by `|`. Most have values
@@ -40,7 +40,7 @@ const CSV_COLUMNS: [&str; 26] = [
     "|NA|\\N",
 ];
 
-/// The same for JSON. An empty value stands for a missing key.
+/// The same for JSON. An empty value represents a missing key.
 const JSON_COLUMNS: [&str; 16] = [
     "1|-20|null|",
     "1|2.5|1e3|null",

@@ -1,5 +1,5 @@
-//! Transactions on directories and Delta tables: every statement on every kind of location gives the
-//! rows that it gives without one, and concurrent ones lose no update.
+//! Transactions on directories and Delta tables. Every statement on every kind of location returns
+//! the same rows as outside a transaction, and concurrent transactions lose no update.
 
 use std::path::{Path, PathBuf};
 
@@ -140,24 +140,24 @@ fn check_changes(kind: &'static str) {
 }
 
 #[test]
-fn changes_of_a_directory_are_undone_or_committed() {
+fn changes_to_a_directory_are_rolled_back_or_committed() {
     check_changes(KINDS[0]);
 }
 
 #[test]
-fn changes_of_a_partitioned_directory_are_undone_or_committed() {
+fn changes_to_a_partitioned_directory_are_rolled_back_or_committed() {
     check_changes(KINDS[1]);
 }
 
 #[cfg(feature = "delta")]
 #[test]
-fn changes_of_a_delta_table_are_undone_or_committed() {
+fn changes_to_a_delta_table_are_rolled_back_or_committed() {
     check_changes(KINDS[2]);
 }
 
 #[cfg(feature = "delta")]
 #[test]
-fn changes_of_a_partitioned_delta_table_are_undone_or_committed() {
+fn changes_to_a_partitioned_delta_table_are_rolled_back_or_committed() {
     check_changes(KINDS[3]);
 }
 
@@ -182,7 +182,7 @@ fn a_new_table_exists_only_after_the_commit() {
 }
 
 #[test]
-fn every_spelling_of_a_location_shows_the_staged_files() {
+fn every_equivalent_path_shows_the_staged_files() {
     let lake = Lake::new(KINDS[1], &open(None));
     lake.run("BEGIN; INSERT INTO # VALUES (5, 5, 7); DELETE FROM # WHERE id < 4");
     let spellings = ["t", "raw/../t/", "t/*", "t/k=*/*.parquet", "**/*.parquet", "t/{k=0,k=7}"];
@@ -310,7 +310,7 @@ fn an_append_conflicts_with_another_layout() {
 }
 
 #[test]
-fn a_conflict_in_one_location_undoes_all() {
+fn a_conflict_in_one_location_rolls_back_all_locations() {
     for kind in kinds() {
         let dir = tempfile::tempdir().expect("a directory");
         let (session, other) = (open(Some(&dir.path().join("catalog"))), open(None));

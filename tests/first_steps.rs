@@ -33,7 +33,7 @@ fn unrelated_tables_are_reported_and_evolving_schemas_are_not() {
 }
 
 #[test]
-fn commands_work_or_say_what_does() {
+fn commands_work_or_suggest_an_alternative() {
     let files = [
         ("Flights.csv", "k,v\n1,2\n"),
         ("people.csv", "name\nx\n"),

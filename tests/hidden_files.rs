@@ -25,7 +25,7 @@ impl Served {
         Served { engine: builder.build().expect("an engine"), dir }
     }
 
-    /// The rows and notes of a statement in which `$` stands for the directory, or its error.
+    /// The rows and warnings of a statement in which `$` represents the directory, or its error.
     fn run(&self, sql: &str) -> Result<String, String> {
         let sql = sql.replace('$', &self.dir.path().to_string_lossy());
         let answer = self.engine.query(&sql).map_err(|error| format!("{sql}: {error}"))?;

@@ -1,4 +1,4 @@
-//! What a job says on stderr, and which notes stop it.
+//! What a job logs to stderr, and which warnings are fatal.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +21,7 @@ fn project() -> tempfile::TempDir {
 }
 
 #[test]
-fn a_script_says_what_each_statement_did() {
+fn a_script_logs_what_each_statement_did() {
     let dir = project();
     let script = "COPY INTO 'lake' FROM 'raw'; COPY INTO 'lake' FROM 'raw'; FROM 'lake';
         DELETE FROM 'lake' WHERE id = 1; COPY 'lake' TO 'out.csv'";

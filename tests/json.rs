@@ -82,7 +82,7 @@ fn a_provisional_layout_gives_the_outcome_of_a_complete_inspection() {
 }
 
 #[test]
-fn a_wrong_guess_of_a_record_start_is_noticed() {
+fn a_wrong_guess_of_a_record_start_is_detected() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("t.jsonl").display().to_string();
     let row = format!("{{\"id\":1,\"pad\":\"{}\",\"inner\":\n{{\"id\":5}}}}\n", "x".repeat(1000));
@@ -103,7 +103,7 @@ fn a_late_key_is_copied() {
 }
 
 #[test]
-fn what_the_sample_of_a_stream_lacks_is_reported() {
+fn data_missing_from_the_sample_of_a_stream_is_reported() {
     let answer = query_stdin(rows_ending_with(LATE_ROW), "SELECT count(t.user) FROM stdin t");
     let notes = format!("{:?}", answer.expect("a result").notes());
     assert!(notes.contains("key `extra`") && notes.contains("key `user.late`"), "{notes}");

@@ -209,9 +209,9 @@ fn the_library_reads_no_environment_and_no_terminal() {
             continue;
         }
         let code = code(&path);
-        // COPY .. TO '/dev/stdout' asks for it.
+        // Needed for COPY .. TO '/dev/stdout'.
         let is_named = path.ends_with("common/platform/files.rs");
-        // `EngineBuilder::credentials_from_env` asks for it.
+        // Needed for `EngineBuilder::credentials_from_env`.
         let is_opt_in = path.ends_with("object_store/connect/environment.rs");
         for forbidden in ["std::env::var", "io::stdin()", "io::stdout()", "is_terminal", "println!"]
         {

@@ -61,7 +61,7 @@ fn notes_say_what_was_guessed() {
 }
 
 #[test]
-fn parameters_are_bound_and_not_pasted() {
+fn parameters_are_bound_and_not_interpolated() {
     let engine = Engine::open().expect("opens");
     let params = params! { "text" => "x' OR '1'='1", "least" => 2_i64, "day" => "2024-01-02" };
     let sql = "SELECT count(*) AS n FROM 'testdata/hive/days' WHERE day >= $day AND n >= $least";
@@ -75,7 +75,7 @@ fn parameters_are_bound_and_not_pasted() {
 }
 
 #[test]
-fn it_works_inside_a_runtime_and_without_one() {
+fn the_library_works_inside_a_runtime_and_without_one() {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     runtime.block_on(async {
         let engine = Engine::open().expect("opens");
@@ -123,7 +123,8 @@ fn a_group_key_that_is_a_partition_key_is_not_exchanged() {
     assert!(pruned.contains("2 of 6 files"), "{pruned}");
 }
 
-/// EXPLAIN STAGES draws where the plan is cut; measured, what each stage did; JSON tells the same.
+/// EXPLAIN STAGES shows the stage boundaries and, with ANALYZE, the metrics of each stage. The JSON
+/// format has the same information.
 #[test]
 fn stages_are_drawn_measured_and_told() {
     let engine = Engine::builder().threads(2).build().expect("opens");
@@ -155,7 +156,7 @@ fn stages_are_drawn_measured_and_told() {
 }
 
 #[test]
-fn a_handle_tells_how_far_a_statement_has_come() {
+fn a_handle_reports_the_progress_of_a_statement() {
     let engine = Engine::builder().threads(2).build().expect("opens");
     let handle = swath::Handle::default();
     assert_eq!(handle.progress(), None);
@@ -164,13 +165,13 @@ fn a_handle_tells_how_far_a_statement_has_come() {
     stream.and_then(swath::AnswerStream::collect_all).expect("answers");
     let progress = handle.progress().expect("it had a plan");
     assert_eq!(progress.rows_read, 6005);
-    // All but the header.
+    // All lines except the header.
     assert!(progress.share().is_some_and(|share| share > 0.999), "{progress:?}");
     assert_eq!(progress.stages_done, progress.stage_count, "{progress:?}");
     assert_eq!(progress.tasks_done, progress.task_count, "{progress:?}");
 }
 
-/// Columns are called what the user wrote, whatever stands for it.
+/// Columns are named by the expression that the user wrote, whatever it is rewritten to.
 #[test]
 fn headers_are_as_written() {
     let engine = Engine::open().expect("opens");
@@ -180,7 +181,7 @@ fn headers_are_as_written() {
     let schema = answer.schema();
     let names: Vec<&str> = schema.fields().iter().map(|field| field.name().as_str()).collect();
     assert_eq!(names, ["year(d)", "max(n, 2)", "n // 2", "('x').upper()", "n + 1", "(n + 1) * 2"]);
-    // Of what is united the first SELECT names the columns.
+    // In a UNION, the first SELECT names the columns.
     let sql = "SELECT sum(n), n FROM (SELECT 1 AS n) t GROUP BY n UNION ALL SELECT 2, 3 EXCEPT SELECT 4, 5";
     let answer = engine.query(sql).expect("answers");
     let schema = answer.schema();
@@ -188,7 +189,7 @@ fn headers_are_as_written() {
     assert_eq!(names, ["sum(n)", "n"]);
 }
 
-/// A join of many tables, which takes the optimizer very long.
+/// A join of many tables, which takes a very long time to optimize.
 fn many_joins(count: usize) -> String {
     let joined =
         (1..count).map(|at| format!(" JOIN (SELECT 1 AS k) AS j{at} ON j{at}.k = j{}.k", at - 1));
@@ -233,7 +234,7 @@ fn many_days(folder: &Path) -> String {
 }
 
 #[test]
-fn files_that_their_paths_rule_out_are_not_looked_at() {
+fn files_pruned_by_path_are_not_sampled() {
     let dir = tempfile::tempdir().expect("dir");
     let days = many_days(dir.path());
     let engine = Engine::builder().threads(2).build().expect("opens");
@@ -247,13 +248,14 @@ fn files_that_their_paths_rule_out_are_not_looked_at() {
     let before = shown(narrow);
     assert_eq!(before.0, [["50", "20"]]);
     assert!(before.1.contains(sampled) && !before.1.contains("`value`"), "{}", before.1);
-    // What is read is looked at, wherever it lies, and a function of the path's column prunes too.
+    // Every file that is read is sampled, and a function of the partition column also prunes.
     for filter in ["day = 203", "day IN (203)", "day % 400 = 203", "filename LIKE '%day=203%'"] {
         let (cells, notes) = shown(&format!("SELECT * EXCLUDE (day) FROM 'DAYS' WHERE {filter}"));
         assert_eq!(cells, [["1", "none", "x"]], "{filter}");
         assert!(notes.contains(sampled), "{notes}");
     }
-    // What a sample does not know is looked for in all files; so is what the path says nothing of.
+    // A column that the sample lacks is searched for in all files. All files are also inspected if
+    // the filter is not on the path.
     let (cells, notes) = shown("SELECT value, extra FROM 'DAYS' WHERE day = 203");
     assert_eq!((cells, notes.contains(sampled)), (vec![vec!["none".into(), "x".into()]], false));
     let (cells, _) = shown("SELECT count(extra) AS n FROM 'DAYS' WHERE day < 100");
@@ -263,12 +265,14 @@ fn files_that_their_paths_rule_out_are_not_looked_at() {
     assert!(notes.contains("day=203/part.csv:2") && !notes.contains("`extra`"), "{notes}");
     let (_, notes) = shown("SELECT max(extra) AS v FROM 'DAYS' WHERE id = 1");
     assert!(notes.contains("`extra` missing in 399 of 400 files"), "{notes}");
-    // Two scans of one location want different files; an aggregate over paths wants all.
+    // Two scans of one location need different files, and an aggregate of a partition column needs
+    // all.
     let both = "SELECT a.value, b.value AS other FROM 'DAYS' AS a JOIN 'DAYS' AS b ON a.id = b.id
                 WHERE a.day = 203 AND b.day = 207";
     assert_eq!(shown(both).0, [["none", "2"]]);
     assert_eq!(shown("SELECT max(day) AS d FROM 'DAYS'").0, [["399"]]);
-    // A name that the sample lacks is not taken for one of the query around, nor is it no key at all.
+    // A column that the sample lacks is neither resolved as an outer reference nor omitted from the
+    // keys of a natural join.
     for sql in [
         "SELECT o.extra FROM (SELECT 'q' AS extra) o WHERE EXISTS
          (SELECT 1 FROM 'DAYS' WHERE day = 103 AND extra = 'q')",
@@ -282,7 +286,7 @@ fn files_that_their_paths_rule_out_are_not_looked_at() {
     assert_eq!(rows(&session.query(&prepare).expect("runs")), [["none"]]);
     let prepare = format!("PREPARE q AS SELECT filename FROM '{days}' WHERE day = 203; EXECUTE q");
     assert!(rows(&session.query(&prepare).expect("runs"))[0][0].ends_with("day=203/part.csv"));
-    // What is known by now changes no answer.
+    // The information cached by now does not change the result.
     assert_eq!(shown(narrow), before);
     let error = engine.query(&format!("SELECT nope FROM '{days}' WHERE day = 1"));
     let error = error.expect_err("no such column").to_string();

@@ -1,11 +1,11 @@
-//! The phases that run on several threads give the rows of one thread, in the same order, and many
-//! threads need no more memory than two.
+//! Parallel phases return the same rows in the same order as a single thread, and many threads need
+//! no more memory than two.
 
 use swath::{Engine, EngineBuilder, NoteKind, Session};
 
 use crate::slt::rows;
 
-/// Enough rows that every phase is divided. `k` is unique, and `few` has ties and NULLs.
+/// Enough rows that every phase runs in parallel. `k` is unique, and `few` has ties and NULLs.
 const INPUT: &str =
     "(SELECT i * 7919 % 200003 AS k, nullif(i % 1009, 5) AS few, 'value ' || i * 31 % 150001 AS s
     FROM range(200000) r(i))";
@@ -38,7 +38,7 @@ fn parallel_phases_agree_with_the_plain_plan() {
 }
 
 #[test]
-fn one_row_group_is_divided_for_expensive_functions() {
+fn one_row_group_is_split_for_expensive_functions() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = format!("'{}'", directory.path().join("t.parquet").display());
     let [one, many] = [1, 7].map(|count| open(Engine::builder().threads(count)));
@@ -63,7 +63,7 @@ fn one_row_group_is_divided_for_expensive_functions() {
 }
 
 #[test]
-fn the_tasks_are_fitted_to_the_memory_limit() {
+fn the_partition_count_is_fitted_to_the_memory_limit() {
     let sql = format!("EXPLAIN SELECT few, count(*) FROM {INPUT} GROUP BY few");
     for (memory, expected) in [("20MB", "2 tasks"), ("200MB", "5 tasks"), ("4GB", "64 tasks")] {
         let session = open(Engine::builder().threads(64).memory(memory).expect("a size"));

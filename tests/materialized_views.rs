@@ -56,7 +56,8 @@ fn write_names(session: &Session, dir: &Path, seed: u32) {
     let lines = (0..4).map(|idx| format!("k{},name {}\n", (idx * seed) % 6, (idx + seed) % 3));
     fs::write(&path, format!("key,name\n{}", lines.collect::<String>())).expect("written");
     let file = fs::File::options().write(true).open(&path).expect("opened");
-    // The same time and length, so only the inode change time tells the versions apart.
+    // The modification time and size are the same, so only the inode change time distinguishes the
+    // versions.
     file.set_modified(std::time::UNIX_EPOCH).expect("dated");
     run(session, &format!("CREATE OR REPLACE TABLE names AS FROM '{}'", path.display()));
 }
@@ -195,7 +196,7 @@ fn a_stored_result_follows_variables() {
     {
         run(session, "SET VARIABLE s = ''");
         run(session, &format!("CREATE OR REPLACE MATERIALIZED VIEW m AS {query}"));
-        // The SQL printer writes these two alike.
+        // The SQL printer prints these two identically.
         for value in ["'a''b'", "'a''''b'"] {
             run(session, &format!("SET VARIABLE s = {value}"));
             assert_eq!(rows(session, "FROM m").0, rows(session, query).0, "{value}: {query}");

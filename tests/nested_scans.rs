@@ -1,4 +1,4 @@
-//! Our Parquet scan reads nested columns as the plain plan does.
+//! The custom Parquet scan reads nested columns as the plain plan does.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -2,8 +2,8 @@ use swath::Engine;
 
 use crate::slt::rows;
 
-/// Runs a statement in which `$` stands for the path of a directory with these files. Returns its
-/// rows or its error, and its notes or its hints.
+/// Runs a statement in which `$` represents the path of a directory with these files. Returns its
+/// rows or its error, and its warnings or its hints.
 fn run(files: &[(&str, &str)], sql: &str) -> (String, String) {
     let directory = tempfile::tempdir().expect("creates a directory");
     for (name, text) in files {
@@ -147,7 +147,7 @@ fn quoted_amounts_are_numbers() {
 }
 
 #[test]
-fn a_late_spelling_gives_a_note_where_it_cannot_change_the_type() {
+fn a_late_notation_gives_a_note_where_it_cannot_change_the_type() {
     for (quote, options) in [("\"", ""), ("", ", on_error => 'null'")] {
         let row = |id| {
             let value = if id == 1000 { "1.10" } else { "1.1" };
@@ -184,7 +184,7 @@ fn text_formulas_are_reported() {
 }
 
 #[test]
-fn hints_on_numbers_give_the_right_result() {
+fn hints_on_numbers_give_the_correct_result() {
     let check = |values: &str, given: &str, hint: &str, expected: &str| {
         let text: String = values.split('|').map(|value| format!("a\t{value}\n")).collect();
         let text = format!("id\tx\n{text}");
@@ -215,7 +215,7 @@ fn hints_on_null_words_keep_the_other_columns_typed() {
 }
 
 #[test]
-fn hints_on_dates_give_the_right_result() {
+fn hints_on_dates_give_the_correct_result() {
     for (value, hint, expected) in [
         ("24/03/11", "dateformat => '%y/%m/%d'", "2024-03-11 00:00"),
         ("24/03/11", "dateformat => '%d/%m/%y'", "2011-03-24 00:00"),
@@ -259,7 +259,7 @@ fn json_values_other_than_objects_are_one_column() {
 }
 
 #[test]
-fn hints_of_the_json_reader_give_the_right_result() {
+fn hints_of_the_json_reader_give_the_correct_result() {
     let reject = "on_error => 'reject'";
     for text in
         ["404\n{\"x\":1}\n", "[1] started\n{\"x\":1}\n", "[null, {\"x\":1}]", "[{\"x\":1},{"]

@@ -10,7 +10,7 @@ use swath::{Answer, Engine, ErrorCode};
 use super::objects::intercepted;
 use super::slt::rows;
 
-/// A bucket on a server of its own, which records its requests.
+/// A bucket on a dedicated server, which records its requests.
 struct Bucket {
     engine: Engine,
     root: tempfile::TempDir,
@@ -18,7 +18,7 @@ struct Bucket {
 }
 
 impl Bucket {
-    /// A bucket whose server answers 403 to the requests that start with `refused`.
+    /// A bucket whose server responds with 403 to the requests that start with `refused`.
     fn refusing(refused: Option<&'static str>) -> Self {
         let requests = Arc::new(Mutex::new(Vec::new()));
         let log = Arc::clone(&requests);
@@ -50,7 +50,7 @@ impl Bucket {
         fs::write(path, bytes).expect("written");
     }
 
-    /// Runs a statement in which `@` stands for the bucket.
+    /// Runs a statement in which `@` represents the bucket.
     fn query(&self, sql: &str) -> swath::Result<Answer> {
         self.requests.lock().expect("a log").clear();
         self.engine.query(&sql.replace('@', "s3://test/"))
@@ -158,7 +158,7 @@ fn a_column_of_an_unlisted_file_is_found() {
 }
 
 #[test]
-fn a_table_in_a_listed_branch_is_still_refused() {
+fn a_table_in_a_listed_branch_is_still_rejected() {
     let bucket = Bucket::with_days();
     bucket.put("t/year=2023/_delta_log/00000000000000000000.json", b"{}");
     for sql in ["FROM '@t' WHERE year = 2023 AND month = 3", "FROM '@t/*3/month=03/*/*'"] {
@@ -196,7 +196,7 @@ fn a_small_parquet_file_is_fetched_once() {
 }
 
 #[test]
-fn a_prefix_is_listed_if_its_lookup_is_refused() {
+fn a_prefix_is_listed_if_its_lookup_is_denied() {
     let bucket = Bucket::refusing(Some("HEAD"));
     bucket.put("t/a.csv", b"id\n1\n");
     bucket.check("FROM '@t'");

@@ -13,10 +13,10 @@ use crate::support::isolated_swath;
 const KEY: &str = "test-key";
 const SECRET: &str = "test/secret+of=all";
 
-/// An S3 server within this process, which lives as long as it, over a folder of its own.
+/// An in-process S3 server, backed by its own directory, which runs until the process exits.
 struct Store {
     address: SocketAddr,
-    /// The folder of the bucket `test`, which holds a copy of `testdata`.
+    /// The directory of the bucket `test`, which holds a copy of `testdata`.
     bucket: PathBuf,
 }
 
@@ -30,7 +30,7 @@ fn store() -> &'static Store {
     })
 }
 
-/// Sees each request as `METHOD /path?query`, and may answer it with a status.
+/// Receives each request as `METHOD /path?query`, and may respond to it with a status.
 type Intercept = Arc<dyn Fn(&str) -> Option<u16> + Send + Sync>;
 
 fn start(root: PathBuf, intercept: Intercept) -> SocketAddr {
@@ -70,7 +70,7 @@ async fn serve(
                     return Ok(response.body(s3s::Body::empty()).expect("a valid status"));
                 }
                 let mut response = Service::call(&service, request).await?;
-                // The server stumbles over folders, which no store has.
+                // The server fails on directories, which do not exist in a real object store.
                 if is_head && response.status() == hyper::StatusCode::INTERNAL_SERVER_ERROR {
                     *response.status_mut() = hyper::StatusCode::NOT_FOUND;
                 }
@@ -79,7 +79,7 @@ async fn serve(
         });
         tokio::spawn(async move {
             let server = hyper_util::server::conn::auto::Builder::new(TokioExecutor::new());
-            // Whoever asked may have gone.
+            // The client may have disconnected.
             let _ = server.serve_connection(TokioIo::new(socket), service).await;
         });
     }
@@ -98,7 +98,7 @@ fn copy_folder(from: &Path, to: &Path) {
     }
 }
 
-/// The settings of a store that listens there.
+/// The settings for a store that listens at this address.
 fn settings(address: SocketAddr) -> [(&'static str, String); 3] {
     [
         ("aws_endpoint_url", format!("http://{address}")),
@@ -107,13 +107,13 @@ fn settings(address: SocketAddr) -> [(&'static str, String); 3] {
     ]
 }
 
-/// What executors of tests know of the store.
+/// The store configuration for the executors in tests.
 pub(crate) fn objects() -> swath::parts::Objects {
     let settings = settings(store().address);
     swath::parts::Objects::new(settings.map(|(name, value)| (name.to_string(), value)))
 }
 
-/// An engine that knows the store.
+/// An engine that is configured for the store.
 pub(crate) fn with_store(builder: EngineBuilder) -> EngineBuilder {
     with(builder, store().address)
 }
@@ -135,7 +135,7 @@ fn put(key: &str, bytes: &[u8]) {
     std::fs::write(path, bytes).expect("written");
 }
 
-/// The same rows, whether they lie on disk or in a store.
+/// The rows are the same on a local disk and in an object store.
 fn same(sql: &str) {
     let here = Engine::open().expect("an engine").query(sql).expect("here");
     let there_sql = sql.replace("'testdata/", "'s3://test/testdata/");
@@ -151,7 +151,7 @@ fn same(sql: &str) {
 }
 
 #[test]
-fn a_folder_in_a_bucket_is_a_table() {
+fn a_directory_in_a_bucket_is_a_table() {
     same("SELECT region, sum(amount) AS total FROM 'testdata/sales' GROUP BY region ORDER BY ALL");
     same("SELECT count(*) FROM 'testdata/sales'");
     same("SELECT * FROM 'testdata/sales' WHERE region = 'north' ORDER BY ALL");
@@ -161,7 +161,7 @@ fn a_folder_in_a_bucket_is_a_table() {
     );
 }
 
-/// Rows of a CSV file that several tasks read, with newlines in quotes.
+/// Rows of a CSV file that is read by several partitions, with quoted newlines.
 fn many_rows() -> String {
     let mut text = String::from("id,name,amount\n");
     for id in 0..300_000_u64 {
@@ -172,7 +172,7 @@ fn many_rows() -> String {
 }
 
 #[test]
-fn a_large_file_is_read_in_pieces() {
+fn a_large_file_is_read_in_byte_ranges() {
     put("large.csv", many_rows().as_bytes());
     let sql = "SELECT name, count(*) AS n, sum(amount) AS total, max(id) FROM 's3://test/large.csv'
                GROUP BY name ORDER BY name";
@@ -188,10 +188,10 @@ fn a_large_file_is_read_in_pieces() {
 }
 
 #[test]
-fn what_is_written_is_there_as_a_whole() {
+fn written_objects_are_complete() {
     let engine = engine();
     put("in.csv", many_rows().as_bytes());
-    // One of them is longer than what is sent at once.
+    // One of them is larger than a single upload part.
     let wide = "SELECT *, repeat(md5(id::VARCHAR), 4) AS more FROM 's3://test/in.csv' ORDER BY id";
     for (name, sql) in [("out/a.parquet", wide), ("out/b.csv.gz", wide), ("out/c.csv", wide)] {
         let copied = engine.query(&format!("COPY ({sql}) TO 's3://test/{name}'")).expect("copied");
@@ -210,7 +210,7 @@ fn what_is_written_is_there_as_a_whole() {
 }
 
 #[test]
-fn what_is_missing_is_named_with_what_is_there() {
+fn a_missing_object_is_reported_with_the_existing_ones() {
     let error = engine().query("FROM 's3://test/testdata/sale'").expect_err("none").to_string();
     assert!(error.contains("did you mean 's3://test/testdata/sales'?"), "{error}");
     let error = engine().query("FROM 's3://none/x.csv'").expect_err("no bucket").to_string();
@@ -253,7 +253,7 @@ fn credentials_come_from_the_environment_and_are_never_shown() {
     assert_eq!(code, 3, "{stderr}");
     assert!(stderr.contains("AWS_ACCESS_KEY_ID"), "{stderr}");
 
-    // A profile of Amazon's tools.
+    // A profile of the AWS CLI.
     let home = tempfile::tempdir().expect("a folder");
     std::fs::create_dir(home.path().join(".aws")).expect("made");
     let profile = format!("[me]\naws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n");
@@ -271,14 +271,14 @@ fn credentials_come_from_the_environment_and_are_never_shown() {
         let (_, stdout, stderr) = swath(&[&statement], &variables);
         assert!(!format!("{stdout}{stderr}").contains(SECRET), "{statement}");
     }
-    // -o, as jobs use it.
+    // The `-o` flag, as jobs use it.
     let (code, _, stderr) = swath(&[sql, "-o", "s3://test/one.json"], &variables);
     assert_eq!(code, 0, "{stderr}");
     assert!(store().bucket.join("one.json").exists());
 }
 
 #[test]
-fn statements_are_confined_to_folders_of_buckets() {
+fn statements_are_confined_to_directories_in_buckets() {
     let roots = ["s3://test/testdata/sales", "https://host/in/"].map(PathBuf::from);
     let engine = with_store(Engine::builder()).roots(&roots).expect("roots").build().expect("one");
     engine.query("SELECT count(*) FROM 's3://test/testdata/sales'").expect("inside");
@@ -316,7 +316,7 @@ fn executors_read_the_store_themselves() {
     assert_eq!(there.to_string(), engine().query(sql).expect("here").to_string());
 }
 
-/// Hands bytes on between the store and whoever asks, and cuts a connection now and then.
+/// A proxy between the client and the store that occasionally drops a connection.
 fn unreliable(cut_after: impl Fn(u64) -> Option<usize> + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -351,7 +351,7 @@ fn unreliable(cut_after: impl Fn(u64) -> Option<usize> + Send + 'static) -> Sock
     address
 }
 
-/// Settings say much about a store, but not which bucket a statement names.
+/// The settings configure the store, but the statement determines the bucket.
 #[test]
 fn the_bucket_is_the_one_that_the_statement_names() {
     std::fs::create_dir_all(store().bucket.with_file_name("other")).expect("made");
@@ -363,9 +363,9 @@ fn the_bucket_is_the_one_that_the_statement_names() {
     assert_eq!(super::slt::rows(&answer.expect("read")), [["1"]]);
 }
 
-/// Connections that are cut give the answer all the same, or an error: never other rows.
+/// Dropped connections lead to the correct result or to an error, never to wrong rows.
 #[test]
-fn a_network_that_fails_gives_the_answer_or_an_error() {
+fn an_unreliable_network_gives_the_correct_result_or_an_error() {
     put("faults/large.csv", many_rows().as_bytes());
     let copy = "COPY (FROM 's3://test/faults/large.csv') TO 's3://test/faults/large.parquet'";
     engine().query(copy).expect("copied");
@@ -380,7 +380,7 @@ fn a_network_that_fails_gives_the_answer_or_an_error() {
     for round in 0..rounds {
         let name = ["large.csv", "large.parquet"][round % 2];
         let expected = engine().query(&sql(name)).expect("whole").to_string();
-        // Of some connections, the first bytes arrive, other ones each time.
+        // Some connections deliver only their first bytes, a different number each time.
         let seed = round as u64;
         let address = unreliable(move |connection| {
             let mixed = (connection + 1).wrapping_mul(6_364_136_223_846_793_005 + 2 * seed) >> 33;
@@ -398,7 +398,7 @@ fn a_network_that_fails_gives_the_answer_or_an_error() {
 }
 
 #[test]
-fn a_store_that_is_away_is_an_error_that_says_so() {
+fn an_unreachable_store_is_reported() {
     let nobody = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let address = nobody.local_addr().expect("an address");
     drop(nobody);
@@ -409,7 +409,7 @@ fn a_store_that_is_away_is_an_error_that_says_so() {
     assert!(started.elapsed() < std::time::Duration::from_secs(60), "in bounded time");
 }
 
-/// A server of the web that gives one text, as a whole or in ranges.
+/// A web server that serves one document, either whole or in ranges.
 fn web(page: Arc<Mutex<Arc<str>>>, knows_ranges: bool) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -468,7 +468,7 @@ fn web(page: Arc<Mutex<Arc<str>>>, knows_ranges: bool) -> SocketAddr {
 }
 
 #[test]
-fn a_file_of_the_web_is_a_table() {
+fn an_http_file_is_a_table() {
     let text: Arc<str> = many_rows().into();
     let engine = Engine::open().expect("an engine");
     let error = engine.query("FROM 'http://{a/x.csv'").expect_err("no host");
@@ -497,9 +497,9 @@ fn a_file_of_the_web_is_a_table() {
     }
 }
 
-/// Where a server tells neither time nor tag, nothing is kept of what a file held.
+/// Nothing is cached if the server sends neither a modification time nor an ETag.
 #[test]
-fn a_file_of_the_web_may_change_without_a_sign() {
+fn an_http_file_without_validators_is_not_cached() {
     let page = Arc::new(Mutex::new(Arc::from(many_rows())));
     let address = web(Arc::clone(&page), false);
     let cache = tempfile::tempdir().expect("a folder");
@@ -513,14 +513,14 @@ fn a_file_of_the_web_may_change_without_a_sign() {
     assert_eq!(count(), "0");
 }
 
-/// The variables by which a process knows the store.
+/// The environment variables that configure the store for a process.
 #[cfg(unix)]
 pub(crate) fn environment() -> [(String, String); 3] {
     settings(store().address).map(|(name, value)| (name.to_uppercase(), value))
 }
 
 #[test]
-fn a_confined_statement_is_not_sent_out_of_the_roots() {
+fn a_confined_statement_is_not_redirected_out_of_the_sandbox() {
     let server = format!("http://{}", web(Arc::new(Mutex::new("n\n4711\n".into())), true));
     put("t1/n.csv", b"n\n4711\n");
     let moved = format!("{server}/in/moved.csv");
@@ -536,7 +536,7 @@ fn a_confined_statement_is_not_sent_out_of_the_roots() {
     }
 }
 
-/// An engine for a server of its own, and the directory that holds the bucket `test`. `intercept`
+/// An engine for a dedicated server, and the directory that holds the bucket `test`. `intercept`
 /// also gets the path of the object `x.csv`.
 pub(crate) fn intercepted(
     intercept: impl Fn(&str, &Path) -> Option<u16> + Send + Sync + 'static,
@@ -611,7 +611,7 @@ fn an_upload_whose_last_part_fails_is_aborted() {
 }
 
 #[test]
-fn a_write_into_a_table_in_a_bucket_is_refused() {
+fn a_write_into_a_table_in_a_bucket_is_rejected() {
     let (engine, root) = intercepted(|_, _| None);
     let copy = |table: &str, file: &str| {
         let path = root.path().join("test").join(table).join(file);
@@ -628,7 +628,7 @@ fn a_write_into_a_table_in_a_bucket_is_refused() {
 }
 
 #[test]
-fn a_read_checks_few_parents_and_tolerates_a_store_that_refuses() {
+fn a_read_checks_few_parents_and_tolerates_denied_requests() {
     let listings = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&listings);
     let (engine, root) = intercepted(move |request, _| {

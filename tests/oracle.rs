@@ -1,4 +1,5 @@
-//! Files that another program wrote, read as that program and as the standard library read them.
+//! Differential tests: files written by another library are read as that library and the standard
+//! library read them.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -25,7 +26,8 @@ impl Random {
     }
 }
 
-/// All values of a file as text; NULL and the empty text are the same to the other reader.
+/// All values of a file as strings. The reference reader does not distinguish NULL from the empty
+/// string.
 fn read(engine: &Engine, call: &str) -> Result<Vec<Vec<String>>, swath::Error> {
     let answer = engine.query(&format!("SELECT * FROM {call} ORDER BY file_row_number"))?;
     let mut rows = Vec::new();
@@ -43,7 +45,7 @@ fn read(engine: &Engine, call: &str) -> Result<Vec<Vec<String>>, swath::Error> {
     Ok(rows)
 }
 
-/// The same by the reader of Arrow.
+/// The same, using Arrow's reader.
 fn read_by_arrow(bytes: &[u8], delimiter: u8, names: &[String]) -> Vec<Vec<String>> {
     use datafusion::arrow::datatypes::{DataType, Field, Schema};
     let fields: Vec<_> = names.iter().map(|name| Field::new(name, DataType::Utf8, true)).collect();
@@ -65,7 +67,7 @@ fn read_by_arrow(bytes: &[u8], delimiter: u8, names: &[String]) -> Vec<Vec<Strin
     rows
 }
 
-/// How many cases to try; SWATH_FUZZ_ROUNDS asks for more.
+/// The number of cases to try. SWATH_FUZZ_ROUNDS increases it.
 pub(crate) fn rounds() -> u32 {
     std::env::var("SWATH_FUZZ_ROUNDS").ok().and_then(|text| text.parse().ok()).unwrap_or(200)
 }
@@ -80,7 +82,7 @@ pub(crate) fn variations<T>(all: &[T], short_len: usize) -> &[T] {
     if is_long() { all } else { &all[..short_len] }
 }
 
-/// Where the sequence starts: always at the same place, unless more rounds are asked for.
+/// The seed of the sequence, which is fixed unless more rounds are requested.
 #[expect(clippy::print_stdout, reason = "a failure must be repeatable")]
 pub(crate) fn seed(own: u64) -> u64 {
     let more = std::env::var_os("SWATH_FUZZ_ROUNDS").map(|_| {
@@ -182,9 +184,9 @@ fn files_of_the_csv_crate_are_read_as_it_reads_them() {
     }
 }
 
-/// Whatever the bytes, reading ends with rows or with an error of the data; all settings agree.
+/// Reading arbitrary bytes returns rows or a data error, and all settings give the same outcome.
 #[test]
-fn any_bytes_are_rows_or_an_error() {
+fn arbitrary_bytes_give_rows_or_an_error() {
     const PIECES: [&[u8]; 16] = [
         b"a,b,c\n",
         b"1,2,3\n",
@@ -243,9 +245,9 @@ fn any_bytes_are_rows_or_an_error() {
     assert!(read_count > 50, "{read_count} files were read");
 }
 
-/// Numbers are those that the standard library reads, to the last bit.
+/// Parsed numbers are bit-identical to those of the standard library.
 #[test]
-fn numbers_are_those_of_the_standard_library() {
+fn numbers_parse_as_in_the_standard_library() {
     let mut random = Random(3);
     let mut text = String::from("i,d\n");
     let (mut integers, mut doubles) = (Vec::new(), Vec::new());

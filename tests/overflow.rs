@@ -1,5 +1,5 @@
-//! Whole numbers and decimals of every width have the value that numbers of 256 bits have, or overflow is said; and it is
-//! said only where something has left the range of a column's type.
+//! Arithmetic on integers and decimals of every width either matches 256-bit arithmetic or reports
+//! an overflow. It reports one only if a value is outside the range of a column's type.
 
 use std::fmt::Write;
 
@@ -11,7 +11,7 @@ use super::oracle::{Random, rounds, seed};
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const ROW_COUNT: usize = 60;
 
-/// A number of units of the `scale`-th place behind the point.
+/// A decimal, as an unscaled integer with `scale` digits after the decimal point.
 #[derive(Debug, Clone, Copy)]
 struct Number {
     units: i256,
@@ -29,7 +29,7 @@ impl Number {
         self.units.checked_mul(i256::from(10).checked_pow(scale - self.scale)?)
     }
 
-    /// None where even 256 bits are too few.
+    /// Returns `None` if the result overflows even 256 bits.
     fn with(self, sign: char, other: Number) -> Option<Number> {
         if sign == '*' {
             let units = self.units.checked_mul(other.units)?;
@@ -50,7 +50,7 @@ impl Number {
     }
 }
 
-/// A type of columns, and the units that it holds.
+/// A column type, and the range of its unscaled values.
 struct Type {
     name: String,
     least: i128,
@@ -77,7 +77,8 @@ impl Type {
         Type { name, least: -most, most, scale: scale as u32 }
     }
 
-    /// Most are small, or near to where the type, its double or its square ends.
+    /// Most values are small, or near the point where the value, its double or its square
+    /// overflows.
     fn value(&self, random: &mut Random) -> String {
         let near = random.below(12) as i128;
         let units = match random.below(9) {
@@ -99,7 +100,7 @@ impl Type {
 struct Term {
     sql: String,
     values: Vec<Option<Number>>,
-    /// Of each row, all that is computed on the way.
+    /// The intermediate results for each row.
     steps: Vec<Vec<Option<Number>>>,
 }
 
@@ -139,7 +140,8 @@ impl Term {
         }
     }
 
-    /// Whether each step of a row fits each whole type that is used, and 38 digits at the last scale.
+    /// Whether each intermediate result of a row fits every integer type that is used, and fits 38
+    /// digits at the final scale.
     fn surely_fits(&self, row: usize, types: &[Type; 3]) -> bool {
         let Some(last) = self.values[row] else { return false };
         let used = || NAMES.iter().zip(types).filter(|(name, _)| self.sql.contains(**name));
@@ -155,7 +157,7 @@ impl Term {
     }
 }
 
-/// The values of one column; None if the statement says that it cannot give them.
+/// The values of one column, or `None` if the statement reports that it cannot compute them.
 fn asked(session: &Session, sql: &str) -> Option<Vec<String>> {
     match session.query(sql) {
         Ok(answer) => Some(super::slt::rows(&answer).concat()),
@@ -166,7 +168,7 @@ fn asked(session: &Session, sql: &str) -> Option<Vec<String>> {
     }
 }
 
-/// Sums over the rows that have a value: of all, of groups, and of windows that grow and that move.
+/// Sums over the rows that have a value: in total, by group, and in cumulative and sliding windows.
 fn check_sums(session: &Session, rows: &str, values: &[Number], context: &str) -> usize {
     let count = values.len();
     let runs = |len: usize| (0..count).map(|end| (end + 1).saturating_sub(len)..end + 1).collect();
@@ -217,7 +219,7 @@ fn arithmetic_and_sums_are_exact_or_an_error() {
         let (x, context) = (&term.sql, format!("{a}, {b}, {c}: {}", term.sql));
         let tried = match session.query(&format!("SELECT TRY({x}) FROM {table} ORDER BY id")) {
             Err(error) if error.to_string().contains("requires a signed number") => continue,
-            // What stands twice within TRY is computed before it.
+            // A common subexpression inside TRY is evaluated outside of it.
             Err(error) if error.kind() == ErrorKind::Data => {
                 assert!(
                     !(0..ROW_COUNT).all(|id| term.surely_fits(id, &types)),

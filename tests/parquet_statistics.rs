@@ -1,5 +1,5 @@
 //! A seeded property test: the same rows give the same results, whichever statistics their files
-//! lack, and whatever is in the bounds that a reader must not use.
+//! lack, and whatever is in the min/max statistics that a reader must ignore.
 
 use std::io::Write;
 use std::path::Path;
@@ -59,7 +59,7 @@ impl Random {
     }
 }
 
-/// A column whose row groups have ranges of their own, and no, some or only NULLs.
+/// A column whose row groups each have their own value range, and no, some or only NULLs.
 fn values(random: &mut Random) -> impl Iterator<Item = Option<i64>> + use<> {
     let (mut base, mut null_quarters) = (0, 0);
     let values = (0..FILE_ROWS).map(|row| {
@@ -103,7 +103,7 @@ fn encode(batch: &RecordBatch, statistics: EnabledStatistics, truncated_len: usi
     writer.into_inner().expect("a file")
 }
 
-/// Drops any of the three statistics. Bounds that must not be used are also swapped.
+/// Drops any of the three statistics. Min/max values that must be ignored are also swapped.
 fn damage_values<T: Clone>(
     known: &ValueStatistics<T>,
     is_misordered: bool,
@@ -136,7 +136,7 @@ fn damage_statistics(
         Statistics::Int64(known) => {
             Statistics::Int64(damage_values(known, false, is_legacy, random))
         }
-        // Inverted bounds, in a file that declares the order of the type.
+        // Swapped min/max values, in a file that declares the sort order of the type.
         Statistics::Int32(known) if !is_signed_only && random.below(4) == 0 => {
             let (min, max) = (known.max_opt().copied(), known.min_opt().copied());
             Statistics::Int32(ValueStatistics::new(min, max, None, known.null_count_opt(), false))

@@ -16,7 +16,7 @@ use crate::slt::rows;
 
 const FILES: &str = "testdata/typed/parquet_types";
 
-/// Checks that a query gives one note with this text, or none.
+/// Checks that a query gives one warning with this message, or none.
 fn check_note(engine: &Engine, sql: &str, expected: Option<&str>) {
     let answer = engine.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
     let notes = answer.notes();

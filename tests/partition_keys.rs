@@ -56,7 +56,7 @@ fn keys_read_back_with_the_same_values() {
 }
 
 #[test]
-fn new_rows_join_a_directory_that_spells_their_value_differently() {
+fn new_rows_join_a_directory_that_formats_their_value_differently() {
     let engine = Engine::open().expect("opens");
     let check = |name: &str, value: &str| {
         let directory = tempfile::tempdir().expect("a directory");

@@ -9,7 +9,7 @@ fn session(is_plain: bool, threads: usize) -> Session {
     builder.build().expect("opens").default_session().clone()
 }
 
-/// The rows of an answer as sorted lines.
+/// The rows of a result as sorted lines.
 fn lines(session: &Session, sql: &str) -> Vec<String> {
     let answer = session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
     let mut lines: Vec<String> = rows(&answer).iter().map(|row| row.join("|")).collect();
@@ -17,7 +17,8 @@ fn lines(session: &Session, sql: &str) -> Vec<String> {
     lines
 }
 
-/// Four tables of Parquet: keys with NULLs, duplicates and gaps, long texts, rows in two files each.
+/// Four Parquet tables of two files each, with long strings, and keys with NULLs, duplicates and
+/// gaps.
 fn tables(dir: &std::path::Path) {
     let engine = Engine::open().expect("opens");
     let make = |name: &str, sql: &str| {
@@ -50,19 +51,19 @@ fn tables(dir: &std::path::Path) {
 }
 
 const QUESTIONS: &[&str] = &[
-    // Filters of all shares, on a column, beside it, and on none.
+    // Filters of varying selectivity, on projected and on other columns.
     "SELECT id, text FROM facts WHERE id = 77777",
     "SELECT count(*), min(text), max(id) FROM facts WHERE b = 3",
     "SELECT text, x FROM facts WHERE a = 17 AND b < 2",
     "SELECT count(text) FROM facts WHERE a IS NULL AND text LIKE '%abc%'",
     "SELECT count(text) FROM facts WHERE id >= 30000 OR b = 1",
     "SELECT id, text FROM facts ORDER BY x DESC, id LIMIT 5",
-    // Keys that others decide.
+    // Group keys that are functionally dependent on other keys.
     "SELECT a, a % 7 AS c, upper(CAST(a AS VARCHAR)) AS t, b, count(*), sum(x) FROM facts GROUP BY ALL",
     "SELECT a + b AS s, a, b, max(id) FROM facts GROUP BY 1, 2, 3 HAVING s > 40 AND max(id) % 2 = 0 ORDER BY s, a, b LIMIT 9",
     "SELECT x, 1 / (x - 1) AS y, count(DISTINCT b) FROM facts GROUP BY x, y",
     "SELECT a, a * 2 AS d, grouping(a) FROM facts GROUP BY ROLLUP (a, d)",
-    // Filters that a join sets while it runs.
+    // Dynamic filters from joins.
     "SELECT name, count(*), min(text) FROM facts JOIN small ON facts.a = small.a GROUP BY name",
     "SELECT count(*), sum(id) FROM facts WHERE a IN (SELECT a FROM small WHERE c = 1)",
     "SELECT count(*), sum(id) FROM facts WHERE a NOT IN (SELECT a FROM small WHERE a IS NOT NULL)",
@@ -71,7 +72,8 @@ const QUESTIONS: &[&str] = &[
          (SELECT 1 FROM middle WHERE middle.a = facts.a AND middle.n > facts.id)",
     "SELECT count(*), max(text) FROM facts WHERE NOT EXISTS
          (SELECT 1 FROM middle WHERE middle.a = facts.a AND middle.n > facts.id + 3000)",
-    // Orders of joins: chains, stars, classes of equal columns, conditions of more than one table.
+    // Join ordering: chains, stars, equivalence classes of columns, and conditions on several
+    // tables.
     "SELECT count(*), sum(facts.id), min(name) FROM facts, small, tiny, middle
          WHERE facts.a = small.a AND facts.b = tiny.b AND middle.a = facts.a AND middle.c = tiny.c",
     "SELECT count(*), sum(n) FROM middle, small, facts
@@ -143,7 +145,8 @@ const QUESTIONS: &[&str] = &[
     "SELECT count(*), sum(id) FROM (SELECT id, row_number() OVER (PARTITION BY id ORDER BY x) AS n FROM facts) WHERE n < 2",
     "SELECT name, x FROM (SELECT name, x, row_number() OVER (PARTITION BY name ORDER BY x) AS n
          FROM facts JOIN small ON facts.a = small.a) WHERE n <= 1 AND x > 2",
-    // Groups by keys of every kind and width, with NULL, -0.0 and NaN, few and many, long texts and short.
+    // Group keys of every type and width, with NULL, -0.0 and NaN, few and many groups, and long
+    // and short strings.
     "SELECT a, b, count(*), sum(id), min(text), avg(x) FROM facts GROUP BY a, b",
     "SELECT text, count(*), max(id) FROM facts GROUP BY text",
     "SELECT left(text, 2) AS t, count(*), count(a), sum(a) FROM facts GROUP BY t",
@@ -173,7 +176,7 @@ const QUESTIONS: &[&str] = &[
     "SELECT b, list(text ORDER BY a DESC, id)[2:4], min(id, 5) FILTER (WHERE a > 490),
          histogram(a % 5) FROM facts GROUP BY b",
     "SELECT arg_max(text, id, 3), list(id ORDER BY text)[7], list(id ORDER BY x, id)[-1] FROM facts",
-    // What comes out of groups meets rows that were exchanged otherwise.
+    // Aggregate output that is joined with rows that are partitioned differently.
     "SELECT count(*), sum(n), sum(facts.id) FROM (SELECT id, text, count(*) AS n FROM facts GROUP BY id, text) AS sums
          JOIN facts ON sums.id = facts.id AND sums.text = facts.text",
     "SELECT count(*), sum(n), sum(m) FROM (SELECT text, count(*) AS n FROM facts GROUP BY text) AS sums
@@ -217,9 +220,9 @@ const QUESTIONS: &[&str] = &[
     "SELECT a, sum(small_b(b) + 1), sum(small_b(b) + 100), sum(small_b(a) - 7), sum(small_b(a) - 8) FROM facts GROUP BY a",
 ];
 
-/// What only makes statements faster changes no answer.
+/// Optimizations never change a result.
 #[test]
-fn plans_of_ours_and_plain_ones_answer_alike() {
+fn optimized_and_plain_plans_return_the_same_results() {
     let dir = tempfile::tempdir().expect("a folder");
     tables(dir.path());
     let sessions: Vec<Session> =
@@ -246,11 +249,11 @@ fn plans_of_ours_and_plain_ones_answer_alike() {
             assert_eq!(lines(tuned, sql), plain, "{sql}");
         }
     }
-    // Questions without rows would tell nothing.
+    // Queries that return no rows would test nothing.
     assert!(answers.len() > QUESTIONS.len() - 3, "{} different answers", answers.len());
 }
 
-/// The rules do what they are there for.
+/// The optimizer rules have their intended effect.
 #[test]
 fn small_inputs_are_joined_first_and_sums_are_shared() {
     let dir = tempfile::tempdir().expect("a folder");
@@ -261,7 +264,7 @@ fn small_inputs_are_joined_first_and_sums_are_shared() {
         let answer = session.query(&format!("EXPLAIN {sql}")).expect("a plan");
         rows(&answer).concat().concat()
     };
-    // As written, the large tables come first; the small one with a filter is best joined first.
+    // The query lists the large tables first, but the small, filtered table should be joined first.
     let joins = format!(
         "SELECT count(*) FROM '{}' AS f, '{}' AS m, '{}' AS s WHERE f.a = m.a AND m.a = s.a AND s.c = 1",
         path("facts"),
@@ -297,7 +300,7 @@ fn small_inputs_are_joined_first_and_sums_are_shared() {
     assert!(sums.contains("count("), "{sums}");
 }
 
-/// Questions whose rows are known before their columns are read.
+/// Top-N queries whose rows can be selected before their other columns are read.
 const TOPS: &[&str] = &[
     "SELECT * FROM wide ORDER BY id DESC LIMIT 7",
     "SELECT text, x, k FROM wide WHERE b = 3 AND a IS NOT NULL ORDER BY x DESC NULLS LAST, id LIMIT 20 OFFSET 5",
@@ -314,15 +317,15 @@ const TOPS: &[&str] = &[
     "SELECT text, id FROM wide WHERE k = 1 ORDER BY id LIMIT 5",
 ];
 
-/// A top-n over wide files gives the same rows, in the same order, where it reads columns late.
+/// A top-N over wide files returns the same rows in the same order with late materialization.
 #[test]
-fn columns_of_the_first_rows_come_late() {
+fn top_n_columns_are_materialized_late() {
     let dir = tempfile::tempdir().expect("a folder");
     tables(dir.path());
     let wide = dir.path().join("wide").display().to_string();
     let engine = Engine::open().expect("opens");
     let facts = dir.path().join("facts").display().to_string();
-    // Many row groups; files of which each is one of a partition.
+    // Many row groups, and one file for each partition.
     let make = format!(
         "COPY (SELECT * REPLACE (CASE WHEN id % 501 = 0 THEN 'NaN'::DOUBLE ELSE x END AS x), id % 3 AS k
          FROM '{facts}') TO '{wide}' (FORMAT parquet, PARTITION_BY (k), ROW_GROUP_SIZE 5000)"
@@ -330,7 +333,7 @@ fn columns_of_the_first_rows_come_late() {
     engine.query(&make).expect("written");
     for threads in [1, 2, 17] {
         let (tuned, plain) = (session(false, threads), session(true, threads));
-        // What is in memory need not come late.
+        // Cached columns need no late materialization.
         tuned.query("SET swath.column_cache = off").expect("set");
         for session in [&tuned, &plain] {
             for table in ["wide", "tiny", "middle"] {
@@ -347,14 +350,15 @@ fn columns_of_the_first_rows_come_late() {
             let plan = answer(&tuned, &format!("EXPLAIN {sql}")).concat().concat();
             late_count += usize::from(plan.contains("Late materialization"));
         }
-        // Not where a text decides, and it is most of a row; nor above a join, nor where no file can have a row.
+        // It does not apply if the sort key is a string that makes up most of the row, above a
+        // join, or if all files are pruned.
         assert_eq!(late_count, 7);
     }
 }
 
-/// Groups that outgrow the memory half-way go on by way of the disk, whatever their keys.
+/// An aggregate that exceeds the memory limit partway through spills to disk, whatever its keys.
 #[test]
-fn groups_that_outgrow_the_memory_are_the_same_groups() {
+fn spilled_aggregates_return_the_same_groups() {
     let dir = tempfile::tempdir().expect("a folder");
     tables(dir.path());
     let facts = dir.path().join("facts").display().to_string();
@@ -394,9 +398,10 @@ fn groups_that_outgrow_the_memory_are_the_same_groups() {
     assert!(spilled > 5, "{spilled} statements needed the disk");
 }
 
-/// The table of a task stops growing and keeps the frequent groups; rows of all others wait until the end.
+/// The hash table of a partition stops growing and keeps the frequent groups. The rows of all other
+/// groups are deferred until the end.
 #[test]
-fn frequent_and_rare_groups_are_the_same_groups() {
+fn frequent_and_rare_groups_are_aggregated_correctly() {
     let plain = session(true, 2);
     for keys in ["k", "b, k", "'a text of some length: ' || k, b"] {
         let sql = format!(
@@ -415,7 +420,8 @@ fn frequent_and_rare_groups_are_the_same_groups() {
     }
 }
 
-/// Also when the table of the task has stopped growing, and has few of the groups.
+/// This also holds when the hash table of the partition has stopped growing and has few of the
+/// groups.
 #[test]
 fn earlier_rows_win_ties_in_ordered_aggregates() {
     let sql = "SELECT count(*) FILTER (WHERE best = k AND all_of = [k, k + 300000]) FROM
@@ -425,9 +431,10 @@ fn earlier_rows_win_ties_in_ordered_aggregates() {
     assert_eq!(lines(&session(false, 1), sql), ["300000"]);
 }
 
-/// What files say of their bounds, and what one aggregate needs no more, hides no row from another.
+/// Pruning by min/max statistics, or on behalf of one aggregate, never skips a row that another
+/// aggregate needs.
 #[test]
-fn rows_are_left_out_only_where_nothing_needs_them() {
+fn rows_are_pruned_only_if_no_aggregate_needs_them() {
     let dir = tempfile::tempdir().expect("a folder");
     let sessions: Vec<Session> =
         [(true, 1), (false, 1), (false, 3)].map(|(plain, threads)| session(plain, threads)).into();
@@ -447,7 +454,8 @@ fn rows_are_left_out_only_where_nothing_needs_them() {
         }
         let t = format!("'{}'", folder.display());
         for (sql, expected) in [
-            // NaN is greater than every other number, and no writer tells that there is one.
+            // NaN is greater than every other number, and no writer records its presence in the
+            // statistics.
             ("SELECT x FROM t WHERE s = 'c'", "5.0 NaN"),
             ("SELECT count(*) FROM t WHERE x > 6", "2"),
             ("SELECT count(*) FROM t WHERE x >= 'NaN'::DOUBLE", "1"),
@@ -460,7 +468,7 @@ fn rows_are_left_out_only_where_nothing_needs_them() {
             ("SELECT x FROM t ORDER BY x DESC LIMIT 2", "10.0 NaN"),
             ("SELECT x FROM t ORDER BY x LIMIT 2", "-1.0 4.0"),
             ("SELECT count(*) FROM t JOIN (VALUES ('NaN'::DOUBLE), (4)) AS v(y) ON x = y", "2"),
-            // (DataFusion 55 leaves out the rows that least and greatest values of columns do not need.)
+            // DataFusion 55 skips the rows that cannot change the minimum or maximum of a column.
             ("SELECT max(abs(a)), min(b) FROM t", "9|1"),
             ("SELECT min(trim(s)), max(b) FROM t", "Abc|3"),
             ("SELECT max(abs(a)) FILTER (WHERE b < 3), min(b), max(b) FROM t WHERE a < 5", "9|1|1"),
@@ -478,7 +486,7 @@ fn rows_are_left_out_only_where_nothing_needs_them() {
     }
 }
 
-/// Files with NaN of both signs and another payload, as computations on different machines leave them.
+/// Files with NaNs of both signs and with different payloads, as different machines produce them.
 fn odd_nans(folder: &std::path::Path, is_parquet: bool, is_double: bool) {
     use std::sync::Arc;
 
@@ -510,7 +518,7 @@ fn odd_nans(folder: &std::path::Path, is_parquet: bool, is_double: bool) {
 }
 
 #[test]
-fn nan_is_one_value_whatever_its_bits() {
+fn all_nan_bit_patterns_are_equal() {
     let dir = tempfile::tempdir().expect("a folder");
     for (is_parquet, is_double) in [(true, true), (true, false), (false, true), (false, false)] {
         let folder = dir.path().join(format!("{is_parquet}-{is_double}"));
@@ -549,7 +557,7 @@ fn nan_is_one_value_whatever_its_bits() {
                 // Zeros of both signs as one of several keys.
                 ("SELECT count(*) FROM t JOIN z ON t.x - 1 = z.x AND t.x = z.k", "1"),
                 ("SELECT nullif(x, 'nan'::DOUBLE) FROM t WHERE x > 6", "NULL NULL NULL inf"),
-                // What is computed: inf - inf has a sign on some machines.
+                // A computed NaN: inf - inf has the sign bit set on some machines.
                 ("SELECT x - x AS d, count(*) FROM t GROUP BY d", "0.0|2 NaN|4"),
                 ("SELECT count(*) FROM t WHERE x * 0 > 5", "4"),
                 ("SELECT max(-x), min(-x) FROM t", "NaN|-inf"),

@@ -3,9 +3,9 @@ use std::fs;
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 use swath::Engine;
 
-/// Every statement in queries/ runs and has an answer.
+/// Every statement in queries/ runs and returns a result.
 #[test]
-fn queries_run_as_they_stand() {
+fn example_queries_run_unmodified() {
     let engine = Engine::open().expect("opens");
     let mut count = 0;
     for folder in ["queries/seeds", "queries/tour", "queries/graph", "queries/h2o", "queries/hits"]
@@ -27,10 +27,10 @@ fn queries_run_as_they_stand() {
     assert!(count >= 58, "{count} queries");
 }
 
-/// The 22 queries of TPC-H give what DuckDB gives on the same files (scale factor 0.001); numbers to
-/// four digits, because sums of DOUBLE depend on their order.
+/// The 22 TPC-H queries return the same results as DuckDB on the same files (scale factor 0.001).
+/// Numbers are compared to four digits, because sums of DOUBLE depend on the order of additions.
 #[test]
-fn tpch_answers_are_those_of_another_engine() {
+fn tpch_results_match_duckdb() {
     let engine = Engine::open().expect("opens");
     let mut found = String::new();
     for number in 1..=22 {
@@ -66,7 +66,7 @@ fn tpch_answers_are_those_of_another_engine() {
 
 /// Ranks and components that can be checked by hand.
 #[test]
-fn graphs_are_walked_to_their_end() {
+fn graph_queries_run_to_completion() {
     let engine = Engine::open().expect("opens");
     let lines = |name: &str| {
         let sql = fs::read_to_string(format!("queries/graph/{name}.sql")).expect("a query");

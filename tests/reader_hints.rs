@@ -14,10 +14,10 @@ pub(crate) struct Reading {
     filter: String,
 }
 
-/// What a reading gives.
+/// The outcome of reading a file.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Outcome {
-    /// The names, and then the rows. It is empty after an error.
+    /// The column names, followed by the rows. It is empty after an error.
     pub(crate) table: Vec<Vec<String>>,
     /// The notes, or the error with its hints.
     pub(crate) messages: Vec<String>,
@@ -63,7 +63,7 @@ impl Reading {
     }
 }
 
-/// The CSV files of the repository, and the larger set of cases if it lies beside it.
+/// The CSV files of the repository, and the larger set of cases if it is in a sibling directory.
 #[expect(clippy::print_stderr, reason = "says which files are skipped")]
 fn cases() -> Vec<PathBuf> {
     let list =
@@ -102,7 +102,7 @@ fn each_hint_changes_the_result_and_leaves_rows() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Following the first hint that has `word` gives these rows. A slash stands for a line break.
+/// Following the first hint that contains `word` gives these rows. A slash represents a line break.
 fn check(path: &Path, word: &str, expected: &str) {
     let engine = Engine::builder().threads(1).build().expect("an engine");
     let first = Reading::default().run(&engine, path);
@@ -114,7 +114,7 @@ fn check(path: &Path, word: &str, expected: &str) {
 }
 
 #[test]
-fn hints_give_the_true_table() {
+fn hints_give_the_correct_table() {
     let dir = tempfile::tempdir().expect("a directory");
     let (rows, days) = ("k,n/a,1210/b,3425/c,987/d,2011", "d,t/2024-01-01,5/2024-01-02,7");
     for (text, word, expected) in [

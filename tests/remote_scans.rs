@@ -51,17 +51,17 @@ fn samples_are_not_fetched_again() {
 #[test]
 fn splitting_a_file_without_quotes_does_not_fetch_it_twice() {
     let text = csv(20 * MIB);
-    // A task that is suspended just as it takes a piece may miss the blocks of its neighbor.
+    // A task that is suspended just as it takes a split may miss the blocks of its neighbor.
     let is_fetched_once =
         |_| check(engine(2, "1GB"), &["a.csv"], &text, TOTALS) == text.len() as u64;
     assert!((0..3).any(is_fetched_once));
 }
 
 #[test]
-fn a_piece_may_start_deep_inside_a_quoted_field() {
+fn a_split_may_start_deep_inside_a_quoted_field() {
     let (half, field) = (csv(7 * MIB / 2), "1,not a row\n".repeat(100_000));
     let text = format!("{half}7,\"{field}\"\n{}", half.trim_start_matches("id,name\n"));
-    // The smaller limit leaves no room to hold a piece.
+    // The smaller limit leaves no memory to buffer a split.
     for memory in ["1GB", "30MB"] {
         check(engine(3, memory), &["a.csv"], &text, "SELECT count(*), sum(id) FROM '@'");
     }
@@ -97,7 +97,7 @@ fn only_the_used_leaves_of_nested_columns_are_fetched() {
 }
 
 #[test]
-fn our_parquet_scan_fetches_each_needed_byte_once() {
+fn the_custom_parquet_scan_fetches_each_needed_byte_once() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("a.parquet");
     let copy = format!(

@@ -1,4 +1,4 @@
-//! Partial aggregates that are kept never change an answer, and spare reading.
+//! Cached partial aggregates avoid reads, and never change a result.
 
 use std::fmt::Write;
 use std::fs::{self, File};
@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use swath::{Engine, EngineBuilder, Handle, Params, Session};
 
-/// Writes a CSV file of some rows that is old enough to be kept.
+/// Writes a CSV file that is old enough to be cached.
 pub(crate) fn write_csv(path: &Path, seed: u32, row_count: u32) {
     let mut text = String::from("key,number,half,flag,day,text\n");
     for row in 0..row_count {
@@ -32,12 +32,13 @@ fn age(path: &Path, to: SystemTime) {
     File::options().write(true).open(path).expect("opens").set_modified(to).expect("dated");
 }
 
-/// Waits until the clock of changes has gone on, so that files are kept.
+/// Waits until the inode change times of new files are old enough for the files to be cached.
 pub(crate) fn settle() {
     std::thread::sleep(Duration::from_millis(60));
 }
 
-/// The rows as text: numbers to ten digits, because sums of fractions depend on their order.
+/// The rows as strings. Numbers have ten digits, because floating-point sums depend on the order of
+/// additions.
 pub(crate) fn rows(session: &Session, sql: &str) -> (Vec<String>, u64) {
     use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
     let mut answer = session
@@ -84,11 +85,11 @@ const AGGREGATES: [&str; 21] = [
     "corr(number, half)",
     "covar_pop(number, half)",
     "sum(number) FILTER (WHERE flag)",
-    // A group by the text, which is kept.
+    // This is planned as a GROUP BY on the string column, which is cached.
     "count(DISTINCT text)",
 ];
 
-/// Aggregates that are never kept, and what else must not be.
+/// Aggregates that must never be cached.
 const UNKEPT: [&str; 3] =
     ["median(number)", "array_agg(number ORDER BY number)", "sum(number * (1 + 0 * random()))"];
 
@@ -114,10 +115,10 @@ fn engine(set: impl FnOnce(EngineBuilder) -> EngineBuilder) -> Engine {
     set(Engine::builder()).build().expect("opens")
 }
 
-/// `answer(with reuse) == answer(without)` while files are added, changed, removed, renamed and
-/// replaced under the same time of modification.
+/// Results are the same with and without reuse while files are added, changed, removed, renamed,
+/// and replaced with the same modification time.
 #[test]
-fn answers_are_the_same_with_and_without() {
+fn results_are_the_same_with_and_without_reuse() {
     let dir = tempfile::tempdir().expect("dir");
     let (data, store) = (dir.path().join("data"), dir.path().join("store"));
     fs::create_dir(&data).expect("made");
@@ -132,7 +133,7 @@ fn answers_are_the_same_with_and_without() {
         &|| fs::remove_file(file("0.csv")).expect("removed"),
         &|| fs::rename(file("2.csv"), file("9.csv")).expect("renamed"),
         &|| {
-            // Another content of the same length under the same time.
+            // Different contents with the same size and modification time.
             let path = file("3.csv");
             let modified = fs::metadata(&path).and_then(|m| m.modified()).expect("a time");
             let text = fs::read_to_string(&path).expect("text").replace("k1,", "k2,");
@@ -170,7 +171,7 @@ fn answers_are_the_same_with_and_without() {
 }
 
 #[test]
-fn only_new_files_are_read_and_windows_that_move_still_find_the_old_ones() {
+fn only_new_files_are_read_and_sliding_ranges_reuse_the_old_ones() {
     let dir = tempfile::tempdir().expect("dir");
     let data = dir.path().join("data");
     for day in 1..=9 {
@@ -198,10 +199,10 @@ fn only_new_files_are_read_and_windows_that_move_still_find_the_old_ones() {
     assert!(session.query("SET swath.reuse = maybe").is_err());
 }
 
-/// A conjunct that holds for a whole file, by its statistics, is no part of what its states depend
-/// on; one that holds for some of its rows is.
+/// A conjunct is not part of the cache key of a file if the statistics show that it holds for all
+/// rows. It is part of the key if it holds for only some rows.
 #[test]
-fn windows_inside_files_move_too() {
+fn sliding_ranges_on_file_columns_reuse_cached_states() {
     use datafusion::parquet::arrow::ArrowWriter;
     let dir = tempfile::tempdir().expect("dir");
     let data = dir.path().join("data");
@@ -210,7 +211,8 @@ fn windows_inside_files_move_too() {
     for day in 1..=9 {
         let csv = dir.path().join("f.csv");
         write_csv(&csv, day, 200);
-        // File n holds the day n + 1. The fifth file holds two days, the sixth some rows without one.
+        // File n holds day n + 1. The fifth file holds two days, and the sixth has some rows
+        // without a day.
         let own = match day {
             5 => "CASE WHEN number % 2 = 0 THEN day ELSE DATE '2024-01-07' END",
             6 => "CASE WHEN number % 5 > 0 THEN day END",
@@ -237,7 +239,7 @@ fn windows_inside_files_move_too() {
             data.display()
         )
     };
-    // What ends before that day is not looked at.
+    // Files that end before that day are pruned.
     for (day, reused) in [(3, 0), (3, 8), (4, 6), (6, 4), (5, 5), (7, 3)] {
         let (found, count) = rows(engine.default_session(), &since(day));
         assert_eq!(found, rows(plain.default_session(), &since(day)).0, "since {day}");
@@ -245,9 +247,9 @@ fn windows_inside_files_move_too() {
     }
 }
 
-/// A file whose rows are nearly all groups of their own has states as long as itself.
+/// If nearly every row of a file is its own group, the aggregate states are as large as the file.
 #[test]
-fn states_as_long_as_their_files_are_not_kept() {
+fn states_as_large_as_their_files_are_not_cached() {
     let dir = tempfile::tempdir().expect("dir");
     let data = dir.path().join("data");
     fs::create_dir(&data).expect("a folder");
@@ -275,9 +277,9 @@ fn states_as_long_as_their_files_are_not_kept() {
     }
 }
 
-/// Sketches that are long beside their files are kept for several files at once.
+/// Sketches that are large relative to their files are cached in multi-file entries.
 #[test]
-fn bundles_give_the_same_answers_while_files_come_change_and_go() {
+fn multi_file_entries_give_the_same_results_while_files_change() {
     let dir = tempfile::tempdir().expect("dir");
     let data = dir.path().join("data");
     fs::create_dir(&data).expect("made");
@@ -301,7 +303,7 @@ fn bundles_give_the_same_answers_while_files_come_change_and_go() {
     };
     (0..32).for_each(|file| put(file, file * 1000));
     assert_eq!(read_count(1), 32);
-    // With the three others of its bundle, once.
+    // The file is read once, along with the three other files of its cache entry.
     put(2, 77_000);
     assert_eq!(read_count(3), 4);
     put(3, 88_000);
@@ -312,14 +314,14 @@ fn bundles_give_the_same_answers_while_files_come_change_and_go() {
         put(file, file * 1000);
         assert_eq!(read_count(1 + file as usize % 2), 1);
     }
-    // What was bundled without being read is still there by itself.
+    // A file that joined a multi-file entry without being read still has its own entry.
     fs::remove_file(path(33)).expect("removed");
     assert_eq!(read_count(2), 0);
 }
 
-/// A damaged file of the store is computed anew.
+/// A corrupt cache file is recomputed.
 #[test]
-fn a_damaged_state_is_noticed() {
+fn a_corrupt_state_is_detected() {
     let dir = tempfile::tempdir().expect("dir");
     let (data, store) = (dir.path().join("data"), dir.path().join("store"));
     fs::create_dir(&data).expect("made");
@@ -339,9 +341,10 @@ fn a_damaged_state_is_noticed() {
     assert_eq!(rows(engine.default_session(), &sql), (expected, 3));
 }
 
-/// Files land while a statement is watched: each answer is that of the files of the moment.
+/// Files arrive while a statement is watched, and each result reflects the files present at the
+/// time.
 #[test]
-fn a_watched_statement_answers_again_when_files_land() {
+fn a_watched_statement_runs_again_when_files_arrive() {
     let dir = tempfile::tempdir().expect("dir");
     let data = dir.path().join("data");
     fs::create_dir(&data).expect("made");
@@ -369,9 +372,9 @@ fn a_watched_statement_answers_again_when_files_land() {
     assert_eq!(count, 5);
 }
 
-/// Two statements that differ in what their text does not show, or in how their files are read.
+/// Statements that differ in ways that their SQL text does not show, or in their reader options.
 #[test]
-fn what_differs_is_kept_apart() {
+fn different_statements_do_not_share_cache_entries() {
     let dir = tempfile::tempdir().expect("dir");
     let (folder, mixed) = (dir.path().join("t"), dir.path().join("m"));
     for folder in [&folder, &mixed] {
@@ -402,7 +405,7 @@ fn what_differs_is_kept_apart() {
 
 /// Each query is run twice: it must give its own result, and the second time from the cache.
 #[test]
-fn every_part_of_a_fragment_is_in_its_key() {
+fn every_part_of_a_cached_aggregate_is_in_its_key() {
     let dir = tempfile::tempdir().expect("dir");
     let (data, plain) = (dir.path().join("t"), Engine::open().expect("opens"));
     fs::create_dir(&data).expect("made");

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use swath::{Engine, ErrorKind};
 
-/// A folder that statements may touch, and one beside it that they may not.
+/// A directory that statements may access, and a sibling directory that they may not.
 struct Yard {
     dir: tempfile::TempDir,
     engine: Engine,
@@ -41,13 +41,13 @@ impl Yard {
         self.dir.path().join(name)
     }
 
-    /// A statement with the yard in the place of each `$`.
+    /// Replaces each `$` in a statement with the directory of the fixture.
     fn placed(&self, sql: &str) -> String {
         sql.replace('$', &self.dir.path().to_string_lossy())
     }
 }
 
-/// All files below a folder with their contents, links not followed.
+/// All files below a directory with their contents. Symbolic links are not followed.
 fn snapshot(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).expect("lists") {
@@ -65,7 +65,7 @@ fn snapshot(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     found
 }
 
-/// Ways to name what lies outside.
+/// Paths that refer to locations outside the sandbox.
 fn strays(yard: &Yard) -> Vec<String> {
     let inside = yard.path("in").display().to_string();
     let outside = yard.path("out").display().to_string();
@@ -118,7 +118,7 @@ fn strays(yard: &Yard) -> Vec<String> {
 }
 
 #[test]
-fn no_statement_leaves_the_roots() {
+fn no_statement_escapes_the_sandbox() {
     let yard = Yard::new();
     let before = snapshot(&yard.path("out"));
     let mut tried = 0;
@@ -159,7 +159,7 @@ fn no_statement_leaves_the_roots() {
             "COPY (SELECT 1 AS id, 2 AS k) TO '{}' (FORMAT csv, PARTITION_BY (k), OVERWRITE)",
             "INSERT INTO '{}' SELECT 1 AS id",
         ] {
-            // A scheme is no path for COPY: it would be a folder of that name here.
+            // COPY would treat the scheme as the name of a local directory.
             if !path.starts_with("file:") {
                 refuse(write.replace("{}", &path));
             }
@@ -171,10 +171,10 @@ fn no_statement_leaves_the_roots() {
 }
 
 #[test]
-fn within_the_roots_all_is_as_ever_and_links_out_are_counted() {
+fn paths_inside_the_sandbox_work_and_links_out_of_it_are_counted() {
     let yard = Yard::new();
     let inside = yard.path("in").display().to_string();
-    // The folder that a link leads to counts twice.
+    // The directory that a link points to is counted twice.
     for (sql, expected) in [
         (format!("SELECT count(*), max(id) FROM '{inside}'"), "4 │ 3"),
         (format!("SELECT count(*), max(id) FROM '{inside}/*.csv'"), "1 │ 1"),
@@ -192,7 +192,7 @@ fn within_the_roots_all_is_as_ever_and_links_out_are_counted() {
 }
 
 #[test]
-fn nothing_is_written_outside_by_a_detour() {
+fn nothing_is_written_outside_through_a_link_or_a_forged_journal() {
     let forged = |name: &str, path: &str| {
         format!(
             "COPY (SELECT ['{path}'] AS \"add\", ['{path}'] AS remove) TO '$/in/t/.swath/{name}' (FORMAT jsonl); \
@@ -235,10 +235,10 @@ fn nothing_is_written_outside_by_a_detour() {
 }
 
 #[test]
-fn a_root_is_overwritten_from_within() {
+fn an_allowed_directory_can_be_overwritten() {
     let yard = Yard::new();
     let before = snapshot(&yard.path("out"));
-    // Should links ever be followed, no more than the yard may be lost.
+    // If links were ever followed, only the files of the fixture could be lost.
     fs::remove_file(yard.path("in/everything")).expect("unlinked");
     fs::write(yard.path(".in.swath-x"), "").expect("written");
     for id in ["7", "8", "7"] {
@@ -252,7 +252,7 @@ fn a_root_is_overwritten_from_within() {
 }
 
 #[test]
-fn no_command_of_the_shell_leaves_the_roots() {
+fn no_shell_command_escapes_the_sandbox() {
     let yard = Yard::new();
     fs::write(yard.path("out/a[1]"), "").expect("written");
     let before = snapshot(&yard.path("out"));
@@ -284,7 +284,7 @@ fn no_command_of_the_shell_leaves_the_roots() {
         );
     }
     assert_eq!(snapshot(&yard.path("out")), before);
-    // Nor do errors tell what is there.
+    // Errors do not reveal which files exist.
     for (there, missing) in [("secret.csv", "absent.csv"), ("a[1]", "a[2]")] {
         let about = |name: &str| said(&format!("FROM '../out/{name}'")).replace(name, "");
         assert_eq!(about(there), about(missing));
@@ -293,7 +293,7 @@ fn no_command_of_the_shell_leaves_the_roots() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn a_folder_that_becomes_a_link_during_a_write_lets_nothing_out() {
+fn a_directory_replaced_by_a_link_during_a_write_does_not_escape_the_sandbox() {
     // The columns of a PIVOT are computed after the target is checked, and before anything is written.
     let early = "PIVOT (SELECT meanwhile(1) AS a, 1 AS year) ON a USING count(*)";
     for query in [early, "SELECT meanwhile(1) AS a, 1 AS year"] {

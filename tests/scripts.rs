@@ -55,7 +55,7 @@ fn parameters_are_targets_sources_and_batch_names() {
 }
 
 #[test]
-fn a_type_is_stated_or_decided_by_the_use_or_guessed() {
+fn a_type_is_declared_or_inferred_from_the_use_or_the_value() {
     let count = |condition: &str| {
         format!(
             "SELECT count(*) FROM (VALUES ('1e3'), ('1000'), ('007'), ('7'), ('x')) t(s) WHERE {condition}"

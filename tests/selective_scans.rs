@@ -30,7 +30,7 @@ fn write_tables(session: &Session, directory: &str) {
     }
 }
 
-/// Runs each query on a plain plan, and with our operators at two batch sizes.
+/// Runs each query on a plain plan, and with the custom operators at two batch sizes.
 fn check(queries: impl IntoIterator<Item = String>) {
     let directory = tempfile::tempdir().expect("a directory");
     let directory = directory.path().to_str().expect("UTF-8");

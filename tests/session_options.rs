@@ -9,7 +9,7 @@ fn code(session: &Session, sql: &str) -> ErrorCode {
 }
 
 #[test]
-fn a_read_only_session_refuses_exactly_the_writes() {
+fn a_read_only_session_rejects_exactly_the_writes() {
     let dir = tempfile::tempdir().expect("a directory");
     let engine = Engine::builder().catalog(dir.path().join("catalog")).build().expect("an engine");
     engine.query("CREATE TABLE t AS SELECT 1 AS x; CREATE VIEW v AS FROM t").expect("created");

@@ -85,8 +85,8 @@ fn ctrl_c_stops_the_statement_and_not_the_shell() {
     let plain = [("NO_COLOR", "1")];
     let mut shell = shell_with(state.path(), "xterm", 5_000, &plain);
     let endless = "SELECT count(*) FROM generate_series(1, 100000000000) t(v) WHERE v % 7 = 8;";
-    // Until the statement has started, Ctrl-C only clears the line, and the statement may be gone with it:
-    // both are sent until they take effect.
+    // Before the statement has started, Ctrl-C only clears the line, which may discard the
+    // statement. Both are therefore resent until they take effect.
     let stopped = (0..5).any(|_| {
         send(&mut shell, endless);
         (0..100).any(|_| {
@@ -96,9 +96,10 @@ fn ctrl_c_stops_the_statement_and_not_the_shell() {
         })
     });
     assert!(stopped);
-    // What is typed before the prompt is there may be lost, as in any line editor.
+    // Input typed before the prompt appears may be lost, as in any line editor.
     shell.exp_string("swath> ").expect("a prompt");
-    // A Ctrl-C that was sent too early may arrive only now and clear the line: then it is typed again.
+    // A Ctrl-C that was sent too early may arrive only now and clear the line, which is then
+    // retyped.
     let lives_on = (0..5).any(|_| {
         send(&mut shell, "SELECT 'still ' || 'here' AS x;");
         shell.exp_string("still here").is_ok()
@@ -111,7 +112,7 @@ fn ctrl_c_stops_the_statement_and_not_the_shell() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn to_ask_for_more_memory_than_there_is_ends_the_statement_and_not_the_shell() {
+fn exceeding_the_available_memory_fails_the_statement_and_not_the_shell() {
     let state = tempfile::tempdir().expect("dir");
     let mut shell = shell(state.path(), "dumb", 60_000);
     ask(
@@ -122,7 +123,8 @@ fn to_ask_for_more_memory_than_there_is_ends_the_statement_and_not_the_shell() {
     ask(&mut shell, "SELECT count(*) AS n FROM range(1000000) t(x) WHERE x < 700 + 11;", "711");
 }
 
-/// Sends a line and waits for its answer, and for the prompt behind it; gives what came before the answer.
+/// Sends a line, and waits for the expected output and the next prompt. Returns the output that
+/// preceded the match.
 fn ask(shell: &mut PtySession, line: &str, answer: &str) -> String {
     send(shell, line);
     let said = shell.exp_string(answer);
@@ -131,16 +133,16 @@ fn ask(shell: &mut PtySession, line: &str, answer: &str) -> String {
     said
 }
 
-/// Colours for a dark terminal, asked for.
+/// Selects the colors for a dark terminal.
 fn darken(shell: &mut PtySession) {
     send(shell, ".colors dark");
-    // What is typed before the prompt is there may be lost, as in any line editor.
+    // Input typed before the prompt appears may be lost, as in any line editor.
     shell.exp_string("dark\r").expect("the line");
     shell.exp_string("\r\n").expect("its end");
     shell.exp_string("swath> ").expect("a prompt");
 }
 
-/// What is asked of a shell and must come back, in order.
+/// Sends each line in order, and waits for its expected output.
 fn converse(shell: &mut PtySession, lines: &[(&str, &str)]) {
     for (line, answer) in lines {
         send(shell, line);
@@ -151,7 +153,7 @@ fn converse(shell: &mut PtySession, lines: &[(&str, &str)]) {
 }
 
 #[test]
-fn commands_look_at_files_results_and_settings() {
+fn commands_inspect_files_results_and_settings() {
     let state = tempfile::tempdir().expect("dir");
     let file = |name: &str| state.path().join(name).display().to_string();
     let mut shell = shell(state.path(), "dumb", 60_000);
@@ -200,7 +202,7 @@ fn commands_look_at_files_results_and_settings() {
     send(&mut shell, &format!(".once {}", file("first.csv")));
     converse(&mut shell, &[("SELECT 1 AS a; SELECT 2 AS second;", "second")]);
     assert_eq!(std::fs::read_to_string(file("first.csv")).expect("written"), "a\n1\n");
-    // Packed answers stand one behind the other too; of some formats a file holds one.
+    // Compressed results are concatenated too. In some formats, a file can hold only one result.
     send(&mut shell, &format!(".output {}", file("all.csv.gz")));
     let row = "SELECT 1 AS a, 2 AS b;";
     converse(&mut shell, &[(row, "swath> "), (row, "swath> ")]);
@@ -211,7 +213,8 @@ fn commands_look_at_files_results_and_settings() {
         &mut shell,
         &[(row, "swath> "), (row, "can hold only one result"), (".output", "swath> ")],
     );
-    // One command takes all answers, until they go elsewhere or it has read enough.
+    // One command receives all results, until the output is redirected or the command closes its
+    // input.
     send(&mut shell, &format!(".output |sort -r > {}", file("sorted")));
     let rows =
         [("SELECT 1 AS a;", "swath> "), ("SELECT 2 AS b;", "swath> "), (".output", "swath> ")];
@@ -224,7 +227,8 @@ fn commands_look_at_files_results_and_settings() {
         &[(".output |head -n 1 > /dev/null", "swath> "), (endless, "closed its input")],
     );
     converse(&mut shell, &[("SELECT 986 + 1 AS x;", "987")]);
-    // What is drawn into a file is the last result, and what gave none leaves it as it is.
+    // The chart in the file shows the last result. A statement without a result leaves it
+    // unchanged.
     send(&mut shell, &format!(".once {}", file("d.svg")));
     converse(
         &mut shell,
@@ -272,7 +276,7 @@ fn scripts_run_up_to_their_first_error() {
 }
 
 #[test]
-fn what_does_not_fit_is_paged_or_shown_upright() {
+fn large_results_are_paged_or_shown_vertically() {
     let state = tempfile::tempdir().expect("dir");
     let narrow = [("COLUMNS", "80"), ("LINES", "24"), ("PAGER", "head -n 5; echo paged")];
     let mut shell = shell_with(state.path(), "dumb", 60_000, &narrow);
@@ -297,7 +301,7 @@ fn what_does_not_fit_is_paged_or_shown_upright() {
 }
 
 #[test]
-fn colours_are_for_terminals_that_have_them() {
+fn colors_are_used_only_on_terminals_that_support_them() {
     let state = tempfile::tempdir().expect("dir");
     let mut colored = shell(state.path(), "xterm", 60_000);
     darken(&mut colored);
@@ -321,7 +325,7 @@ fn colours_are_for_terminals_that_have_them() {
 }
 
 #[test]
-fn tab_completes_what_the_statement_is_about() {
+fn tab_completion_depends_on_the_statement() {
     let state = tempfile::tempdir().expect("dir");
     let mut shell = shell_with(state.path(), "xterm", 60_000, &[("NO_COLOR", "1")]);
     for (keys, answer) in [
@@ -338,9 +342,9 @@ fn tab_completes_what_the_statement_is_about() {
 }
 
 #[test]
-fn the_editor_gives_the_next_line() {
+fn the_editor_supplies_the_next_line() {
     let state = tempfile::tempdir().expect("dir");
-    // The sed of macOS needs the suffix of a backup.
+    // On macOS, sed requires a backup suffix.
     let scratch = state.path().to_str().expect("UTF-8");
     let editor = [("EDITOR", "sed -i.old s/17/1234/"), ("TMPDIR", scratch), ("NO_COLOR", "1")];
     let mut shell = shell_with(state.path(), "xterm", 60_000, &editor);
@@ -353,7 +357,7 @@ fn the_editor_gives_the_next_line() {
 }
 
 #[test]
-fn answers_go_to_commands() {
+fn results_can_be_piped_to_commands() {
     let state = tempfile::tempdir().expect("dir");
     let mut shell = shell(state.path(), "dumb", 60_000);
     converse(
@@ -372,7 +376,8 @@ fn answers_go_to_commands() {
     shell.exp_eof().expect("the end");
 }
 
-/// A text, of which a terminal gives byte by byte, without the sequences that colour it and move the cursor.
+/// Decodes terminal output, which arrives as one character for each byte, and removes the escape
+/// sequences for colors and cursor movement.
 fn uncolored(text: &str) -> String {
     let bytes: Vec<u8> = text.chars().filter_map(|c| u8::try_from(c).ok()).collect();
     let text = String::from_utf8_lossy(&bytes);
@@ -389,7 +394,7 @@ fn uncolored(text: &str) -> String {
 }
 
 #[test]
-fn nothing_is_wider_than_the_terminal_with_colours_or_without() {
+fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
     for (width, upright) in [("80", true), ("200", false)] {
         for (terminal, plain) in [("dumb", true), ("xterm", true), ("xterm", false)] {
             let state = tempfile::tempdir().expect("dir");
@@ -417,14 +422,15 @@ fn nothing_is_wider_than_the_terminal_with_colours_or_without() {
                 assert_eq!(plain, !said.contains("\u{1b}[2m"), "{line}: {said:?}");
                 let shown = uncolored(&said);
                 let is_upright = shown.contains("── row 1 ");
-                // What is typed is shown as it is typed, again and again.
+                // The input line is redrawn repeatedly as it is typed.
                 let shown = shown.split_once("\r\n").map_or("", |(_, shown)| shown);
                 let answered = shown.lines().filter(|line| !line.contains("swath> "));
-                // A bar of progress begins its line anew, and so does what is written over it.
+                // A progress bar returns to the start of its line, and so does the output that
+                // overwrites it.
                 let written = answered.flat_map(|line| line.split('\r'));
                 let widest = written.map(|line| line.chars().count()).max();
                 let max = width.parse().expect("a number");
-                // Plans are not cut, nor is one value a line: they may be copied.
+                // Plans and vertical output are not truncated, because users may copy them.
                 let is_whole = line.starts_with(".explain") || is_upright;
                 assert!(is_whole || widest <= Some(max), "{line}: {shown}");
                 if line.contains("customer") {
@@ -469,12 +475,12 @@ enum Look {
 }
 
 const LOOKS: &[Look] = &[Look::Dumb, Look::Plain, Look::Colored];
-/// Those that have a line editor.
+/// The terminal modes that have a line editor.
 const EDITING_LOOKS: &[Look] = &[Look::Plain, Look::Colored];
-/// The editor writes this when it has taken a line: what follows is no echo.
+/// The editor writes this after it accepts a line, so the output that follows is not an echo.
 const LINE_TAKEN: &str = "\u{1b}[?2004l";
 
-/// A shell whose answers are told from the echo of what is typed.
+/// A shell whose output can be distinguished from the echo of its input.
 struct Terminal {
     shell: PtySession,
     look: Look,
@@ -496,13 +502,13 @@ impl Terminal {
         Terminal { shell, look, width, state }
     }
 
-    /// The editor asks the terminal for its width, and not COLUMNS.
+    /// The editor gets its width from the terminal, not from COLUMNS.
     fn resize(&mut self) {
         let line = format!(".shell stty cols {} rows 24", self.width);
         assert_eq!(self.answer(&line).trim(), "");
     }
 
-    /// Types keys and Enter; gives what the editor drew meanwhile.
+    /// Types the keys and Enter, and returns what the editor drew in the meantime.
     fn enter(&mut self, keys: &str) -> String {
         send(&mut self.shell, keys);
         match self.look {
@@ -511,12 +517,12 @@ impl Terminal {
         }
     }
 
-    /// What is shown before a text, without colours.
+    /// The output that precedes a string, without colors.
     fn until(&mut self, text: &str) -> String {
         uncolored(&self.shell.exp_string(text).expect("it is shown")).replace("\r\n", "\n")
     }
 
-    /// The lines between what is typed and the next prompt.
+    /// The lines between the input and the next prompt.
     fn answer(&mut self, keys: &str) -> String {
         self.enter(keys);
         let mut said = self.until("swath> ");
@@ -524,7 +530,8 @@ impl Terminal {
         said
     }
 
-    /// Each answer has the parts between `…` in order, and is an error only if it says so.
+    /// Checks that each output contains the parts between `…` in order, and is an error only if one
+    /// is expected.
     fn check(&mut self, lines: &[(&str, &str)]) {
         for &(keys, parts) in lines {
             let said = self.answer(keys);
@@ -538,7 +545,8 @@ impl Terminal {
     }
 }
 
-/// Runs a session at 80 and 200 columns in each look; side by side, as rexpect mostly waits.
+/// Runs a session at 80 and 200 columns in each terminal mode. The sessions run concurrently,
+/// because rexpect mostly waits.
 fn in_terminals(
     looks: &[Look],
     prepare: impl Fn(&mut Command) + Sync,
@@ -592,7 +600,7 @@ fn tab_completes_names_of_all_kinds_and_lists_them() {
     in_terminals(EDITING_LOOKS, with_store, |terminal| {
         terminal.resize();
         terminal.check(COMPLETED);
-        // Tab gives up on a store that is slow to answer.
+        // Completion times out if the store is slow to respond.
         let object = "FROM 's3://test/testdata/traps/zer\t\x15";
         let is_found = (0..5)
             .any(|_| ask(&mut terminal.shell, object, LINE_TAKEN).contains("traps/zeros.csv'"));
@@ -632,8 +640,8 @@ fn keys_move_within_a_statement() {
 }
 
 #[test]
-fn what_is_typed_is_coloured_to_suit_the_background() {
-    // Keys, the piece, its colour on black and on white.
+fn input_is_highlighted_to_suit_the_background() {
+    // The keys, the token, and its color on a black and on a white background.
     const PIECES: &[(&str, &str, [&str; 2])] = &[
         ("SELECT", "SELECT", ["1;94", "1;34"]),
         ("abs(x)", "abs", ["96", "36"]),
@@ -649,7 +657,7 @@ fn what_is_typed_is_coloured_to_suit_the_background() {
         let state = tempfile::tempdir().expect("dir");
         let command = command(state.path(), "xterm");
         let mut shell = spawn_command(command, Some(60_000)).expect("a terminal");
-        // Before it is asked for: the shell does not wait as long as a busy machine may take.
+        // The response is sent before the query, because the shell may time out on a busy machine.
         press(&mut shell, &format!("\x1b]10;{ink}\x07\x1b]11;{paper}\x07\x1b[?62c"));
         shell.exp_string("\x1b]11;?").expect("the question");
         shell.exp_string("swath> ").expect("a prompt");
@@ -666,7 +674,7 @@ fn what_is_typed_is_coloured_to_suit_the_background() {
 }
 
 #[test]
-fn statements_end_where_sql_says_and_errors_point_and_suggest() {
+fn statements_end_as_in_sql_and_errors_have_positions_and_hints() {
     const LINES: &[(&str, &str)] = &[
         ("SELECT 6 -- not yet;\n* /* nor;\nhere; */ 7;", " 42\n"),
         ("SELECT length($$a;\nb$$ || $tag$$$;\n$tag$) * 11 AS n;", " 88\n"),
@@ -685,7 +693,7 @@ fn statements_end_where_sql_says_and_errors_point_and_suggest() {
 }
 
 #[test]
-fn results_have_formats_times_and_notes() {
+fn results_have_formats_timings_and_notes() {
     const NOTED: &[(&str, &str)] = &[
         ("FROM read_csv('testdata/traps/ragged.csv', ragged => 'reject');", ""),
         (".notes", "rejected: …ragged.csv: skipped invalid rows"),
@@ -716,10 +724,11 @@ fn results_have_formats_times_and_notes() {
 }
 
 #[test]
-fn results_are_drawn() {
+fn results_are_charted() {
     const DRAWN: &[(&str, &str)] = &[
         ("SELECT bar(3, 0, 4, 4) AS b, sparkline([1, 8, 4]) AS s;", " ███ … ▁█▄\n"),
-        // Least, most, distinct, mean, quartiles, count, share of NULLs, distribution.
+        // Minimum, maximum, distinct count, mean, quartiles, count, fraction of NULLs,
+        // distribution.
         (
             "SUMMARIZE FROM (VALUES (10), (20), (20), (90), (NULL)) t(v);",
             " 10… 90… 3… 35.0… 17.5… 20.0… 37.5… 5… 20.0… ▅█         ▅",
@@ -757,14 +766,14 @@ fn results_are_drawn() {
 }
 
 #[test]
-fn without_a_pager_the_shell_pages_by_itself() {
+fn the_built_in_pager_is_used_without_an_external_one() {
     let no_programs = |command: &mut Command| {
         command.env("PATH", "/nowhere");
     };
     in_terminals(LOOKS, no_programs, |terminal| {
         terminal.check(&[(".mode csv", ""), (".pager on", "")]);
         terminal.enter("FROM range(101, 200);");
-        // A dumb terminal cannot take a question back, and is given all rows.
+        // A dumb terminal cannot erase the pager prompt, so it gets all rows.
         if terminal.look != Look::Dumb {
             for (last, key) in [("\n122\n", " "), ("\n145\n", "q")] {
                 let page = terminal.until("-- more");
@@ -778,7 +787,7 @@ fn without_a_pager_the_shell_pages_by_itself() {
 }
 
 #[test]
-fn a_watched_statement_answers_again_after_a_change() {
+fn a_watched_statement_runs_again_after_a_change() {
     let session = |terminal: &mut Terminal| {
         let folder = terminal.state.path().to_path_buf();
         std::fs::write(folder.join("a.csv"), "n\n4000\n").expect("written");
@@ -811,7 +820,7 @@ fn the_prompt_names_the_cluster_that_statements_run_on() {
 
 #[test]
 fn a_big_scan_is_announced_and_shows_its_progress() {
-    // One file under many names: the zeros of a sparse one are no CSV.
+    // One file is linked under many names, because the zeros of a sparse file are not valid CSV.
     let folder = tempfile::tempdir().expect("dir");
     let (file, big) = (folder.path().join("rows"), folder.path().join("big"));
     let rows = format!("1,{}\n", "x".repeat(997)).repeat(32_000);

@@ -1,4 +1,5 @@
-//! Each shorthand of the grammar against its long form, in every place where a query can stand.
+//! Compares each shorthand of the grammar with its long form, in every context where a query can
+//! appear.
 
 use swath::{Engine, OutputFormat, Session};
 
@@ -103,7 +104,7 @@ fn rows(session: &Session, script: &str) -> swath::Result<Vec<String>> {
 }
 
 #[test]
-fn every_shorthand_means_its_long_form_in_every_place() {
+fn every_shorthand_equals_its_long_form_in_every_context() {
     let engine = Engine::open().expect("an engine");
     let session = engine.session();
     rows(&session, TABLES).expect("the tables");
@@ -111,7 +112,7 @@ fn every_shorthand_means_its_long_form_in_every_place() {
     for (short, long) in PAIRS {
         let expected = rows(&session, long).expect(long);
         assert!(!expected.is_empty(), "{long}");
-        // After a pipe operator, LIMIT is one too.
+        // After a pipe operator, LIMIT must also be a pipe operator.
         let places =
             PLACES.iter().filter(|place| !(short.contains("|>") && place.contains("LIMIT")));
         for script in places.map(|place| place.replace("$query", short)) {

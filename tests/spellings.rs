@@ -1,4 +1,4 @@
-//! Equivalent spellings of a query reach the same rule or operator, and give the same rows.
+//! Equivalent forms of a query reach the same rule or operator, and return the same rows.
 
 use swath::{Engine, NoteKind, Session};
 
@@ -160,7 +160,8 @@ fn a_view_or_subquery_with_several_references() {
     for table in ["c", &format!("({SUMS})")] {
         assert_eq!(run(&USES.replace('#', table)), (expected.clone(), true), "{table}");
     }
-    // The same text has other rows where its names mean something else, or if it is volatile.
+    // The same SQL text returns different rows if its names resolve differently, or if it is
+    // volatile.
     let (other, is_shared) =
         run(&format!("FROM ({SUMS}) EXCEPT (WITH t AS (SELECT k, k AS a FROM d) FROM ({SUMS}))"));
     assert_eq!((other.len(), is_shared), (7, false));

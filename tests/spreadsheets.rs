@@ -135,7 +135,7 @@ fn a_missing_column_names_the_other_sheets() {
 }
 
 #[test]
-fn notes_say_what_a_sheet_does_not_show() {
+fn notes_report_what_a_sheet_does_not_show() {
     let cases = [
         ("'testdata/excel/report.xlsx'", "sheet 'Sales' was read, but not 'Ratios';"),
         ("read_xlsx('testdata/excel/report.xlsx', sheet => 3)", "merged across rows (first A2:A3)"),
@@ -209,7 +209,7 @@ fn notes_are_absent_where_nothing_is_lost() {
 }
 
 #[test]
-fn a_workbook_that_expands_beyond_the_limit_is_refused() {
+fn a_workbook_that_expands_beyond_the_limit_is_rejected() {
     let mut archive = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
     archive.start_file("xl/workbook.xml", zip::write::SimpleFileOptions::default()).expect("ZIP");
     archive.write_all(b"<workbook/>").expect("written");

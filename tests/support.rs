@@ -16,7 +16,7 @@ pub(crate) fn isolated_swath() -> Command {
     command
 }
 
-/// Whether a program is not installed. If so, says that the test is skipped.
+/// Whether a program is not installed. If so, reports that the test is skipped.
 #[expect(clippy::print_stderr, reason = "says why the test is skipped")]
 pub(crate) fn lacks_program(name: &str) -> bool {
     let output = Command::new(name).arg("--version").output();

@@ -54,7 +54,7 @@ fn copy(target: &str) -> String {
 }
 
 #[test]
-fn every_kind_of_plain_write_into_a_table_is_refused() {
+fn every_kind_of_plain_write_into_a_table_is_rejected() {
     let dir = lake(&[FORMATS[0].1]);
     let check = |args: &[&str]| check(dir.path(), args, Some("is part of the Delta Lake table"));
     for target in [
@@ -123,7 +123,7 @@ fn detection_stays_inside_the_sandbox() {
 }
 
 #[test]
-fn the_hint_of_a_refused_read_works_and_keeps_a_note() {
+fn the_hint_of_a_rejected_read_works_and_keeps_a_note() {
     let engine = swath::Engine::open().expect("an engine");
     let error =
         engine.query("FROM 'testdata/directories/lake/iceberg/**/*.parquet'").expect_err("a table");
@@ -135,7 +135,7 @@ fn the_hint_of_a_refused_read_works_and_keeps_a_note() {
 
 #[cfg(unix)]
 #[test]
-fn a_read_through_a_symbolic_link_into_a_table_is_refused() {
+fn a_read_through_a_symbolic_link_into_a_table_is_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let partition = fs::canonicalize("testdata/directories/lake/delta/k=2").expect("it exists");
     std::os::unix::fs::symlink(partition, dir.path().join("part")).expect("linked");

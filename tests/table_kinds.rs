@@ -1,4 +1,4 @@
-//! Every statement that writes, on every kind of table, as the manual's table of them says.
+//! Checks every writing statement on every kind of table against the support matrix in the manual.
 
 use std::path::Path;
 use std::sync::Barrier;

@@ -298,7 +298,7 @@ fn a_field_with_the_name_of_a_varchar_column_works_in_string_functions() {
 }
 
 #[test]
-fn codes_in_one_text_file_make_the_integers_of_another_strings() {
+fn leading_zeros_in_one_text_file_make_the_integers_of_another_strings() {
     let fixture = Fixture::in_memory(&[["1", "737", "737", "0"], ["2", "0737", "5", "0"]]);
     assert_eq!(fixture.rows("SELECT id FROM $f WHERE code IN (SELECT qty FROM $f)"), "1");
     assert_eq!(fixture.rows("SELECT id FROM $f WHERE code = id OR code = qty"), "1");

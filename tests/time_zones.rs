@@ -7,7 +7,7 @@ use datafusion::catalog::{MemTable, TableProvider};
 use datafusion::common::ScalarValue;
 use swath::{Engine, OutputFormat, Session};
 
-/// A session with a directory, which statements call `$`.
+/// A session with a directory, written as `$` in statements.
 struct Fixture {
     directory: tempfile::TempDir,
     session: Session,

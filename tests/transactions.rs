@@ -1,5 +1,5 @@
-//! Transactions: every kind of change is undone or committed, in memory and in a catalog, and
-//! concurrent ones lose no update.
+//! Transactions: every kind of change is rolled back or committed, in memory and in a catalog, and
+//! concurrent transactions lose no update.
 
 use std::path::Path;
 
@@ -123,12 +123,12 @@ fn check_each_change(has_catalog: bool) {
 }
 
 #[test]
-fn each_change_in_memory_is_undone_or_committed() {
+fn each_change_in_memory_is_rolled_back_or_committed() {
     check_each_change(false);
 }
 
 #[test]
-fn each_change_of_a_catalog_is_undone_or_committed() {
+fn each_change_to_a_catalog_is_rolled_back_or_committed() {
     check_each_change(true);
 }
 
@@ -168,7 +168,8 @@ fn a_rollback_keeps_variables_and_the_positions_of_sequences() {
 #[test]
 fn concurrent_transactions_both_commit_or_conflict() {
     const APPEND: &str = "INSERT INTO log VALUES (2)";
-    // The statement of a transaction, the one that commits before it, and the rows of `log` then.
+    // The statement of a transaction, the one that commits before it, and the resulting rows of
+    // `log`.
     for (own, other, expected) in [
         (APPEND, "INSERT INTO log VALUES (3)", Some("1/2/3")),
         (APPEND, "UPDATE log SET n = 4", Some("2/4")),
@@ -282,7 +283,7 @@ fn an_identity_column_has_a_sequence_for_as_long_as_it_exists() {
 }
 
 #[test]
-fn a_script_commits_whole_or_not_at_all() {
+fn a_script_commits_atomically() {
     let (session, dir) = prepare(true);
     let catalog = dir.path().join("catalog").display().to_string();
     let script = |flags: &[&str], sql: &str| {

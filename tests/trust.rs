@@ -17,7 +17,7 @@ fn count(engine: &Engine, path: &Path) -> String {
     }
 }
 
-/// A file large enough to be cut into pieces, with quotes and newlines wherever a cut may fall.
+/// A file large enough to be split, with quotes and newlines at every possible split boundary.
 fn quoted_file(path: &Path, row_count: usize) -> u64 {
     let mut file = std::io::BufWriter::new(fs::File::create(path).expect("create"));
     writeln!(file, "id,text,more").expect("write");
@@ -52,7 +52,7 @@ fn quoted_newlines_count_the_same_on_any_number_of_cores() {
 }
 
 #[test]
-fn a_bad_value_in_a_cut_file_has_its_true_line() {
+fn a_bad_value_in_a_split_file_has_the_correct_line_number() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("late.csv");
     let mut file = std::io::BufWriter::new(fs::File::create(&path).expect("create"));
@@ -73,9 +73,9 @@ fn a_bad_value_in_a_cut_file_has_its_true_line() {
     }
 }
 
-/// Row 4 of the table: the sample says BIGINT, a value far behind says otherwise.
+/// The sample suggests BIGINT, but a value much later in the file does not fit that type.
 #[test]
-fn a_guessed_type_widens_when_it_must() {
+fn an_inferred_type_widens_when_needed() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("late.csv");
     let mut file = std::io::BufWriter::new(fs::File::create(&path).expect("create"));
@@ -106,7 +106,7 @@ fn a_guessed_type_widens_when_it_must() {
 }
 
 #[test]
-fn a_file_that_changes_is_an_error_or_the_answer_of_before() {
+fn a_file_that_changes_during_a_scan_gives_an_error_or_the_old_result() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("changing.csv");
     quoted_file(&path, 300_000);
@@ -129,7 +129,7 @@ fn a_file_that_changes_is_an_error_or_the_answer_of_before() {
     }
 }
 
-/// It is not taken into memory as a whole, and so its end is still to be read when its first rows are out.
+/// The file is not loaded whole, so its end is still unread when its first rows are returned.
 #[test]
 fn an_arrow_file_is_read_batch_by_batch() {
     let dir = tempfile::tempdir().expect("dir");
@@ -144,13 +144,13 @@ fn an_arrow_file_is_read_batch_by_batch() {
 }
 
 #[test]
-fn hostile_parquet_is_an_error_and_never_a_panic() {
+fn malformed_parquet_is_an_error_and_never_a_panic() {
     let dir = tempfile::tempdir().expect("dir");
     let good = fs::read("testdata/formats/data.parquet").expect("a Parquet file");
     let path = dir.path().join("bad.parquet");
     let engine = engine(2);
     let mut errors = 0;
-    // Every byte of the footer and many of the rest, one at a time.
+    // Corrupts every byte of the footer and many of the others, one at a time.
     for position in 0..good.len() {
         for &value in variations(&[0xff, 0x00, 0x7f], 1) {
             let mut bad = good.clone();
@@ -171,9 +171,10 @@ fn hostile_parquet_is_an_error_and_never_a_panic() {
     assert!(errors > 50, "the test breaks files: {errors}");
 }
 
-/// They are those of fuzz/bombs.py. Each would end the process, or take gigabytes.
+/// The files come from fuzz/bombs.py. Unchecked, each would abort the process or allocate
+/// gigabytes.
 #[test]
-fn what_parquet_claims_is_looked_at_before_room_is_made_for_it() {
+fn declared_parquet_sizes_are_validated_before_allocation() {
     let dir = tempfile::tempdir().expect("dir");
     let group = b"\x35\x02\x18\x01g\x15\x02\x00".repeat(1 << 14);
     let column = b"\x15\x02\x25\x02\x18\x01a\x00";
@@ -213,10 +214,9 @@ fn memory_is_bounded() {
     assert_eq!(error.kind(), ErrorKind::Limit, "{error}");
 }
 
-/// A sort and a group-by that are larger than the limit are done by way of the disk, and
-/// nothing of them stays there.
+/// A sort and an aggregate that exceed the memory limit spill to disk, and leave no spill files.
 #[test]
-fn what_does_not_fit_into_memory_goes_by_way_of_the_disk() {
+fn operators_that_exceed_the_memory_limit_spill_to_disk() {
     let dir = tempfile::tempdir().expect("dir");
     let open = |memory: &str| {
         let builder = Engine::builder().threads(2).spill_dir(dir.path());
@@ -246,11 +246,12 @@ fn what_does_not_fit_into_memory_goes_by_way_of_the_disk() {
     assert_eq!(fs::read_dir(dir.path()).expect("a folder").count(), 0, "nothing is left");
 }
 
-/// Of files that several tasks share, a head has the first rows, however the tasks are ahead of each other.
+/// A LIMIT over files that several partitions share returns the first rows, whichever partition is
+/// ahead.
 #[test]
-fn a_head_is_the_same_for_any_number_of_tasks() {
+fn a_limit_returns_the_same_rows_for_any_number_of_partitions() {
     let dir = tempfile::tempdir().expect("dir");
-    // Long enough that no single task reads all of it.
+    // Large enough that no single partition reads all of it.
     let long = "x".repeat(100_000);
     for file in 0..8 {
         let mut text = String::from("id,long\n");
@@ -282,7 +283,7 @@ fn a_head_is_the_same_for_any_number_of_tasks() {
     }
 }
 
-/// The one answer that a statement over the view `t` has, whatever the threads.
+/// The result of a statement over the view `t`, which must be the same for any number of threads.
 fn only_answer(setting: &str, sql: &str) -> Vec<Vec<String>> {
     let view = "CREATE VIEW t AS SELECT value * 7919 % 40000 * 1009 AS k, value AS v, sin(value) * 1e6 AS x \
                 FROM range(40000)";
@@ -294,7 +295,7 @@ fn only_answer(setting: &str, sql: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn a_limit_takes_the_least_keys_of_groups_that_tie() {
+fn a_limit_takes_the_smallest_keys_of_groups_that_tie() {
     for sql in [
         "SELECT k, count(*) FROM t GROUP BY k LIMIT 2",
         "SELECT k AS key, count(*) AS n FROM t GROUP BY ALL HAVING n < 9 ORDER BY n DESC LIMIT 2",
@@ -309,13 +310,13 @@ fn a_limit_takes_the_least_keys_of_groups_that_tie() {
 }
 
 #[test]
-fn sums_of_different_doubles_have_one_answer() {
+fn sums_of_different_doubles_are_deterministic() {
     let sql = "SELECT sum(DISTINCT x) = sum(x), avg(DISTINCT x) = avg(x), count(DISTINCT v) FROM t";
     assert_eq!(only_answer("", sql), [["true", "true", "40000"]]);
 }
 
 #[test]
-fn what_sql_leaves_open_is_repeatable_on_request() {
+fn results_that_sql_leaves_undefined_are_repeatable_on_request() {
     let setting = "SET swath.repeatable = on;";
     for (sql, has_tasks) in [
         ("SELECT k % 99, sum(x) FROM t GROUP BY 1", true),
@@ -337,9 +338,9 @@ fn what_sql_leaves_open_is_repeatable_on_request() {
     }
 }
 
-/// Joins sort instead, and sorts merge less at once.
+/// Joins fall back to sorting, and sorts merge fewer runs at once.
 #[test]
-fn joins_and_sorts_have_another_way_when_memory_is_short() {
+fn joins_and_sorts_have_a_low_memory_fallback() {
     let open = |memory: &str| {
         Engine::builder().threads(2).memory(memory).expect("a size").build().expect("opens")
     };
@@ -355,7 +356,7 @@ fn joins_and_sorts_have_another_way_when_memory_is_short() {
             numbers(7),
             numbers(5)
         ),
-        // The first rows of an order are kept in memory, unless they are too many.
+        // A top-N keeps its rows in memory, unless there are too many.
         "SELECT count(*), sum(value) FROM (SELECT value FROM generate_series(1, 1000000) t(value) \
          ORDER BY value % 1000, value LIMIT 900000) t"
             .to_string(),
@@ -365,9 +366,9 @@ fn joins_and_sorts_have_another_way_when_memory_is_short() {
     }
 }
 
-/// What holds all of its rows, in a fraction of the memory that they take.
+/// Operators that buffer all their rows, run with a fraction of the memory that those rows need.
 #[test]
-fn medians_lists_and_long_texts_go_by_way_of_the_disk() {
+fn medians_lists_and_long_strings_spill_to_disk() {
     let small = Engine::builder().threads(2).memory("6MB").expect("a size").build().expect("opens");
     let rows = |count: u32| {
         format!(
@@ -395,9 +396,10 @@ fn medians_lists_and_long_texts_go_by_way_of_the_disk() {
     }
 }
 
-/// Wherever a function panics, its statement fails, and the next one has all memory and threads.
+/// Wherever a function panics, its statement fails, and all memory and threads are available to the
+/// next one.
 #[test]
-fn a_panic_ends_its_statement_only() {
+fn a_panic_fails_only_its_statement() {
     use datafusion::arrow::datatypes::DataType::Int64;
     use datafusion::logical_expr::{Volatility, create_udf};
     let engine =
@@ -430,7 +432,8 @@ fn a_panic_ends_its_statement_only() {
     session.query("CREATE VIEW t AS SELECT value AS v FROM range(3000)").expect("a view");
     for sql in statements.iter().cycle().take(if is_long() { 1000 } else { 100 }) {
         let error = session.query(sql).expect_err(sql);
-        // The second is what a task sees that only waited for the build side of a join.
+        // The second message comes from a partition that was only waiting for the build side of a
+        // join.
         let causes = ["on purpose", "inner future panicked"];
         assert!(causes.iter().any(|cause| error.message().contains(cause)), "{sql}: {error}");
     }
@@ -440,7 +443,7 @@ fn a_panic_ends_its_statement_only() {
 
 /// Each would overflow the stack, fill the memory or take minutes.
 #[test]
-fn texts_without_measure_are_errors_with_a_place() {
+fn pathological_text_files_are_errors_with_a_position() {
     let dir = tempfile::tempdir().expect("dir");
     let asked = |name: &str, text: String| {
         let path = dir.path().join(name);
@@ -470,9 +473,10 @@ fn texts_without_measure_are_errors_with_a_place() {
     }
 }
 
-/// COPY gives the file its name when it is whole; whatever fails before leaves the old one.
+/// COPY renames the file into place once it is complete, so an earlier failure leaves the old file
+/// intact.
 #[test]
-fn a_copy_is_whole_or_not_there() {
+fn a_copy_is_atomic() {
     let dir = tempfile::tempdir().expect("dir");
     let path = |name: &str| dir.path().join(name).display().to_string();
     let engine = engine(2);
@@ -487,13 +491,14 @@ fn a_copy_is_whole_or_not_there() {
         let rows_of = |shown: String| shown.lines().skip(3).collect::<Vec<_>>().join("\n");
         assert_eq!(rows_of(back.expect("reads")), rows_of(expected.expect("answers")), "{name}");
     }
-    // An error in the midst of the rows.
+    // An error partway through the rows.
     let target = path("a.csv");
     let before = fs::read(&target).expect("bytes");
     let failing = format!("COPY (SELECT 1 // (id - 15000) AS x FROM '{target}') TO '{target}'");
     assert!(query(failing).is_err());
     assert_eq!(fs::read(&target).expect("bytes"), before);
-    // A file can be copied onto itself, and a value that widens its column on the way is no error.
+    // A file can be copied onto itself, and a value that widens its column during the copy is not
+    // an error.
     let odd = path("odd.csv");
     let text: String = (0..100_000).map(|row| format!("{row},1\n")).collect();
     fs::write(&odd, format!("a,b\n{text}odd,2\n")).expect("written");
@@ -516,7 +521,7 @@ fn a_copy_is_whole_or_not_there() {
 }
 
 #[test]
-fn time_is_bounded() {
+fn execution_time_is_bounded() {
     let engine =
         Engine::builder().timeout(std::time::Duration::from_millis(50)).build().expect("opens");
     let sql = "SELECT count(*) FROM generate_series(1, 100000000000) t(value) WHERE value % 7 = 8";
@@ -524,9 +529,9 @@ fn time_is_bounded() {
     assert_eq!(error.kind(), ErrorKind::Limit, "{error}");
 }
 
-/// A function computes on one batch for longer than anyone waits; what comes behind it has threads again.
+/// A function runs on one batch for longer than the timeout. Later statements still get threads.
 #[test]
-fn a_function_that_takes_long_keeps_nobody_waiting() {
+fn a_slow_function_does_not_block_other_statements() {
     let limit = std::time::Duration::from_millis(100);
     let engine = Engine::builder().threads(1).timeout(limit).build().expect("opens");
     let long =
@@ -538,7 +543,7 @@ fn a_function_that_takes_long_keeps_nobody_waiting() {
 }
 
 #[test]
-fn a_statement_can_be_stopped() {
+fn a_statement_can_be_canceled() {
     let engine = engine(2);
     let sql = "SELECT value FROM generate_series(1, 100000000000) t(value)";
     let mut answer = engine.query_stream(sql).expect("starts");
@@ -549,9 +554,9 @@ fn a_statement_can_be_stopped() {
     assert_eq!(error.kind(), ErrorKind::Interrupted);
 }
 
-/// Pruned files are never read: a broken one does no harm.
+/// Pruned files are never read, so a corrupt one causes no error.
 #[test]
-fn a_broken_file_in_a_pruned_partition_is_not_an_error() {
+fn a_corrupt_file_in_a_pruned_partition_is_not_an_error() {
     let dir = tempfile::tempdir().expect("dir");
     for (folder, bytes) in [("k=1", b"id\n5\n".as_slice()), ("k=2", b"PAR1PAR1".as_slice())] {
         fs::create_dir(dir.path().join(folder)).expect("folder");
@@ -566,7 +571,7 @@ fn a_broken_file_in_a_pruned_partition_is_not_an_error() {
 }
 
 #[test]
-fn a_statement_of_too_many_words_is_not_even_parsed() {
+fn a_statement_with_too_many_tokens_is_rejected_before_parsing() {
     let session = engine(1).session();
     session.query("SET swath.planning_limit = '1s'").expect("set");
     let words = "a, ".repeat(200_000);
@@ -580,9 +585,10 @@ fn a_statement_of_too_many_words_is_not_even_parsed() {
     );
 }
 
-/// Each would overflow the stack, or keep a thread for years and fill the memory.
+/// Unchecked, each would overflow the stack, or occupy a thread indefinitely and exhaust the
+/// memory.
 #[test]
-fn short_statements_without_measure_are_errors() {
+fn short_pathological_statements_are_errors() {
     let nested = |before: &str, inner: &str, behind: &str, depth: usize| {
         format!("SELECT {}{inner}{}", before.repeat(depth), behind.repeat(depth))
     };
@@ -616,7 +622,7 @@ fn short_statements_without_measure_are_errors() {
 }
 
 #[test]
-fn no_number_in_a_statement_makes_room_by_itself() {
+fn huge_numbers_in_a_statement_cause_no_huge_allocation() {
     let sql = "SELECT x % 3, max(x) AS m FROM range(9) t(x) GROUP BY 1 ORDER BY m DESC LIMIT 100000000000";
     assert_eq!(engine(2).query(sql).expect("answers").row_count(), 3);
     for sql in [
@@ -634,14 +640,14 @@ fn no_number_in_a_statement_makes_room_by_itself() {
 }
 
 #[test]
-fn what_fuzzing_found_is_a_mistake_of_the_statement() {
+fn statements_found_by_fuzzing_cause_no_internal_error() {
     let error = engine(1).query("SELECT true BETWEEN 0.7 AND 0.8").expect_err("no common type");
     assert!(error.kind() == ErrorKind::Sql && !error.to_string().contains("report"), "{error}");
     assert_eq!(engine(1).query("VALUES (1, (SELECT 2))").expect("valid").row_count(), 1);
 }
 
 #[test]
-fn a_format_or_a_type_takes_nothing_from_a_value_without_a_word() {
+fn a_format_or_a_type_never_loses_precision_silently() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t.csv");
     fs::write(&path, "day,x\n01/02/2023 10:30,1e-60\n").expect("written");
@@ -653,9 +659,9 @@ fn a_format_or_a_type_takes_nothing_from_a_value_without_a_word() {
     assert!(format!("{:?}", answer.notes()).contains("Rounded"), "{:?}", answer.notes());
 }
 
-/// The program does not wait until it has been filled.
+/// The allocation is rejected before the memory is filled.
 #[test]
-fn a_value_far_beyond_the_limit_gets_no_room() {
+fn a_value_far_beyond_the_memory_limit_is_not_allocated() {
     let sql = "SELECT len(range(value * 200000000)) FROM range(2)";
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_swath"));
     let done =

@@ -187,7 +187,7 @@ fn first_rows_of_groups_match_the_plain_plan() {
     }
 }
 
-/// Enough rows for several chunks, and for a task to exceed a small memory limit.
+/// Enough rows for several chunks, and for a partition to exceed a small memory limit.
 #[test]
 fn large_inputs_give_the_same_results_in_memory_and_spilled() {
     let open = |builder: EngineBuilder| builder.build().expect("opens").default_session().clone();

@@ -8,7 +8,7 @@ use swath::Engine;
 
 const FORMATS: &[&str] = if cfg!(feature = "delta") { &["csv", "delta"] } else { &["csv"] };
 
-/// A directory, which statements call `@`, with two partitions in `in`.
+/// A directory, written as `@` in statements, with two partitions in `in`.
 struct Lake {
     dir: tempfile::TempDir,
     engine: Engine,
@@ -114,7 +114,7 @@ mod typed_paths {
     use crate::support::{file_url, isolated_swath, with_slashes};
 
     #[test]
-    fn every_spelling_reads_the_same_files_and_keys() {
+    fn every_path_form_reads_the_same_files_and_keys() {
         let lake = Lake::new();
         let path = lake.dir.path().join("in");
         let absolute = path.display().to_string();
@@ -144,7 +144,7 @@ mod typed_paths {
     }
 
     #[test]
-    fn every_spelling_writes_to_the_same_table() {
+    fn every_path_form_writes_to_the_same_table() {
         for format in FORMATS {
             let lake = Lake::new();
             let options = format!("FORMAT {format}, PARTITION_BY (k)");
@@ -182,7 +182,7 @@ mod typed_paths {
     }
 
     #[test]
-    fn the_sandbox_holds_for_every_spelling() {
+    fn the_sandbox_holds_for_every_path_form() {
         let lake = Lake::new();
         let confined = |sql: &str| run(&lake, &["--allow-dir", r"in\k=1", sql]);
         assert_eq!(confined(r"SELECT n FROM 'in\k=1\a.csv'").as_deref(), Ok("10"));

@@ -1,4 +1,4 @@
-//! Writes: all or nothing, whatever happens on the way.
+//! Writes are atomic, whatever fails while they run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,7 +19,7 @@ fn rows(sql: &str) -> String {
     answer(sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
 }
 
-/// One number.
+/// Runs a query that returns a single number.
 fn number(sql: &str) -> i64 {
     let answer = Engine::open().and_then(|engine| engine.query(sql));
     let answer = answer.unwrap_or_else(|error| panic!("{sql}: {error}"));
@@ -28,7 +28,7 @@ fn number(sql: &str) -> i64 {
     digits.unwrap_or_else(|| panic!("{sql}: {text}"))
 }
 
-/// All files below a folder but the journal's, with their bytes.
+/// All files below a directory with their contents, except for the journal.
 fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
     let Ok(listing) = fs::read_dir(folder) else { return found };
@@ -49,14 +49,14 @@ const ROWS: &str = "SELECT value % 3 AS k, value AS v, CASE WHEN value % 5 = 0 T
      FROM generate_series(1, 1000)";
 
 #[test]
-fn partitions_come_back_as_they_were() {
+fn partitions_round_trip() {
     let dir = tempfile::tempdir().expect("dir");
     for format in ["parquet", "csv", "jsonl", "arrow"] {
         let target = dir.path().join(format);
         let path = target.display();
         let copy = format!("COPY ({ROWS}) TO '{path}' (FORMAT {format}, PARTITION_BY (k, t))");
         assert!(rows(&copy).contains("1000"));
-        // Three keys, and NULL, an empty text and three others.
+        // Three keys, plus NULL, an empty string and three others.
         assert_eq!(files(&target).len(), 15, "{format}");
         let difference = format!(
             "SELECT count(*) FROM (SELECT k, v, t FROM '{path}' EXCEPT SELECT * FROM ({ROWS}))"
@@ -117,7 +117,7 @@ fn files_do_not_depend_on_the_number_of_threads() {
 }
 
 #[test]
-fn order_file_sizes_and_statistics_are_as_asked_for() {
+fn order_file_sizes_and_statistics_follow_the_options() {
     let dir = tempfile::tempdir().expect("dir");
     let target = dir.path().join("t");
     let path = target.display();
@@ -149,7 +149,7 @@ fn order_file_sizes_and_statistics_are_as_asked_for() {
 }
 
 #[test]
-fn ways_to_write_into_what_is_there() {
+fn write_modes_for_an_existing_target() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t").display().to_string();
     let copy = |query: &str, how: &str| {
@@ -164,7 +164,7 @@ fn ways_to_write_into_what_is_there() {
     copy("SELECT * FROM (VALUES (3, 1), (4, 2)) AS t(k, v)", "REPLACE_PARTITIONS");
     let expected = "SELECT * FROM (VALUES (1, 10), (2, 25), (3, 1), (4, 2)) AS t(k, s)";
     assert_eq!(sums(), rows(expected));
-    // The same batch twice is there once.
+    // A batch that is written twice is stored once.
     for _ in 0..2 {
         copy("SELECT 1 AS k, 7 AS v", "APPEND, BATCH 'monday'");
     }
@@ -172,14 +172,14 @@ fn ways_to_write_into_what_is_there() {
     copy(three, "OVERWRITE");
     let expected = "SELECT * FROM (VALUES (1, 10), (2, 20), (3, 30)) AS t(k, s)";
     assert_eq!(sums(), rows(expected));
-    // Without a FORMAT, what is added is as what is there.
+    // Without a FORMAT, new files get the format of the existing ones.
     let more = format!("COPY (SELECT 1 AS k, 1 AS v) TO '{path}' (PARTITION_BY (k), APPEND)");
     rows(&more);
     assert!(files(dir.path()).keys().all(|name| name.ends_with(".csv")));
     rows(&format!(
         "COPY (SELECT 1 AS k, 10 AS v) TO '{path}' (PARTITION_BY (k), REPLACE_PARTITIONS)"
     ));
-    // INSERT takes the columns of the folder, by position or by name.
+    // INSERT matches the columns of the directory by position or by name.
     assert!(rows(&format!("INSERT INTO '{path}' VALUES (5, 1)")).contains('1'));
     rows(&format!("INSERT INTO '{path}' (k, v) SELECT 1, '6'"));
     // By position: partition keys come last.
@@ -198,7 +198,7 @@ fn ways_to_write_into_what_is_there() {
 }
 
 #[test]
-fn rows_go_by_name_where_the_folder_has_its_columns_in_another_order() {
+fn columns_match_by_name_if_the_directory_has_them_in_another_order() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t").display().to_string();
     rows(&format!(
@@ -206,7 +206,7 @@ fn rows_go_by_name_where_the_folder_has_its_columns_in_another_order() {
     ));
     rows(&format!("INSERT INTO '{path}' SELECT 4 AS i, 5 AS p, 6 AS w"));
     assert_eq!(number(&format!("SELECT count(*) FROM '{path}' WHERE p = i + 1 AND w = i + 2")), 2);
-    // Other names say nothing: as in SQL, the place counts, and the key is the last.
+    // Other names are ignored: columns match by position, as in SQL, and the partition key is last.
     rows(&format!("INSERT INTO '{path}' SELECT 7 AS a, 9 AS b, 8 AS c"));
     assert_eq!(number(&format!("SELECT count(*) FROM '{path}' WHERE p = i + 1 AND w = i + 2")), 3);
 }
@@ -229,9 +229,9 @@ fn partitions_of_any_name_are_replaced() {
     assert_eq!(number(&format!("SELECT sum(v) FROM '{path}'")), 9);
 }
 
-/// The bounds of a column say nothing about the times of day between them.
+/// The min/max statistics of a column do not bound the times of day between them.
 #[test]
-fn times_of_day_are_found_in_files_with_bounds() {
+fn times_of_day_are_found_in_files_with_statistics() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t.parquet").display().to_string();
     rows(&format!(
@@ -245,9 +245,9 @@ fn times_of_day_are_found_in_files_with_bounds() {
     }
 }
 
-/// Rows that fail late: all that was there stays, and nothing else is.
+/// A write that fails at a late row leaves the existing files unchanged and adds none.
 #[test]
-fn an_error_at_any_row_leaves_everything_as_it_was() {
+fn an_error_at_any_row_changes_nothing() {
     let dir = tempfile::tempdir().expect("dir");
     let target = dir.path().join("t");
     let path = target.display();
@@ -269,9 +269,9 @@ fn an_error_at_any_row_leaves_everything_as_it_was() {
     }
 }
 
-/// Writers that are killed at random moments, and readers that count meanwhile.
+/// Writers are killed at random moments while readers count the rows.
 #[test]
-fn killed_writers_leave_whole_commits_only() {
+fn killed_writers_leave_only_complete_commits() {
     const COMMIT_ROWS: i64 = 3000;
     let dir = tempfile::tempdir().expect("dir");
     let target = dir.path().join("t");
@@ -298,7 +298,7 @@ fn killed_writers_leave_whole_commits_only() {
         while round == 0 && file_count() < 3 && writer.try_wait().expect("a status").is_none() {
             std::thread::sleep(Duration::from_millis(10));
         }
-        // Somewhere in the first commits, differently each time.
+        // At a point during the first commits that differs in each round.
         std::thread::sleep(Duration::from_millis(150 + (round * 37) % 400));
         let during = number(&count);
         writer.kill().expect("killed");
@@ -311,7 +311,7 @@ fn killed_writers_leave_whole_commits_only() {
         last = after;
     }
     assert!(last > COMMIT_ROWS, "no writer got anything in before it was killed");
-    // The next writer mends what they left, and nothing else than data stays.
+    // The next writer recovers from the interrupted writes, and only data files remain.
     let dead = [dir.path().join(".t.swath-dead"), target.join(".swath/stage-dead")];
     for stage in &dead {
         fs::create_dir(stage).expect("made");
@@ -329,9 +329,9 @@ fn killed_writers_leave_whole_commits_only() {
     assert!(readable.contains(&sum.to_string()), "{readable}");
 }
 
-/// CREATE TABLE 'file' AS replaces a file only if it says so.
+/// CREATE TABLE 'file' AS replaces a file only if OR REPLACE is specified.
 #[test]
-fn a_created_file_replaces_none() {
+fn create_table_does_not_replace_an_existing_file() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("k.csv");
     std::fs::write(&path, "keep\n").expect("writes");
@@ -347,9 +347,9 @@ fn a_created_file_replaces_none() {
     assert_eq!(std::fs::read_to_string(&path).expect("reads"), "a\n2\n");
 }
 
-/// A join gives two columns of one name, and no reader of Parquet could tell them apart.
+/// A join can return two columns with the same name, which no Parquet reader could distinguish.
 #[test]
-fn columns_of_one_name_are_told_apart_in_files() {
+fn duplicate_column_names_are_made_unique_in_files() {
     let dir = tempfile::tempdir().expect("dir");
     let engine = Engine::open().expect("opens");
     for name in ["a.parquet", "a.arrow", "a.jsonl", "a.csv", "folder/"] {
@@ -361,7 +361,7 @@ fn columns_of_one_name_are_told_apart_in_files() {
     }
 }
 
-/// A scan that tried the filter as well would leave a tenth of a tenth.
+/// If the scan also applied the sampling filter, only a tenth of a tenth of the rows would remain.
 #[test]
 fn a_sample_of_parquet_is_drawn_once() {
     let dir = tempfile::tempdir().expect("dir");
@@ -371,7 +371,8 @@ fn a_sample_of_parquet_is_drawn_once() {
     assert!((3400..4600).contains(&count), "{count}");
 }
 
-/// What a script comes to, with `$` for a folder of some files: the rows of its last statement, or its error.
+/// Runs a script in which `$` is a directory with these files. Returns the rows of its last
+/// statement, or its error.
 fn in_folder(files: &[(&str, &str)], script: &str) -> String {
     let dir = tempfile::tempdir().expect("dir");
     for (name, text) in files {
@@ -390,7 +391,7 @@ fn outcome(engine: &Engine, script: &str, folder: &Path) -> String {
 }
 
 #[test]
-fn what_is_added_is_read_back_as_it_was_given() {
+fn appended_values_read_back_unchanged() {
     let one = "v\n1\n";
     let replace =
         "COPY (SELECT 9 AS v, '1' AS \"K\") TO '$' (PARTITION_BY (k), REPLACE_PARTITIONS)";
@@ -398,7 +399,7 @@ fn what_is_added_is_read_back_as_it_was_given() {
         (&[("README.md", "#"), ("_a.json", "{}"), ("k=1/a.csv", one)][..], replace, "9 1"),
         (&[("k=01/a.csv", one), ("k=x/.keep", "")], replace, "9 1"),
         (&[("k=01/a.csv", one), ("k=x/a.csv", one)], replace, "1 01 1 x 9 1"),
-        // A dead writer has committed, and not yet deleted.
+        // A writer died after it committed and before it deleted the replaced files.
         (
             &[
                 ("k=1/part-00000.csv", one),
@@ -448,7 +449,7 @@ fn numbers_with_periods_are_not_added_to_decimal_commas() {
 }
 
 #[test]
-fn what_would_be_lost_or_changed_is_refused() {
+fn writes_that_would_lose_or_change_data_are_rejected() {
     let files = [("y=1/m=1/a.csv", "v;day\n1;2024-01-01\n"), ("y=1/.git/HEAD", "")];
     let copy = |how: &str| format!("COPY (SELECT 9 AS v, 1 AS y, 1 AS m) TO '$' ({how})");
     let insert = |what: &str| format!("INSERT INTO '$' {what}");
@@ -485,7 +486,7 @@ pub(crate) fn with_meanwhile(engine: Engine, work: impl Fn() + Send + Sync + 'st
 }
 
 #[test]
-fn nothing_is_lost_that_another_writer_commits_meanwhile() {
+fn concurrent_commits_of_another_writer_are_not_lost() {
     let batch = "COPY (SELECT 2 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k), APPEND, BATCH 'b')";
     let anew = |how: &str| {
         format!("COPY (SELECT meanwhile(v) AS v, k FROM '$/t') TO '$/t' (PARTITION_BY (k), {how})")
@@ -519,7 +520,7 @@ fn nothing_is_lost_that_another_writer_commits_meanwhile() {
 }
 
 #[test]
-fn a_rewrite_knows_that_it_reads_its_target_however_it_does() {
+fn a_rewrite_detects_every_way_of_reading_its_target() {
     let views = "CREATE MATERIALIZED VIEW m AS FROM '$/t'; CREATE VIEW over_m AS FROM m; \
                  CREATE MATERIALIZED VIEW nested AS FROM over_m; \
                  CREATE MACRO rows_of_m() AS TABLE FROM m";
@@ -617,7 +618,7 @@ fn a_column_list_creates_an_empty_directory() {
     }
 }
 
-/// The note of the last statement of a script on what it replaced, or an empty string.
+/// The warning from the last statement of a script about what it replaced, or an empty string.
 pub(crate) fn replaced_note(engine: &Engine, script: &str) -> String {
     let answer = engine.query(script).unwrap_or_else(|error| panic!("{script}: {error}"));
     let notes = answer.notes().iter().filter(|note| note.kind == swath::NoteKind::Replaced);
@@ -671,7 +672,7 @@ fn an_overwritten_file_is_reported_even_if_it_cannot_be_counted() {
 }
 
 #[test]
-fn partitions_are_sorted_by_what_is_not_written() {
+fn partitions_can_be_sorted_by_columns_that_are_not_written() {
     let query = "SELECT i, i % 2 AS p FROM (SELECT i, -i AS x FROM range(6) t(i)) ORDER BY x";
     let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");
     let found = in_folder(&[], &format!("{copy}; INSERT INTO '$' {query}; SELECT i FROM '$'"));
@@ -690,7 +691,7 @@ fn an_arrow_file_takes_batches_with_different_dictionaries() {
 }
 
 #[test]
-fn a_write_that_is_stopped_while_it_waits_for_its_turn_is_never_published() {
+fn a_write_that_is_canceled_while_it_waits_for_the_lock_is_never_published() {
     let dir = tempfile::tempdir().expect("dir");
     let (free, folder) = (Engine::open().expect("an engine"), dir.path());
     outcome(
@@ -714,9 +715,9 @@ fn a_write_that_is_stopped_while_it_waits_for_its_turn_is_never_published() {
     }
 }
 
-/// The stop comes so late that either may win.
+/// The cancellation arrives so late that it races with the commit.
 #[test]
-fn a_statement_has_taken_effect_if_and_only_if_it_says_so() {
+fn a_statement_takes_effect_if_and_only_if_it_reports_success() {
     for (sql, table) in [
         ("INSERT INTO '$/t' SELECT meanwhile(2)", "'$/t'"),
         ("COPY (SELECT meanwhile(3) AS v) TO '$/t/part-00000.parquet'", "'$/t'"),
@@ -755,7 +756,7 @@ fn a_statement_has_taken_effect_if_and_only_if_it_says_so() {
 }
 
 #[test]
-fn a_table_stays_if_what_is_to_replace_it_fails() {
+fn a_table_is_kept_if_its_replacement_fails() {
     let engine = Engine::builder().timeout(Duration::from_secs(3)).build().expect("an engine");
     let ask = |sql: &str| outcome(&engine, sql, Path::new("testdata/sales"));
     ask("CREATE TABLE t AS SELECT 'x' AS v; SET swath.max_scan_bytes = '1kB'");
@@ -776,7 +777,7 @@ fn a_table_stays_if_what_is_to_replace_it_fails() {
 }
 
 #[test]
-fn no_option_of_a_write_is_passed_over() {
+fn no_write_option_is_silently_ignored() {
     let copy = |rest: &str| format!("COPY (SELECT [1] AS v, 2 AS \".k\") TO {rest}");
     for (script, said) in [
         (copy("'$/a.parquet' (BLOOM_FILTER (w))"), "bloom filter column `w` does not exist"),
@@ -795,7 +796,7 @@ fn no_option_of_a_write_is_passed_over() {
 }
 
 #[test]
-fn long_rows_make_neither_long_files_nor_long_row_groups() {
+fn wide_rows_do_not_make_oversized_files_or_row_groups() {
     let dir = tempfile::tempdir().expect("dir");
     let engine =
         Engine::builder().memory("40MB").and_then(swath::EngineBuilder::build).expect("an engine");
@@ -821,7 +822,7 @@ fn long_rows_make_neither_long_files_nor_long_row_groups() {
 }
 
 #[test]
-fn partitions_that_are_read_as_one_are_named() {
+fn partitions_that_are_read_as_one_are_reported() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().display();
     let sql = format!(
@@ -849,7 +850,7 @@ fn partition_names_escape_only_what_hive_escapes() {
 }
 
 #[test]
-fn percent_encoded_partitions_are_written_to_and_not_doubled() {
+fn percent_encoded_partitions_are_written_to_and_not_duplicated() {
     let copy = |how: &str| {
         format!("COPY (SELECT 2 AS v, 'Zürich' AS k, 'é' AS m) TO '$' (PARTITION_BY (k, m), {how})")
     };

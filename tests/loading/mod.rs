@@ -16,7 +16,8 @@ use crate::support::file_url;
 #[derive(Clone, Copy)]
 enum Step {
     Do(fn(&Path)),
-    /// One of the notes of a statement contains this. An empty string means that it has none.
+    /// Checks that a warning of the statement contains this. An empty string means that it has
+    /// none.
     Notes(&'static str, &'static str),
     Write(&'static str, &'static str),
     Run(&'static str),
@@ -92,7 +93,7 @@ fn check_kind(format: &str, columns: &str, steps: &[Step]) {
 }
 
 #[test]
-fn a_file_is_loaded_once_under_any_spelling() {
+fn a_file_is_loaded_once_under_any_equivalent_path() {
     check(&[
         FIRST,
         Gives(LOAD, "1"),
@@ -170,7 +171,7 @@ fn only_files_that_are_excluded_by_their_paths_stay_new() {
 }
 
 #[test]
-fn a_source_without_rows_decides_no_types() {
+fn a_source_without_rows_determines_no_types() {
     check(&[
         Fails(LOAD, "no file matches"),
         Write("raw/a.csv", ""),

@@ -37,7 +37,7 @@ fn two_loads_agree_with_one_query() {
             let [loaded, queried] = ["lake", "*.csv"].map(|it| {
                 rows(&format!("SELECT typeof(x), x FROM '{root}/{it}' ORDER BY id")).expect(it)
             });
-            // Strings are as they were written, so they are not misread.
+            // Strings are stored as written, so they cannot be misread.
             if loaded[0] != "VARCHAR" && queried[0] != "VARCHAR" {
                 let value = |text: &String| text.trim_end_matches(".0").to_string();
                 let values = |row: &[String]| [value(&row[1]), value(&row[3])];
@@ -160,7 +160,7 @@ fn leading_zeros_are_never_dropped_silently() {
 }
 
 #[test]
-fn dates_with_two_readings_are_not_rejected_one_by_one() {
+fn ambiguous_dates_are_not_rejected_one_by_one() {
     check(&[
         Write("raw/a.csv", "id,x\n1,2024-01-02\n"),
         Run(LOAD),

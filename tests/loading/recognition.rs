@@ -1,4 +1,4 @@
-//! What people do to files, and whether a load still knows them.
+//! Whether a load still recognizes files after users have moved, copied or rewritten them.
 
 use std::fs;
 use std::io::Write as _;
@@ -48,7 +48,7 @@ fn a_loaded_file_is_recognized_without_a_note() {
 }
 
 #[test]
-fn a_source_is_recognized_elsewhere_and_so_are_its_changes() {
+fn a_moved_source_and_its_changes_are_recognized() {
     let load = "COPY INTO '@/lake' FROM '@/mnt/inbox'";
     let moved = [
         FIRST,
@@ -81,7 +81,7 @@ fn a_second_file_with_the_same_content_needs_a_decision() {
 }
 
 #[test]
-fn equal_names_or_contents_alone_do_not_make_a_file_known() {
+fn equal_names_or_contents_alone_do_not_identify_a_file() {
     check(&[
         Write("raw/k=1/a.csv", "id\n1\n"),
         Run(LOAD),
@@ -168,7 +168,7 @@ fn a_copy_of_a_table_has_its_record_or_a_warning() {
 
 #[cfg(feature = "excel")]
 #[test]
-fn a_sheet_is_known_under_each_of_its_spellings() {
+fn a_sheet_is_recognized_however_it_is_specified() {
     check(&[
         Run("COPY (SELECT 1 AS id, 'x' AS code) TO '@/b.xlsx'"),
         Gives("COPY INTO '@/lake' FROM '@/b.xlsx' (#)", "1"),
@@ -178,9 +178,9 @@ fn a_sheet_is_known_under_each_of_its_spellings() {
     ]);
 }
 
-/// The fixture is at another path and has other times than when it was written.
+/// The path and the timestamps of the fixture have changed since it was written.
 #[test]
-fn a_stored_record_of_version_2_knows_its_files_and_their_notation() {
+fn a_stored_record_of_version_2_identifies_its_files_and_their_notation() {
     let targets = if cfg!(feature = "delta") { &["lake", "delta"][..] } else { &["lake"] };
     for target in targets {
         let dir = scratch_copy("testdata/load-record-2");

@@ -22,7 +22,7 @@ fn check_second_load(query: &str, row_count: &'static str) {
 }
 
 #[test]
-fn every_spelling_of_a_condition_on_paths_leaves_the_other_files_new() {
+fn every_form_of_a_condition_on_paths_leaves_the_other_files_new() {
     for query in [
         "FROM raw WHERE k IN (FROM ready)",
         "FROM raw WHERE k NOT IN (FROM late)",

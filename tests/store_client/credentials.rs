@@ -1,4 +1,4 @@
-//! Which identity signs a request. One mock stands for the store and for every credential service.
+//! Which identity signs a request. One mock acts as the store and as every credential service.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Stores that throttle, fail or fall silent.
+//! Stores that throttle, fail or stop responding.
 
 use swath::{Engine, EngineBuilder, ErrorCode};
 
@@ -19,7 +19,7 @@ fn run(server: &Server, timeout: &str, sql: &str) -> swath::Result<String> {
 }
 
 #[test]
-fn throttling_is_ridden_out() {
+fn throttled_requests_are_retried() {
     let server = Server::start(|request, count| match count {
         0..8 => reply([503, 429][count % 2], "", ""),
         _ => object(request, CSV),
@@ -53,7 +53,7 @@ fn an_unanswered_read_is_repeated() {
 }
 
 #[test]
-fn silence_is_an_error_for_every_kind_of_request() {
+fn every_kind_of_request_times_out_without_a_response() {
     let silent = Server::start(|_, _| Reply::Stall(String::new()));
     let stalled = Server::start(|_, _| {
         Reply::Stall("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nn\n".to_string())

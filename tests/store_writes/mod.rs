@@ -1,4 +1,5 @@
-//! Multi-file writes to an object store in memory, whose requests fail or race as a test says.
+//! Multi-file writes to an in-memory object store, whose requests fail or race as each test
+//! specifies.
 
 mod delta;
 mod plain;

@@ -110,7 +110,7 @@ pub(super) fn writer_omits_page_checksums() -> Result<bool> {
     Ok(reader.next().is_some_and(|read| read.is_ok_and(|read| read != batch)))
 }
 
-/// DataFusion's own aggregate never asks an accumulator without groups for its result; ours does.
+/// DataFusion's aggregate never evaluates an accumulator without groups, but swath's does.
 pub(super) fn struct_max_panics_without_groups() -> Result<bool> {
     let field = Field::new_struct("s", vec![Field::new("x", DataType::Int64, true)], true);
     let schema = Arc::new(Schema::new(vec![field]));
