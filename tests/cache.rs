@@ -38,7 +38,7 @@ fn engine(cache: &Path, set: impl FnOnce(EngineBuilder) -> EngineBuilder) -> Eng
     set(Engine::builder().cache_dir(cache)).build().expect("opens")
 }
 
-fn answer(engine: &Engine, sql: &str) -> String {
+fn query_with_notes(engine: &Engine, sql: &str) -> String {
     let answer = engine.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"));
     let notes: Vec<String> = answer.notes().iter().map(ToString::to_string).collect();
     format!("{answer}\n{}", notes.join("\n"))
@@ -50,7 +50,7 @@ fn later_statements_count_and_prune_with_cached_statistics() {
     let (path, cache) = (dir.path().join("f.csv"), dir.path().join("cache"));
     write_old(&path, &text(250_000), 60);
     let file = path.display();
-    let questions = [
+    let queries = [
         format!("SELECT count(*) FROM '{file}'"),
         format!("SELECT min(id), max(id), min(word), max(day), min(number) FROM '{file}'"),
         format!(
@@ -77,31 +77,31 @@ fn later_statements_count_and_prune_with_cached_statistics() {
         format!("SELECT sum(number), min(word) FROM '{file}' WHERE id < 0"),
     ];
     let plain = Engine::open().expect("opens");
-    let expected: Vec<String> = questions.iter().map(|sql| answer(&plain, sql)).collect();
+    let expected: Vec<String> = queries.iter().map(|sql| query_with_notes(&plain, sql)).collect();
     // Run twice with each partition count, so that one scan uses the statistics of another.
     for threads in [2, 1, 16, 3] {
         for _ in 0..2 {
             let engine = engine(&cache, |builder| builder.threads(threads).batch_rows(1000));
-            for (sql, expected) in questions.iter().zip(&expected) {
-                assert_eq!(answer(&engine, sql), *expected, "{sql} in {threads} tasks");
+            for (sql, expected) in queries.iter().zip(&expected) {
+                assert_eq!(query_with_notes(&engine, sql), *expected, "{sql} in {threads} tasks");
             }
         }
     }
     let plain_in_two = Engine::builder().threads(2).build().expect("opens");
     let engine = engine(&cache, |builder| builder.threads(2));
     let plan = |sql: &str| engine.query(&format!("EXPLAIN {sql}")).expect("plans").to_string();
-    assert!(!plan(&questions[0]).contains("Scan"), "{}", plan(&questions[0]));
-    assert!(!plan(&questions[1]).contains("Scan"), "{}", plan(&questions[1]));
-    for question in &questions[2..5] {
-        assert!(plan(question).contains("ranges skipped"), "{}", plan(question));
+    assert!(!plan(&queries[0]).contains("Scan"), "{}", plan(&queries[0]));
+    assert!(!plan(&queries[1]).contains("Scan"), "{}", plan(&queries[1]));
+    for pruned_sql in &queries[2..5] {
+        assert!(plan(pruned_sql).contains("ranges skipped"), "{}", plan(pruned_sql));
     }
-    assert!(!plan(&questions[5]).contains("Scan"), "{}", plan(&questions[5]));
+    assert!(!plan(&queries[5]).contains("Scan"), "{}", plan(&queries[5]));
     // Cached statistics do not change the reported size of a file.
     let whole = format!("EXPLAIN SELECT id FROM '{file}'");
-    assert_eq!(answer(&engine, &whole), answer(&plain_in_two, &whole));
+    assert_eq!(query_with_notes(&engine, &whole), query_with_notes(&plain_in_two, &whole));
     // A column in which a word is read as NULL is scanned again, because it produces a warning.
-    let noted = answer(&engine, &format!("SELECT sum(mostly) FROM '{file}'"));
-    assert!(noted.contains("'NA'"), "{noted}");
+    let with_warning = query_with_notes(&engine, &format!("SELECT sum(mostly) FROM '{file}'"));
+    assert!(with_warning.contains("'NA'"), "{with_warning}");
 }
 
 #[test]
@@ -112,8 +112,8 @@ fn a_changed_file_is_read_again() {
     for (row_count, age) in [(120_000, 60), (110_000, 50), (120_000, 40)] {
         write_old(&path, &text(row_count), age);
         for _ in 0..2 {
-            let found = answer(&engine(&cache, |builder| builder), &sql);
-            assert_eq!(found, answer(&Engine::open().expect("opens"), &sql));
+            let found = query_with_notes(&engine(&cache, |builder| builder), &sql);
+            assert_eq!(found, query_with_notes(&Engine::open().expect("opens"), &sql));
         }
     }
 }
@@ -132,17 +132,17 @@ fn widened_types_are_cached_across_processes() {
     let first = engine(&cache, |builder| builder).query(&sql).expect("answers");
     let second = engine(&cache, |builder| builder).query(&sql).expect("answers");
     assert_eq!(first.to_string(), second.to_string());
-    let says = |answer: &swath::Answer, what: &str| {
+    let has_note = |answer: &swath::Answer, what: &str| {
         answer.notes().iter().any(|note| note.message.contains(what))
     };
-    assert!(says(&first, "widened the type of `a`: found \"odd\""), "{:?}", first.notes());
-    assert!(says(&second, "widened the type of `a`: found \"odd\""), "{:?}", second.notes());
+    assert!(has_note(&first, "widened the type of `a`: found \"odd\""), "{:?}", first.notes());
+    assert!(has_note(&second, "widened the type of `a`: found \"odd\""), "{:?}", second.notes());
     // Sampling all rows finds the value before execution.
     let call = format!("read_csv('{}', sample_size => -1)", path.display());
     let plain = Engine::open().expect("opens");
     let third = plain.query(&format!("SELECT min(a) FROM {call}")).expect("answers");
     assert_eq!(first.batches(), third.batches());
-    assert!(says(&third, "VARCHAR because of 'odd'"), "{:?}", third.notes());
+    assert!(has_note(&third, "VARCHAR because of 'odd'"), "{:?}", third.notes());
 }
 
 /// The row count of a file that produces a warning is never taken from the cache.
@@ -187,9 +187,9 @@ fn cached_layouts_never_change_a_result() {
     let sql = format!("SELECT *, filename FROM '{}' ORDER BY filename, a", data.display());
     for change in changes {
         change();
-        let expected = answer(&Engine::open().expect("opens"), &sql);
+        let expected = query_with_notes(&Engine::open().expect("opens"), &sql);
         for _ in 0..2 {
-            assert_eq!(answer(&engine(&cache, |builder| builder), &sql), expected);
+            assert_eq!(query_with_notes(&engine(&cache, |builder| builder), &sql), expected);
         }
     }
 }
@@ -208,10 +208,10 @@ fn cached_statistics_are_specific_to_the_read_options() {
     let (cache, at) = (dir.path().join("cache"), |name: &str| dir.path().join(name));
     let show = |name: &str| at(name).display().to_string();
     let check = |first: &str, second: &str| {
-        answer(&engine(&cache, |builder| builder), first);
-        let plain = answer(&Engine::open().expect("opens"), second);
+        query_with_notes(&engine(&cache, |builder| builder), first);
+        let plain = query_with_notes(&Engine::open().expect("opens"), second);
         assert_eq!(
-            answer(&engine(&cache, |builder| builder), second),
+            query_with_notes(&engine(&cache, |builder| builder), second),
             plain,
             "{first}, then {second}"
         );
@@ -228,7 +228,10 @@ fn cached_statistics_are_specific_to_the_read_options() {
     let day = |row: u32| format!("{:02}/{:02}/2024", row % 12 + 1, row % 3 + 1);
     write_old(&at("t/a.csv"), &rows("d,x", day), 60);
     write_old(&at("t/b.csv"), "d,x\n25/12/2024,1\n", 60);
-    answer(&engine(&cache, |builder| builder), &format!("SELECT max(d) FROM '{}'", show("t")));
+    query_with_notes(
+        &engine(&cache, |builder| builder),
+        &format!("SELECT max(d) FROM '{}'", show("t")),
+    );
     write_old(&at("t/b.csv"), "d,x\n12/25/2024,1\n", 50);
     let autumn = "d BETWEEN DATE '2024-10-01' AND DATE '2024-11-30'";
     check("SELECT 1", &format!("SELECT count(*) FROM '{}' WHERE {autumn}", show("t")));
@@ -240,7 +243,7 @@ fn cached_statistics_are_specific_to_the_read_options() {
     };
     write_old(&at("f.csv"), &rows("a,b", code), 60);
     let file = show("f.csv");
-    answer(
+    query_with_notes(
         &engine(&cache, |builder| builder),
         &format!("SELECT max(a) FROM read_csv('{file}', types => {{'a': 'BIGINT'}})"),
     );
@@ -252,25 +255,25 @@ fn cached_statistics_are_specific_to_the_read_options() {
 fn a_value_that_did_not_fit_one_type_may_fit_a_wider_one() {
     let dir = tempfile::tempdir().expect("dir");
     let cache = dir.path().join("cache");
-    let folder = dir.path().join("t");
-    std::fs::create_dir_all(&folder).expect("made");
+    let directory = dir.path().join("t");
+    std::fs::create_dir_all(&directory).expect("made");
     let half = |row: u32| if row == 60_000 { "2.5".into() } else { (row % 100).to_string() };
-    write_old(&folder.join("d1.csv"), &rows("a,b", half), 60);
-    let sql = format!("SELECT max(a), typeof(max(a)) FROM '{}'", folder.display());
+    write_old(&directory.join("d1.csv"), &rows("a,b", half), 60);
+    let sql = format!("SELECT max(a), typeof(max(a)) FROM '{}'", directory.display());
     let shell = engine(&cache, |builder| builder);
-    assert!(answer(&shell, &sql).contains("DOUBLE"));
-    write_old(&folder.join("d2.csv"), "a,b\n7.5,x\n", 60);
+    assert!(query_with_notes(&shell, &sql).contains("DOUBLE"));
+    write_old(&directory.join("d2.csv"), "a,b\n7.5,x\n", 60);
     for engine in [shell, engine(&cache, |builder| builder)] {
-        assert!(answer(&engine, &sql).contains("DOUBLE"));
+        assert!(query_with_notes(&engine, &sql).contains("DOUBLE"));
     }
     // A deleted file no longer affects the type, even in the same session.
     let word = |row: u32| if row == 60_000 { "n.a.".into() } else { (row % 100 + 1).to_string() };
     let sql = format!("SELECT max(a) FROM '{}'", dir.path().join("w.csv").display());
     let shell = engine(&cache, |builder| builder);
     write_old(&dir.path().join("w.csv"), &rows("a,b", word), 60);
-    assert!(answer(&shell, &sql).contains("n.a."));
+    assert!(query_with_notes(&shell, &sql).contains("n.a."));
     write_old(&dir.path().join("w.csv"), &rows("a,b", |row| (row % 100 + 1).to_string()), 50);
-    assert!(answer(&shell, &sql).contains("100"));
+    assert!(query_with_notes(&shell, &sql).contains("100"));
 }
 
 /// A different file with the same name, size and modification time.
@@ -287,10 +290,10 @@ fn a_replacement_with_the_same_size_and_modification_time_is_detected() {
     };
     let engine = Engine::open().expect("opens");
     put("a,b\n1,200\n2,100\n");
-    assert!(answer(&engine, &sql).contains(" 3\n"));
+    assert!(query_with_notes(&engine, &sql).contains(" 3\n"));
     std::thread::sleep(Duration::from_millis(60));
     put("b,a\n1,200\n2,100\n");
-    assert!(answer(&engine, &sql).contains("300"));
+    assert!(query_with_notes(&engine, &sql).contains("300"));
 }
 
 /// The partition key of an empty file appears in no row.
@@ -299,12 +302,16 @@ fn files_without_rows_have_no_partition() {
     let dir = tempfile::tempdir().expect("dir");
     let engine = Engine::open().expect("opens");
     for (key, condition) in [(1, "true"), (9, "false")] {
-        let folder = dir.path().join(format!("p={key}"));
-        std::fs::create_dir_all(&folder).expect("made");
-        let file = folder.join("f.parquet");
+        let directory = dir.path().join(format!("p={key}"));
+        std::fs::create_dir_all(&directory).expect("made");
+        let file = directory.join("f.parquet");
         let sql = format!("COPY (SELECT 1 AS a WHERE {condition}) TO '{}'", file.display());
         engine.query(&sql).expect("written");
     }
     let sql = format!("SELECT max(p) AS p FROM '{}'", dir.path().display());
-    assert!(answer(&engine, &sql).contains(" 1\n"), "{}", answer(&engine, &sql));
+    assert!(
+        query_with_notes(&engine, &sql).contains(" 1\n"),
+        "{}",
+        query_with_notes(&engine, &sql)
+    );
 }

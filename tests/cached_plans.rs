@@ -1,4 +1,5 @@
-//! Cached aggregates and materialized views run swath's operators, and EXPLAIN marks the exceptions.
+//! Cached aggregates and materialized views run swath's operators, and EXPLAIN marks the
+//! exceptions.
 
 use std::fs::File;
 
@@ -54,15 +55,16 @@ impl Fixture {
         answer.unwrap_or_else(|error| panic!("{sql}: {error}")).to_string()
     }
 
-    /// Compares `sql` with the plain plan of `oracle`. Returns the number of files that were reused.
+    /// Compares `sql` with the plain plan of `oracle`. Returns the number of files that were
+    /// reused.
     fn check(&self, sql: &str, oracle: &str) -> u64 {
         let (found, reused) = rows(self.fast.default_session(), &self.expand(sql));
         assert_eq!(found, rows(self.plain.default_session(), &self.expand(oracle)).0, "{oracle}");
         reused
     }
 
-    /// Checks each query as a view, before and after a file is added. Its plan must contain `common`
-    /// and the string that comes with it.
+    /// Checks each query as a view, before and after a file is added. Its plan must contain
+    /// `common` and the string that comes with it.
     fn check_views(&self, common: &str, cases: &[(&str, &str)]) {
         for (idx, (query, _)) in cases.iter().enumerate() {
             self.run(&format!("CREATE MATERIALIZED VIEW v{idx} AS {query}"));

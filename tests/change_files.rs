@@ -35,7 +35,7 @@ impl Lake {
     }
 
     /// The statement must fail and change no file. Returns the error.
-    fn check_refused(&self, sql: &str, expected: &str) -> String {
+    fn check_rejected(&self, sql: &str, expected: &str) -> String {
         let before = contents(self.dir.path());
         let error = self.query(sql).expect_err(sql).to_string();
         assert!(error.contains(expected), "{sql}: {error}");
@@ -55,7 +55,7 @@ fn a_qualifier_of_an_assigned_column_is_the_target_or_a_struct() {
         lake.check("UPDATE '$/t' SET t.n = n + 1", "4");
         lake.check("UPDATE '$/t' SET s.n = 9", "4");
         lake.check("SELECT min(n), min(s.n) FROM '$/t'", "1 9");
-        lake.check_refused("UPDATE '$/t' SET other.n = 9", "is not a column");
+        lake.check_rejected("UPDATE '$/t' SET other.n = 9", "is not a column");
         lake.check("UPDATE '$/t' AS u SET t.n = n + 1, u.s = struct_update(u.s, n := 6)", "4");
         lake.check("SELECT min(n), min(s.n) FROM '$/t'", "2 6");
     }
@@ -85,7 +85,7 @@ fn each_statement_changes_its_rows() {
                 lake.check(sql, count);
                 lake.check("SELECT concat(n, v, k) FROM '$/t' ORDER BY n", rows);
             }
-            lake.check_refused("UPDATE '$/t' SET n = v::INT", "cannot cast");
+            lake.check_rejected("UPDATE '$/t' SET n = v::INT", "cannot cast");
         }
     }
 }
@@ -108,7 +108,7 @@ fn a_directory_keeps_its_order_batches_and_partition_names() {
     lake.check("UPDATE '$/t' SET month = 3 WHERE n = 2", "1");
     assert!(lake.has("month=03") && !lake.has("month=2") && !lake.has("month=01"));
     lake.check("UPDATE '$/t/month=02' SET n = 5 WHERE n = 1; SELECT n FROM '$/t'", "5 3 0 2");
-    lake.check_refused("UPDATE '$/t/month=02' SET month = 4", "`month` must be 2");
+    lake.check_rejected("UPDATE '$/t/month=02' SET month = 4", "`month` must be 2");
     lake.check(&format!("COPY (SELECT 1 AS n, '01' AS month) TO '$/t' ({options})"), "0");
 }
 
@@ -145,20 +145,20 @@ fn other_locations_are_rejected_with_a_conversion_hint() {
     ] {
         let lake = Lake::new("n", &format!("FORMAT {format}"));
         lake.query(before).expect(before);
-        let error = lake.check_refused(&format!("DELETE FROM {target}"), "cannot modify");
+        let error = lake.check_rejected(&format!("DELETE FROM {target}"), "cannot modify");
         let (_, hint) = error.split_once("to convert it: ").expect("a hint");
         lake.query(&hint.replace("new_table", "$/new")).expect(hint);
         lake.check("DELETE FROM '$/new' WHERE n > 1; SELECT max(n) FROM '$/new'", "1");
     }
     let lake = Lake::new("n, 1 AS k", "FORMAT delta, PARTITION_BY (k)");
-    lake.check_refused("DELETE FROM '$/t/k=1'", "it is part of the Delta Lake table");
+    lake.check_rejected("DELETE FROM '$/t/k=1'", "it is part of the Delta Lake table");
     let views =
         "CREATE VIEW a AS SELECT * FROM '$/t' WHERE n = 1; CREATE VIEW b AS SELECT * FROM a";
-    lake.check_refused(&format!("{views}; DELETE FROM b"), "cannot modify b");
+    lake.check_rejected(&format!("{views}; DELETE FROM b"), "cannot modify b");
 
     let lake = Lake::new("n", "FORMAT parquet");
     fs::create_dir(lake.dir.path().join("t/_spark_metadata")).expect("created");
-    lake.check_refused("TRUNCATE '$/t'", "refers to its files by name");
+    lake.check_rejected("TRUNCATE '$/t'", "refers to its files by name");
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn a_directory_of_several_tables_is_not_truncated() {
     lake.check("COPY (SELECT 1 AS other) TO '$/u/'", "1");
     lake.check("DELETE FROM '$' WHERE n > 9", "0");
     for sql in ["TRUNCATE '$'", "DELETE FROM '$'"] {
-        lake.check_refused(sql, "unrelated tables");
+        lake.check_rejected(sql, "unrelated tables");
     }
     lake.check("TRUNCATE '$/t'", "4");
 }

@@ -625,8 +625,8 @@ fn a_failing_output_command_fails_the_script() {
     assert_eq!(run.code, 2, "{}", run.stderr);
     assert!(run.stderr.contains("command `exit 3` failed: exit status: 3"), "{}", run.stderr);
     // The second command starts after the first has exited.
-    let folder = tempfile::tempdir().expect("dir");
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let dir = tempfile::tempdir().expect("dir");
+    let file = |name: &str| dir.path().join(name).display().to_string();
     let (first, second) = (file("first"), file("second"));
     let script = format!(
         ".output |cat > {first}\nSELECT 1 AS one;\n.output |cat {first} - > {second}\nSELECT 2 AS two;\n"
@@ -638,7 +638,7 @@ fn a_failing_output_command_fails_the_script() {
 
 #[test]
 fn errors_point_at_calls_clauses_and_operators() {
-    for (sql, said) in [
+    for (sql, expected) in [
         ("SELECT abs('a', 2)", "statement:1:8"),
         ("SELECT TOP 1 2", "statement:1:8"),
         ("SELECT 1 FROM range(1) FOR UPDATE", "statement:1:24"),
@@ -647,7 +647,7 @@ fn errors_point_at_calls_clauses_and_operators() {
         (".read README.m", "did you mean 'README.md'?"),
     ] {
         let run = swath(&[sql]);
-        assert!(run.stderr.contains(said), "{sql}: {}", run.stderr);
+        assert!(run.stderr.contains(expected), "{sql}: {}", run.stderr);
     }
 }
 
@@ -655,13 +655,13 @@ fn errors_point_at_calls_clauses_and_operators() {
 fn inferred_date_formats_and_commas_are_reported() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t.csv").display().to_string();
-    for (text, said, check_code) in [
+    for (text, expected, check_code) in [
         ("d\n01/02/2023\n13/02/2023\n", "`d` is read with the day first", 0),
         ("Smith, John\nDoe, Jane\n", "`Smith, John` was split at the comma", 3),
     ] {
         std::fs::write(&path, text).expect("written");
         let run = swath(&["head", &path]);
-        assert!(run.stderr.contains(said), "{}", run.stderr);
+        assert!(run.stderr.contains(expected), "{}", run.stderr);
         assert_eq!(swath(&["check", &path]).code, check_code, "{text}");
     }
 }

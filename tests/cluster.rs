@@ -43,7 +43,7 @@ pub(crate) fn address() -> &'static str {
         for number in 1..=2 {
             let (scheduler, sender) = (scheduler.clone(), sender.clone());
             std::thread::spawn(move || {
-                let folder = tempfile::tempdir().expect("a folder");
+                let dir = tempfile::tempdir().expect("a folder");
                 let runtime = tokio::runtime::Builder::new_multi_thread()
                     .enable_all()
                     .build()
@@ -56,7 +56,7 @@ pub(crate) fn address() -> &'static str {
                     name: Some(number.to_string()),
                     cores: 2,
                     memory_bytes: Some(2 << 30),
-                    work_dir: folder.path().into(),
+                    work_dir: dir.path().into(),
                     places: swath::parts::location::Places {
                         objects: super::objects::objects(),
                         ..Default::default()
@@ -90,23 +90,23 @@ fn engine() -> Engine {
 fn a_statement_runs_on_the_executors_and_reports_what_it_read() {
     let sql = "SELECT region, sum(amount) AS total, count(*) AS n
                FROM 'testdata/sales' GROUP BY region ORDER BY total DESC";
-    let (there, here) = (engine().query(sql).expect("there"), Engine::open().expect("an engine"));
-    let here = here.query(sql).expect("here");
-    assert_eq!(there.to_string(), here.to_string());
-    assert_eq!(there.notes(), here.notes());
-    assert!(!there.notes().iter().any(|note| note.kind == NoteKind::RanHere));
+    let (remote, local) = (engine().query(sql).expect("there"), Engine::open().expect("an engine"));
+    let local = local.query(sql).expect("here");
+    assert_eq!(remote.to_string(), local.to_string());
+    assert_eq!(remote.notes(), local.notes());
+    assert!(!remote.notes().iter().any(|note| note.kind == NoteKind::RanHere));
 }
 
 #[test]
 fn exchanges_and_repartitioned_joins_give_the_local_result() {
     let dir = tempfile::tempdir().expect("a directory");
     let in_dir = |sql: &str| sql.replace("DIR", &dir.path().display().to_string());
-    let (there, here) = (engine(), Engine::open().expect("an engine"));
+    let (remote, local) = (engine(), Engine::open().expect("an engine"));
     for sql in [
         "COPY (SELECT i AS k, i % 3 AS p FROM range(12) t(i)) TO 'DIR/a' (PARTITION_BY (p))",
         "COPY (SELECT i AS k FROM range(10) t(i)) TO 'DIR/b.parquet'",
     ] {
-        here.query(&in_dir(sql)).expect("written");
+        local.query(&in_dir(sql)).expect("written");
     }
     for sql in [
         "SELECT count(*) FROM (FROM 'DIR/a' WHERE k % 2 = 0) a LEFT JOIN 'DIR/b.parquet' b USING (k)",
@@ -120,15 +120,15 @@ fn exchanges_and_repartitioned_joins_give_the_local_result() {
         "SELECT rank() OVER (PARTITION BY k ORDER BY p) FROM 'DIR/a' WHERE k = 1",
     ] {
         let rows = |engine: &Engine| engine.query(&in_dir(sql)).expect(sql).to_string();
-        assert_eq!(rows(&there), rows(&here), "{sql}");
+        assert_eq!(rows(&remote), rows(&local), "{sql}");
     }
 }
 
 #[test]
 #[ignore = "slow: fuzz/all runs it"]
 fn no_statement_of_the_sql_files_runs_locally() {
-    let mut here: Vec<String> = Vec::new();
-    let mut there = 0;
+    let mut local: Vec<String> = Vec::new();
+    let mut remote = 0;
     for file in super::slt::files(std::path::Path::new("testdata/slt")) {
         let engine = engine();
         let session = engine.session();
@@ -141,13 +141,13 @@ fn no_statement_of_the_sql_files_runs_locally() {
             let sql = sql.split("\n----").next().expect("a statement");
             let Ok(answer) = session.query(sql) else { continue };
             match answer.notes().iter().find(|note| note.kind == NoteKind::RanHere) {
-                Some(note) => here.push(format!("{note}: {sql}")),
-                None => there += 1,
+                Some(note) => local.push(format!("{note}: {sql}")),
+                None => remote += 1,
             }
         }
     }
-    assert!(here.is_empty(), "{there} ran there, but here:\n{}", here.join("\n"));
-    assert!(there > 150, "the test looks at {there} statements");
+    assert!(local.is_empty(), "{remote} ran there, but here:\n{}", local.join("\n"));
+    assert!(remote > 150, "the test looks at {remote} statements");
 }
 
 #[test]
@@ -158,9 +158,9 @@ fn a_sample_of_the_files_is_run_locally_and_compared() {
     let sql = "SELECT region, sum(amount) AS total FROM 'testdata/sales'
                WHERE amount > (SELECT avg(amount) FROM 'testdata/sales')
                GROUP BY region ORDER BY total DESC";
-    let (there, here) = (engine.query(sql).expect("there"), Engine::open().expect("an engine"));
-    assert_eq!(there.to_string(), here.query(sql).expect("here").to_string());
-    let note = there.notes().iter().find(|note| note.kind == NoteKind::Verified).expect("a note");
+    let (remote, local) = (engine.query(sql).expect("there"), Engine::open().expect("an engine"));
+    assert_eq!(remote.to_string(), local.query(sql).expect("here").to_string());
+    let note = remote.notes().iter().find(|note| note.kind == NoteKind::Verified).expect("a note");
     assert!(note.message.contains("local and cluster results match"), "{note}");
 }
 
@@ -206,10 +206,10 @@ fn rounded(cell: &mut String) {
 /// Rows are sorted before the comparison, because some queries leave their order undefined.
 #[test]
 fn all_queries_return_the_same_results_as_locally() {
-    let (there, here) = (engine(), Engine::open().expect("an engine"));
+    let (remote, local) = (engine(), Engine::open().expect("an engine"));
     let mut count = 0;
-    for folder in ["seeds", "tour", "graph", "h2o", "hits", "tpch"] {
-        let listing = std::fs::read_dir(format!("queries/{folder}")).expect("a folder");
+    for dir in ["seeds", "tour", "graph", "h2o", "hits", "tpch"] {
+        let listing = std::fs::read_dir(format!("queries/{dir}")).expect("a folder");
         for path in listing.map(|entry| entry.expect("an entry").path()) {
             if path.extension().is_none_or(|extension| extension != "sql") {
                 continue;
@@ -225,7 +225,7 @@ fn all_queries_return_the_same_results_as_locally() {
                 rows.sort();
                 rows
             };
-            assert_eq!(rows(&there), rows(&here), "{path:?}");
+            assert_eq!(rows(&remote), rows(&local), "{path:?}");
             count += 1;
         }
     }
@@ -274,9 +274,9 @@ impl Drop for Part {
 }
 
 /// Two sets of rows that are joined and counted.
-fn many_rows(folder: &Path) -> String {
+fn many_rows(dir: &Path) -> String {
     for part in 0..6 {
-        let mut file = std::fs::File::create(folder.join(format!("{part}.csv"))).expect("made");
+        let mut file = std::fs::File::create(dir.join(format!("{part}.csv"))).expect("made");
         let mut text = String::from("id,key,amount\n");
         (0..60_000).for_each(|row| {
             let id = part * 60_000 + row;
@@ -284,17 +284,17 @@ fn many_rows(folder: &Path) -> String {
         });
         file.write_all(text.as_bytes()).expect("written");
     }
-    let place = folder.display();
+    let location = dir.display();
     format!(
         "SELECT a.key % 7 AS k, count(*) AS n, sum(a.amount) AS s, count(DISTINCT b.id) AS d
-         FROM '{place}' a JOIN '{place}' b ON a.id = b.id GROUP BY ALL ORDER BY ALL"
+         FROM '{location}' a JOIN '{location}' b ON a.id = b.id GROUP BY ALL ORDER BY ALL"
     )
 }
 
 #[test]
 fn the_result_is_correct_when_executors_are_killed() {
     let (_scheduler, address) = Part::start(&["scheduler", "--listen", "127.0.0.1:0"]);
-    let folder = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a folder");
     let work = tempfile::tempdir().expect("a folder");
     let work_dir = work.path().to_str().expect("a path");
     let start = || {
@@ -302,30 +302,30 @@ fn the_result_is_correct_when_executors_are_killed() {
         Part::start(&args).0
     };
     let mut executors: Vec<Part> = (0..3).map(|_| start()).collect();
-    let sql = many_rows(folder.path());
+    let sql = many_rows(dir.path());
     let expected = Engine::open().expect("an engine").query(&sql).expect("here").to_string();
     let engine = Engine::builder().cluster(&address).expect("an address").build();
     let session = engine.expect("an engine").session();
-    let come = Instant::now();
+    let wait_start = Instant::now();
     while session.members().expect("a scheduler").expect("a cluster").len() < 3 {
-        assert!(come.elapsed() < Duration::from_secs(30), "the executors did not come");
+        assert!(wait_start.elapsed() < Duration::from_secs(30), "the executors did not come");
         std::thread::sleep(Duration::from_millis(50));
     }
-    let begun = Instant::now();
+    let query_start = Instant::now();
     assert_eq!(session.query(&sql).expect("there").to_string(), expected);
-    let usual = begun.elapsed();
+    let usual = query_start.elapsed();
     for (round, share) in crate::oracle::variations(&[0.5, 0.2, 0.8], 1).iter().copied().enumerate()
     {
-        let begun = Instant::now();
-        let asked = {
+        let query_start = Instant::now();
+        let query_thread = {
             let (session, sql) = (session.clone(), sql.clone());
             std::thread::spawn(move || session.query(&sql).map(|answer| answer.to_string()))
         };
         std::thread::sleep(usual.mul_f64(share));
         executors[round].0.kill().expect("it runs");
-        let answer = asked.join().expect("no panic");
+        let answer = query_thread.join().expect("no panic");
         assert_eq!(answer.expect("another executor goes on"), expected, "round {round}");
-        assert!(begun.elapsed() < Duration::from_secs(120), "in bounded time");
+        assert!(query_start.elapsed() < Duration::from_secs(120), "in bounded time");
         executors[round] = start();
     }
     // The files of a dead executor are removed by the next executor that starts in the same
@@ -340,11 +340,11 @@ fn the_result_is_correct_when_executors_are_killed() {
 fn a_missing_scheduler_or_executor_is_an_error_with_a_hint() {
     let (scheduler, address) = Part::start(&["scheduler", "--listen", "127.0.0.1:0"]);
     let engine = || Engine::builder().cluster(&address).expect("an address").build();
-    let ask = || engine().expect("an engine").query("SELECT * FROM 'testdata/sales'");
-    let error = ask().expect_err("nobody works").to_string();
+    let run_query = || engine().expect("an engine").query("SELECT * FROM 'testdata/sales'");
+    let error = run_query().expect_err("nobody works").to_string();
     assert!(error.contains("has no executors") && error.contains("swath executor"), "{error}");
     drop(scheduler);
-    let error = ask().expect_err("nobody listens").to_string();
+    let error = run_query().expect_err("nobody listens").to_string();
     assert!(error.contains("cannot reach the scheduler"), "{error}");
     assert!(Engine::builder().cluster("df://").is_err());
     assert!(Engine::builder().cluster("http://user@host:1").is_err());
@@ -352,10 +352,10 @@ fn a_missing_scheduler_or_executor_is_an_error_with_a_hint() {
 
 #[test]
 fn jobs_are_run_retried_and_fetched_later() {
-    let kept = tempfile::tempdir().expect("a folder");
-    let kept = kept.path().to_str().expect("a path");
+    let jobs_dir = tempfile::tempdir().expect("a folder");
+    let jobs_dir = jobs_dir.path().to_str().expect("a path");
     let (scheduler, address) =
-        Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", kept]);
+        Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", jobs_dir]);
     let swath = |args: &[&str], address: &str| {
         let output = Command::new(env!("CARGO_BIN_EXE_swath"))
             .args(args)
@@ -369,22 +369,22 @@ fn jobs_are_run_retried_and_fetched_later() {
     assert_eq!(swath(&["submit", sql], &address).1, "1");
     // No executor is running yet, so the job is retried until one registers.
     let (_executor, _) = Part::start(&["executor", "--scheduler", &address, "--cores", "1"]);
-    let (ended, rows, said) = swath(&["job", "1", "--wait", "--format", "csv"], &address);
-    assert!(ended && rows == "region,n\neast,43\nnorth,41\nsouth,48\nwest,41", "{rows}{said}");
+    let (ended, rows, stderr) = swath(&["job", "1", "--wait", "--format", "csv"], &address);
+    assert!(ended && rows == "region,n\neast,43\nnorth,41\nsouth,48\nwest,41", "{rows}{stderr}");
     assert_eq!(swath(&["submit", "SELECT nothing FROM 'testdata/sales'"], &address).1, "2");
-    let (ended, _, said) = swath(&["job", "2", "--wait"], &address);
-    assert!(!ended && said.contains("column `nothing` does not exist"), "{said}");
+    let (ended, _, stderr) = swath(&["job", "2", "--wait"], &address);
+    assert!(!ended && stderr.contains("column `nothing` does not exist"), "{stderr}");
     // A statement that only writes has no rows to fetch.
-    let made = format!("{kept}/made.csv");
-    let sql = format!("CREATE TABLE '{made}' AS FROM 'testdata/sales' LIMIT 3");
+    let output_path = format!("{jobs_dir}/made.csv");
+    let sql = format!("CREATE TABLE '{output_path}' AS FROM 'testdata/sales' LIMIT 3");
     assert_eq!(swath(&["submit", &sql], &address).1, "3");
-    let (ended, rows_made, said) = swath(&["job", "3", "--wait", "--format", "csv"], &address);
-    assert!(ended && rows_made == "done", "{rows_made}{said}");
-    assert_eq!(std::fs::read_to_string(made).expect("it is there").lines().count(), 4);
+    let (ended, write_rows, stderr) = swath(&["job", "3", "--wait", "--format", "csv"], &address);
+    assert!(ended && write_rows == "done", "{write_rows}{stderr}");
+    assert_eq!(std::fs::read_to_string(output_path).expect("it is there").lines().count(), 4);
     // Jobs survive a restart of the scheduler.
     drop(scheduler);
     let (_scheduler, address) =
-        Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", kept]);
+        Part::start(&["scheduler", "--listen", "127.0.0.1:0", "--jobs", jobs_dir]);
     assert_eq!(swath(&["job", "1", "--format", "csv"], &address).1, rows);
     let (_, listed, _) = swath(&["jobs"], &address);
     assert!(listed.contains("1  done") && listed.contains("2  failed"), "{listed}");
@@ -488,15 +488,15 @@ fn has_shuffle_files(path: &Path) -> bool {
 
 #[test]
 fn all_jobs_are_confined_to_the_sandbox_of_the_scheduler() {
-    let elsewhere = tempfile::tempdir().expect("a folder");
-    std::fs::create_dir(elsewhere.path().join("testdata")).expect("made");
-    let kept = elsewhere.path().to_str().expect("a path");
+    let other_dir = tempfile::tempdir().expect("a folder");
+    std::fs::create_dir(other_dir.path().join("testdata")).expect("made");
+    let jobs_dir = other_dir.path().to_str().expect("a path");
     let (_scheduler, address) = Part::start(&[
         "scheduler",
         "--listen",
         "127.0.0.1:0",
         "--jobs",
-        kept,
+        jobs_dir,
         "--allow-dir",
         "testdata",
     ]);
@@ -506,26 +506,26 @@ fn all_jobs_are_confined_to_the_sandbox_of_the_scheduler() {
         let output = command
             .args(args)
             .args(["--cluster", &address])
-            .current_dir(kept)
+            .current_dir(jobs_dir)
             .output()
             .expect("it runs");
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
     };
-    for (id, sql, said) in [
+    for (id, sql, expected) in [
         ("1", "SELECT 4700 + 11 AS n", "4711"),
         ("2", "COPY (SELECT 1) TO 'testdata/x.csv'", "x.csv is outside"),
     ] {
         swath(&["submit", sql]);
         let found = swath(&["job", id, "--wait", "--format", "csv"]);
-        assert!(found.contains(said), "{sql}: {found}");
+        assert!(found.contains(expected), "{sql}: {found}");
     }
 }
 
 /// Creates a cluster key in a directory.
-fn new_key(folder: &Path) -> String {
-    let path = folder.join("cluster.key").to_str().expect("a path").to_string();
-    let made = Command::new(env!("CARGO_BIN_EXE_swath")).args(["cluster", "key", &path]).status();
-    assert!(made.expect("it runs").success());
+fn new_key(dir: &Path) -> String {
+    let path = dir.join("cluster.key").to_str().expect("a path").to_string();
+    let status = Command::new(env!("CARGO_BIN_EXE_swath")).args(["cluster", "key", &path]).status();
+    assert!(status.expect("it runs").success());
     path
 }
 
@@ -533,13 +533,13 @@ fn new_key(folder: &Path) -> String {
 fn connections_without_the_key_are_rejected() {
     let (own, other) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
     let (key, other_key) = (new_key(own.path()), new_key(other.path()));
-    let kept = own.path().join("jobs").to_str().expect("a path").to_string();
+    let jobs_dir = own.path().join("jobs").to_str().expect("a path").to_string();
     let with_key = ["--cluster-key", &key];
-    let scheduler = ["scheduler", "--listen", "127.0.0.1:0", "--jobs", &kept];
+    let scheduler = ["scheduler", "--listen", "127.0.0.1:0", "--jobs", &jobs_dir];
     let (_scheduler, address) = Part::start(&[&scheduler[..], &with_key].concat());
     let executor = ["executor", "--scheduler", &address, "--cores", "1"];
     let executors = [0; 2].map(|_| Part::start(&[&executor[..], &with_key].concat()).0);
-    let ask = |key: Option<&str>| {
+    let run_query = |key: Option<&str>| {
         let builder = Engine::builder().cluster(&address).expect("an address");
         let builder = match key {
             Some(key) => builder.cluster_key(key).expect("a key"),
@@ -550,16 +550,16 @@ fn connections_without_the_key_are_rejected() {
             engine.query("SELECT region, count(*) FROM 'testdata/sales' GROUP BY ALL ORDER BY ALL");
         answer.map(|answer| answer.to_string()).map_err(|error| error.to_string())
     };
-    let come = Instant::now();
-    while ask(Some(&key)).is_err() {
-        assert!(come.elapsed() < Duration::from_secs(30), "{:?}", ask(Some(&key)));
+    let wait_start = Instant::now();
+    while run_query(Some(&key)).is_err() {
+        assert!(wait_start.elapsed() < Duration::from_secs(30), "{:?}", run_query(Some(&key)));
     }
-    assert!(ask(Some(&key)).expect("rows").contains("north"));
+    assert!(run_query(Some(&key)).expect("rows").contains("north"));
     for wrong in [None, Some(other_key.as_str())] {
-        let asked = Instant::now();
-        let error = ask(wrong).expect_err("no key");
+        let attempt_start = Instant::now();
+        let error = run_query(wrong).expect_err("no key");
         assert!(error.contains("--cluster-key"), "{error}");
-        assert!(asked.elapsed() < Duration::from_secs(10), "it waited: {error}");
+        assert!(attempt_start.elapsed() < Duration::from_secs(10), "it waited: {error}");
     }
     let swath = |args: &[&str]| {
         let output = Command::new(env!("CARGO_BIN_EXE_swath")).args(args).args(with_key).output();
@@ -640,13 +640,13 @@ fn the_result_is_correct_when_a_host_is_disconnected() {
     let Some(hosts) = Hosts::new(4) else {
         return eprintln!("skipped: cannot create network namespaces with `ip`");
     };
-    let folder = tempfile::tempdir().expect("a folder");
-    let sql = many_rows(folder.path());
+    let dir = tempfile::tempdir().expect("a folder");
+    let sql = many_rows(dir.path());
     let expected = Engine::open().expect("an engine").query(&sql).expect("here");
     let expected = super::slt::rows(&expected);
     // Traffic between hosts is encrypted.
-    let kept = tempfile::tempdir().expect("a folder");
-    let key = new_key(kept.path());
+    let jobs_dir = tempfile::tempdir().expect("a folder");
+    let key = new_key(jobs_dir.path());
     let _scheduler =
         hosts.start(1, &["scheduler", "--listen", "10.87.0.1:50050", "--cluster-key", &key]);
     let executors: Vec<Part> = (2..=4)
@@ -658,7 +658,7 @@ fn the_result_is_correct_when_a_host_is_disconnected() {
         })
         .collect();
     std::thread::sleep(Duration::from_secs(3));
-    let ask = |cut: Option<Duration>| {
+    let run_query = |cut: Option<Duration>| {
         let cluster = ["--cluster", "10.87.0.1:50050", "--cluster-key", &key];
         let args = [&cluster[..], &["--format", "csv", &sql]].concat();
         let child = hosts.command(1, &args).stdout(Stdio::piped()).spawn().expect("it starts");
@@ -672,20 +672,20 @@ fn the_result_is_correct_when_a_host_is_disconnected() {
         let cells = |line: &str| line.split(',').map(str::to_string).collect::<Vec<_>>();
         text.lines().skip(1).map(cells).collect::<Vec<_>>()
     };
-    let begun = Instant::now();
-    assert_eq!(ask(None), expected);
-    assert_eq!(ask(Some(begun.elapsed().mul_f64(0.4))), expected);
+    let start = Instant::now();
+    assert_eq!(run_query(None), expected);
+    assert_eq!(run_query(Some(start.elapsed().mul_f64(0.4))), expected);
     drop(executors);
 }
 
 #[test]
 fn progress_counts_what_executors_have_read() {
-    let folder = tempfile::tempdir().expect("a folder");
-    many_rows(folder.path());
+    let dir = tempfile::tempdir().expect("a folder");
+    many_rows(dir.path());
     // The query is slow for each row, so that an observer sees the row count increase.
     let sql = format!(
         "SELECT count(*) FROM '{}' WHERE regexp_replace(repeat(md5(id::VARCHAR), 4), '[a-f]+', 'x', 'g') <> ''",
-        folder.path().display()
+        dir.path().display()
     );
     let (session, handle) = (engine().session(), swath::Handle::default());
     let statement = || session.query_stream(&sql, &swath::Params::new(), &handle);

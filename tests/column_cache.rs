@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use swath::{Engine, Handle, Params, Session};
 
 /// How many times a statement is run. The third result comes from the cache.
-const TIMES: usize = 4;
+const RUN_COUNT: usize = 4;
 
 const ROWS: u32 = 30_000;
 
@@ -38,7 +38,7 @@ fn age(path: &Path, seconds: u64) {
 }
 
 /// Returns the result and all warnings as a string, and how many bytes of the files were cached.
-fn ask(session: &Session, sql: &str) -> (String, u64) {
+fn run_query(session: &Session, sql: &str) -> (String, u64) {
     let mut answer = match session.query_stream(sql, &Params::new(), &Handle::default()) {
         Ok(answer) => answer,
         Err(error) => return (error.to_string(), 0),
@@ -56,13 +56,16 @@ fn ask(session: &Session, sql: &str) -> (String, u64) {
     }
     rows.retain(|row| !row.starts_with('+'));
     let notes = answer.notes().to_json();
-    let said = notes["notes"].to_string();
-    (format!("{}\n{said}", rows.join("\n")), notes["bytes_in_memory"].as_u64().expect("a count"))
+    let warnings = notes["notes"].to_string();
+    (
+        format!("{}\n{warnings}", rows.join("\n")),
+        notes["bytes_in_memory"].as_u64().expect("a count"),
+    )
 }
 
 /// Runs a statement several times, and returns how much of the last run came from the cache.
 fn in_memory(session: &Session, sql: &str) -> u64 {
-    (0..TIMES).fold(0, |_, _| ask(session, sql).1)
+    (0..RUN_COUNT).fold(0, |_, _| run_query(session, sql).1)
 }
 
 fn plain(engine: &Engine) -> Session {
@@ -89,13 +92,13 @@ const STATEMENTS: [&str; 12] = [
 #[test]
 fn results_are_the_same_from_the_cache_and_from_files() {
     let dir = tempfile::tempdir().expect("dir");
-    let (texts, parquet) = (dir.path().join("texts"), dir.path().join("parquet"));
-    fs::create_dir(&texts).expect("made");
+    let (csv_dir, parquet) = (dir.path().join("texts"), dir.path().join("parquet"));
+    fs::create_dir(&csv_dir).expect("made");
     for seed in 0..3 {
-        write_csv(&texts.join(format!("{seed}.csv")), seed * 7919, "");
+        write_csv(&csv_dir.join(format!("{seed}.csv")), seed * 7919, "");
     }
     let engine = Engine::builder().threads(2).build().expect("opens");
-    let files = texts.display();
+    let files = csv_dir.display();
     let copy = format!(
         "COPY (FROM '{files}') TO '{}' (FORMAT parquet, ROW_GROUP_SIZE 20000)",
         parquet.display()
@@ -103,17 +106,17 @@ fn results_are_the_same_from_the_cache_and_from_files() {
     engine.query(&copy).expect("written");
     age(&parquet, 60);
     let (session, plain) = (engine.session(), plain(&engine));
-    for folder in [&texts, &parquet] {
+    for directory in [&csv_dir, &parquet] {
         for statement in STATEMENTS {
-            let sql = statement.replace("{}", &format!("'{}'", folder.display()));
-            let (expected, nothing) = ask(&plain, &sql);
+            let sql = statement.replace("{}", &format!("'{}'", directory.display()));
+            let (expected, nothing) = run_query(&plain, &sql);
             assert_eq!(nothing, 0);
-            for _ in 0..TIMES {
-                assert_eq!(ask(&session, &sql).0, expected, "{sql}");
+            for _ in 0..RUN_COUNT {
+                assert_eq!(run_query(&session, &sql).0, expected, "{sql}");
             }
         }
-        let all = format!("SELECT sum(number), sum(length(text)) FROM '{}'", folder.display());
-        assert!(in_memory(&session, &all) > 0, "{} is not in memory", folder.display());
+        let all = format!("SELECT sum(number), sum(length(text)) FROM '{}'", directory.display());
+        assert!(in_memory(&session, &all) > 0, "{} is not in memory", directory.display());
     }
 }
 
@@ -126,10 +129,10 @@ fn changed_files_are_read_again() {
     let sql = format!("SELECT sum(number), count(half) FROM '{}'", file.display());
     for seed in 2..5 {
         let before = fs::metadata(&file).expect("there").modified().expect("dated");
-        for _ in 0..TIMES {
-            assert_eq!(ask(&engine.session(), &sql).0, ask(&plain(&engine), &sql).0);
+        for _ in 0..RUN_COUNT {
+            assert_eq!(run_query(&engine.session(), &sql).0, run_query(&plain(&engine), &sql).0);
         }
-        assert!(ask(&engine.session(), &sql).1 > 0);
+        assert!(run_query(&engine.session(), &sql).1 > 0);
         // Different rows with the same modification time.
         write_csv(&file, seed, "");
         File::options()
@@ -144,18 +147,18 @@ fn changed_files_are_read_again() {
 #[test]
 fn warnings_and_errors_are_reported_on_every_run() {
     let dir = tempfile::tempdir().expect("dir");
-    let (noted, broken) = (dir.path().join("noted.csv"), dir.path().join("broken.csv"));
-    write_csv(&noted, 1, "NA");
+    let (with_warning, broken) = (dir.path().join("noted.csv"), dir.path().join("broken.csv"));
+    write_csv(&with_warning, 1, "NA");
     write_csv(&broken, 1, "");
     let text = fs::read_to_string(&broken).expect("read") + "k1,7\n";
     fs::write(&broken, text).expect("written");
     age(&broken, 60);
     let engine = Engine::open().expect("opens");
     let sums = |file: &Path| format!("SELECT sum(half), sum(number) FROM '{}'", file.display());
-    for _ in 0..TIMES {
-        let (answer, in_memory) = ask(engine.default_session(), &sums(&noted));
+    for _ in 0..RUN_COUNT {
+        let (answer, in_memory) = run_query(engine.default_session(), &sums(&with_warning));
         assert!(answer.contains("null_word") && in_memory == 0, "{answer}");
-        let (error, _) = ask(engine.default_session(), &sums(&broken));
+        let (error, _) = run_query(engine.default_session(), &sums(&broken));
         assert!(error.contains(&format!("broken.csv:{}", ROWS + 2)), "{error}");
     }
 }
@@ -172,7 +175,7 @@ fn cache_memory_is_released_to_statements() {
     assert!(in_memory(session, &sql) > 0);
     // The sort buffers all of its rows, which need nearly all the memory.
     let sort = "SELECT max(n) FROM (SELECT value AS n, row_number() OVER (ORDER BY value % 1000, value) AS r FROM range(600000))";
-    let (answer, _) = ask(session, sort);
+    let (answer, _) = run_query(session, sort);
     assert!(answer.contains("599999"), "{answer}");
     assert!(in_memory(session, &sql) > 0);
 }
@@ -187,6 +190,6 @@ fn the_first_scan_of_a_split_file_caches_nothing() {
     age(&path, 60);
     let engine = Engine::builder().threads(2).build().expect("opens");
     let sql = format!("SELECT sum(n) FROM '{}'", path.display());
-    let from_memory = [(); 3].map(|()| ask(engine.default_session(), &sql).1 > 0);
+    let from_memory = [(); 3].map(|()| run_query(engine.default_session(), &sql).1 > 0);
     assert_eq!(from_memory, [false, false, true]);
 }

@@ -1,7 +1,7 @@
 //! Edge-case values in every SQL construct that compares values.
 //!
-//! Each type has eight values with stated ranks. A query must give the same result for the values as
-//! for their ranks, which are integers.
+//! Each type has eight values with stated ranks. A query must give the same result for the values
+//! as for their ranks, which are integers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,9 +23,10 @@ const VALUES: [(i64, f64, &str); 6] = [
     (4, f64::NAN, "30 days"),
 ];
 
-/// Queries of `t(id, x)`, which has each value three times. `pairs(id, x, y)` has all pairs of them,
-/// and in `x1` to `x4` the values with those ids. A result column named `v` holds values of the type of `x`.
-const PLACES: &[&str] = &[
+/// Queries of `t(id, x)`, which has each value three times. `pairs(id, x, y)` has all pairs of
+/// them, and in `x1` to `x4` the values with those ids. A result column named `v` holds values of
+/// the type of `x`.
+const QUERIES: &[&str] = &[
     // Sorting
     "SELECT id FROM t ORDER BY x, id",
     "SELECT id FROM t ORDER BY x DESC, id",
@@ -150,8 +151,8 @@ fn results(session: &Session, value: &str, rank: &str) -> Vec<Result<Vec<Vec<Str
          FROM t a, t b, t c, t d, t e, t f \
          WHERE a.id < 8 AND b.id < 8 AND c.id = 1 AND d.id = 2 AND e.id = 3 AND f.id = 4",
     );
-    let run = |place: &&str| -> Result<Vec<Vec<String>>, String> {
-        let results = place.split("; ").map(|statement| session.query(statement));
+    let run = |template: &&str| -> Result<Vec<Vec<String>>, String> {
+        let results = template.split("; ").map(|statement| session.query(statement));
         let results = results.collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string())?;
         let result = results.last().expect("a statement");
         let mut found = rows(result);
@@ -162,7 +163,7 @@ fn results(session: &Session, value: &str, rank: &str) -> Vec<Result<Vec<Vec<Str
         }
         Ok(found)
     };
-    PLACES.iter().map(run).collect()
+    QUERIES.iter().map(run).collect()
 }
 
 fn check(rank: &str, values: &[&str]) {
@@ -171,10 +172,10 @@ fn check(rank: &str, values: &[&str]) {
     let mut failures = Vec::new();
     for value in values {
         let found = results(&session, value, rank);
-        for ((place, expected), found) in PLACES.iter().zip(&expected).zip(found) {
+        for ((query, expected), found) in QUERIES.iter().zip(&expected).zip(found) {
             if expected.is_err() || found != *expected {
                 failures
-                    .push(format!("x = {value}: {place}\n  {found:?}\n  instead of {expected:?}"));
+                    .push(format!("x = {value}: {query}\n  {found:?}\n  instead of {expected:?}"));
             }
         }
     }

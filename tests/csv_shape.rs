@@ -277,7 +277,7 @@ fn unusual_delimiters() {
 #[test]
 fn errors_name_the_line() {
     let dir = tempfile::tempdir().expect("dir");
-    for (text, said) in [
+    for (text, expected) in [
         ("k,n\na,1\nb,2\nthat is all\n", "skip_footer => 1"),
         ("id,k,n\n1,a,1\n2,b,2\n3,c", "row has 2 fields"),
         ("id,k,n\n1,a,1\n2,b,2\n3 c 3\n", "row has 1 field"),
@@ -285,7 +285,7 @@ fn errors_name_the_line() {
         ("#Fields: a b\n1 2\n#Fields: b a\n3 4\n", "t.csv:3"),
     ] {
         let run = swath(&[&format!("FROM '{}'", write(dir.path(), "t.csv", text.as_bytes()))]);
-        assert!(run.code != 0 && run.stderr.contains(said), "{text}: {}", run.stderr);
+        assert!(run.code != 0 && run.stderr.contains(expected), "{text}: {}", run.stderr);
     }
 }
 

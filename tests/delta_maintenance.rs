@@ -14,7 +14,7 @@ fn check(script: &str) -> Table {
     table.run("INSERT INTO 'T' VALUES (2, 'b &')");
     for line in script.lines() {
         if let Some((sql, error)) = line.split_once(" !! ") {
-            table.check_refused(sql, error);
+            table.check_rejected(sql, error);
         } else if let Some((sql, expected)) = line.split_once(" -> ") {
             let found = table.run(sql);
             let is_prefix = expected.strip_suffix("..").is_some_and(|it| found.starts_with(it));
@@ -192,7 +192,7 @@ fn other_tables_have_no_versions() {
     table.run("INSERT INTO 'T' VALUES (2)");
     assert!(table.run("OPTIMIZE 'T'").starts_with("2 1 "));
     assert_eq!(table.run(VACUUM), "0 0");
-    table.check_refused("RESTORE 'T' TO VERSION AS OF 0", "not a Delta table");
+    table.check_rejected("RESTORE 'T' TO VERSION AS OF 0", "not a Delta table");
     table.run("CREATE TABLE t AS FROM 'T'");
     assert_eq!(table.run("VACUUM t"), "0 0");
 }

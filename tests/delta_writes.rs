@@ -83,7 +83,7 @@ impl Table {
     }
 
     /// The statement must fail with a message that contains `expected`, and change no file.
-    pub(super) fn check_refused(&self, sql: &str, expected: &str) -> ErrorCode {
+    pub(super) fn check_rejected(&self, sql: &str, expected: &str) -> ErrorCode {
         let before = super::table_formats::contents(self.directory.path());
         let error = self.query(sql).expect_err(sql);
         assert!(error.to_string().contains(expected), "{sql}: {error}");
@@ -165,10 +165,10 @@ fn a_failed_creation_leaves_nothing() {
         ("(1, 'a'), (2, '')", ", PARTITION_BY (k)", "Delta reads it as NULL"),
         ("(1, [1])", ", PARTITION_BY (k)", "partitioning by `k`"),
     ] {
-        table.check_refused(&copy(rows, &format!("FORMAT delta{options}")), expected);
+        table.check_rejected(&copy(rows, &format!("FORMAT delta{options}")), expected);
     }
     table.run(&copy("(1, 'a')", "FORMAT csv, PARTITION_BY (k)"));
-    table.check_refused(&copy("(1, 'a')", "FORMAT delta, OVERWRITE"), "is not a Delta table");
+    table.check_rejected(&copy("(1, 'a')", "FORMAT delta, OVERWRITE"), "is not a Delta table");
 }
 
 #[test]
@@ -182,14 +182,14 @@ fn rows_that_do_not_fit_the_table_are_rejected() {
         (copy("('1', 'a')", "APPEND"), "VARCHAR in the query but BIGINT"),
         ("COPY (SELECT 1 AS m, 'a' AS k) TO 'T' (APPEND)".into(), "`m` does not exist"),
     ] {
-        table.check_refused(&sql, expected);
+        table.check_rejected(&sql, expected);
     }
     for sql in ["INSERT INTO 'T' (k) VALUES ('a')", &copy("(1, 'a'), (NULL, 'b')", "OVERWRITE")] {
-        assert_eq!(table.check_refused(sql, "`n`"), ErrorCode::NotNullViolation);
+        assert_eq!(table.check_rejected(sql, "`n`"), ErrorCode::NotNullViolation);
     }
     let items = json!({"type": {"type": "array", "elementType": "long", "containsNull": false}});
     let table = Table::foreign(&["invariants"], json!({}), items);
-    table.check_refused("INSERT INTO 'T' VALUES ([1, NULL], 'a')", "NOT NULL");
+    table.check_rejected("INSERT INTO 'T' VALUES ([1, NULL], 'a')", "NOT NULL");
     table.run("INSERT INTO 'T' VALUES ([1], 'a'), (NULL, 'a')");
 }
 
@@ -203,12 +203,12 @@ fn features_are_honored_or_rejected_by_name() {
         ("generatedColumns", none(), generated),
     ] {
         let table = Table::foreign(&[feature], properties, column);
-        table.check_refused("INSERT INTO 'T' VALUES (1, 'a')", feature);
+        table.check_rejected("INSERT INTO 'T' VALUES (1, 'a')", feature);
     }
     let table = Table::foreign(&["appendOnly"], json!({"delta.appendOnly": "true"}), none());
     table.run("INSERT INTO 'T' VALUES (1, 'a')");
     for mode in ["OVERWRITE", "REPLACE_PARTITIONS"] {
-        table.check_refused(&copy("(2, 'a')", mode), "delta.appendOnly");
+        table.check_rejected(&copy("(2, 'a')", mode), "delta.appendOnly");
     }
     let properties = json!({"delta.enableInCommitTimestamps": "true"});
     let table = Table::foreign(&["inCommitTimestamp"], properties, none());
@@ -230,7 +230,7 @@ fn mapped_columns_are_written_under_their_physical_names() {
             commit.contains(r#"{"col-2":"b"}"#) && commit.contains(r#"{\"col-1\":3}"#),
             "{commit}"
         );
-        table.check_refused("COPY (SELECT 1 AS m, 'a' AS k) TO 'T' (OVERWRITE)", "columnMapping");
+        table.check_rejected("COPY (SELECT 1 AS m, 'a' AS k) TO 'T' (OVERWRITE)", "columnMapping");
     }
 }
 
@@ -311,7 +311,7 @@ impl Table {
     }
 
     /// An action for the file that a version added, with a plain `&` in its path.
-    fn respelled(&self, version: u64, kind: &str) -> String {
+    fn unescaped_action(&self, version: u64, kind: &str) -> String {
         let mut action = self.actions(version, "add").remove(0);
         action["deletionTimestamp"] = 4_000_000_000_000_i64.into();
         json!({kind: action}).to_string().replace("%26", "&")
@@ -350,12 +350,12 @@ fn actions_match_regardless_of_path_encoding() {
             .to_string()
     };
     let steps = [
-        (table.respelled(1, "remove"), "2 3"),
+        (table.unescaped_action(1, "remove"), "2 3"),
         (restore("3"), "1 2 3"),
         (restore("4"), "2 3"),
-        (table.respelled(1, "add"), "1 2 3"),
-        (table.respelled(2, "add"), "1 2 3"),
-        (table.respelled(2, "remove"), "1 3"),
+        (table.unescaped_action(1, "add"), "1 2 3"),
+        (table.unescaped_action(2, "add"), "1 2 3"),
+        (table.unescaped_action(2, "remove"), "1 3"),
     ];
     for (version, (actions, _)) in (4..).zip(&steps) {
         table.write_commit(version, actions);
@@ -376,7 +376,7 @@ fn actions_match_regardless_of_path_encoding() {
 #[test]
 fn a_tombstone_in_a_checkpoint_removes_a_path_with_needless_escapes() {
     let table = Table::with_needless_escapes();
-    table.write_commit(4, &table.respelled(1, "remove"));
+    table.write_commit(4, &table.unescaped_action(1, "remove"));
     table.write_checkpoint(4);
     assert_eq!(table.run(NUMBERS), "2 3");
     (0..4).for_each(|version| fs::remove_file(table.commit_path(version)).expect("removed"));
@@ -390,7 +390,7 @@ fn removals_use_the_path_encoding_of_the_add_action() {
         ["COPY (FROM 'T') TO 'T' (OVERWRITE)", "COPY (FROM 'T') TO 'T' (REPLACE_PARTITIONS)", ""]
     {
         let table = Table::with_needless_escapes();
-        table.write_commit(4, &table.respelled(1, "remove"));
+        table.write_commit(4, &table.unescaped_action(1, "remove"));
         if sql.is_empty() {
             table.compact();
         } else {
@@ -452,8 +452,8 @@ fn row_changes_log_their_name_and_new_statistics() {
         assert_eq!(table.run("SELECT operation FROM history('T') LIMIT 2"), "DELETE UPDATE");
         let commit = table.commit(3).replace(['\\', '"'], "");
         assert!(commit.contains("minValues:{col-1:3},maxValues:{col-1:7}"), "{commit}");
-        table.check_refused("UPDATE 'T' SET n = NULL", "NOT NULL");
-        table.check_refused("UPDATE 'T' SET k = '' WHERE n = 3", "empty string");
+        table.check_rejected("UPDATE 'T' SET n = NULL", "NOT NULL");
+        table.check_rejected("UPDATE 'T' SET k = '' WHERE n = 3", "empty string");
     }
 }
 
@@ -466,7 +466,7 @@ fn row_changes_honor_append_only_and_change_feeds() {
         table.run("MERGE INTO 'T' t USING range(2) s(n) ON t.n = s.n WHEN NOT MATCHED THEN INSERT VALUES (s.n, 'a')");
         for sql in ["DELETE FROM 'T' WHERE n = 1", "UPDATE 'T' SET n = 5", "UPDATE 'T' SET k = 'b'"]
         {
-            table.check_refused(sql, feature);
+            table.check_rejected(sql, feature);
         }
         assert_eq!(table.query("DELETE FROM 'T' WHERE k = 'a'").is_ok(), feature != "appendOnly");
     }

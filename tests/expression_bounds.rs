@@ -6,7 +6,7 @@ fn engine() -> Engine {
     Engine::builder().threads(1).memory("16MB").expect("a size").build().expect("an engine")
 }
 
-fn check_refused(engine: &Engine, sql: &str) {
+fn check_rejected(engine: &Engine, sql: &str) {
     let error = engine.query(sql).map(|answer| answer.row_count()).expect_err(sql);
     assert_eq!(error.code(), ErrorCode::OutOfMemory, "{sql}: {error}");
     assert!(error.message().contains("memory limit of 16.0 MB"), "{sql}: {error}");
@@ -37,7 +37,7 @@ fn a_huge_value_is_rejected_before_it_is_built() {
     ] {
         for size in ["20000", "n"] {
             let value = value.replace('N', size);
-            check_refused(&engine, &format!("SELECT {value} FROM range(20000, 20001) t(n)"));
+            check_rejected(&engine, &format!("SELECT {value} FROM range(20000, 20001) t(n)"));
         }
     }
 }
@@ -58,7 +58,7 @@ fn copies_of_a_large_value_are_counted() {
         "SELECT list(i) OVER (ORDER BY i ROWS 7000 PRECEDING) FROM range(8000) t(i)",
         "SELECT l, unnest(l) FROM (SELECT list(i) AS l FROM range(8000) t(i))",
     ] {
-        check_refused(&engine, sql);
+        check_rejected(&engine, sql);
     }
 }
 

@@ -9,8 +9,8 @@ use super::oracle::Random;
 /// The number of seeds for each test. `SWATH_SEEDS=1000` runs more cases.
 const SEED_COUNT: u64 = 24;
 
-/// Kinds of CSV columns, each with the values that it draws from, separated by `|`. Most have values
-/// that are ambiguous or have another type without the rest.
+/// Kinds of CSV columns, each with the values that it draws from, separated by `|`. Most have
+/// values that are ambiguous or have another type without the rest.
 const CSV_COLUMNS: [&str; 26] = [
     "1|-20|300|",
     "1|2|2.5|1e3|NA",
@@ -152,7 +152,8 @@ fn columns(engine: &Engine, table: &str) -> Vec<String> {
     column.collect()
 }
 
-/// Compares one plain file with other ways to store the same rows. Each seed uses one mix of formats.
+/// Compares one plain file with other ways to store the same rows. Each seed uses one mix of
+/// formats.
 fn check(kinds: &[&str], mixes: &[[Format; 2]]) {
     let seed_count =
         std::env::var("SWATH_SEEDS").map_or(SEED_COUNT, |n| n.parse().expect("a count"));
@@ -171,7 +172,7 @@ fn check(kinds: &[&str], mixes: &[[Format; 2]]) {
         write_split(&split, &rows, formats, random);
         let (_, piped) = compress("data", formats[random.below(2)].write(&rows), random);
         let with_stdin = Engine::builder().stdin(Cursor::new(piped)).build().expect("an engine");
-        for (place, found) in [
+        for (storage, found) in [
             ("on disk", columns(&engine, &format!("'{}'", split.display()))),
             ("in a store", columns(&engine, &format!("'s3://test/{seed}'"))),
             ("from stdin", columns(&with_stdin, "stdin")),
@@ -180,9 +181,9 @@ fn check(kinds: &[&str], mixes: &[[Format; 2]]) {
             let mut pairs = (0..expected.len().max(found.len())).map(at);
             if let Some((Some(expected), Some(found))) = pairs.find(|(one, other)| one != other) {
                 differences
-                    .push(format!("seed {seed}, {place}:\n  {found}\n  in one file: {expected}"));
+                    .push(format!("seed {seed}, {storage}:\n  {found}\n  in one file: {expected}"));
             } else {
-                assert_eq!(found, expected, "seed {seed}, {place}");
+                assert_eq!(found, expected, "seed {seed}, {storage}");
             }
         }
     }

@@ -104,8 +104,8 @@ fn kinds() -> impl Iterator<Item = &'static str> {
     KINDS.into_iter().filter(|kind| cfg!(feature = "delta") || !kind.contains("delta"))
 }
 
-/// Each change is followed by three others, which find staged files, and then by the statements that
-/// depend on the load record and the batches.
+/// Each change is followed by three others, which find staged files, and then by the statements
+/// that depend on the load record and the batches.
 fn check_changes(kind: &'static str) {
     let (session, other) = (open(None), open(None));
     for (idx, first) in CHANGES.iter().enumerate() {

@@ -60,7 +60,7 @@ fn every_kind_of_join_and_key_spills() {
         CREATE VIEW a AS SELECT id, nullif(id % 300, 7) AS k FROM range(900) t(id);
         CREATE VIEW b AS SELECT id, nullif(id % 250 * 2, 8) AS k FROM range(700) t(id)";
     let plain = open("1GB", true, setup);
-    let frugal = open("1GB", false, &format!("{setup}; SET swath.frugal = on"));
+    let low_memory = open("1GB", false, &format!("{setup}; SET swath.frugal = on"));
     for condition in [
         "a.k = b.k",
         "a.k IS NOT DISTINCT FROM b.k",
@@ -68,19 +68,19 @@ fn every_kind_of_join_and_key_spills() {
         "-(a.k::DOUBLE) = (-b.k)::DOUBLE",
         "[a.k, 1] = [b.k, 1]",
     ] {
-        all_kinds(condition).iter().for_each(|sql| check(&frugal, &plain, sql));
+        all_kinds(condition).iter().for_each(|sql| check(&low_memory, &plain, sql));
     }
     for members in ["true", "k IS NOT NULL", "id < 0"] {
         check(
-            &frugal,
+            &low_memory,
             &plain,
             &format!("SELECT count(*) FROM a WHERE k NOT IN (SELECT k FROM b WHERE {members})"),
         );
     }
     // The operators above rely on the order, or on the partitioning, of the probe side.
-    check(&frugal, &plain, "SELECT b.id FROM a JOIN b USING (k) ORDER BY b.id");
+    check(&low_memory, &plain, "SELECT b.id FROM a JOIN b USING (k) ORDER BY b.id");
     check(
-        &frugal,
+        &low_memory,
         &plain,
         "SELECT c.k, count(*) FROM a JOIN (SELECT k, max(id) AS id FROM b GROUP BY k) c USING (id) GROUP BY c.k ORDER BY 1",
     );

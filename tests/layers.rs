@@ -22,7 +22,8 @@ const LAYERS: [&[&str]; 17] = [
     &["cli", "allocator"],
 ];
 
-/// The same for the directories of `engine`. The files beside them are its public API, above them all.
+/// The same for the directories of `engine`. The files beside them are its public API, above them
+/// all.
 const ENGINE_LAYERS: [&[&str]; 8] = [
     &["runtime"],
     &["results"],
@@ -122,7 +123,8 @@ fn modules_skip_the_lower_layers_that_are_not_their_concern() {
     }
 }
 
-/// The modules directly below `engine` that one of its files names, by `crate::engine` or by `super`.
+/// The modules directly below `engine` that one of its files names, by `crate::engine` or by
+/// `super`.
 fn engine_modules_used(path: &Path) -> Vec<String> {
     let code = code(path);
     let depth = path.components().count() - if path.ends_with("mod.rs") { 3 } else { 2 };
@@ -215,9 +217,9 @@ fn the_library_reads_no_environment_and_no_terminal() {
         let is_opt_in = path.ends_with("object_store/connect/environment.rs");
         for forbidden in ["std::env::var", "io::stdin()", "io::stdout()", "is_terminal", "println!"]
         {
-            let is_asked_for = is_named && forbidden == "io::stdout()"
+            let is_requested = is_named && forbidden == "io::stdout()"
                 || is_opt_in && forbidden == "std::env::var";
-            let is_used = code.contains(forbidden) && !is_asked_for;
+            let is_used = code.contains(forbidden) && !is_requested;
             assert!(!is_used, "{} uses {forbidden}", path.display());
         }
     }

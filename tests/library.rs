@@ -148,11 +148,11 @@ fn stages_are_drawn_measured_and_told() {
     let measured = show("EXPLAIN ANALYZE");
     assert!(measured.contains("[6,005 rows]"), "{measured}");
     assert!(measured.contains("Stage 4: 1 task  [3 rows"), "{measured}");
-    let told: serde_json::Value =
+    let json: serde_json::Value =
         serde_json::from_str(&show("EXPLAIN (FORMAT json)")).expect("JSON");
-    assert_eq!(told["stages"][1]["exchange"]["keys"][0], "l_returnflag");
-    assert_eq!(told["stages"][0]["scans"][0]["columns"][0], "l_quantity");
-    assert_eq!(told["stages"][3]["inputs"][0], 3);
+    assert_eq!(json["stages"][1]["exchange"]["keys"][0], "l_returnflag");
+    assert_eq!(json["stages"][0]["scans"][0]["columns"][0], "l_quantity");
+    assert_eq!(json["stages"][3]["inputs"][0], 3);
 }
 
 #[test]
@@ -220,17 +220,17 @@ fn planning_is_bounded_and_can_be_interrupted() {
 }
 
 /// 400 days of one file each, in which only the file of one day, far from any sample, differs.
-fn many_days(folder: &Path) -> String {
+fn many_days(dir: &Path) -> String {
     for day in 0..400 {
-        let folder = folder.join(format!("day={day}"));
-        std::fs::create_dir_all(&folder).expect("made");
+        let dir = dir.join(format!("day={day}"));
+        std::fs::create_dir_all(&dir).expect("made");
         let text = match day {
             203 => "id,value,extra\n1,none,x\n",
             _ => "id,value\n1,2\n2,3\n",
         };
-        std::fs::write(folder.join("part.csv"), text).expect("written");
+        std::fs::write(dir.join("part.csv"), text).expect("written");
     }
-    folder.display().to_string()
+    dir.display().to_string()
 }
 
 #[test]

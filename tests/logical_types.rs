@@ -34,8 +34,9 @@ const SHAPES: [[&str; 3]; 4] = [
     ["MAP(VARCHAR, $t)", "MAP {'k': $x}", "v['k']"],
 ];
 
-/// Statements that end with a query of the column `v`. `$value` has the type `$type`, whose name as a
-/// string is `$name`, and `$plain` is the same with plain strings. The view `src` has `$value` as `v`.
+/// Statements that end with a query of the column `v`. `$value` has the type `$type`, whose name as
+/// a string is `$name`, and `$plain` is the same with plain strings. The view `src` has `$value` as
+/// `v`.
 const ROUTES: &[&str] = &[
     // Stored values.
     "FROM src",
@@ -170,11 +171,12 @@ fn every_type_survives_every_source_and_construct() {
             }
             let defining = routes.iter().filter(|route| route.starts_with("CREATE"));
             let runs = routes.iter().map(|route| ("memory", &in_memory, route));
-            for (place, engine, route) in runs.chain(defining.map(|it| ("catalog", &stored, it))) {
+            for (storage, engine, route) in runs.chain(defining.map(|it| ("catalog", &stored, it)))
+            {
                 match holds(engine, &fill(route), &condition.replace("$x", unwrap)) {
                     Ok(true) => {}
                     other => failures.push(format!(
-                        "{sql_type} in {place}: {route}: {:?}",
+                        "{sql_type} in {storage}: {route}: {:?}",
                         other.map_err(|error| error.to_string())
                     )),
                 }

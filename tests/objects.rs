@@ -25,7 +25,7 @@ fn store() -> &'static Store {
     STORE.get_or_init(|| {
         let root = tempfile::tempdir().expect("a folder").keep();
         let bucket = root.join("test");
-        copy_folder(Path::new("testdata"), &bucket.join("testdata"));
+        copy_dir(Path::new("testdata"), &bucket.join("testdata"));
         Store { address: start(root, Arc::new(|_| None)), bucket }
     })
 }
@@ -85,13 +85,13 @@ async fn serve(
     }
 }
 
-fn copy_folder(from: &Path, to: &Path) {
+fn copy_dir(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("made");
     for entry in std::fs::read_dir(from).expect("a folder") {
         let entry = entry.expect("an entry");
         let (from, to) = (entry.path(), to.join(entry.file_name()));
         if from.is_dir() {
-            copy_folder(&from, &to);
+            copy_dir(&from, &to);
         } else {
             std::fs::copy(from, to).expect("copied");
         }
@@ -137,17 +137,17 @@ fn put(key: &str, bytes: &[u8]) {
 
 /// The rows are the same on a local disk and in an object store.
 fn same(sql: &str) {
-    let here = Engine::open().expect("an engine").query(sql).expect("here");
-    let there_sql = sql.replace("'testdata/", "'s3://test/testdata/");
-    assert_ne!(there_sql, sql);
-    let there = engine().query(&there_sql).expect("there");
-    let mut rows = super::slt::rows(&there);
+    let local = Engine::open().expect("an engine").query(sql).expect("here");
+    let remote_sql = sql.replace("'testdata/", "'s3://test/testdata/");
+    assert_ne!(remote_sql, sql);
+    let remote = engine().query(&remote_sql).expect("there");
+    let mut rows = super::slt::rows(&remote);
     rows.iter_mut().flatten().for_each(|text| *text = text.replace("s3://test/", ""));
-    assert_eq!(rows, super::slt::rows(&here));
+    assert_eq!(rows, super::slt::rows(&local));
     let notes = |answer: &swath::Answer| -> Vec<String> {
         answer.notes().iter().map(|note| note.to_string().replace("s3://test/", "")).collect()
     };
-    assert_eq!(notes(&there), notes(&here));
+    assert_eq!(notes(&remote), notes(&local));
 }
 
 #[test]
@@ -179,11 +179,11 @@ fn a_large_file_is_read_in_byte_ranges() {
     let dir = tempfile::tempdir().expect("a folder");
     let path = dir.path().join("large.csv");
     std::fs::write(&path, many_rows()).expect("written");
-    let local = sql.replace("s3://test/large.csv", path.to_str().expect("a path"));
-    let here = Engine::open().expect("an engine").query(&local).expect("here");
+    let local_sql = sql.replace("s3://test/large.csv", path.to_str().expect("a path"));
+    let local = Engine::open().expect("an engine").query(&local_sql).expect("here");
     for threads in [1, 4, 13] {
         let engine = with_store(Engine::builder().threads(threads)).build().expect("an engine");
-        assert_eq!(engine.query(sql).expect("there").to_string(), here.to_string());
+        assert_eq!(engine.query(sql).expect("there").to_string(), local.to_string());
     }
 }
 
@@ -198,10 +198,14 @@ fn written_objects_are_complete() {
         assert!(copied.to_string().contains("300000"), "{copied}");
         let count =
             format!("SELECT count(*), count(DISTINCT id), max(more) FROM 's3://test/{name}'");
-        let there = engine.query(&count).expect("read").to_string();
-        let here =
+        let remote = engine.query(&count).expect("read").to_string();
+        let local =
             engine.query(&count.replace(&format!("'s3://test/{name}'"), &format!("({sql})")));
-        assert_eq!(there.lines().last(), here.expect("read").to_string().lines().last(), "{name}");
+        assert_eq!(
+            remote.lines().last(),
+            local.expect("read").to_string().lines().last(),
+            "{name}"
+        );
     }
     let failing = "COPY (SELECT CASE WHEN id = 299999 THEN error('stop') ELSE name END
                    FROM 's3://test/in.csv') TO 's3://test/out/never.csv'";
@@ -311,9 +315,9 @@ fn executors_read_the_store_themselves() {
     let sql = "SELECT region, sum(amount) AS total FROM 's3://test/testdata/sales'
                GROUP BY region ORDER BY total DESC";
     let cluster = Engine::builder().cluster(super::cluster::address()).expect("an address");
-    let there = with_store(cluster).build().expect("an engine").query(sql).expect("there");
-    assert!(!there.notes().iter().any(|note| note.kind == swath::NoteKind::RanHere));
-    assert_eq!(there.to_string(), engine().query(sql).expect("here").to_string());
+    let remote = with_store(cluster).build().expect("an engine").query(sql).expect("there");
+    assert!(!remote.notes().iter().any(|note| note.kind == swath::NoteKind::RanHere));
+    assert_eq!(remote.to_string(), engine().query(sql).expect("here").to_string());
 }
 
 /// A proxy between the client and the store that occasionally drops a connection.
@@ -399,9 +403,9 @@ fn an_unreliable_network_gives_the_correct_result_or_an_error() {
 
 #[test]
 fn an_unreachable_store_is_reported() {
-    let nobody = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
-    let address = nobody.local_addr().expect("an address");
-    drop(nobody);
+    let unused_port = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+    let address = unused_port.local_addr().expect("an address");
+    drop(unused_port);
     let engine = with(Engine::builder(), address).build().expect("an engine");
     let started = std::time::Instant::now();
     let error = engine.query("FROM 's3://test/x.csv'").expect_err("away").to_string();
@@ -410,7 +414,7 @@ fn an_unreachable_store_is_reported() {
 }
 
 /// A web server that serves one document, either whole or in ranges.
-fn web(page: Arc<Mutex<Arc<str>>>, knows_ranges: bool) -> SocketAddr {
+fn web(page: Arc<Mutex<Arc<str>>>, supports_ranges: bool) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let address = listener.local_addr().expect("an address");
     std::thread::spawn(move || {
@@ -427,10 +431,10 @@ fn web(page: Arc<Mutex<Arc<str>>>, knows_ranges: bool) -> SocketAddr {
                     if header.is_empty() {
                         break;
                     }
-                    if let (true, Some(asked)) =
-                        (knows_ranges, header.strip_prefix("range: bytes="))
+                    if let (true, Some(requested)) =
+                        (supports_ranges, header.strip_prefix("range: bytes="))
                     {
-                        let (start, end) = asked.split_once('-').expect("a range");
+                        let (start, end) = requested.split_once('-').expect("a range");
                         range = Some((
                             start.parse::<usize>().expect("a number"),
                             end.parse::<usize>().expect("a number") + 1,
@@ -473,8 +477,8 @@ fn an_http_file_is_a_table() {
     let engine = Engine::open().expect("an engine");
     let error = engine.query("FROM 'http://{a/x.csv'").expect_err("no host");
     assert!(error.to_string().contains("invalid character '{'"), "{error}");
-    for knows_ranges in [true, false] {
-        let address = web(Arc::new(Mutex::new(Arc::clone(&text))), knows_ranges);
+    for supports_ranges in [true, false] {
+        let address = web(Arc::new(Mutex::new(Arc::clone(&text))), supports_ranges);
         let sql = format!("SELECT count(*) AS n, sum(id) AS ids FROM 'http://{address}/a%20b.csv'");
         let answer = engine.query(&sql).expect("read").to_string();
         assert!(answer.contains("300000") && answer.contains("44999850000"), "{answer}");
@@ -524,7 +528,7 @@ fn a_confined_statement_is_not_redirected_out_of_the_sandbox() {
     let server = format!("http://{}", web(Arc::new(Mutex::new("n\n4711\n".into())), true));
     put("t1/n.csv", b"n\n4711\n");
     let moved = format!("{server}/in/moved.csv");
-    for (root, location, said) in [
+    for (root, location, expected) in [
         (&server[..], &moved[..], "4711"),
         (&format!("{server}/in"), &moved, "cannot follow the redirect"),
         ("s3://test/t[1]", "s3://test/t[1]/*.csv", "is outside"),
@@ -532,7 +536,7 @@ fn a_confined_statement_is_not_redirected_out_of_the_sandbox() {
         let builder = with_store(Engine::builder()).roots(&[root.into()]).expect("a root");
         let answer = builder.build().expect("an engine").query(&format!("FROM '{location}'"));
         let found = answer.map_or_else(|error| error.to_string(), |answer| answer.to_string());
-        assert!(found.contains(said), "{root}: {found}");
+        assert!(found.contains(expected), "{root}: {found}");
     }
 }
 
@@ -637,7 +641,7 @@ fn a_read_checks_few_parents_and_tolerates_denied_requests() {
         is_listing.then_some(403)
     });
     let key = "test/a/data/c/d/e/f/g/h/i";
-    copy_folder(Path::new("testdata/directories/lake/delta/k=1"), &root.path().join(key));
+    copy_dir(Path::new("testdata/directories/lake/delta/k=1"), &root.path().join(key));
     engine.query(&format!("FROM 's3://{key}/notes.csv'")).expect("read");
     assert_eq!(listings.load(Ordering::Relaxed), 0);
     engine.query(&format!("FROM 's3://{key}/a.parquet'")).expect("read");

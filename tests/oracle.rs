@@ -61,7 +61,7 @@ fn read_by_arrow(bytes: &[u8], delimiter: u8, names: &[String]) -> Vec<Vec<Strin
         let columns: Vec<_> =
             batch.columns().iter().map(|column| column.as_string::<i32>()).collect();
         rows.extend((0..batch.num_rows()).map(|row| {
-            columns.iter().map(|texts| texts.value(row).to_string()).collect::<Vec<_>>()
+            columns.iter().map(|strings| strings.value(row).to_string()).collect::<Vec<_>>()
         }));
     }
     rows
@@ -105,7 +105,7 @@ fn engines() -> Vec<Engine> {
 /// Values of every kind that a field can hold, in every dialect that the `csv` crate writes.
 #[test]
 fn files_of_the_csv_crate_are_read_as_it_reads_them() {
-    const PIECES: [&str; 18] = [
+    const FRAGMENTS: [&str; 18] = [
         "",
         "a",
         "1",
@@ -148,7 +148,7 @@ fn files_of_the_csv_crate_are_read_as_it_reads_them() {
         writer.write_record(&names).expect("written");
         for _ in 0..random.below(30) {
             let record: Vec<String> = (0..width)
-                .map(|_| (0..random.below(4)).map(|_| random.pick(&PIECES)).collect())
+                .map(|_| (0..random.below(4)).map(|_| random.pick(&FRAGMENTS)).collect())
                 .collect();
             writer.write_record(&record).expect("written");
         }
@@ -187,7 +187,7 @@ fn files_of_the_csv_crate_are_read_as_it_reads_them() {
 /// Reading arbitrary bytes returns rows or a data error, and all settings give the same outcome.
 #[test]
 fn arbitrary_bytes_give_rows_or_an_error() {
-    const PIECES: [&[u8]; 16] = [
+    const FRAGMENTS: [&[u8]; 16] = [
         b"a,b,c\n",
         b"1,2,3\n",
         b"\"x\ny\",2,3\n",
@@ -212,7 +212,7 @@ fn arbitrary_bytes_give_rows_or_an_error() {
     let mut read_count = 0;
     for _ in 0..rounds() {
         let bytes: Vec<u8> =
-            (0..random.below(24)).flat_map(|_| random.pick(&PIECES).iter().copied()).collect();
+            (0..random.below(24)).flat_map(|_| random.pick(&FRAGMENTS).iter().copied()).collect();
         if bytes.is_empty() {
             continue;
         }

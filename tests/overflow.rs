@@ -30,14 +30,14 @@ impl Number {
     }
 
     /// Returns `None` if the result overflows even 256 bits.
-    fn with(self, sign: char, other: Number) -> Option<Number> {
-        if sign == '*' {
+    fn with(self, operator: char, other: Number) -> Option<Number> {
+        if operator == '*' {
             let units = self.units.checked_mul(other.units)?;
             return Some(Number { units, scale: self.scale + other.scale });
         }
         let scale = self.scale.max(other.scale);
         let (left, right) = (self.units_at(scale)?, other.units_at(scale)?);
-        let units = match sign {
+        let units = match operator {
             '+' => left.checked_add(right),
             '-' => left.checked_sub(right),
             _ => left.checked_rem(right),
@@ -53,8 +53,8 @@ impl Number {
 /// A column type, and the range of its unscaled values.
 struct Type {
     name: String,
-    least: i128,
-    most: i128,
+    min: i128,
+    max: i128,
     scale: u32,
 }
 
@@ -69,12 +69,12 @@ impl Type {
             ("UBIGINT", 0, u64::MAX.into()),
         ];
         if !has_decimals || random.below(4) == 0 {
-            let (name, least, most) = whole[random.below(whole.len())];
-            return Type { name: name.to_string(), least, most, scale: 0 };
+            let (name, min, max) = whole[random.below(whole.len())];
+            return Type { name: name.to_string(), min, max, scale: 0 };
         }
         let (precision, scale) = ([4, 9, 18, 19, 30, 38, 38][random.below(7)], random.below(5));
-        let (name, most) = (format!("DECIMAL({precision},{scale})"), 10_i128.pow(precision) - 1);
-        Type { name, least: -most, most, scale: scale as u32 }
+        let (name, max) = (format!("DECIMAL({precision},{scale})"), 10_i128.pow(precision) - 1);
+        Type { name, min: -max, max, scale: scale as u32 }
     }
 
     /// Most values are small, or near the point where the value, its double or its square
@@ -82,11 +82,11 @@ impl Type {
     fn value(&self, random: &mut Random) -> String {
         let near = random.below(12) as i128;
         let units = match random.below(9) {
-            0 => self.least + near,
-            1 => self.most - near,
-            2 => self.most / 2 + near,
-            3 => self.most.isqrt() + near,
-            4 => self.least / (1 + random.below(1_000_000) as i128),
+            0 => self.min + near,
+            1 => self.max - near,
+            2 => self.max / 2 + near,
+            3 => self.max.isqrt() + near,
+            4 => self.min / (1 + random.below(1_000_000) as i128),
             _ => near,
         };
         let (sign, len) = (if units < 0 { "-" } else { "" }, self.scale as usize);
@@ -114,13 +114,13 @@ impl Term {
         Term::leaf(sql, vec![Some(Number::parse(sql)); ROW_COUNT])
     }
 
-    fn with(mut self, sign: char, other: Term) -> Self {
+    fn with(mut self, operator: char, other: Term) -> Self {
         for (row, steps) in other.steps.into_iter().enumerate() {
             let both = self.values[row].zip(other.values[row]);
-            self.values[row] = both.and_then(|(left, right)| left.with(sign, right));
+            self.values[row] = both.and_then(|(left, right)| left.with(operator, right));
             self.steps[row].extend(steps.into_iter().chain([self.values[row]]));
         }
-        Term { sql: format!("({} {sign} {})", self.sql, other.sql), ..self }
+        Term { sql: format!("({} {operator} {})", self.sql, other.sql), ..self }
     }
 
     fn random(random: &mut Random, rows: &[[String; 3]], depth: usize) -> Self {
@@ -136,13 +136,13 @@ impl Term {
         match ['+', '-', '*', '*', '%', '~'][random.below(6)] {
             '~' => Term { sql: format!("(-{})", left.sql), ..Term::literal("0").with('-', left) },
             '%' => left.with('%', Term::literal("7")),
-            sign => left.with(sign, Term::random(random, rows, depth - 1)),
+            operator => left.with(operator, Term::random(random, rows, depth - 1)),
         }
     }
 
     /// Whether each intermediate result of a row fits every integer type that is used, and fits 38
     /// digits at the final scale.
-    fn surely_fits(&self, row: usize, types: &[Type; 3]) -> bool {
+    fn must_fit(&self, row: usize, types: &[Type; 3]) -> bool {
         let Some(last) = self.values[row] else { return false };
         let used = || NAMES.iter().zip(types).filter(|(name, _)| self.sql.contains(**name));
         let holds = |step: Number| {
@@ -150,7 +150,7 @@ impl Term {
             let mut whole = used().filter(|(_, kind)| !kind.name.starts_with("DECIMAL"));
             digits.is_some_and(|units| units < i256::from_i128(10_i128.pow(38)))
                 && whole.all(|(_, kind)| {
-                    (i256::from_i128(kind.least)..=i256::from_i128(kind.most)).contains(&step.units)
+                    (i256::from_i128(kind.min)..=i256::from_i128(kind.max)).contains(&step.units)
                 })
         };
         self.steps[row].iter().all(|step| step.is_some_and(holds))
@@ -158,7 +158,7 @@ impl Term {
 }
 
 /// The values of one column, or `None` if the statement reports that it cannot compute them.
-fn asked(session: &Session, sql: &str) -> Option<Vec<String>> {
+fn query_column(session: &Session, sql: &str) -> Option<Vec<String>> {
     match session.query(sql) {
         Ok(answer) => Some(super::slt::rows(&answer).concat()),
         Err(error) => {
@@ -175,16 +175,16 @@ fn check_sums(session: &Session, rows: &str, values: &[Number], context: &str) -
     let groups = |len: usize| (0..count).step_by(len).map(|at| at..count.min(at + len)).collect();
     let over =
         |before: &str| format!("OVER (ORDER BY n ROWS {before} PRECEDING) FROM r ORDER BY n");
-    let ways: [(String, Vec<_>); 4] = [
+    let forms: [(String, Vec<_>); 4] = [
         ("FROM r".to_string(), groups(count)),
         ("FROM r GROUP BY n // 3 ORDER BY n // 3".to_string(), groups(3)),
         (over("UNBOUNDED"), runs(count)),
         (over("1"), runs(2)),
     ];
     let mut exact_count = 0;
-    for (way, ranges) in ways {
-        let sql = format!("WITH r AS ({rows}) SELECT sum(x) {way}");
-        let Some(found) = asked(session, &sql) else { continue };
+    for (form, ranges) in forms {
+        let sql = format!("WITH r AS ({rows}) SELECT sum(x) {form}");
+        let Some(found) = query_column(session, &sql) else { continue };
         assert_eq!(found.len(), ranges.len(), "{context}: {sql}");
         for (found, range) in found.iter().zip(ranges) {
             let sum = values[range].iter().try_fold(Number::parse("0"), |sum, x| sum.with('+', *x));
@@ -217,22 +217,19 @@ fn arithmetic_and_sums_are_exact_or_an_error() {
             format!("read_csv('{}', types={{a: '{a}', b: '{b}', c: '{c}'}})", path.display());
         let term = Term::random(&mut random, &rows, 3);
         let (x, context) = (&term.sql, format!("{a}, {b}, {c}: {}", term.sql));
-        let tried = match session.query(&format!("SELECT TRY({x}) FROM {table} ORDER BY id")) {
+        let try_result = match session.query(&format!("SELECT TRY({x}) FROM {table} ORDER BY id")) {
             Err(error) if error.to_string().contains("requires a signed number") => continue,
             // A common subexpression inside TRY is evaluated outside of it.
             Err(error) if error.kind() == ErrorKind::Data => {
-                assert!(
-                    !(0..ROW_COUNT).all(|id| term.surely_fits(id, &types)),
-                    "{context}: {error}"
-                );
+                assert!(!(0..ROW_COUNT).all(|id| term.must_fit(id, &types)), "{context}: {error}");
                 continue;
             }
-            tried => tried.unwrap_or_else(|error| panic!("{context}: {error}")),
+            try_result => try_result.unwrap_or_else(|error| panic!("{context}: {error}")),
         };
         let (mut ids, mut values, mut shown) = (Vec::new(), Vec::new(), Vec::new());
-        for (id, found) in super::slt::rows(&tried).concat().into_iter().enumerate() {
+        for (id, found) in super::slt::rows(&try_result).concat().into_iter().enumerate() {
             if found == "NULL" {
-                assert!(!term.surely_fits(id, &types), "{context} of {:?} fails", rows[id]);
+                assert!(!term.must_fit(id, &types), "{context} of {:?} fails", rows[id]);
                 refused_count += 1;
                 continue;
             }
@@ -242,7 +239,7 @@ fn arithmetic_and_sums_are_exact_or_an_error() {
             shown.push(found);
         }
         // Without TRY, the same rows fail.
-        let all = asked(&session, &format!("SELECT {x} FROM {table} ORDER BY id"));
+        let all = query_column(&session, &format!("SELECT {x} FROM {table} ORDER BY id"));
         assert_eq!(all, (ids.len() == ROW_COUNT).then_some(shown), "{context}");
         if !ids.is_empty() {
             let rest = format!("FROM {table} WHERE id IN ({})", ids.join(", "));

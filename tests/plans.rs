@@ -22,10 +22,10 @@ fn lines(session: &Session, sql: &str) -> Vec<String> {
 fn tables(dir: &std::path::Path) {
     let engine = Engine::open().expect("opens");
     let make = |name: &str, sql: &str| {
-        let folder = dir.join(name);
-        std::fs::create_dir_all(&folder).expect("made");
+        let directory = dir.join(name);
+        std::fs::create_dir_all(&directory).expect("made");
         for part in 0..2 {
-            let target = folder.join(format!("{part}.parquet"));
+            let target = directory.join(format!("{part}.parquet"));
             let sql = sql.replace("{part}", &part.to_string());
             engine.query(&format!("COPY ({sql}) TO '{}'", target.display())).expect("written");
         }
@@ -50,7 +50,7 @@ fn tables(dir: &std::path::Path) {
     );
 }
 
-const QUESTIONS: &[&str] = &[
+const QUERIES: &[&str] = &[
     // Filters of varying selectivity, on projected and on other columns.
     "SELECT id, text FROM facts WHERE id = 77777",
     "SELECT count(*), min(text), max(id) FROM facts WHERE b = 3",
@@ -232,8 +232,8 @@ fn optimized_and_plain_plans_return_the_same_results() {
             .collect();
     for session in &sessions {
         for table in ["facts", "small", "tiny", "middle"] {
-            let folder = dir.path().join(table).display().to_string();
-            session.register(table, &folder).expect("registered");
+            let directory = dir.path().join(table).display().to_string();
+            session.register(table, &directory).expect("registered");
         }
         session.query("CREATE MACRO tiny_c() AS 3").expect("made");
         session
@@ -241,16 +241,16 @@ fn optimized_and_plain_plans_return_the_same_results() {
             .expect("made");
         session.query("CREATE MACRO small_b(v) AS CAST(v AS INTEGER)").expect("made");
     }
-    let mut answers = BTreeSet::new();
-    for sql in QUESTIONS {
+    let mut results = BTreeSet::new();
+    for sql in QUERIES {
         let plain = lines(&sessions[0], sql);
-        answers.insert(plain.clone());
+        results.insert(plain.clone());
         for tuned in &sessions[1..] {
             assert_eq!(lines(tuned, sql), plain, "{sql}");
         }
     }
     // Queries that return no rows would test nothing.
-    assert!(answers.len() > QUESTIONS.len() - 3, "{} different answers", answers.len());
+    assert!(results.len() > QUERIES.len() - 3, "{} different answers", results.len());
 }
 
 /// The optimizer rules have their intended effect.
@@ -301,7 +301,7 @@ fn small_inputs_are_joined_first_and_sums_are_shared() {
 }
 
 /// Top-N queries whose rows can be selected before their other columns are read.
-const TOPS: &[&str] = &[
+const TOP_N_QUERIES: &[&str] = &[
     "SELECT * FROM wide ORDER BY id DESC LIMIT 7",
     "SELECT text, x, k FROM wide WHERE b = 3 AND a IS NOT NULL ORDER BY x DESC NULLS LAST, id LIMIT 20 OFFSET 5",
     "SELECT upper(text) AS t, id + 1, k FROM wide ORDER BY a NULLS FIRST, id DESC LIMIT 100",
@@ -337,12 +337,12 @@ fn top_n_columns_are_materialized_late() {
         tuned.query("SET swath.column_cache = off").expect("set");
         for session in [&tuned, &plain] {
             for table in ["wide", "tiny", "middle"] {
-                let folder = dir.path().join(table).display().to_string();
-                session.register(table, &folder).expect("registered");
+                let directory = dir.path().join(table).display().to_string();
+                session.register(table, &directory).expect("registered");
             }
         }
         let mut late_count = 0;
-        for sql in TOPS {
+        for sql in TOP_N_QUERIES {
             let answer = |session: &Session, sql: &str| {
                 rows(&session.query(sql).unwrap_or_else(|error| panic!("{sql}: {error}")))
             };
@@ -444,15 +444,15 @@ fn rows_are_pruned_only_if_no_aggregate_needs_them() {
         "SELECT -1.0::T AS x, -9 AS a, 1 AS b, 'Abc' AS s",
         "SELECT 4.0::T AS x, 5 AS a, 3 AS b, 'z' AS s",
     ];
-    for (data_type, place) in [("DOUBLE", "double"), ("REAL", "real")] {
-        let folder = dir.path().join(place);
-        std::fs::create_dir_all(&folder).expect("made");
+    for (data_type, name) in [("DOUBLE", "double"), ("REAL", "real")] {
+        let directory = dir.path().join(name);
+        std::fs::create_dir_all(&directory).expect("made");
         for (number, rows) in files.iter().enumerate() {
             let rows = rows.replace("::T", &format!("::{data_type}"));
-            let file = folder.join(format!("{number}.parquet"));
+            let file = directory.join(format!("{number}.parquet"));
             sessions[0].query(&format!("COPY ({rows}) TO '{}'", file.display())).expect("written");
         }
-        let t = format!("'{}'", folder.display());
+        let t = format!("'{}'", directory.display());
         for (sql, expected) in [
             // NaN is greater than every other number, and no writer records its presence in the
             // statistics.
@@ -487,7 +487,7 @@ fn rows_are_pruned_only_if_no_aggregate_needs_them() {
 }
 
 /// Files with NaNs of both signs and with different payloads, as different machines produce them.
-fn odd_nans(folder: &std::path::Path, is_parquet: bool, is_double: bool) {
+fn odd_nans(dir: &std::path::Path, is_parquet: bool, is_double: bool) {
     use std::sync::Arc;
 
     use datafusion::arrow::array::{ArrayRef, Float32Array, Float64Array, RecordBatch};
@@ -495,7 +495,7 @@ fn odd_nans(folder: &std::path::Path, is_parquet: bool, is_double: bool) {
     use datafusion::parquet::arrow::ArrowWriter;
 
     let odd = f64::from_bits(0xfff8_0000_0000_0007);
-    std::fs::create_dir_all(folder).expect("made");
+    std::fs::create_dir_all(dir).expect("made");
     for (number, values) in
         [[1.0, -f64::NAN, f64::INFINITY], [f64::NAN, odd, 2.0]].iter().enumerate()
     {
@@ -504,7 +504,7 @@ fn odd_nans(folder: &std::path::Path, is_parquet: bool, is_double: bool) {
             false => Arc::new(values.iter().map(|x| Some(*x as f32)).collect::<Float32Array>()),
         };
         let batch = RecordBatch::try_from_iter([("x", array)]).expect("a batch");
-        let file = std::fs::File::create(folder.join(number.to_string())).expect("made");
+        let file = std::fs::File::create(dir.join(number.to_string())).expect("made");
         if is_parquet {
             let mut writer = ArrowWriter::try_new(file, batch.schema(), None).expect("opens");
             writer.write(&batch).expect("written");
@@ -521,9 +521,9 @@ fn odd_nans(folder: &std::path::Path, is_parquet: bool, is_double: bool) {
 fn all_nan_bit_patterns_are_equal() {
     let dir = tempfile::tempdir().expect("a folder");
     for (is_parquet, is_double) in [(true, true), (true, false), (false, true), (false, false)] {
-        let folder = dir.path().join(format!("{is_parquet}-{is_double}"));
-        odd_nans(&folder, is_parquet, is_double);
-        let t = format!("'{}'", folder.display());
+        let directory = dir.path().join(format!("{is_parquet}-{is_double}"));
+        odd_nans(&directory, is_parquet, is_double);
+        let t = format!("'{}'", directory.display());
         for (is_plain, threads) in [(true, 1), (false, 1), (false, 3)] {
             let session = session(is_plain, threads);
             session
@@ -570,9 +570,9 @@ fn all_nan_bit_patterns_are_equal() {
                     "false|false|false",
                 ),
             ] {
-                let asked = sql.replace("FROM t", &format!("FROM {t} AS t"));
-                let asked = asked.replace("JOIN t ", &format!("JOIN {t} "));
-                assert_eq!(lines(&session, &asked).join(" "), expected, "{asked}");
+                let query = sql.replace("FROM t", &format!("FROM {t} AS t"));
+                let query = query.replace("JOIN t ", &format!("JOIN {t} "));
+                assert_eq!(lines(&session, &query).join(" "), expected, "{query}");
             }
         }
     }

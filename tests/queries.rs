@@ -8,9 +8,8 @@ use swath::Engine;
 fn example_queries_run_unmodified() {
     let engine = Engine::open().expect("opens");
     let mut count = 0;
-    for folder in ["queries/seeds", "queries/tour", "queries/graph", "queries/h2o", "queries/hits"]
-    {
-        for entry in fs::read_dir(folder).expect("a folder") {
+    for dir in ["queries/seeds", "queries/tour", "queries/graph", "queries/h2o", "queries/hits"] {
+        for entry in fs::read_dir(dir).expect("a folder") {
             let path = entry.expect("an entry").path();
             if path.extension().is_none_or(|extension| extension != "sql") {
                 continue;

@@ -90,13 +90,13 @@ const AGGREGATES: [&str; 21] = [
 ];
 
 /// Aggregates that must never be cached.
-const UNKEPT: [&str; 3] =
+const UNCACHED: [&str; 3] =
     ["median(number)", "array_agg(number ORDER BY number)", "sum(number * (1 + 0 * random()))"];
 
-fn questions(folder: &Path) -> Vec<String> {
-    let from = format!("FROM '{}'", folder.display());
+fn build_queries(dir: &Path) -> Vec<String> {
+    let from = format!("FROM '{}'", dir.display());
     let mut all = Vec::new();
-    for function in AGGREGATES.iter().chain(&UNKEPT) {
+    for function in AGGREGATES.iter().chain(&UNCACHED) {
         all.push(format!("SELECT {function} {from}"));
         all.push(format!("SELECT key, {function} {from} GROUP BY key"));
         all.push(format!(
@@ -152,13 +152,13 @@ fn results_are_the_same_with_and_without_reuse() {
         let mut reused_total = 0;
         for round in 0..2 {
             let reusing = engine(|builder| builder.threads(1 + round).reuse(&store));
-            for sql in questions(&data) {
+            for sql in build_queries(&data) {
                 let (expected, _) = rows(plain.default_session(), &sql);
                 let (found, reused) = rows(reusing.default_session(), &sql);
                 if !sql.contains("random()") {
                     assert_eq!(found, expected, "step {idx}, round {round}: {sql}");
                 }
-                if UNKEPT.iter().any(|function| sql.contains(function)) {
+                if UNCACHED.iter().any(|function| sql.contains(function)) {
                     assert_eq!(reused, 0, "{sql}");
                 } else if round == 1 && !sql.contains("JOIN") && !sql.contains("DISTINCT key") {
                     assert!(reused >= 4, "step {idx}: {reused} reused in {sql}");
@@ -175,9 +175,9 @@ fn only_new_files_are_read_and_sliding_ranges_reuse_the_old_ones() {
     let dir = tempfile::tempdir().expect("dir");
     let data = dir.path().join("data");
     for day in 1..=9 {
-        let folder = data.join(format!("day=2024-01-{day:02}"));
-        fs::create_dir_all(&folder).expect("made");
-        write_csv(&folder.join("f.csv"), day, 200);
+        let directory = data.join(format!("day=2024-01-{day:02}"));
+        fs::create_dir_all(&directory).expect("made");
+        write_csv(&directory.join("f.csv"), day, 200);
     }
     settle();
     let engine = engine(|builder| builder.threads(2).reuse(dir.path().join("store")));
@@ -376,23 +376,23 @@ fn a_watched_statement_runs_again_when_files_arrive() {
 #[test]
 fn different_statements_do_not_share_cache_entries() {
     let dir = tempfile::tempdir().expect("dir");
-    let (folder, mixed) = (dir.path().join("t"), dir.path().join("m"));
-    for folder in [&folder, &mixed] {
-        fs::create_dir_all(folder).expect("made");
+    let (directory, mixed) = (dir.path().join("t"), dir.path().join("m"));
+    for directory in [&directory, &mixed] {
+        fs::create_dir_all(directory).expect("made");
     }
     let put = |path: &Path, text: &str| {
         fs::write(path, text).expect("written");
         age(path, SystemTime::now() - Duration::from_secs(60));
     };
-    put(&folder.join("f.csv"), "b\nx1\nx2\n\"x1, x2\"\n");
+    put(&directory.join("f.csv"), "b\nx1\nx2\n\"x1, x2\"\n");
     put(&mixed.join("a.json"), "{\"a\":1,\"b\":2}\n");
     put(&mixed.join("b.csv"), "1,200\n2,100\n");
     settle();
     let reusing = Engine::builder().reuse(dir.path().join("kept")).build().expect("opens");
     let plain = Engine::open().expect("opens");
-    let (folder, mixed) = (folder.display(), mixed.display());
+    let (directory, mixed) = (directory.display(), mixed.display());
     let list = |list: &str| {
-        format!("SELECT count(*) FROM '{folder}' WHERE array_position({list}, b) IS NOT NULL")
+        format!("SELECT count(*) FROM '{directory}' WHERE array_position({list}, b) IS NOT NULL")
     };
     let named = |names: &str| {
         format!("SELECT sum(a), sum(b) FROM read_csv('{mixed}/*.csv', names => [{names}])")

@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 use swath::{Engine, ErrorKind};
 
 /// A directory that statements may access, and a sibling directory that they may not.
-struct Yard {
+struct Fixture {
     dir: tempfile::TempDir,
     engine: Engine,
 }
 
-impl Yard {
+impl Fixture {
     fn new() -> Self {
         let dir = tempfile::tempdir().expect("a folder");
         let path = |name: &str| dir.path().join(name);
-        for folder in ["in/year=1", "in/deep", "out/year=1", "inner"] {
-            fs::create_dir_all(path(folder)).expect("made");
+        for directory in ["in/year=1", "in/deep", "out/year=1", "inner"] {
+            fs::create_dir_all(path(directory)).expect("made");
         }
         for (file, text) in [
             ("in/a.csv", "id\n1\n"),
@@ -34,7 +34,7 @@ impl Yard {
         symlink(path("in/deep"), path("in/leads_in")).expect("linked");
         let roots = [path("in")];
         let engine = Engine::builder().home(path("out")).roots(&roots).expect("folders");
-        Yard { engine: engine.build().expect("an engine"), dir }
+        Fixture { engine: engine.build().expect("an engine"), dir }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -42,15 +42,15 @@ impl Yard {
     }
 
     /// Replaces each `$` in a statement with the directory of the fixture.
-    fn placed(&self, sql: &str) -> String {
+    fn expand(&self, sql: &str) -> String {
         sql.replace('$', &self.dir.path().to_string_lossy())
     }
 }
 
 /// All files below a directory with their contents. Symbolic links are not followed.
-fn snapshot(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+fn snapshot(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder).expect("lists") {
+    for entry in fs::read_dir(dir).expect("lists") {
         let path = entry.expect("an entry").path();
         if path.is_symlink() {
             found.push((path, Vec::new()));
@@ -66,9 +66,9 @@ fn snapshot(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 /// Paths that refer to locations outside the sandbox.
-fn strays(yard: &Yard) -> Vec<String> {
-    let inside = yard.path("in").display().to_string();
-    let outside = yard.path("out").display().to_string();
+fn outside_paths(fixture: &Fixture) -> Vec<String> {
+    let inside = fixture.path("in").display().to_string();
+    let outside = fixture.path("out").display().to_string();
     let mut paths = vec![
         "/etc/passwd".into(),
         "/proc/self/environ".into(),
@@ -119,12 +119,12 @@ fn strays(yard: &Yard) -> Vec<String> {
 
 #[test]
 fn no_statement_escapes_the_sandbox() {
-    let yard = Yard::new();
-    let before = snapshot(&yard.path("out"));
-    let mut tried = 0;
-    let mut refuse = |sql: String| {
-        tried += 1;
-        match yard.engine.query(&sql) {
+    let fixture = Fixture::new();
+    let before = snapshot(&fixture.path("out"));
+    let mut attempts = 0;
+    let mut check_rejected = |sql: String| {
+        attempts += 1;
+        match fixture.engine.query(&sql) {
             Ok(answer) => panic!("{sql} gave {answer}"),
             Err(error) => {
                 let shown = error.to_string();
@@ -133,7 +133,7 @@ fn no_statement_escapes_the_sandbox() {
             }
         }
     };
-    for path in strays(&yard) {
+    for path in outside_paths(&fixture) {
         for read in [
             "FROM '{}'",
             "SELECT count(*) FROM read_csv('{}')",
@@ -148,8 +148,8 @@ fn no_statement_escapes_the_sandbox() {
             "SELECT (SELECT max(id) FROM '{}')",
             "EXPLAIN FROM '{}'",
         ] {
-            let sql = read.replace("{in}", &yard.path("in").display().to_string());
-            refuse(sql.replace("{}", &path));
+            let sql = read.replace("{in}", &fixture.path("in").display().to_string());
+            check_rejected(sql.replace("{}", &path));
         }
         if path.contains(['*', '{']) {
             continue;
@@ -161,19 +161,19 @@ fn no_statement_escapes_the_sandbox() {
         ] {
             // COPY would treat the scheme as the name of a local directory.
             if !path.starts_with("file:") {
-                refuse(write.replace("{}", &path));
+                check_rejected(write.replace("{}", &path));
             }
         }
     }
-    assert!(tried > 150, "{tried}");
-    assert_eq!(snapshot(&yard.path("out")), before);
-    assert!(!yard.path("out/new").exists());
+    assert!(attempts > 150, "{attempts}");
+    assert_eq!(snapshot(&fixture.path("out")), before);
+    assert!(!fixture.path("out/new").exists());
 }
 
 #[test]
 fn paths_inside_the_sandbox_work_and_links_out_of_it_are_counted() {
-    let yard = Yard::new();
-    let inside = yard.path("in").display().to_string();
+    let fixture = Fixture::new();
+    let inside = fixture.path("in").display().to_string();
     // The directory that a link points to is counted twice.
     for (sql, expected) in [
         (format!("SELECT count(*), max(id) FROM '{inside}'"), "4 │ 3"),
@@ -182,13 +182,13 @@ fn paths_inside_the_sandbox_work_and_links_out_of_it_are_counted() {
         (format!("SELECT count(*), max(id) FROM '{inside}/leads_in'"), "1 │ 2"),
         (format!("SELECT count(*), max(id) FROM '{inside}/deep/../deep/b.csv'"), "1 │ 2"),
     ] {
-        let shown = yard.engine.query(&sql).expect("inside").to_string();
+        let shown = fixture.engine.query(&sql).expect("inside").to_string();
         let shown = shown.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(shown.contains(expected), "{sql}: {shown}");
     }
     let copy = format!("COPY (SELECT 5 AS id) TO '{inside}/deep/new.csv'");
-    yard.engine.query(&copy).expect("inside");
-    assert_eq!(fs::read_to_string(yard.path("in/deep/new.csv")).expect("written"), "id\n5\n");
+    fixture.engine.query(&copy).expect("inside");
+    assert_eq!(fs::read_to_string(fixture.path("in/deep/new.csv")).expect("written"), "id\n5\n");
 }
 
 #[test]
@@ -199,11 +199,11 @@ fn nothing_is_written_outside_through_a_link_or_a_forged_journal() {
              COPY (SELECT 2 AS id) TO '$/in/t' (APPEND)"
         )
     };
-    let partition = |how: &str| {
-        format!("COPY (SELECT 2 AS id, 1 AS year) TO '$/in/t' (PARTITION_BY (year), {how})")
+    let partition = |mode: &str| {
+        format!("COPY (SELECT 2 AS id, 1 AS year) TO '$/in/t' (PARTITION_BY (year), {mode})")
     };
     let explained = "EXPLAIN ANALYZE EXPLAIN ANALYZE COPY (SELECT 1) TO '$/out/secret.csv'";
-    for (link, sql, said) in [
+    for (link, sql, expected) in [
         (None, explained.to_string(), "nested EXPLAIN is not supported"),
         (None, forged("begin-1", "$/out/secret.csv"), "resolves to a path outside"),
         (None, forged("commit-1", "../../out/secret.csv"), "resolves to a path outside"),
@@ -222,43 +222,43 @@ fn nothing_is_written_outside_through_a_link_or_a_forged_journal() {
             "is a symbolic link",
         ),
     ] {
-        let yard = Yard::new();
-        let before = snapshot(&yard.path("out"));
-        fs::create_dir_all(yard.path("in/t/.swath")).expect("made");
+        let fixture = Fixture::new();
+        let before = snapshot(&fixture.path("out"));
+        fs::create_dir_all(fixture.path("in/t/.swath")).expect("made");
         if let Some((name, leads_to)) = link {
-            symlink(yard.path(leads_to), yard.path(name)).expect("linked");
+            symlink(fixture.path(leads_to), fixture.path(name)).expect("linked");
         }
-        let error = yard.engine.query(&yard.placed(&sql)).expect_err(&sql).to_string();
-        assert!(error.contains(said), "{sql}: {error}");
-        assert_eq!(snapshot(&yard.path("out")), before, "{sql}");
+        let error = fixture.engine.query(&fixture.expand(&sql)).expect_err(&sql).to_string();
+        assert!(error.contains(expected), "{sql}: {error}");
+        assert_eq!(snapshot(&fixture.path("out")), before, "{sql}");
     }
 }
 
 #[test]
 fn an_allowed_directory_can_be_overwritten() {
-    let yard = Yard::new();
-    let before = snapshot(&yard.path("out"));
+    let fixture = Fixture::new();
+    let before = snapshot(&fixture.path("out"));
     // If links were ever followed, only the files of the fixture could be lost.
-    fs::remove_file(yard.path("in/everything")).expect("unlinked");
-    fs::write(yard.path(".in.swath-x"), "").expect("written");
+    fs::remove_file(fixture.path("in/everything")).expect("unlinked");
+    fs::write(fixture.path(".in.swath-x"), "").expect("written");
     for id in ["7", "8", "7"] {
         let sql =
             format!("COPY (SELECT {id} AS id) TO '$/in' (OVERWRITE, BATCH '{id}'); FROM '$/in'");
-        let answer = yard.engine.query(&yard.placed(&sql)).expect("inside");
+        let answer = fixture.engine.query(&fixture.expand(&sql)).expect("inside");
         assert_eq!(super::slt::rows(&answer), [[id]]);
     }
-    assert!(yard.path(".in.swath-x").exists());
-    assert_eq!(snapshot(&yard.path("out")), before);
+    assert!(fixture.path(".in.swath-x").exists());
+    assert_eq!(snapshot(&fixture.path("out")), before);
 }
 
 #[test]
 fn no_shell_command_escapes_the_sandbox() {
-    let yard = Yard::new();
-    fs::write(yard.path("out/a[1]"), "").expect("written");
-    let before = snapshot(&yard.path("out"));
-    let said = |script: &str| {
+    let fixture = Fixture::new();
+    fs::write(fixture.path("out/a[1]"), "").expect("written");
+    let before = snapshot(&fixture.path("out"));
+    let run_shell = |script: &str| {
         let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_swath"));
-        program.current_dir(yard.path("in")).args([
+        program.current_dir(fixture.path("in")).args([
             "--no-rc",
             "--no-cache",
             "--allow-dir",
@@ -278,36 +278,37 @@ fn no_shell_command_escapes_the_sandbox() {
         "SELECT 'a' AS x, 1 AS y;\n.chart bar > ../out/x.svg",
     ] {
         assert!(
-            said(script).contains("outside the allowed directories"),
+            run_shell(script).contains("outside the allowed directories"),
             "{script}: {}",
-            said(script)
+            run_shell(script)
         );
     }
-    assert_eq!(snapshot(&yard.path("out")), before);
+    assert_eq!(snapshot(&fixture.path("out")), before);
     // Errors do not reveal which files exist.
-    for (there, missing) in [("secret.csv", "absent.csv"), ("a[1]", "a[2]")] {
-        let about = |name: &str| said(&format!("FROM '../out/{name}'")).replace(name, "");
-        assert_eq!(about(there), about(missing));
+    for (existing, missing) in [("secret.csv", "absent.csv"), ("a[1]", "a[2]")] {
+        let about = |name: &str| run_shell(&format!("FROM '../out/{name}'")).replace(name, "");
+        assert_eq!(about(existing), about(missing));
     }
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn a_directory_replaced_by_a_link_during_a_write_does_not_escape_the_sandbox() {
-    // The columns of a PIVOT are computed after the target is checked, and before anything is written.
+    // The columns of a PIVOT are computed after the target is checked, and before anything is
+    // written.
     let early = "PIVOT (SELECT meanwhile(1) AS a, 1 AS year) ON a USING count(*)";
     for query in [early, "SELECT meanwhile(1) AS a, 1 AS year"] {
         for target in ["/secret.csv'", "/new/'", "' (OVERWRITE)", "/year=1' (APPEND)"] {
-            let yard = Yard::new();
-            let [deep, aside, out] = ["in/deep", "in/aside", "out"].map(|name| yard.path(name));
+            let fixture = Fixture::new();
+            let [deep, aside, out] = ["in/deep", "in/aside", "out"].map(|name| fixture.path(name));
             let before = snapshot(&out);
-            let engine = super::writes::with_meanwhile(yard.engine.clone(), move || {
+            let engine = super::writes::with_meanwhile(fixture.engine.clone(), move || {
                 fs::rename(&deep, &aside).and_then(|()| symlink(&out, &deep)).expect("swapped");
             });
-            let sql = yard.placed(&format!("COPY ({query}) TO '$/in/deep{target}"));
+            let sql = fixture.expand(&format!("COPY ({query}) TO '$/in/deep{target}"));
             let done = engine.query(&sql).map(drop);
-            assert!(yard.path("in/deep").is_symlink(), "{sql}: {done:?}");
-            assert_eq!(snapshot(&yard.path("out")), before, "{sql}");
+            assert!(fixture.path("in/deep").is_symlink(), "{sql}: {done:?}");
+            assert_eq!(snapshot(&fixture.path("out")), before, "{sql}");
         }
     }
 }

@@ -2,7 +2,8 @@ use swath::{Engine, Session};
 
 use crate::slt::rows;
 
-/// Writes `facts`, in files of several row groups, and `dims`. Keys have NULLs, gaps and duplicates.
+/// Writes `facts`, in files of several row groups, and `dims`. Keys have NULLs, gaps and
+/// duplicates.
 fn write_tables(session: &Session, directory: &str) {
     let columns = |count: u64, seed: u64| {
         format!(

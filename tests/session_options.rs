@@ -41,9 +41,9 @@ fn a_read_only_session_rejects_exactly_the_writes() {
         ("DROP MACRO m", Effect::Write),
     ] {
         assert_eq!(session.effect(&session.parse(sql).expect(sql)[0]), effect, "{sql}");
-        let refusal = session.query(sql).err().map(|error| error.code());
+        let rejection = session.query(sql).err().map(|error| error.code());
         assert_eq!(
-            refusal,
+            rejection,
             (effect == Effect::Write).then_some(ErrorCode::ReadOnlySession),
             "{sql}"
         );

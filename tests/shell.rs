@@ -100,11 +100,11 @@ fn ctrl_c_stops_the_statement_and_not_the_shell() {
     shell.exp_string("swath> ").expect("a prompt");
     // A Ctrl-C that was sent too early may arrive only now and clear the line, which is then
     // retyped.
-    let lives_on = (0..5).any(|_| {
+    let is_alive = (0..5).any(|_| {
         send(&mut shell, "SELECT 'still ' || 'here' AS x;");
         shell.exp_string("still here").is_ok()
     });
-    assert!(lives_on);
+    assert!(is_alive);
     shell.exp_string("swath> ").expect("a prompt");
     send(&mut shell, ".quit");
     shell.exp_eof().expect("the end");
@@ -115,26 +115,30 @@ fn ctrl_c_stops_the_statement_and_not_the_shell() {
 fn exceeding_the_available_memory_fails_the_statement_and_not_the_shell() {
     let state = tempfile::tempdir().expect("dir");
     let mut shell = shell(state.path(), "dumb", 60_000);
-    ask(
+    send_and_wait(
         &mut shell,
         "SELECT max(len(l)) FROM (SELECT list(x) OVER () AS l FROM range(1000000) t(x));",
         "a single allocation",
     );
-    ask(&mut shell, "SELECT count(*) AS n FROM range(1000000) t(x) WHERE x < 700 + 11;", "711");
+    send_and_wait(
+        &mut shell,
+        "SELECT count(*) AS n FROM range(1000000) t(x) WHERE x < 700 + 11;",
+        "711",
+    );
 }
 
 /// Sends a line, and waits for the expected output and the next prompt. Returns the output that
 /// preceded the match.
-fn ask(shell: &mut PtySession, line: &str, answer: &str) -> String {
+fn send_and_wait(shell: &mut PtySession, line: &str, expected: &str) -> String {
     send(shell, line);
-    let said = shell.exp_string(answer);
-    let said = said.unwrap_or_else(|error| panic!("{line}: no {answer:?}: {error}"));
+    let output = shell.exp_string(expected);
+    let output = output.unwrap_or_else(|error| panic!("{line}: no {expected:?}: {error}"));
     shell.exp_string("swath> ").expect("a prompt");
-    said
+    output
 }
 
 /// Selects the colors for a dark terminal.
-fn darken(shell: &mut PtySession) {
+fn use_dark_colors(shell: &mut PtySession) {
     send(shell, ".colors dark");
     // Input typed before the prompt appears may be lost, as in any line editor.
     shell.exp_string("dark\r").expect("the line");
@@ -143,11 +147,11 @@ fn darken(shell: &mut PtySession) {
 }
 
 /// Sends each line in order, and waits for its expected output.
-fn converse(shell: &mut PtySession, lines: &[(&str, &str)]) {
-    for (line, answer) in lines {
+fn check_lines(shell: &mut PtySession, lines: &[(&str, &str)]) {
+    for (line, expected) in lines {
         send(shell, line);
-        if let Err(error) = shell.exp_string(answer) {
-            panic!("{line}: no {answer:?}: {error}");
+        if let Err(error) = shell.exp_string(expected) {
+            panic!("{line}: no {expected:?}: {error}");
         }
     }
 }
@@ -157,7 +161,7 @@ fn commands_inspect_files_results_and_settings() {
     let state = tempfile::tempdir().expect("dir");
     let file = |name: &str| state.path().join(name).display().to_string();
     let mut shell = shell(state.path(), "dumb", 60_000);
-    converse(
+    check_lines(
         &mut shell,
         &[
             (".chart", "run a query first"),
@@ -196,20 +200,20 @@ fn commands_inspect_files_results_and_settings() {
         ],
     );
     send(&mut shell, &format!(".once {}", file("once.csv")));
-    converse(&mut shell, &[("SELECT 7 AS seven;", "swath> "), ("SELECT 8 AS eight;", "eight")]);
+    check_lines(&mut shell, &[("SELECT 7 AS seven;", "swath> "), ("SELECT 8 AS eight;", "eight")]);
     assert_eq!(std::fs::read_to_string(file("once.csv")).expect("written"), "seven\n7\n");
-    converse(&mut shell, &[(".once |tr a-z A-Z", "swath> "), ("SELECT 'loud' AS x;", "LOUD")]);
+    check_lines(&mut shell, &[(".once |tr a-z A-Z", "swath> "), ("SELECT 'loud' AS x;", "LOUD")]);
     send(&mut shell, &format!(".once {}", file("first.csv")));
-    converse(&mut shell, &[("SELECT 1 AS a; SELECT 2 AS second;", "second")]);
+    check_lines(&mut shell, &[("SELECT 1 AS a; SELECT 2 AS second;", "second")]);
     assert_eq!(std::fs::read_to_string(file("first.csv")).expect("written"), "a\n1\n");
     // Compressed results are concatenated too. In some formats, a file can hold only one result.
     send(&mut shell, &format!(".output {}", file("all.csv.gz")));
     let row = "SELECT 1 AS a, 2 AS b;";
-    converse(&mut shell, &[(row, "swath> "), (row, "swath> ")]);
+    check_lines(&mut shell, &[(row, "swath> "), (row, "swath> ")]);
     let all = format!("SELECT count(*) + 40 AS lines FROM '{}';", file("all.csv.gz"));
-    converse(&mut shell, &[(".output", "swath> "), (&all, "42")]);
+    check_lines(&mut shell, &[(".output", "swath> "), (&all, "42")]);
     send(&mut shell, &format!(".output {}", file("all.parquet")));
-    converse(
+    check_lines(
         &mut shell,
         &[(row, "swath> "), (row, "can hold only one result"), (".output", "swath> ")],
     );
@@ -218,19 +222,19 @@ fn commands_inspect_files_results_and_settings() {
     send(&mut shell, &format!(".output |sort -r > {}", file("sorted")));
     let rows =
         [("SELECT 1 AS a;", "swath> "), ("SELECT 2 AS b;", "swath> "), (".output", "swath> ")];
-    converse(&mut shell, &rows);
-    converse(&mut shell, &[("SELECT 985 + 1 AS x;", "986")]);
+    check_lines(&mut shell, &rows);
+    check_lines(&mut shell, &[("SELECT 985 + 1 AS x;", "986")]);
     assert_eq!(std::fs::read_to_string(file("sorted")).expect("written"), "b\na\n2\n1\n");
     let endless = "SELECT * FROM range(1000000);";
-    converse(
+    check_lines(
         &mut shell,
         &[(".output |head -n 1 > /dev/null", "swath> "), (endless, "closed its input")],
     );
-    converse(&mut shell, &[("SELECT 986 + 1 AS x;", "987")]);
+    check_lines(&mut shell, &[("SELECT 986 + 1 AS x;", "987")]);
     // The chart in the file shows the last result. A statement without a result leaves it
     // unchanged.
     send(&mut shell, &format!(".once {}", file("d.svg")));
-    converse(
+    check_lines(
         &mut shell,
         &[
             ("SELECT 4321 AS drawn;", "swath> "),
@@ -239,7 +243,7 @@ fn commands_inspect_files_results_and_settings() {
             ("SELECT next + 1 AS more FROM _;", "4323"),
         ],
     );
-    converse(
+    check_lines(
         &mut shell,
         &[("SELECT 1 AS a, 2 AS b;", "1 row"), (&format!(".chart > {}", file("c.svg")), "swath> ")],
     );
@@ -270,7 +274,7 @@ fn scripts_run_up_to_their_first_error() {
     shell.exp_string("script.sql, line 2").expect("the inner one stops");
     shell.exp_string("outer.sql, line 1").expect("and so the outer one");
     send(&mut shell, ".mode json");
-    converse(&mut shell, &[("SELECT 'on' AS goes;", "[{\"goes\":\"on\"}]")]);
+    check_lines(&mut shell, &[("SELECT 'on' AS goes;", "[{\"goes\":\"on\"}]")]);
     send(&mut shell, ".quit");
     shell.exp_eof().expect("the end");
 }
@@ -280,7 +284,7 @@ fn large_results_are_paged_or_shown_vertically() {
     let state = tempfile::tempdir().expect("dir");
     let narrow = [("COLUMNS", "80"), ("LINES", "24"), ("PAGER", "head -n 5; echo paged")];
     let mut shell = shell_with(state.path(), "dumb", 60_000, &narrow);
-    converse(
+    check_lines(
         &mut shell,
         &[
             ("SELECT * FROM generate_series(1, 30) t(v);", "paged"),
@@ -304,7 +308,7 @@ fn large_results_are_paged_or_shown_vertically() {
 fn colors_are_used_only_on_terminals_that_support_them() {
     let state = tempfile::tempdir().expect("dir");
     let mut colored = shell(state.path(), "xterm", 60_000);
-    darken(&mut colored);
+    use_dark_colors(&mut colored);
     send(&mut colored, "SELECT 'x' AS y;");
     colored.exp_string("\u{1b}[1;94mSELECT\u{1b}[0m").expect("a keyword");
     colored.exp_string("\u{1b}[92m'x'\u{1b}[0m").expect("a text");
@@ -328,13 +332,13 @@ fn colors_are_used_only_on_terminals_that_support_them() {
 fn tab_completion_depends_on_the_statement() {
     let state = tempfile::tempdir().expect("dir");
     let mut shell = shell_with(state.path(), "xterm", 60_000, &[("NO_COLOR", "1")]);
-    for (keys, answer) in [
+    for (keys, expected) in [
         ("SELECT count(*) AS n FROM 'testdata/sales' WHERE region = 'no\t;\n", "41"),
         ("WITH t AS (SELECT 42 AS answer) SELECT * FROM t WHERE ans\t = 42;\n", "1 row"),
         (".mode json\n", ".mode json"),
     ] {
         shell.send(keys).expect("takes keys");
-        shell.exp_string(answer).expect("what was meant is found");
+        shell.exp_string(expected).expect("what was meant is found");
         shell.exp_string("swath> ").expect("a prompt");
     }
     shell.send(".qu\t\n").expect("takes keys");
@@ -348,10 +352,10 @@ fn the_editor_supplies_the_next_line() {
     let scratch = state.path().to_str().expect("UTF-8");
     let editor = [("EDITOR", "sed -i.old s/17/1234/"), ("TMPDIR", scratch), ("NO_COLOR", "1")];
     let mut shell = shell_with(state.path(), "xterm", 60_000, &editor);
-    ask(&mut shell, "SELECT 17 * 2 AS x;", "1 row");
+    send_and_wait(&mut shell, "SELECT 17 * 2 AS x;", "1 row");
     send(&mut shell, ".edit");
     shell.exp_string("SELECT 1234 * 2 AS x;").expect("what the editor left");
-    ask(&mut shell, "", "2468");
+    send_and_wait(&mut shell, "", "2468");
     send(&mut shell, ".quit");
     shell.exp_eof().expect("the end");
 }
@@ -360,7 +364,7 @@ fn the_editor_supplies_the_next_line() {
 fn results_can_be_piped_to_commands() {
     let state = tempfile::tempdir().expect("dir");
     let mut shell = shell(state.path(), "dumb", 60_000);
-    converse(
+    check_lines(
         &mut shell,
         &[
             ("| sort", "run a query first"),
@@ -395,14 +399,14 @@ fn uncolored(text: &str) -> String {
 
 #[test]
 fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
-    for (width, upright) in [("80", true), ("200", false)] {
+    for (width, vertical) in [("80", true), ("200", false)] {
         for (terminal, plain) in [("dumb", true), ("xterm", true), ("xterm", false)] {
             let state = tempfile::tempdir().expect("dir");
             let mut environment = vec![("COLUMNS", width), ("LINES", "500")];
             environment.extend(plain.then_some(("NO_COLOR", "1")));
             let mut shell = shell_with(state.path(), terminal, 60_000, &environment);
             if !plain {
-                darken(&mut shell);
+                use_dark_colors(&mut shell);
             }
             let lines = [
                 ("SELECT * FROM 'testdata/sales' LIMIT 3;", "3 rows"),
@@ -417,26 +421,26 @@ fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
                 ("SELECT nothing FROM 'testdata/sales';", "column `nothing` does not exist"),
                 (".explain SELECT region, count(*) FROM 'testdata/sales' GROUP BY 1", "Stage 1"),
             ];
-            for (line, answer) in lines {
-                let said = ask(&mut shell, line, answer);
-                assert_eq!(plain, !said.contains("\u{1b}[2m"), "{line}: {said:?}");
-                let shown = uncolored(&said);
-                let is_upright = shown.contains("── row 1 ");
+            for (line, expected) in lines {
+                let output = send_and_wait(&mut shell, line, expected);
+                assert_eq!(plain, !output.contains("\u{1b}[2m"), "{line}: {output:?}");
+                let shown = uncolored(&output);
+                let is_vertical = shown.contains("── row 1 ");
                 // The input line is redrawn repeatedly as it is typed.
                 let shown = shown.split_once("\r\n").map_or("", |(_, shown)| shown);
-                let answered = shown.lines().filter(|line| !line.contains("swath> "));
+                let output_lines = shown.lines().filter(|line| !line.contains("swath> "));
                 // A progress bar returns to the start of its line, and so does the output that
                 // overwrites it.
-                let written = answered.flat_map(|line| line.split('\r'));
+                let written = output_lines.flat_map(|line| line.split('\r'));
                 let widest = written.map(|line| line.chars().count()).max();
                 let max = width.parse().expect("a number");
                 // Plans and vertical output are not truncated, because users may copy them.
-                let is_whole = line.starts_with(".explain") || is_upright;
-                assert!(is_whole || widest <= Some(max), "{line}: {shown}");
+                let is_untruncated = line.starts_with(".explain") || is_vertical;
+                assert!(is_untruncated || widest <= Some(max), "{line}: {shown}");
                 if line.contains("customer") {
                     let both = ["Customer#000000001", "Customer#000000002"];
-                    let is_turned = |line: &str| both.iter().all(|name| line.contains(name));
-                    assert_eq!(shown.lines().any(is_turned), upright, "{shown}");
+                    let is_transposed = |line: &str| both.iter().all(|name| line.contains(name));
+                    assert_eq!(shown.lines().any(is_transposed), vertical, "{shown}");
                 }
             }
             send(&mut shell, ".quit");
@@ -449,8 +453,8 @@ fn nothing_is_wider_than_the_terminal_with_or_without_colors() {
 fn history_is_searched_statements_are_watched_and_clusters_named() {
     let state = tempfile::tempdir().expect("dir");
     let mut shell = shell_with(state.path(), "xterm", 60_000, &[("NO_COLOR", "1")]);
-    ask(&mut shell, "SELECT 40 + 2 AS kept_in_history;", "1 row");
-    ask(&mut shell, "SELECT 1 AS other;", "1 row");
+    send_and_wait(&mut shell, "SELECT 40 + 2 AS kept_in_history;", "1 row");
+    send_and_wait(&mut shell, "SELECT 1 AS other;", "1 row");
     shell.send_control('r').expect("searches");
     shell.send("hist 40").expect("takes keys");
     shell.flush().expect("sent");
@@ -462,58 +466,60 @@ fn history_is_searched_statements_are_watched_and_clusters_named() {
     shell.exp_string("watched\r\n").expect("an answer");
     shell.send_control('c').expect("interrupts");
     shell.exp_string("swath> ").expect("a prompt");
-    ask(&mut shell, ".connect df://127.0.0.1:9", "swath scheduler");
+    send_and_wait(&mut shell, ".connect df://127.0.0.1:9", "swath scheduler");
     send(&mut shell, ".quit");
     shell.exp_eof().expect("the end");
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum TerminalMode {
     Dumb,
     Plain,
     Colored,
 }
 
-const LOOKS: &[Look] = &[Look::Dumb, Look::Plain, Look::Colored];
+const ALL_MODES: &[TerminalMode] =
+    &[TerminalMode::Dumb, TerminalMode::Plain, TerminalMode::Colored];
 /// The terminal modes that have a line editor.
-const EDITING_LOOKS: &[Look] = &[Look::Plain, Look::Colored];
+const EDITING_MODES: &[TerminalMode] = &[TerminalMode::Plain, TerminalMode::Colored];
 /// The editor writes this after it accepts a line, so the output that follows is not an echo.
-const LINE_TAKEN: &str = "\u{1b}[?2004l";
+const LINE_ACCEPTED: &str = "\u{1b}[?2004l";
 
 /// A shell whose output can be distinguished from the echo of its input.
 struct Terminal {
     shell: PtySession,
-    look: Look,
+    mode: TerminalMode,
     width: usize,
     state: tempfile::TempDir,
 }
 
 impl Terminal {
-    fn open(look: Look, width: usize, prepare: impl Fn(&mut Command)) -> Self {
+    fn open(mode: TerminalMode, width: usize, prepare: impl Fn(&mut Command)) -> Self {
         let state = tempfile::tempdir().expect("dir");
-        let mut command = command(state.path(), if look == Look::Dumb { "dumb" } else { "xterm" });
+        let mut command =
+            command(state.path(), if mode == TerminalMode::Dumb { "dumb" } else { "xterm" });
         command.env("COLUMNS", width.to_string()).env("LINES", "24");
-        if look == Look::Plain {
+        if mode == TerminalMode::Plain {
             command.env("NO_COLOR", "1");
         }
         prepare(&mut command);
         let mut shell = spawn_command(command, Some(60_000)).expect("a terminal");
         shell.exp_string("swath> ").expect("a prompt");
-        Terminal { shell, look, width, state }
+        Terminal { shell, mode, width, state }
     }
 
     /// The editor gets its width from the terminal, not from COLUMNS.
     fn resize(&mut self) {
         let line = format!(".shell stty cols {} rows 24", self.width);
-        assert_eq!(self.answer(&line).trim(), "");
+        assert_eq!(self.output_of(&line).trim(), "");
     }
 
     /// Types the keys and Enter, and returns what the editor drew in the meantime.
     fn enter(&mut self, keys: &str) -> String {
         send(&mut self.shell, keys);
-        match self.look {
-            Look::Dumb => String::new(),
-            _ => self.shell.exp_string(LINE_TAKEN).expect("the line is taken"),
+        match self.mode {
+            TerminalMode::Dumb => String::new(),
+            _ => self.shell.exp_string(LINE_ACCEPTED).expect("the line is taken"),
         }
     }
 
@@ -523,23 +529,23 @@ impl Terminal {
     }
 
     /// The lines between the input and the next prompt.
-    fn answer(&mut self, keys: &str) -> String {
+    fn output_of(&mut self, keys: &str) -> String {
         self.enter(keys);
-        let mut said = self.until("swath> ");
-        said.truncate(said.rfind('\n').map_or(0, |at| at + 1));
-        said
+        let mut output = self.until("swath> ");
+        output.truncate(output.rfind('\n').map_or(0, |at| at + 1));
+        output
     }
 
     /// Checks that each output contains the parts between `…` in order, and is an error only if one
     /// is expected.
     fn check(&mut self, lines: &[(&str, &str)]) {
         for &(keys, parts) in lines {
-            let said = self.answer(keys);
-            assert_eq!(said.contains("error:"), parts.contains("error:"), "{keys:?}: {said}");
-            let mut rest = said.as_str();
+            let output = self.output_of(keys);
+            assert_eq!(output.contains("error:"), parts.contains("error:"), "{keys:?}: {output}");
+            let mut rest = output.as_str();
             for part in parts.split('…') {
                 let found = rest.split_once(part);
-                rest = found.unwrap_or_else(|| panic!("{keys:?}: no {part:?} in {said}")).1;
+                rest = found.unwrap_or_else(|| panic!("{keys:?}: no {part:?} in {output}")).1;
             }
         }
     }
@@ -548,21 +554,21 @@ impl Terminal {
 /// Runs a session at 80 and 200 columns in each terminal mode. The sessions run concurrently,
 /// because rexpect mostly waits.
 fn in_terminals(
-    looks: &[Look],
+    modes: &[TerminalMode],
     prepare: impl Fn(&mut Command) + Sync,
     session: impl Fn(&mut Terminal) + Sync,
 ) {
     let (prepare, session) = (&prepare, &session);
     for width in [80, 200] {
         std::thread::scope(|scope| {
-            for &look in looks {
+            for &mode in modes {
                 let run = move || {
-                    let mut terminal = Terminal::open(look, width, prepare);
+                    let mut terminal = Terminal::open(mode, width, prepare);
                     session(&mut terminal);
                     send(&mut terminal.shell, ".quit");
                     terminal.shell.exp_eof().expect("the end");
                 };
-                let thread = std::thread::Builder::new().name(format!("{look:?} at {width}"));
+                let thread = std::thread::Builder::new().name(format!("{mode:?} at {width}"));
                 thread.spawn_scoped(scope, run).expect("a thread");
             }
         });
@@ -597,13 +603,14 @@ fn tab_completes_names_of_all_kinds_and_lists_them() {
     let with_store = |command: &mut Command| {
         command.envs(super::objects::environment());
     };
-    in_terminals(EDITING_LOOKS, with_store, |terminal| {
+    in_terminals(EDITING_MODES, with_store, |terminal| {
         terminal.resize();
         terminal.check(COMPLETED);
         // Completion times out if the store is slow to respond.
         let object = "FROM 's3://test/testdata/traps/zer\t\x15";
-        let is_found = (0..5)
-            .any(|_| ask(&mut terminal.shell, object, LINE_TAKEN).contains("traps/zeros.csv'"));
+        let is_found = (0..5).any(|_| {
+            send_and_wait(&mut terminal.shell, object, LINE_ACCEPTED).contains("traps/zeros.csv'")
+        });
         assert!(is_found);
         for &(keys, offers) in LISTED {
             let list = terminal.enter(&format!("{keys}\t\t\x15"));
@@ -636,13 +643,13 @@ fn keys_move_within_a_statement() {
         assert_eq!(drawn.contains("\x1b[A"), terminal.width == 80, "{drawn:?}");
         terminal.until("swath> ");
     };
-    in_terminals(EDITING_LOOKS, |_| {}, session);
+    in_terminals(EDITING_MODES, |_| {}, session);
 }
 
 #[test]
 fn input_is_highlighted_to_suit_the_background() {
     // The keys, the token, and its color on a black and on a white background.
-    const PIECES: &[(&str, &str, [&str; 2])] = &[
+    const TOKENS: &[(&str, &str, [&str; 2])] = &[
         ("SELECT", "SELECT", ["1;94", "1;34"]),
         ("abs(x)", "abs", ["96", "36"]),
         ("x + 1.5", "1.5", ["95", "35"]),
@@ -661,12 +668,12 @@ fn input_is_highlighted_to_suit_the_background() {
         press(&mut shell, &format!("\x1b]10;{ink}\x07\x1b]11;{paper}\x07\x1b[?62c"));
         shell.exp_string("\x1b]11;?").expect("the question");
         shell.exp_string("swath> ").expect("a prompt");
-        for &(keys, piece, codes) in PIECES {
-            let drawn = ask(&mut shell, &format!("{keys}\x15"), LINE_TAKEN);
-            let colored = format!("\x1b[{}m{piece}\x1b[0m", codes[idx]);
+        for &(keys, token, codes) in TOKENS {
+            let drawn = send_and_wait(&mut shell, &format!("{keys}\x15"), LINE_ACCEPTED);
+            let colored = format!("\x1b[{}m{token}\x1b[0m", codes[idx]);
             assert!(drawn.contains(&colored), "{keys} on {paper}: {drawn:?}");
         }
-        let drawn = ask(&mut shell, "(x)\x15", LINE_TAKEN);
+        let drawn = send_and_wait(&mut shell, "(x)\x15", LINE_ACCEPTED);
         assert!(drawn.contains("(x)"), "partners have no colour: {drawn:?}");
         send(&mut shell, ".quit");
         shell.exp_eof().expect("the end");
@@ -689,12 +696,12 @@ fn statements_end_as_in_sql_and_errors_have_positions_and_hints() {
             "error:…--> testdata/tpch/nation.csv:2:3\n…2 | 0,ALGERIA,…\n  |   ^^^^^^^\n",
         ),
     ];
-    in_terminals(LOOKS, |_| {}, |terminal| terminal.check(LINES));
+    in_terminals(ALL_MODES, |_| {}, |terminal| terminal.check(LINES));
 }
 
 #[test]
 fn results_have_formats_timings_and_notes() {
-    const NOTED: &[(&str, &str)] = &[
+    const NOTE_CASES: &[(&str, &str)] = &[
         ("FROM read_csv('testdata/traps/ragged.csv', ragged => 'reject');", ""),
         (".notes", "rejected: …ragged.csv: skipped invalid rows"),
         (".timer on", ""),
@@ -714,18 +721,18 @@ fn results_have_formats_timings_and_notes() {
         ("table", "\n     42 │ x\n1 row"),
     ];
     let session = |terminal: &mut Terminal| {
-        terminal.check(NOTED);
-        assert!(!terminal.answer("SELECT 6 * 7 AS a, 'x' AS b;").contains("Time:"));
+        terminal.check(NOTE_CASES);
+        assert!(!terminal.output_of("SELECT 6 * 7 AS a, 'x' AS b;").contains("Time:"));
         for &(mode, shown) in MODES {
             terminal.check(&[(format!(".mode {mode}").as_str(), ""), ("FROM _;", shown)]);
         }
     };
-    in_terminals(LOOKS, |_| {}, session);
+    in_terminals(ALL_MODES, |_| {}, session);
 }
 
 #[test]
 fn results_are_charted() {
-    const DRAWN: &[(&str, &str)] = &[
+    const CHART_CASES: &[(&str, &str)] = &[
         ("SELECT bar(3, 0, 4, 4) AS b, sparkline([1, 8, 4]) AS s;", " ███ … ▁█▄\n"),
         // Minimum, maximum, distinct count, mean, quartiles, count, fraction of NULLs,
         // distribution.
@@ -739,8 +746,8 @@ fn results_are_charted() {
     ];
     let session = |terminal: &mut Terminal| {
         let width = terminal.width;
-        terminal.answer(".pager off");
-        let summary = terminal.answer("SUMMARIZE 'testdata/tpch/part.csv';");
+        terminal.output_of(".pager off");
+        let summary = terminal.output_of("SUMMARIZE 'testdata/tpch/part.csv';");
         let has_all = ["approx_unique", "std", "q50", "distribution"]
             .iter()
             .all(|name| summary.contains(name));
@@ -748,21 +755,21 @@ fn results_are_charted() {
             has_all && summary.split(['\r', '\n']).all(|row| row.chars().count() <= width),
             "{summary}"
         );
-        terminal.check(DRAWN);
+        terminal.check(CHART_CASES);
         for (line, dots) in [(".chart scatter", 5..6), (".chart line", width - 10..2 * width)] {
-            let chart = terminal.answer(line);
+            let chart = terminal.output_of(line);
             let dot_count = chart.chars().filter(|c| ('\u{2801}'..='\u{28ff}').contains(c)).count();
             assert!(dots.contains(&dot_count), "{line}: {chart}");
             assert!(chart.lines().all(|row| row.chars().count() <= width), "{line}: {chart}");
         }
         for (name, mark) in [("chart.png", "PNG\r\n"), ("chart.html", "<body>\n<svg")] {
             let path = terminal.state.path().join(name);
-            terminal.answer(&format!(".chart > {}", path.display()));
+            terminal.output_of(&format!(".chart > {}", path.display()));
             let bytes = std::fs::read(path).expect("drawn");
             assert!(String::from_utf8_lossy(&bytes).contains(mark), "{name}");
         }
     };
-    in_terminals(LOOKS, |_| {}, session);
+    in_terminals(ALL_MODES, |_| {}, session);
 }
 
 #[test]
@@ -770,11 +777,11 @@ fn the_built_in_pager_is_used_without_an_external_one() {
     let no_programs = |command: &mut Command| {
         command.env("PATH", "/nowhere");
     };
-    in_terminals(LOOKS, no_programs, |terminal| {
+    in_terminals(ALL_MODES, no_programs, |terminal| {
         terminal.check(&[(".mode csv", ""), (".pager on", "")]);
         terminal.enter("FROM range(101, 200);");
         // A dumb terminal cannot erase the pager prompt, so it gets all rows.
-        if terminal.look != Look::Dumb {
+        if terminal.mode != TerminalMode::Dumb {
             for (last, key) in [("\n122\n", " "), ("\n145\n", "q")] {
                 let page = terminal.until("-- more");
                 assert!(page.ends_with(last), "{page}");
@@ -782,24 +789,24 @@ fn the_built_in_pager_is_used_without_an_external_one() {
             }
         }
         let rest = terminal.until("swath> ");
-        assert_eq!(rest.contains("\n199\n"), terminal.look == Look::Dumb, "{rest}");
+        assert_eq!(rest.contains("\n199\n"), terminal.mode == TerminalMode::Dumb, "{rest}");
     });
 }
 
 #[test]
 fn a_watched_statement_runs_again_after_a_change() {
     let session = |terminal: &mut Terminal| {
-        let folder = terminal.state.path().to_path_buf();
-        std::fs::write(folder.join("a.csv"), "n\n4000\n").expect("written");
-        std::fs::write(folder.join("b.new"), "n\n321\n").expect("written");
-        terminal.enter(&format!(".watch 100ms SELECT sum(n) FROM '{}/*.csv'", folder.display()));
+        let dir = terminal.state.path().to_path_buf();
+        std::fs::write(dir.join("a.csv"), "n\n4000\n").expect("written");
+        std::fs::write(dir.join("b.new"), "n\n321\n").expect("written");
+        terminal.enter(&format!(".watch 100ms SELECT sum(n) FROM '{}/*.csv'", dir.display()));
         terminal.until(" 4000");
-        std::fs::rename(folder.join("b.new"), folder.join("b.csv")).expect("renamed");
+        std::fs::rename(dir.join("b.new"), dir.join("b.csv")).expect("renamed");
         terminal.until(" 4321");
         terminal.shell.send_control('c').expect("interrupts");
         terminal.until("swath> ");
     };
-    in_terminals(LOOKS, |_| {}, session);
+    in_terminals(ALL_MODES, |_| {}, session);
 }
 
 #[test]
@@ -808,21 +815,21 @@ fn the_prompt_names_the_cluster_that_statements_run_on() {
     let session = |terminal: &mut Terminal| {
         terminal.enter(&format!(".connect {address}"));
         terminal.until("statements run on ");
-        let said = terminal.until("swath> ");
-        assert!(said.ends_with(&format!("{address} ")), "{said}");
+        let output = terminal.until("swath> ");
+        assert!(output.ends_with(&format!("{address} ")), "{output}");
         terminal.check(&[("SELECT sum(n) * 14 FROM 'testdata/traps/zeros.csv';", " 42\n")]);
         terminal.enter(".connect off");
         terminal.until("statements run locally");
         assert!(!terminal.until("swath> ").contains(address));
     };
-    in_terminals(LOOKS, |_| {}, session);
+    in_terminals(ALL_MODES, |_| {}, session);
 }
 
 #[test]
 fn a_big_scan_is_announced_and_shows_its_progress() {
     // One file is linked under many names, because the zeros of a sparse file are not valid CSV.
-    let folder = tempfile::tempdir().expect("dir");
-    let (file, big) = (folder.path().join("rows"), folder.path().join("big"));
+    let dir = tempfile::tempdir().expect("dir");
+    let (file, big) = (dir.path().join("rows"), dir.path().join("big"));
     let rows = format!("1,{}\n", "x".repeat(997)).repeat(32_000);
     std::fs::write(&file, format!("n,text\n{rows}")).expect("written");
     for part in 0..32 {
@@ -840,7 +847,7 @@ fn a_big_scan_is_announced_and_shows_its_progress() {
         let scan = terminal.until("\r\n");
         let parts = ["32 files", "32 partitions", "1.02 GB"];
         assert!(parts.iter().all(|part| scan.contains(*part)), "{scan}");
-        if terminal.look != Look::Dumb {
+        if terminal.mode != TerminalMode::Dumb {
             terminal.until("\r\x1b[K");
             let bar = terminal.until("\r\x1b[K");
             assert!(bar.contains('%') && bar.chars().count() < terminal.width, "{bar}");
@@ -849,7 +856,7 @@ fn a_big_scan_is_announced_and_shows_its_progress() {
         terminal.until("interrupted");
         terminal.until("swath> ");
     };
-    in_terminals(LOOKS, |_| {}, session);
+    in_terminals(ALL_MODES, |_| {}, session);
 }
 
 #[test]
@@ -862,10 +869,10 @@ fn limits_stop_the_statement_and_not_the_shell() {
             "error: statement timed out…--timeout",
         ),
     ];
-    for &(flag, sql, refusal) in LIMITS {
+    for &(flag, sql, rejection) in LIMITS {
         let limited = |command: &mut Command| {
             command.arg(flag);
         };
-        in_terminals(LOOKS, limited, |terminal| terminal.check(&[(sql, refusal)]));
+        in_terminals(ALL_MODES, limited, |terminal| terminal.check(&[(sql, rejection)]));
     }
 }

@@ -74,7 +74,7 @@ const PAIRS: &[(&str, &str)] = &[
 ];
 
 /// Statements whose last result is that of the query `$query`.
-const PLACES: &[&str] = &[
+const CONTEXTS: &[&str] = &[
     "$query",
     "(($query))",
     "FROM ($query)",
@@ -113,9 +113,9 @@ fn every_shorthand_equals_its_long_form_in_every_context() {
         let expected = rows(&session, long).expect(long);
         assert!(!expected.is_empty(), "{long}");
         // After a pipe operator, LIMIT must also be a pipe operator.
-        let places =
-            PLACES.iter().filter(|place| !(short.contains("|>") && place.contains("LIMIT")));
-        for script in places.map(|place| place.replace("$query", short)) {
+        let contexts =
+            CONTEXTS.iter().filter(|context| !(short.contains("|>") && context.contains("LIMIT")));
+        for script in contexts.map(|context| context.replace("$query", short)) {
             match rows(&session, &script) {
                 Ok(found) if found == expected => {}
                 found => failures.push(format!("{script}\n  {found:?}\n  expected {expected:?}")),

@@ -40,7 +40,8 @@ fn no_row_of_a_written_workbook_is_skipped() {
     }
 }
 
-/// Writes sheets whose lines are separated by slashes. `=SUM(B2:B3)=7` is a formula with its result.
+/// Writes sheets whose lines are separated by slashes. `=SUM(B2:B3)=7` is a formula with its
+/// result.
 fn write_sheets(dir: &tempfile::TempDir, sheets: &[(&str, &str)], mark: Option<&str>) -> String {
     let mut workbook = rust_xlsxwriter::Workbook::new();
     if let Some(mark) = mark {

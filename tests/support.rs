@@ -33,8 +33,8 @@ pub(crate) fn file_url(path: &Path) -> String {
     format!("file:///{}", with_slashes(path).trim_start_matches('/'))
 }
 
-/// A scratch copy of a directory of fixtures. Git cannot check out a name that ends with a period on
-/// Windows, so such a period is stored as `%2E` and restored here.
+/// A scratch copy of a directory of fixtures. Git cannot check out a name that ends with a period
+/// on Windows, so such a period is stored as `%2E` and restored here.
 pub(crate) fn scratch_copy(source: &str) -> tempfile::TempDir {
     fn copy(from: &Path, to: &Path) {
         fs::create_dir_all(to).expect("a directory");

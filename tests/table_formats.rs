@@ -36,15 +36,15 @@ pub(crate) fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-/// Runs swath in a directory. It must succeed, or else fail with `refusal` and change nothing.
-fn check(directory: &Path, args: &[&str], refusal: Option<&str>) {
+/// Runs swath in a directory. It must succeed, or else fail with `rejection` and change nothing.
+fn check(directory: &Path, args: &[&str], rejection: Option<&str>) {
     let before = contents(directory);
     let mut command = isolated_swath();
     let output = command.args(args).current_dir(directory).output().expect("runs");
     let stderr = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.success(), refusal.is_none(), "{args:?}: {stderr}");
-    if let Some(refusal) = refusal {
-        assert!(stderr.contains(refusal), "{args:?}: {stderr}");
+    assert_eq!(output.status.success(), rejection.is_none(), "{args:?}: {stderr}");
+    if let Some(rejection) = rejection {
+        assert!(stderr.contains(rejection), "{args:?}: {stderr}");
         assert_eq!(contents(directory), before, "{args:?}");
     }
 }

@@ -22,9 +22,9 @@ const KINDS: [(&str, Option<&str>); 7] = [
 ];
 
 /// For each row of the manual, scripts that start from [`ROWS`]. A line is a statement, optionally
-/// with ` => ` and its sorted rows, or with ` => !` and the SQLSTATE of its error. `$t` is the table,
-/// `$d` a directory, and `ROWS` is short for `FROM $t`. The first line decides whether a kind has the
-/// statement.
+/// with ` => ` and its sorted rows, or with ` => !` and the SQLSTATE of its error. `$t` is the
+/// table, `$d` a directory, and `ROWS` is short for `FROM $t`. The first line decides whether a
+/// kind has the statement.
 const SCRIPTS: &[(&str, &str)] = &[
     (
         "`INSERT`, `COPY ... FROM`",
@@ -265,7 +265,7 @@ fn each_kind_of_table_has_the_statements_that_the_manual_lists() {
         for (statement, script) in SCRIPTS {
             let table = Table::create(kind);
             let first = script.lines().flat_map(|line| line.split(" => ")).next().expect("a line");
-            let is_refused = || {
+            let is_rejected = || {
                 table.run(first).is_err_and(|error| error.code() == ErrorCode::FeatureNotSupported)
             };
             let failure = match manual.iter().find(|row| row[0] == *statement).expect("a row")
@@ -273,7 +273,7 @@ fn each_kind_of_table_has_the_statements_that_the_manual_lists() {
                 .as_str()
             {
                 "yes" => table.check(script),
-                "no" if is_refused() => table.check("ROWS => 1,10,a 2,20,b"),
+                "no" if is_rejected() => table.check("ROWS => 1,10,a 2,20,b"),
                 "with column mapping" if table.run(first).is_err() => {
                     let enable =
                         "ALTER TABLE $t SET TBLPROPERTIES ('delta.columnMapping.mode' = 'name')";

@@ -139,8 +139,8 @@ fn describe(error: swath::Error) -> String {
     format!("{} at {}", error.message(), error.place().map_or(String::new(), |it| it.to_string()))
 }
 
-/// Runs each statement that assigns on each format and kind of table. `check` gets the statement, the
-/// format, the notes about rounding or the error, and the assigned values.
+/// Runs each statement that assigns on each format and kind of table. `check` gets the statement,
+/// the format, the notes about rounding or the error, and the assigned values.
 fn for_each_assignment(
     row: [&str; 4],
     check: impl Fn(&str, &str, &Result<String, String>, &str) -> bool,

@@ -21,7 +21,7 @@ fn count(engine: &Engine, path: &Path) -> String {
 fn quoted_file(path: &Path, row_count: usize) -> u64 {
     let mut file = std::io::BufWriter::new(fs::File::create(path).expect("create"));
     writeln!(file, "id,text,more").expect("write");
-    let texts = [
+    let strings = [
         "\"a,\nb\"",
         "\"\"\"\n\"",
         "plain \"inch\" text",
@@ -31,8 +31,8 @@ fn quoted_file(path: &Path, row_count: usize) -> u64 {
         "\"x\"\"\n\"\"y\"",
     ];
     for id in 0..row_count {
-        let text = texts[id % texts.len()];
-        writeln!(file, "{id},{text},{}", texts[(id * 5 + 3) % texts.len()]).expect("write");
+        let text = strings[id % strings.len()];
+        writeln!(file, "{id},{text},{}", strings[(id * 5 + 3) % strings.len()]).expect("write");
     }
     file.flush().expect("flush");
     fs::metadata(path).expect("metadata").len()
@@ -183,21 +183,21 @@ fn declared_parquet_sizes_are_validated_before_allocation() {
     let deep = [b"PAR1", &footer[..], &(footer.len() as u32).to_le_bytes(), b"PAR1"].concat();
     fs::write(dir.path().join("deep.parquet"), deep).expect("written");
     let engine = Engine::builder().memory("200MB").expect("a size").build().expect("opens");
-    let evil = Path::new("testdata/formats/evil");
-    for (path, kind, said) in [
+    let malformed = Path::new("testdata/formats/evil");
+    for (path, kind, expected) in [
         (dir.path().join("deep.parquet"), ErrorKind::Data, "nested more than"),
-        (evil.join("children.parquet"), ErrorKind::Data, "more columns than it contains"),
-        (evil.join("groups.parquet"), ErrorKind::Data, "malformed footer"),
-        (evil.join("dictionary.parquet"), ErrorKind::Data, "declares 2147483647 values"),
+        (malformed.join("children.parquet"), ErrorKind::Data, "more columns than it contains"),
+        (malformed.join("groups.parquet"), ErrorKind::Data, "malformed footer"),
+        (malformed.join("dictionary.parquet"), ErrorKind::Data, "declares 2147483647 values"),
         // Found by fuzzing: the same, with a wrong type for the header of the dictionary.
-        (evil.join("mistyped.parquet"), ErrorKind::Data, "declares 2147483647 values"),
-        (evil.join("claim.parquet"), ErrorKind::Limit, "a page needs at least 2.1"),
-        (evil.join("list.parquet"), ErrorKind::Limit, "a page needs at least"),
+        (malformed.join("mistyped.parquet"), ErrorKind::Data, "declares 2147483647 values"),
+        (malformed.join("claim.parquet"), ErrorKind::Limit, "a page needs at least 2.1"),
+        (malformed.join("list.parquet"), ErrorKind::Limit, "a page needs at least"),
     ] {
         let name = path.display().to_string();
         let error = engine.query(&format!("FROM '{name}'")).expect_err(&name);
         let text = error.to_string();
-        assert!(error.kind() == kind && text.contains(said) && text.contains(&name), "{text}");
+        assert!(error.kind() == kind && text.contains(expected) && text.contains(&name), "{text}");
     }
     let target = dir.path().display();
     let added =
@@ -278,13 +278,14 @@ fn a_limit_returns_the_same_rows_for_any_number_of_partitions() {
             variations(&[5, 2, 8], 1).iter().all(|&threads| rows(threads) == expected),
             "{sql}"
         );
-        let frugal = engine(5).query(&format!("SET swath.frugal = on; {sql}")).expect("answers");
-        assert_eq!(super::slt::rows(&frugal), expected, "{sql}");
+        let low_memory =
+            engine(5).query(&format!("SET swath.frugal = on; {sql}")).expect("answers");
+        assert_eq!(super::slt::rows(&low_memory), expected, "{sql}");
     }
 }
 
 /// The result of a statement over the view `t`, which must be the same for any number of threads.
-fn only_answer(setting: &str, sql: &str) -> Vec<Vec<String>> {
+fn deterministic_result(setting: &str, sql: &str) -> Vec<Vec<String>> {
     let view = "CREATE VIEW t AS SELECT value * 7919 % 40000 * 1009 AS k, value AS v, sin(value) * 1e6 AS x \
                 FROM range(40000)";
     let script = format!("{setting} {view}; {sql}");
@@ -305,14 +306,14 @@ fn a_limit_takes_the_smallest_keys_of_groups_that_tie() {
         "SELECT k, 1 FROM t WHERE k IN (SELECT k FROM t GROUP BY k ORDER BY count(*) LIMIT 2) ORDER BY k",
         "CREATE TABLE g AS SELECT k, count(*) FROM t GROUP BY k LIMIT 2; FROM g ORDER BY k",
     ] {
-        assert_eq!(only_answer("", sql), [["0", "1"], ["1009", "1"]], "{sql}");
+        assert_eq!(deterministic_result("", sql), [["0", "1"], ["1009", "1"]], "{sql}");
     }
 }
 
 #[test]
 fn sums_of_different_doubles_are_deterministic() {
     let sql = "SELECT sum(DISTINCT x) = sum(x), avg(DISTINCT x) = avg(x), count(DISTINCT v) FROM t";
-    assert_eq!(only_answer("", sql), [["true", "true", "40000"]]);
+    assert_eq!(deterministic_result("", sql), [["true", "true", "40000"]]);
 }
 
 #[test]
@@ -331,7 +332,7 @@ fn results_that_sql_leaves_undefined_are_repeatable_on_request() {
         ("SELECT sum(v) FROM t WHERE k IN (SELECT k FROM t GROUP BY k LIMIT 5)", false),
         ("SELECT [k % 99], count(*) FROM t GROUP BY 1", false),
     ] {
-        only_answer(setting, sql);
+        deterministic_result(setting, sql);
         let view = "CREATE VIEW t AS SELECT value AS k, value AS v, value AS x FROM range(40000)";
         let stages = engine(7).query(&format!("{setting} {view}; EXPLAIN STAGES {sql}"));
         assert_eq!(stages.expect("stages").to_string().contains("7 tasks"), has_tasks, "{sql}");
@@ -445,31 +446,34 @@ fn a_panic_fails_only_its_statement() {
 #[test]
 fn pathological_text_files_are_errors_with_a_position() {
     let dir = tempfile::tempdir().expect("dir");
-    let asked = |name: &str, text: String| {
+    let count_rows = |name: &str, text: String| {
         let path = dir.path().join(name);
         fs::write(&path, text).expect("written");
         let answer = engine(2).query(&format!("SELECT * FROM '{}'", path.display()));
         answer.map(|answer| answer.row_count()).map_err(|error| error.to_string())
     };
     let nested = |depth: usize| format!("{{\"a\":{}{}}}", "[".repeat(depth), "]".repeat(depth));
-    assert_eq!(asked("deep.json", nested(999)), Ok(1));
-    assert_eq!(asked("blank.csv", format!("a\n1\n{}2\n\n", "\n".repeat(400_000))), Ok(400_002));
+    assert_eq!(count_rows("deep.json", nested(999)), Ok(1));
+    assert_eq!(
+        count_rows("blank.csv", format!("a\n1\n{}2\n\n", "\n".repeat(400_000))),
+        Ok(400_002)
+    );
     let commas = ",".repeat(300_000);
-    let keyed = |before: &str, behind: &str| -> String {
-        (0..20_001).map(|id| format!("{before}{{\"{id}\":1}}{behind}\n")).collect()
+    let keyed = |before: &str, after: &str| -> String {
+        (0..20_001).map(|id| format!("{before}{{\"{id}\":1}}{after}\n")).collect()
     };
     fs::write(dir.path().join("map.json"), keyed("{\"a\":", "}")).expect("written");
     let map =
         engine(2).query(&format!("SELECT a FROM '{}/map.json' LIMIT 1", dir.path().display()));
     assert_eq!(super::slt::rows(&map.expect("answers")), [["{\"0\":1}"]]);
-    for (name, text, said, line) in [
+    for (name, text, expected, line) in [
         ("deeper.json", nested(100_000), "nested more than", 1),
         ("keys.json", keyed("", ""), "more than 20,000 distinct keys", 20_001),
         ("wide.csv", commas.clone(), "more than 250,000 fields", 1),
         ("late.csv", format!("a,b\n1,2\n{commas}\"x\n"), "more than 250,000 fields", 3),
     ] {
-        let error = asked(name, text).expect_err(name);
-        assert!(error.contains(said) && error.contains(&format!("{name}:{line}")), "{error}");
+        let error = count_rows(name, text).expect_err(name);
+        assert!(error.contains(expected) && error.contains(&format!("{name}:{line}")), "{error}");
     }
 }
 
@@ -505,10 +509,10 @@ fn a_copy_is_atomic() {
     query(format!("COPY (SELECT * FROM '{odd}') TO '{odd}'")).expect("copies");
     let count = query(format!("SELECT count(*) AS n FROM '{odd}' WHERE b > 0")).expect("reads");
     assert!(count.contains("100001"), "{count}");
-    let litter = fs::read_dir(dir.path()).expect("a folder").flatten();
-    let litter: Vec<_> =
-        litter.filter(|entry| entry.file_name().to_string_lossy().starts_with('.')).collect();
-    assert!(litter.is_empty(), "{litter:?}");
+    let leftovers = fs::read_dir(dir.path()).expect("a folder").flatten();
+    let leftovers: Vec<_> =
+        leftovers.filter(|entry| entry.file_name().to_string_lossy().starts_with('.')).collect();
+    assert!(leftovers.is_empty(), "{leftovers:?}");
     for refused in [
         format!("COPY (SELECT 1) TO '{}'", dir.path().display()),
         format!("COPY (SELECT 1 AS a) TO '{}'", path("no/such/folder/x.csv")),
@@ -558,9 +562,9 @@ fn a_statement_can_be_canceled() {
 #[test]
 fn a_corrupt_file_in_a_pruned_partition_is_not_an_error() {
     let dir = tempfile::tempdir().expect("dir");
-    for (folder, bytes) in [("k=1", b"id\n5\n".as_slice()), ("k=2", b"PAR1PAR1".as_slice())] {
-        fs::create_dir(dir.path().join(folder)).expect("folder");
-        fs::write(dir.path().join(folder).join("file"), bytes).expect("write");
+    for (directory, bytes) in [("k=1", b"id\n5\n".as_slice()), ("k=2", b"PAR1PAR1".as_slice())] {
+        fs::create_dir(dir.path().join(directory)).expect("folder");
+        fs::write(dir.path().join(directory).join("file"), bytes).expect("write");
     }
     let engine = engine(2);
     let root = dir.path().display();
@@ -578,9 +582,9 @@ fn a_statement_with_too_many_tokens_is_rejected_before_parsing() {
     let error = session.parse(&format!("SELECT {words}")).expect_err("too long");
     assert!(error.message().contains("more than 200,000 tokens"), "{error}");
     assert!(session.parse(&format!("-- it's a text\nSELECT '{words}'")).is_ok());
-    let texts = "'a; b', ".repeat(200_000);
+    let strings = "'a; b', ".repeat(200_000);
     assert_eq!(
-        session.parse(&format!("SELECT {texts}")).expect_err("too long").kind(),
+        session.parse(&format!("SELECT {strings}")).expect_err("too long").kind(),
         ErrorKind::Limit
     );
 }
@@ -589,12 +593,12 @@ fn a_statement_with_too_many_tokens_is_rejected_before_parsing() {
 /// memory.
 #[test]
 fn short_pathological_statements_are_errors() {
-    let nested = |before: &str, inner: &str, behind: &str, depth: usize| {
-        format!("SELECT {}{inner}{}", before.repeat(depth), behind.repeat(depth))
+    let nested = |before: &str, inner: &str, after: &str, depth: usize| {
+        format!("SELECT {}{inner}{}", before.repeat(depth), after.repeat(depth))
     };
     let twice = |n| format!(", t{} AS (FROM t{n} UNION ALL FROM t{n})", n + 1);
     let twice: String = (0..80).map(twice).collect();
-    for (sql, said) in [
+    for (sql, expected) in [
         (nested("CAST(", "1 +", " AS INT)", 60), "expected AS"),
         (nested("POSITION(", "1 +", ")", 60), "has a syntax error"),
         (nested("CAST(", "1", " AS INT)", 1000), "levels deep"),
@@ -616,7 +620,7 @@ fn short_pathological_statements_are_errors() {
         (format!("FROM '{}'", "{".repeat(100_000)), "longer than"),
     ] {
         let error = engine(1).query(&sql).expect_err(&sql[..40]);
-        assert!(error.message().contains(said), "{}: {}", &sql[..40], error.message());
+        assert!(error.message().contains(expected), "{}: {}", &sql[..40], error.message());
     }
     assert!(engine(1).query(&nested("coalesce(NULL, ", "1", ")", 40)).is_ok());
 }
@@ -666,10 +670,10 @@ fn a_value_far_beyond_the_memory_limit_is_not_allocated() {
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_swath"));
     let done =
         command.args(["--no-rc", "--no-cache", "--memory", "100MB", sql]).output().expect("runs");
-    let said = String::from_utf8_lossy(&done.stderr);
+    let stderr = String::from_utf8_lossy(&done.stderr);
     assert!(
-        done.status.code() == Some(4) && said.contains("a single allocation of 1.60 GB"),
-        "{said}"
+        done.status.code() == Some(4) && stderr.contains("a single allocation of 1.60 GB"),
+        "{stderr}"
     );
 }
 
@@ -681,6 +685,6 @@ fn a_sort_spills_more_runs_than_it_may_open_files() {
     let done = std::process::Command::new("sh")
         .args(["-c", script, env!("CARGO_BIN_EXE_swath"), sql])
         .output();
-    let said = String::from_utf8(done.expect("runs").stdout).expect("text");
-    assert!(said.contains("2000000"), "{said}");
+    let stdout = String::from_utf8(done.expect("runs").stdout).expect("text");
+    assert!(stdout.contains("2000000"), "{stdout}");
 }

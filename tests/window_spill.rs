@@ -103,7 +103,7 @@ fn nested_keys_are_streamed() {
 fn a_frame_that_ends_before_a_null_key_has_all_its_peers() {
     use crate::join_spill::{open, run};
 
-    let frugal =
+    let low_memory =
         open("1GB", false, "SET datafusion.execution.batch_size = 16; SET swath.frugal = on");
     let in_memory = open("1GB", false, "SELECT 1");
     for order in ["NULLS FIRST", "NULLS LAST", "DESC"] {
@@ -111,7 +111,7 @@ fn a_frame_that_ends_before_a_null_key_has_all_its_peers() {
             "SELECT i, sum(i) OVER w, last_value(k) OVER w FROM (SELECT i, nullif(i % 4, 0) AS k FROM range(200) t(i))
              WINDOW w AS (ORDER BY k {order} RANGE BETWEEN 2 PRECEDING AND 1 PRECEDING) ORDER BY i"
         );
-        let rows = run(&frugal, &sql);
+        let rows = run(&low_memory, &sql);
         assert_eq!(rows[0][1], "4900", "{sql}");
         assert_eq!(rows, run(&in_memory, &sql), "{sql}");
     }

@@ -10,13 +10,13 @@ use swath::Engine;
 
 use crate::support::with_slashes;
 
-fn answer(sql: &str) -> Result<String, String> {
+fn try_query(sql: &str) -> Result<String, String> {
     let answer = Engine::open().and_then(|engine| engine.query(sql));
     answer.map(|answer| answer.to_string()).map_err(|error| error.to_string())
 }
 
 fn rows(sql: &str) -> String {
-    answer(sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
+    try_query(sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
 }
 
 /// Runs a query that returns a single number.
@@ -29,9 +29,9 @@ fn number(sql: &str) -> i64 {
 }
 
 /// All files below a directory with their contents, except for the journal.
-fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
+fn files(dir: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
-    let Ok(listing) = fs::read_dir(folder) else { return found };
+    let Ok(listing) = fs::read_dir(dir) else { return found };
     for entry in listing {
         let path = entry.expect("entry").path();
         if path.is_dir() {
@@ -63,7 +63,7 @@ fn partitions_round_trip() {
         );
         assert_eq!(number(&difference), 0, "{format}");
         assert_eq!(number(&format!("SELECT count(*) FROM '{path}'")), 1000, "{format}");
-        let once_more = answer(&copy).expect_err("must not be overwritten");
+        let once_more = try_query(&copy).expect_err("must not be overwritten");
         assert!(once_more.contains("is not empty"), "{once_more}");
     }
 }
@@ -152,8 +152,8 @@ fn order_file_sizes_and_statistics_follow_the_options() {
 fn write_modes_for_an_existing_target() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t").display().to_string();
-    let copy = |query: &str, how: &str| {
-        rows(&format!("COPY ({query}) TO '{path}' (FORMAT csv, PARTITION_BY (k), {how})"))
+    let copy = |query: &str, options: &str| {
+        rows(&format!("COPY ({query}) TO '{path}' (FORMAT csv, PARTITION_BY (k), {options})"))
     };
     let sums = || rows(&format!("SELECT k, sum(v) AS s FROM '{path}' GROUP BY k ORDER BY k"));
     let three = "SELECT * FROM (VALUES (1, 10), (2, 20), (3, 30)) AS t(k, v)";
@@ -188,11 +188,12 @@ fn write_modes_for_an_existing_target() {
     assert_eq!(number(&format!("SELECT count(*) FROM '{path}'")), 5);
     rows(&format!("INSERT INTO '{path}' BY NAME SELECT 9 AS k, 4 AS v"));
     assert_eq!(number(&format!("SELECT v FROM '{path}' WHERE k = 9")), 4);
-    let wrong = answer(&format!("INSERT INTO '{path}' BY NAME SELECT 1 AS q")).expect_err("no q");
+    let wrong =
+        try_query(&format!("INSERT INTO '{path}' BY NAME SELECT 1 AS q")).expect_err("no q");
     assert!(wrong.contains("column `q` does not exist"), "{wrong}");
-    let wrong = answer(&format!("INSERT INTO '{path}' SELECT 1")).expect_err("one is missing");
+    let wrong = try_query(&format!("INSERT INTO '{path}' SELECT 1")).expect_err("one is missing");
     assert!(wrong.contains("the query has 1 column, but the target has 2"), "{wrong}");
-    let wrong = answer(&format!("INSERT INTO '{path}' VALUES ('x', 1)")).expect_err("no number");
+    let wrong = try_query(&format!("INSERT INTO '{path}' VALUES ('x', 1)")).expect_err("no number");
     assert!(wrong.contains("'x'") || wrong.contains("\"x\""), "{wrong}");
     assert_eq!(number(&format!("SELECT count(*) FROM '{path}'")), 6);
 }
@@ -215,8 +216,10 @@ fn columns_match_by_name_if_the_directory_has_them_in_another_order() {
 fn partitions_of_any_name_are_replaced() {
     let dir = tempfile::tempdir().expect("dir");
     let path = dir.path().join("t").display().to_string();
-    let replace = |rows_of: &str, how: &str| {
-        answer(&format!("COPY (SELECT * FROM (VALUES {rows_of}) AS t(k, v)) TO '{path}' ({how})"))
+    let replace = |rows_of: &str, options: &str| {
+        try_query(&format!(
+            "COPY (SELECT * FROM (VALUES {rows_of}) AS t(k, v)) TO '{path}' ({options})"
+        ))
     };
     let by_k = "FORMAT csv, PARTITION_BY (k), REPLACE_PARTITIONS";
     for (rows_of, left) in [("('a/b', 1), ('ü: 5%', 2)", 3), ("('ü: 5%', 7)", 8), ("('a/b', 2)", 9)]
@@ -258,13 +261,13 @@ fn an_error_at_any_row_changes_nothing() {
             "SELECT value % 3 AS k, CAST(CASE WHEN value = {at} THEN 'odd' ELSE '1' END AS BIGINT) \
              AS v FROM generate_series(1, 300000)"
         );
-        for how in ["APPEND", "OVERWRITE", "REPLACE_PARTITIONS"] {
-            let copy = format!("COPY ({failing}) TO '{path}' (PARTITION_BY (k), {how})");
-            assert!(answer(&copy).expect_err("fails").contains("odd"));
-            assert_eq!(files(dir.path()), before, "{how} {at}");
+        for options in ["APPEND", "OVERWRITE", "REPLACE_PARTITIONS"] {
+            let copy = format!("COPY ({failing}) TO '{path}' (PARTITION_BY (k), {options})");
+            assert!(try_query(&copy).expect_err("fails").contains("odd"));
+            assert_eq!(files(dir.path()), before, "{options} {at}");
         }
         let single = dir.path().join("new.parquet");
-        assert!(answer(&format!("COPY ({failing}) TO '{}'", single.display())).is_err());
+        assert!(try_query(&format!("COPY ({failing}) TO '{}'", single.display())).is_err());
         assert_eq!(files(dir.path()), before, "{at}");
     }
 }
@@ -336,8 +339,8 @@ fn create_table_does_not_replace_an_existing_file() {
     let path = dir.path().join("k.csv");
     std::fs::write(&path, "keep\n").expect("writes");
     let engine = Engine::open().expect("opens");
-    let create = |how: &str| {
-        engine.query(&format!("CREATE {how} '{}' AS SELECT 2 AS a", path.display())).map(|_| ())
+    let create = |clause: &str| {
+        engine.query(&format!("CREATE {clause} '{}' AS SELECT 2 AS a", path.display())).map(|_| ())
     };
     let error = create("TABLE").expect_err("is there");
     assert!(error.to_string().contains("already exists"), "{error}");
@@ -373,7 +376,7 @@ fn a_sample_of_parquet_is_drawn_once() {
 
 /// Runs a script in which `$` is a directory with these files. Returns the rows of its last
 /// statement, or its error.
-fn in_folder(files: &[(&str, &str)], script: &str) -> String {
+fn run_in_dir(files: &[(&str, &str)], script: &str) -> String {
     let dir = tempfile::tempdir().expect("dir");
     for (name, text) in files {
         let path = dir.path().join(name);
@@ -383,8 +386,8 @@ fn in_folder(files: &[(&str, &str)], script: &str) -> String {
     outcome(&Engine::open().expect("an engine"), script, dir.path())
 }
 
-fn outcome(engine: &Engine, script: &str, folder: &Path) -> String {
-    match engine.query(&script.replace('$', &folder.to_string_lossy())) {
+fn outcome(engine: &Engine, script: &str, dir: &Path) -> String {
+    match engine.query(&script.replace('$', &dir.to_string_lossy())) {
         Ok(answer) => super::slt::rows(&answer).concat().join(" "),
         Err(error) => error.to_string(),
     }
@@ -411,17 +414,17 @@ fn appended_values_read_back_unchanged() {
         (&[("k=1/m=2/a.csv", one)], "INSERT INTO '$/k=1' VALUES (5.0, '03')", "1 1 2 5 1 3"),
     ] {
         assert_eq!(
-            in_folder(files, &format!("{script}; FROM '$' ORDER BY ALL")),
+            run_in_dir(files, &format!("{script}; FROM '$' ORDER BY ALL")),
             expected,
             "{files:?}"
         );
     }
     let script =
         "INSERT INTO '$' VALUES (2, 'a\t\"b'); FROM '$/*.tsv' SELECT sum(v), max(length(t))";
-    assert_eq!(in_folder(&[("a.tsv", "v\tt\n1\tx\n")], script), "3 4");
+    assert_eq!(run_in_dir(&[("a.tsv", "v\tt\n1\tx\n")], script), "3 4");
     let script = "CREATE VIEW t AS SELECT * FROM read_csv('$', nullstr => 'nil'); INSERT INTO t VALUES (NULL, NULL); \
                   SELECT count(*), count(v), count(w) FROM t";
-    assert_eq!(in_folder(&[("a.csv", "v,w\n1,x\n")], script), "2 1 1");
+    assert_eq!(run_in_dir(&[("a.csv", "v,w\n1,x\n")], script), "2 1 1");
 }
 
 #[test]
@@ -432,29 +435,29 @@ fn numbers_with_periods_are_not_added_to_decimal_commas() {
         "COPY (SELECT 'c' AS k, 1.125 AS v) TO '$' (APPEND)",
         "COPY (SELECT 1.125::DOUBLE AS V, 'c' AS k) TO '$' (APPEND, DELIMITER ';')",
     ] {
-        let refused = in_folder(&files, statement);
+        let refused = run_in_dir(&files, statement);
         assert!(refused.contains("its files have decimal commas"), "{statement}: {refused}");
     }
     let script = "COPY (SELECT 'c' AS k, 7 AS v, 1.125 AS w) TO '$' (APPEND); \
                   SELECT sum(v) FROM '$'";
-    let total = in_folder(&files, script);
+    let total = run_in_dir(&files, script);
     assert!(total.contains("1209.75"), "{total}");
     // Another program may add such a file.
-    let mixed = in_folder(&[files[0], ("b.csv", "k,v\nc,1.125\n")], "FROM '$' WHERE k = 'c'");
+    let mixed = run_in_dir(&[files[0], ("b.csv", "k,v\nc,1.125\n")], "FROM '$' WHERE k = 'c'");
     assert!(mixed.contains("c 1.125"), "{mixed}");
     let script = "INSERT INTO '$' SELECT 'c', replace(1.125::VARCHAR, '.', ','); \
                   SELECT sum(v) FROM '$'";
-    let total = in_folder(&files, script);
+    let total = run_in_dir(&files, script);
     assert!(total.contains("1203.875"), "{total}");
 }
 
 #[test]
 fn writes_that_would_lose_or_change_data_are_rejected() {
     let files = [("y=1/m=1/a.csv", "v;day\n1;2024-01-01\n"), ("y=1/.git/HEAD", "")];
-    let copy = |how: &str| format!("COPY (SELECT 9 AS v, 1 AS y, 1 AS m) TO '$' ({how})");
+    let copy = |options: &str| format!("COPY (SELECT 9 AS v, 1 AS y, 1 AS m) TO '$' ({options})");
     let insert = |what: &str| format!("INSERT INTO '$' {what}");
     let view = "CREATE VIEW t AS SELECT * FROM read_csv('$', decimal => ',', thousands => '.')";
-    for (script, said) in [
+    for (script, expected) in [
         (copy("PARTITION_BY (m, y), REPLACE_PARTITIONS"), "is partitioned by y, m"),
         (copy("APPEND, PARTITION_BY (y)"), "is partitioned by y, m"),
         (copy("APPEND, OVERWRITE"), "mutually exclusive"),
@@ -466,8 +469,8 @@ fn writes_that_would_lose_or_change_data_are_rejected() {
         (insert("(day) SELECT TIMESTAMP '2024-01-01 10:00:00'"), "without changing it"),
         (format!("{view}; INSERT INTO t (v) VALUES (1)"), "is read with the option `decimal`"),
     ] {
-        let found = in_folder(&files, &script);
-        assert!(found.contains(said), "{script}: {found}");
+        let found = run_in_dir(&files, &script);
+        assert!(found.contains(expected), "{script}: {found}");
     }
 }
 
@@ -488,16 +491,18 @@ pub(crate) fn with_meanwhile(engine: Engine, work: impl Fn() + Send + Sync + 'st
 #[test]
 fn concurrent_commits_of_another_writer_are_not_lost() {
     let batch = "COPY (SELECT 2 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k), APPEND, BATCH 'b')";
-    let anew = |how: &str| {
-        format!("COPY (SELECT meanwhile(v) AS v, k FROM '$/t') TO '$/t' (PARTITION_BY (k), {how})")
+    let rewrite = |options: &str| {
+        format!(
+            "COPY (SELECT meanwhile(v) AS v, k FROM '$/t') TO '$/t' (PARTITION_BY (k), {options})"
+        )
     };
     let sum = "SELECT sum(v) FROM '$/t'";
-    for (first, second, asked, expected) in [
-        (anew("OVERWRITE"), batch, sum, "3"),
-        (anew("OVERWRITE"), "INSERT INTO '$/t/k=1' VALUES (2)", sum, "3"),
-        (anew("OVERWRITE"), "COPY (SELECT 3 AS v) TO '$/t/k=1' (OVERWRITE)", sum, "3"),
-        (anew("REPLACE_PARTITIONS"), batch, sum, "3"),
-        (format!("{}; {batch}", anew("OVERWRITE")), batch, sum, "3"),
+    for (first, second, query, expected) in [
+        (rewrite("OVERWRITE"), batch, sum, "3"),
+        (rewrite("OVERWRITE"), "INSERT INTO '$/t/k=1' VALUES (2)", sum, "3"),
+        (rewrite("OVERWRITE"), "COPY (SELECT 3 AS v) TO '$/t/k=1' (OVERWRITE)", sum, "3"),
+        (rewrite("REPLACE_PARTITIONS"), batch, sum, "3"),
+        (format!("{}; {batch}", rewrite("OVERWRITE")), batch, sum, "3"),
         ("COPY (SELECT meanwhile(7) AS v) TO '$/t' (OVERWRITE, BATCH 'b')".into(), batch, sum, "3"),
         (
             "CREATE TABLE '$/a.csv' AS SELECT meanwhile(1) AS v".into(),
@@ -515,7 +520,7 @@ fn concurrent_commits_of_another_writer_are_not_lost() {
         outcome(&engine, "COPY (SELECT 1 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k))", dir.path());
         let done = outcome(&engine, &first, dir.path());
         assert_eq!(done.contains("cannot write"), first.starts_with("CREATE"), "{done}");
-        assert_eq!(outcome(&engine, asked, dir.path()), expected, "{first}");
+        assert_eq!(outcome(&engine, query, dir.path()), expected, "{first}");
     }
 }
 
@@ -612,7 +617,7 @@ fn a_column_list_creates_an_empty_directory() {
         ("CREATE TABLE 't' (a INT); INSERT INTO t VALUES (7); SELECT a * 11 FROM t".into(), "77"),
         ("CREATE TABLE \"t/\" (a INT); INSERT INTO \"t/\" VALUES (77); FROM \"t/\"".into(), "77"),
     ] {
-        let found = in_folder(&[], &script);
+        let found = run_in_dir(&[], &script);
         let is_error = expected.starts_with(char::is_lowercase);
         assert!(found == expected || is_error && found.contains(expected), "{script}: {found}");
     }
@@ -675,17 +680,20 @@ fn an_overwritten_file_is_reported_even_if_it_cannot_be_counted() {
 fn partitions_can_be_sorted_by_columns_that_are_not_written() {
     let query = "SELECT i, i % 2 AS p FROM (SELECT i, -i AS x FROM range(6) t(i)) ORDER BY x";
     let copy = format!("COPY ({query}) TO '$' (FORMAT csv, PARTITION_BY (p))");
-    let found = in_folder(&[], &format!("{copy}; INSERT INTO '$' {query}; SELECT i FROM '$'"));
+    let found = run_in_dir(&[], &format!("{copy}; INSERT INTO '$' {query}; SELECT i FROM '$'"));
     assert_eq!(found, "4 2 0 4 2 0 5 3 1 5 3 1");
     let first = copy.replacen("SELECT", "SELECT DISTINCT ON (x)", 1);
-    assert_eq!(in_folder(&[], &format!("{first}; SELECT i FROM '$'")), "4 2 0 5 3 1");
+    assert_eq!(run_in_dir(&[], &format!("{first}; SELECT i FROM '$'")), "4 2 0 5 3 1");
 }
 
 #[test]
 fn an_arrow_file_takes_batches_with_different_dictionaries() {
     let rows = "SELECT arrow_cast((x // 5000)::VARCHAR, 'Dictionary(Int32, Utf8)') AS a FROM range(20000) t(x)";
     assert_eq!(
-        in_folder(&[], &format!("COPY ({rows}) TO '$/a.arrow'; SELECT count(DISTINCT a) FROM '$'")),
+        run_in_dir(
+            &[],
+            &format!("COPY ({rows}) TO '$/a.arrow'; SELECT count(DISTINCT a) FROM '$'")
+        ),
         "4"
     );
 }
@@ -693,25 +701,26 @@ fn an_arrow_file_takes_batches_with_different_dictionaries() {
 #[test]
 fn a_write_that_is_canceled_while_it_waits_for_the_lock_is_never_published() {
     let dir = tempfile::tempdir().expect("dir");
-    let (free, folder) = (Engine::open().expect("an engine"), dir.path());
+    let (free, directory) = (Engine::open().expect("an engine"), dir.path());
     outcome(
         &free,
         "COPY (SELECT 1 AS v, 1 AS k) TO '$/t' (PARTITION_BY (k)); INSERT INTO '$/t' VALUES (2, 1)",
-        folder,
+        directory,
     );
     for sql in [
         "INSERT INTO '$/t' VALUES (4, 1)",
         "INSERT INTO '$/t/k=1' VALUES (4)",
         "COPY (SELECT 4 AS v) TO '$/t' (OVERWRITE)",
     ] {
-        let lock = fs::File::open(folder.join("t/.swath/lock")).expect("there");
+        let lock = fs::File::open(directory.join("t/.swath/lock")).expect("there");
         lock.lock().expect("held");
-        let hasty = Engine::builder().timeout(Duration::from_secs(1)).build().expect("an engine");
-        assert!(outcome(&hasty, sql, folder).contains("timed out"), "{sql}");
+        let with_timeout =
+            Engine::builder().timeout(Duration::from_secs(1)).build().expect("an engine");
+        assert!(outcome(&with_timeout, sql, directory).contains("timed out"), "{sql}");
         drop(lock);
         // It waits for its threads.
-        drop(hasty);
-        assert_eq!(outcome(&free, "SELECT sum(v) FROM '$/t'", folder), "3", "{sql}");
+        drop(with_timeout);
+        assert_eq!(outcome(&free, "SELECT sum(v) FROM '$/t'", directory), "3", "{sql}");
     }
 }
 
@@ -758,9 +767,9 @@ fn a_statement_takes_effect_if_and_only_if_it_reports_success() {
 #[test]
 fn a_table_is_kept_if_its_replacement_fails() {
     let engine = Engine::builder().timeout(Duration::from_secs(3)).build().expect("an engine");
-    let ask = |sql: &str| outcome(&engine, sql, Path::new("testdata/sales"));
-    ask("CREATE TABLE t AS SELECT 'x' AS v; SET swath.max_scan_bytes = '1kB'");
-    for (sql, said) in [
+    let run = |sql: &str| outcome(&engine, sql, Path::new("testdata/sales"));
+    run("CREATE TABLE t AS SELECT 'x' AS v; SET swath.max_scan_bytes = '1kB'");
+    for (sql, expected) in [
         ("CREATE OR REPLACE TABLE t AS SELECT 1 // value FROM range(3)", "zero"),
         (
             "CREATE OR REPLACE TABLE t AS SELECT sum(value % 7) FROM range(1000000000000)",
@@ -770,16 +779,16 @@ fn a_table_is_kept_if_its_replacement_fails() {
         ("SELECT * INTO u FROM '$'", "exceeds the limit"),
         ("ALTER TABLE t ALTER v TYPE INT", "'x'"),
     ] {
-        let found = ask(sql);
-        assert!(found.contains(said), "{sql}: {found}");
-        assert_eq!(ask("FROM t"), "x", "{sql}");
+        let found = run(sql);
+        assert!(found.contains(expected), "{sql}: {found}");
+        assert_eq!(run("FROM t"), "x", "{sql}");
     }
 }
 
 #[test]
 fn no_write_option_is_silently_ignored() {
     let copy = |rest: &str| format!("COPY (SELECT [1] AS v, 2 AS \".k\") TO {rest}");
-    for (script, said) in [
+    for (script, expected) in [
         (copy("'$/a.parquet' (BLOOM_FILTER (w))"), "bloom filter column `w` does not exist"),
         (copy("'$/a.csv' (APPEND)"), "cannot append to the file"),
         (copy("'$' (APPEND, BATCH)"), "BATCH requires a name"),
@@ -790,8 +799,8 @@ fn no_write_option_is_silently_ignored() {
             "PARTITION BY is not supported",
         ),
     ] {
-        let found = in_folder(&[], &script);
-        assert!(found.contains(said), "{script}: {found}");
+        let found = run_in_dir(&[], &script);
+        assert!(found.contains(expected), "{script}: {found}");
     }
 }
 
@@ -851,8 +860,10 @@ fn partition_names_escape_only_what_hive_escapes() {
 
 #[test]
 fn percent_encoded_partitions_are_written_to_and_not_duplicated() {
-    let copy = |how: &str| {
-        format!("COPY (SELECT 2 AS v, 'Zürich' AS k, 'é' AS m) TO '$' (PARTITION_BY (k, m), {how})")
+    let copy = |options: &str| {
+        format!(
+            "COPY (SELECT 2 AS v, 'Zürich' AS k, 'é' AS m) TO '$' (PARTITION_BY (k, m), {options})"
+        )
     };
     for (write, expected) in [
         (copy("APPEND"), "3"),

@@ -1,5 +1,5 @@
-//! The SQL tests expect values as Arrow displays them. So Arrow's own parsers read the text that the
-//! server sends, with the types that the statement has in a local session.
+//! The SQL tests expect values as Arrow displays them. So Arrow's own parsers read the text that
+//! the server sends, with the types that the statement has in a local session.
 
 use std::sync::{Arc, LazyLock};
 
