@@ -82,6 +82,9 @@ pub(super) struct Staged(Box<dyn FnOnce() -> Result<()> + Send>);
 
 impl Staged {
     /// `commit` must pass the commit point. It runs on a thread that may block.
+    ///
+    /// Call this outside `#[async_trait]` methods. In each of those, rustc proves anew that the
+    /// whole engine is `Send`, which takes over ten seconds; see `common::forward_scan`.
     fn new(commit: impl FnOnce() -> Result<()> + Send + 'static) -> Self {
         Staged(Box::new(commit))
     }

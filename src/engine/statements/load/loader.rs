@@ -120,12 +120,8 @@ impl Loader {
             let plan = make_plan(planner).await;
             self.selection = selection.lock().clone();
             let plan = plan.map_err(|error| self.name_files(error))?;
-            let read = move || {
-                let are_new = self.files.read_selected(|name| self.selection.contains(name))?;
-                Ok((self, are_new))
-            };
             let are_new;
-            (self, are_new) = blocking(read).await?;
+            (self, are_new) = self.read_selected().await?;
             if are_new {
                 self.selection.check_current(planner).await?;
                 let plan = self.loaded().next().map(|_| plan);
@@ -134,6 +130,15 @@ impl Loader {
             planner.executor.notes.restore(&checkpoint);
         }
         Ok((self, None))
+    }
+
+    /// Reads the files that the plan has selected, and returns whether all of them are new.
+    async fn read_selected(mut self) -> Result<(Self, bool)> {
+        blocking(move || {
+            let are_new = self.files.read_selected(|name| self.selection.contains(name))?;
+            Ok((self, are_new))
+        })
+        .await
     }
 
     fn loaded(&self) -> impl Iterator<Item = &LoadableFile> {

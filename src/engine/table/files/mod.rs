@@ -141,6 +141,25 @@ impl FileAppender {
     }
 }
 
+impl FileAppender {
+    async fn stage_rows(
+        self,
+        planner: &Planner<'_>,
+        schema: SchemaRef,
+        rows: NewRows<'_>,
+        load: Option<Load>,
+    ) -> Result<Staged> {
+        let FileAppender { mut target, types } = self;
+        if let Some(load) = load {
+            target.set_load(load);
+        }
+        let schema = target.mark_json(&planner.executor.runtime, &schema, &types);
+        let rows = rows.map(|batch| relabel(&batch?, &schema));
+        let staged = target.stage(planner, Arc::clone(&schema), rows).await?;
+        Ok(Staged::new(move || staged.commit().map(drop)))
+    }
+}
+
 #[async_trait(?Send)]
 impl Appender for FileAppender {
     fn load_record(&mut self) -> Result<HashSet<String>> {
@@ -154,14 +173,7 @@ impl Appender for FileAppender {
         rows: NewRows<'_>,
         load: Option<Load>,
     ) -> Result<Staged> {
-        let FileAppender { mut target, types } = *self;
-        if let Some(load) = load {
-            target.set_load(load);
-        }
-        let schema = target.mark_json(&planner.executor.runtime, &schema, &types);
-        let rows = rows.map(|batch| relabel(&batch?, &schema));
-        let staged = target.stage(planner, Arc::clone(&schema), rows).await?;
-        Ok(Staged::new(move || staged.commit().map(drop)))
+        self.stage_rows(planner, schema, rows, load).await
     }
 }
 

@@ -63,29 +63,12 @@ impl CatalogTable {
             table.declared.clone(),
         ))
     }
-}
 
-#[async_trait(?Send)]
-impl Table for CatalogTable {
-    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
-        planner
-            .catalog
-            .open_snapshot()?
-            .catalog
-            .scan(&self.definition(planner)?.schema, &self.table.files)
-    }
-
-    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
-        let definition = self.definition(planner)?.bind_defaults(planner).await?;
-        Ok(AppendTarget { definition, writer: Box::new(self.clone()) })
-    }
-
-    async fn change(&self, planner: &Planner<'_>, _: Verb) -> Result<ChangeTarget> {
-        let definition = self.definition(planner)?.bind_defaults(planner).await?;
-        writer::open_stored(planner, Arc::clone(&self.table), definition).await
-    }
-
-    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
+    async fn stage_alteration(
+        &self,
+        planner: &Planner<'_>,
+        operations: &[AlterOperation],
+    ) -> Result<Staged> {
         let (definition, name) = (self.definition(planner)?, table_reference(&self.name)?);
         let alteration = definition.alter(planner, operations)?;
         let new = definition
@@ -111,18 +94,10 @@ impl Table for CatalogTable {
             redeclare_stored(&catalog, &executor, &table, &name, &new.definition.declared)
         }))
     }
-}
 
-#[async_trait(?Send)]
-impl Appender for CatalogTable {
-    fn load_record(&mut self) -> Result<HashSet<String>> {
-        Ok(self.table.load_record())
-    }
-
-    async fn stage(
-        self: Box<Self>,
+    async fn stage_rows(
+        self,
         planner: &Planner<'_>,
-        _: SchemaRef,
         rows: NewRows<'_>,
         load: Option<Load>,
     ) -> Result<Staged> {
@@ -152,6 +127,48 @@ impl Appender for CatalogTable {
                 Ok(vec![Change { file: now.unchanged(&table)?, text }])
             })
         }))
+    }
+}
+
+#[async_trait(?Send)]
+impl Table for CatalogTable {
+    async fn scan(&self, planner: &Planner<'_>) -> Result<Arc<dyn TableProvider>> {
+        planner
+            .catalog
+            .open_snapshot()?
+            .catalog
+            .scan(&self.definition(planner)?.schema, &self.table.files)
+    }
+
+    async fn append(&self, planner: &Planner<'_>) -> Result<AppendTarget> {
+        let definition = self.definition(planner)?.bind_defaults(planner).await?;
+        Ok(AppendTarget { definition, writer: Box::new(self.clone()) })
+    }
+
+    async fn change(&self, planner: &Planner<'_>, _: Verb) -> Result<ChangeTarget> {
+        let definition = self.definition(planner)?.bind_defaults(planner).await?;
+        writer::open_stored(planner, Arc::clone(&self.table), definition).await
+    }
+
+    async fn alter(&self, planner: &Planner<'_>, operations: &[AlterOperation]) -> Result<Staged> {
+        self.stage_alteration(planner, operations).await
+    }
+}
+
+#[async_trait(?Send)]
+impl Appender for CatalogTable {
+    fn load_record(&mut self) -> Result<HashSet<String>> {
+        Ok(self.table.load_record())
+    }
+
+    async fn stage(
+        self: Box<Self>,
+        planner: &Planner<'_>,
+        _: SchemaRef,
+        rows: NewRows<'_>,
+        load: Option<Load>,
+    ) -> Result<Staged> {
+        self.stage_rows(planner, rows, load).await
     }
 }
 
