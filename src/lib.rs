@@ -103,6 +103,18 @@ pub mod parts {
         };
     }
 
+    /// Parts of the shell whose tests need an engine. They are integration tests, because an engine
+    /// in any unit test would compile nearly all of the crate a second time.
+    #[cfg(feature = "shell")]
+    pub mod shell {
+        pub use crate::shell::{KEYWORDS, completions};
+
+        /// The name and the example of each function that `.functions` lists.
+        pub fn function_examples(session: &crate::Session) -> Vec<(String, String)> {
+            session.function_docs().into_iter().map(|doc| (doc.name, doc.example)).collect()
+        }
+    }
+
     /// The fuzz targets of decoders. Each panics if its input shows a bug.
     #[cfg(any(test, fuzzing))]
     pub mod fuzzing {

@@ -30,6 +30,7 @@ mod column_use;
 mod compact;
 /// Equality and order are the same wherever values are compared.
 mod comparisons;
+mod completion;
 /// Titles, details, units and totals around a table, as CSV and as sheets.
 mod composed_reports;
 mod constant_rows;
@@ -56,6 +57,7 @@ mod file_options;
 mod file_splits;
 mod file_transactions;
 mod first_steps;
+mod function_examples;
 #[cfg(unix)]
 mod hidden_files;
 mod job_log;

@@ -337,43 +337,12 @@ mod tests {
     }
 
     #[test]
-    fn every_function_and_macro_has_an_entry() {
-        let session = crate::Engine::open().expect("an engine").session();
-        for (name, _) in session.function_signatures() {
-            assert!(find_entry(&name).is_some_and(Entry::is_listed), "{name} has no entry");
-        }
+    fn each_macro_is_defined_in_its_own_entry() {
         for entry in entries() {
             for name in entry.macros.iter().copied().map(macro_name) {
                 let is_helper = name.starts_with(&format!("{}_", entry.name()));
                 let is_own = entry.names().any(|candidate| candidate == name);
                 assert!(is_own || is_helper, "{name} is defined in the entry of {}", entry.name());
-            }
-        }
-    }
-
-    /// This also shows that every name exists. An alias that is neither a UDF nor a macro must be a
-    /// rewrite, so the example runs under that name too.
-    #[test]
-    fn every_example_runs() {
-        let mut context = SessionContext::new();
-        crate::functions::register(&mut context);
-        let state = context.state();
-        let udfs = registered_functions(&state).into_iter().map(|(name, _)| name);
-        let mut defined: HashSet<&str> = udfs.collect();
-        for definition in macro_definitions() {
-            defined.insert(macro_name(definition));
-        }
-
-        let session = crate::Engine::open().expect("an engine").session();
-        for entry in entries().filter(|entry| entry.is_listed()) {
-            for name in
-                entry.names().filter(|name| *name == entry.name() || !defined.contains(name))
-            {
-                let example = entry.document(name, "").example;
-                assert!(example.contains(&format!("{name}(")), "{example} does not call {name}");
-                if let Err(error) = session.query(&example) {
-                    panic!("{example}: {error}");
-                }
             }
         }
     }

@@ -23,6 +23,7 @@ use rustyline::{CompletionType, Config, EditMode, Editor};
 
 use self::command::{CONTINUE, Outcome};
 use self::complete::Completion;
+pub use self::complete::{KEYWORDS, completions};
 use self::highlight::Palette;
 use self::history::FuzzyHistory;
 use self::input::EditorHelper;

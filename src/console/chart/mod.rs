@@ -182,44 +182,60 @@ impl Chart {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use datafusion::arrow::array::{ArrayRef, Date32Array, Int64Array, StringArray};
+
     use super::axis::{round_step, show};
     use super::*;
-    use crate::engine::Engine;
 
-    fn chart(sql: &str, request: &str) -> Result<String> {
-        let answer = Engine::open().expect("opens").query(sql).expect("answers");
-        let chart =
-            Chart::from_result(answer.schema(), answer.batches(), &Request::parse(request))?;
+    fn chart(columns: Vec<(&str, ArrayRef)>, request: &str) -> Result<String> {
+        let batch = RecordBatch::try_from_iter(columns).expect("columns of one length");
+        let chart = Chart::from_result(&batch.schema(), &[batch], &Request::parse(request))?;
         Ok(chart.text(60, 12, false))
+    }
+
+    fn integers(values: impl IntoIterator<Item = i64>) -> ArrayRef {
+        Arc::new(Int64Array::from_iter_values(values))
+    }
+
+    fn strings(values: &[&str]) -> ArrayRef {
+        Arc::new(StringArray::from_iter_values(values))
     }
 
     #[test]
     fn a_label_and_a_number_are_bars() {
-        let text = chart("SELECT * FROM (VALUES ('a', 2), ('bc', -1), ('d', NULL)) t(x, y)", "");
+        let numbers = Arc::new(Int64Array::from(vec![Some(2), Some(-1), None]));
+        let text = chart(vec![("x", strings(&["a", "bc", "d"])), ("y", numbers)], "");
         insta::assert_snapshot!(text.expect("drawn"));
     }
 
     #[test]
     fn a_time_and_numbers_are_lines() {
-        let sql = "SELECT DATE '2024-01-01' + v AS day, v * v AS square, 40 - v AS rest
-                   FROM (SELECT CAST(value AS INT) AS v FROM generate_series(0, 9))";
-        insta::assert_snapshot!(chart(sql, "").expect("drawn"));
+        const START_OF_2024: i32 = 19_723;
+        let days: ArrayRef =
+            Arc::new(Date32Array::from_iter_values((0..10).map(|v| START_OF_2024 + v)));
+        let (square, rest) = (integers((0..10).map(|v| v * v)), integers((0..10).map(|v| 40 - v)));
+        let text = chart(vec![("day", days), ("square", square), ("rest", rest)], "");
+        insta::assert_snapshot!(text.expect("drawn"));
     }
 
     #[test]
     fn one_column_is_a_distribution() {
-        let text = chart("SELECT value % 7 AS v FROM generate_series(1, 100)", "");
+        let text = chart(vec![("v", integers((1..=100).map(|v| v % 7)))], "");
         insta::assert_snapshot!(text.expect("drawn"));
     }
 
     #[test]
     fn results_that_cannot_be_drawn_are_errors() {
-        let error = chart("SELECT 'x' AS a", "").expect_err("no number").to_string();
-        assert!(error.contains("no numeric column"), "{error}");
-        let error = chart("SELECT 1 AS a", "bar b").expect_err("no column").to_string();
-        assert!(error.contains("available columns: a"), "{error}");
-        let error = chart("SELECT 1 AS a WHERE false", "").expect_err("no rows").to_string();
-        assert!(error.contains("no rows"), "{error}");
+        for (column, request, expected) in [
+            (strings(&["x"]), "", "no numeric column"),
+            (integers([1]), "bar b", "available columns: a"),
+            (integers([]), "", "no rows"),
+        ] {
+            let error = chart(vec![("a", column)], request).expect_err(expected).to_string();
+            assert!(error.contains(expected), "{error}");
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use crate::shell::lexer::tokenize;
 use crate::sql::parser::{Following, following};
 
 /// Keywords and phrases. Tab completes a phrase of several words at once.
-pub(super) const KEYWORDS: [&str; 104] = [
+pub const KEYWORDS: [&str; 104] = [
     "ALL",
     "ANALYZE",
     "AND",
