@@ -115,13 +115,26 @@ mod tests {
     #[cfg(feature = "cluster")]
     #[test]
     fn the_manual_lists_every_command() {
-        let groups = COMMANDS.map(|(title, commands)| {
-            let rows = commands.iter().map(|Command { name, arguments, help, .. }| {
+        // A copy without the handlers, through which the unit tests would compile the whole engine.
+        const ROWS: [Option<[&str; 4]>; 64] = {
+            let (mut rows, mut len, mut groups) = ([None; 64], 0, COMMANDS.as_slice());
+            while let &[(title, mut commands), ref other_groups @ ..] = groups {
+                while let [Command { name, arguments, help, .. }, others @ ..] = commands {
+                    rows[len] = Some([title, *name, *arguments, *help]);
+                    (len, commands) = (len + 1, others);
+                }
+                groups = other_groups;
+            }
+            rows
+        };
+        let all: Vec<[&str; 4]> = ROWS.into_iter().flatten().collect();
+        let groups = all.chunk_by(|[a, ..], [b, ..]| a == b).map(|group| {
+            let rows = group.iter().map(|[_, name, arguments, help]| {
                 [format!("`{}`", format!("{name} {arguments}").trim_end()), help.to_string()]
             });
-            format!("### {title}\n\n{}", table(["Command", "Description"], rows))
+            format!("### {}\n\n{}", group[0][0], table(["Command", "Description"], rows))
         });
-        check_section(PAGE, "commands", &groups.join("\n"));
+        check_section(PAGE, "commands", &groups.collect::<Vec<_>>().join("\n"));
     }
 
     #[test]
