@@ -80,23 +80,12 @@ impl ScalarUDFImpl for ToTimestamp {
 
 impl ToTimestamp {
     /// Converts strings, dates or timestamps.
-    fn convert_times(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let mut result = self.inner.inner().invoke_with_args(args.clone());
-        if result.is_err()
-            && rewrite_strings(&mut args, |strings, zone| {
-                normalize_instants(strings, zone, &|_| true)
-            })?
-        {
-            result = self.inner.inner().invoke_with_args(args.clone());
-        }
-        let times = result.map_err(|error| match find_far_value(&args.args) {
-            Ok(Some(far)) => Error::far_timestamp(&far)
-                .hint("for other years, cast to TIMESTAMPTZ(6) or use strptime")
-                .into(),
-            _ => error,
-        })?;
+    fn convert_times(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let Ok(times) = self.inner.inner().invoke_with_args(args.clone()) else {
+            return self.convert_rejected(args).map(ColumnarValue::Array);
+        };
         if has_time_outside(&as_instants(&times.to_array(1)?)?, ..TABLES_END) {
-            return self.convert_late_times(args).map(ColumnarValue::Array);
+            return self.convert_through_utc(args).map(ColumnarValue::Array);
         }
         match times.data_type() == *args.return_type() {
             true => Ok(times),
@@ -105,9 +94,24 @@ impl ToTimestamp {
         }
     }
 
-    /// Converts values of which some are after 2099. Those whose instant depends on the session
-    /// time zone are read as local times in UTC, and then get the offset of that zone.
-    fn convert_late_times(&self, mut args: ScalarFunctionArgs) -> Result<ArrayRef> {
+    /// Converts values of which DataFusion has rejected one, if a cast accepts it.
+    fn convert_rejected(&self, given: ScalarFunctionArgs) -> Result<ArrayRef> {
+        let mut args = given.clone();
+        rewrite_strings(&mut args, |strings, zone| normalize_instants(strings, zone, &|_| true))?;
+        self.convert_through_utc(args.clone()).map_err(|error| {
+            match [given, args].iter().find_map(|it| find_far_value(&it.args).ok().flatten()) {
+                Some(far) => Error::far_timestamp(&far)
+                    .hint("for other years, cast to TIMESTAMPTZ(6) or use strptime")
+                    .into(),
+                None => error,
+            }
+        })
+    }
+
+    /// Converts values for which DataFusion has no correct offset: times after 2099, and local times
+    /// that a zone skips or repeats. Those whose instant depends on the session time zone are read
+    /// as local times in UTC, and then get the offset of that zone.
+    fn convert_through_utc(&self, mut args: ScalarFunctionArgs) -> Result<ArrayRef> {
         rewrite_strings(&mut args, with_late_offsets)?;
         let zone = session_zone(&args.config_options);
         let ticks_at = |offset: &str| -> Result<(ArrayRef, DataType)> {
@@ -134,20 +138,18 @@ fn session_zone(config: &ConfigOptions) -> &str {
     config.execution.time_zone.as_deref().unwrap_or(UTC)
 }
 
-/// Rewrites strings that come without a format, given the session time zone. Returns whether the
-/// arguments are such strings.
+/// Rewrites strings that come without a format, given the session time zone.
 fn rewrite_strings(
     args: &mut ScalarFunctionArgs,
     rewrite: fn(&ArrayRef, &str) -> Result<ArrayRef>,
-) -> Result<bool> {
-    match &mut args.args[..] {
-        [strings] if strings.data_type().is_string() => {
-            let given = strings.to_array(args.number_rows)?;
-            *strings = ColumnarValue::Array(rewrite(&given, session_zone(&args.config_options))?);
-            Ok(true)
-        }
-        _ => Ok(false),
+) -> Result<()> {
+    if let [strings] = &mut args.args[..]
+        && strings.data_type().is_string()
+    {
+        let given = strings.to_array(args.number_rows)?;
+        *strings = ColumnarValue::Array(rewrite(&given, session_zone(&args.config_options))?);
     }
+    Ok(())
 }
 
 /// The result of one of the functions as timestamps; `to_unixtime` returns seconds.
