@@ -22,7 +22,7 @@ use crate::engine::runtime::allocations::spawn_blocking;
 use crate::formats::InputFormat;
 use crate::formats::csv::reject::OnError;
 use crate::sql::binder::{HiddenColumns, VirtualColumns, identifiers};
-use crate::sql::locations::scan_hints::has_natural_join;
+use crate::sql::locations::scan_hints::NamedJoinKeys;
 use crate::sql::locations::sources::{Purpose, Source};
 use crate::sql::params::Params;
 use crate::sql::statement::Statement as SqlStatement;
@@ -107,9 +107,10 @@ impl<'a> Planner<'a> {
         statement: &mut SqlStatement,
         scan_hints: ScanHints,
     ) -> Result<Registered<'a>> {
+        let join_keys = NamedJoinKeys::find(statement);
         // A sample of the files is not enough for stdin, which cannot be read twice, or for a
         // NATURAL join, whose keys depend on all columns.
-        if reads_stdin(&self.inputs.sources) || has_natural_join(statement) {
+        if reads_stdin(&self.inputs.sources) || join_keys.has_natural_join {
             self.executor.files.select_all();
         }
         let has_pipe = reads_pipe(&self.inputs.sources);
@@ -120,7 +121,8 @@ impl<'a> Planner<'a> {
         let columns = session_columns(self.catalog, statement).await.into_iter();
         let mut spelling: HashMap<String, String> =
             columns.map(|column| (column.to_lowercase(), column)).collect();
-        let mentioned = identifiers::mentioned(statement);
+        let mut mentioned = identifiers::mentioned(statement);
+        mentioned.extend(join_keys.using_columns);
         let no_hints = ScanHints::default();
         let mut tables = Vec::with_capacity(self.inputs.sources.len());
         for (idx, mut source) in self.inputs.sources.iter().cloned().enumerate() {

@@ -10,7 +10,7 @@ use datafusion::sql::sqlparser::ast::{
 use crate::dataset::file_selection::ScanHints;
 use crate::functions::operators::compares;
 use crate::sql::ast::visit::{has, visit_relations, walk, walk_mut};
-use crate::sql::binder::identifiers::constraint_of;
+use crate::sql::binder::identifiers::{constraint_of, written_name};
 use crate::sql::statement::Statement;
 
 /// A higher limit reads so many files that finding the first ones saves little.
@@ -74,29 +74,46 @@ fn constant(expr: &Expr) -> Option<usize> {
     value.value.to_string().parse().ok()
 }
 
-/// The keys of such a join depend on the columns of all files.
-pub(crate) fn has_natural_join(statement: &mut Statement) -> bool {
-    struct Finder;
-    fn find(table: &mut TableWithJoins) -> ControlFlow<()> {
-        let mut constraints = table.joins.iter_mut().filter_map(constraint_of);
-        match constraints.any(|constraint| *constraint == JoinConstraint::Natural) {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        }
+/// The join keys of a statement that are not expressions.
+#[derive(Default)]
+pub(crate) struct NamedJoinKeys {
+    /// The keys of such a join depend on the columns of all files.
+    pub(crate) has_natural_join: bool,
+    /// The columns in USING clauses, in lower case.
+    pub(crate) using_columns: Vec<String>,
+}
+
+impl NamedJoinKeys {
+    pub(crate) fn find(statement: &mut Statement) -> Self {
+        let mut keys = NamedJoinKeys::default();
+        let _ = walk_mut(statement, &mut keys);
+        keys
     }
-    impl VisitorMut for Finder {
-        type Break = ();
-        fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
-            select.from.iter_mut().try_for_each(find)
-        }
-        fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
-            match table {
-                TableFactor::NestedJoin { table_with_joins, .. } => find(table_with_joins),
-                _ => ControlFlow::Continue(()),
+
+    fn add(&mut self, table: &mut TableWithJoins) {
+        for constraint in table.joins.iter_mut().filter_map(constraint_of) {
+            self.has_natural_join |= *constraint == JoinConstraint::Natural;
+            if let JoinConstraint::Using(columns) = constraint {
+                self.using_columns.extend(columns.iter().map(|it| written_name(it).to_lowercase()));
             }
         }
     }
-    walk_mut(statement, &mut Finder).is_break()
+}
+
+impl VisitorMut for NamedJoinKeys {
+    type Break = ();
+
+    fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<()> {
+        select.from.iter_mut().for_each(|table| self.add(table));
+        ControlFlow::Continue(())
+    }
+
+    fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+        if let TableFactor::NestedJoin { table_with_joins, .. } = table {
+            self.add(table_with_joins);
+        }
+        ControlFlow::Continue(())
+    }
 }
 
 /// Whether a statement reads several tables or one several times, or compares the columns of one.
