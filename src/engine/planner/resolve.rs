@@ -178,6 +178,12 @@ impl Resolver<'_> {
         })
     }
 
+    /// The query of a view, with the current values of its variables.
+    pub(in crate::engine) fn with_variables(&self, mut query: Query) -> Result<Query> {
+        params::bind_view_variables(&mut query, &|name| self.catalog.variable(name))?;
+        Ok(query)
+    }
+
     /// Replaces the locations in a statement by tables, and views by their queries.
     pub(in crate::engine) fn bind(&self, parsed: &mut SqlStatement) -> Result<Vec<Source>> {
         self.bind_tables(parsed, false)
@@ -196,7 +202,9 @@ impl Resolver<'_> {
                     self.catalog.context().table_exist(TableReference::bare(name)).unwrap_or(false)
                         || self.catalog.relation_kind(&name.to_lowercase()).is_some()
                 },
-                view: &|name| Ok(self.find_view(name)?.map(|view| view.query)),
+                view: &|name| {
+                    self.find_view(name)?.map(|view| self.with_variables(view.query)).transpose()
+                },
                 is_materialized: &|name| {
                     reads_materialized
                         && self.view_definition(name).is_some_and(|view| view.is_materialized)

@@ -65,6 +65,7 @@ pub(super) async fn create_view(
     let keeps_existing = exists && view.if_exists == IfExists::Keep;
     let query = view.renamed_query();
     // The view must be valid when it is created.
+    planner.resolver().with_variables(query.clone())?;
     if view.is_materialized && !keeps_existing {
         populate_view(planner, &name, query.clone()).await?;
     } else {

@@ -12,7 +12,7 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::ExprSchemable;
-use datafusion::sql::sqlparser::ast::{Expr, ExprWithAlias};
+use datafusion::sql::sqlparser::ast::{Expr, ExprWithAlias, Query};
 
 use super::ast::build;
 use super::ast::visit::{flow, result, visit_expressions_mut};
@@ -160,6 +160,30 @@ pub(crate) fn bind(
     result(visit_expressions_mut(statement, |expr| {
         let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
         *expr = flow(value_of(&expr.to_string(), key, params, zone, &variable))?;
+        ControlFlow::Continue(())
+    }))
+}
+
+/// Replaces each `$name` in the query of a view by the value of that variable. The parameters of a
+/// statement do not reach into the views that it reads.
+///
+/// # Errors
+/// When there is no such variable.
+pub(crate) fn bind_view_variables(
+    query: &mut Query,
+    variable: &dyn Fn(&str) -> Option<Expr>,
+) -> Result<()> {
+    result(visit_expressions_mut(query, |expr| {
+        let Some(key) = parameter_key(expr) else { return ControlFlow::Continue(()) };
+        *expr = flow(variable(key).ok_or_else(|| {
+            let hint = match key.parse::<usize>() {
+                Ok(_) => "write the value in the view".to_string(),
+                Err(_) => format!("use SET VARIABLE {key} = ..."),
+            };
+            Error::sql(format!("no value for {expr}: a view can use variables, but not parameters"))
+                .with_code(ErrorCode::UndefinedParameter)
+                .hint(hint)
+        }))?;
         ControlFlow::Continue(())
     }))
 }
