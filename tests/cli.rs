@@ -437,10 +437,29 @@ fn the_timer_times_each_statement() {
     assert!(times.iter().all(|time| time.ends_with(" s")), "{times:?}");
 }
 
+const ENDLESS: &str = "SELECT value FROM generate_series(1, 100000000) t(value)";
+
 #[test]
 fn a_closed_pipe_ends_quietly() {
+    run_with_closed_pipe(&[ENDLESS]);
+}
+
+#[test]
+fn a_closed_pipe_skips_no_write_and_no_commit() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let table = format!("'{}/t/'", dir.path().display());
+    let write = format!("COPY (SELECT 1 AS a) TO {table} (APPEND)");
+    run_with_closed_pipe(&[ENDLESS, ENDLESS, &write]);
+    run_with_closed_pipe(&["--single-transaction", &write, ENDLESS]);
+    run_with_closed_pipe(&[&format!(".timer off\nBEGIN; {write}; {ENDLESS}; COMMIT;")]);
+    let count = swath(&["--format", "csv", &format!("SELECT count(*) AS n FROM {table}")]);
+    assert_eq!(count.stdout, "n\n3\n");
+}
+
+fn run_with_closed_pipe(args: &[&str]) {
     let mut child = isolated_swath()
-        .args(["--format", "csv", "SELECT value FROM generate_series(1, 100000000) t(value)"])
+        .args(["--format", "csv"])
+        .args(args)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -559,8 +578,18 @@ fn scans_have_a_limit() {
 }
 
 #[test]
+fn a_warning_of_the_program_is_json_too() {
+    let stderr = swath(&["--notes", "json", "BEGIN; CREATE TABLE t (a INT)"]).stderr;
+    assert!(
+        stderr.lines().last().is_some_and(|line| line.starts_with(r#"{"warning":"#)),
+        "{stderr}"
+    );
+}
+
+#[test]
 fn a_backslash_terminator_needs_no_dot_command() {
     assert_eq!(swath(&["-c", "SELECT 1 AS a \\G"]).stdout.trim(), "a = 1");
+    assert!(swath(&["-c", "SELECT 1 \\e"]).stderr.contains("expected end of statement"));
     let quoted = swath(&["--format", "csv", "--single-transaction", "SELECT 'x\\G\n' AS a"]);
     assert_eq!(quoted.stdout, "a\n\"x\\G\n\"\n");
 }

@@ -104,8 +104,8 @@ pub(super) fn run(
         match job.run(statement, &settings.report, interrupt) {
             // The statements of `swath check` come first, one for each path.
             Ok(ran) => found_any |= ran.row_count > 0 && idx < checked_count,
-            // The reader has closed the pipe.
-            Err(Failure::ClosedPipe) => return Ok(()),
+            // Nobody reads the rest of the output, but later statements may write or commit.
+            Err(Failure::ClosedPipe) => {}
             Err(Failure::Error(error)) => return Err(failed(&error, Some(script))),
         }
     }

@@ -96,7 +96,7 @@ impl Report {
 
     /// Shows a warning of the program itself.
     pub(crate) fn warn(&self, message: &str) {
-        if self.agent_limit_bytes.is_some() {
+        if self.json {
             self.print_json(&serde_json::json!({"warning": message}));
         } else if !self.hides_notes {
             say!("{} {}", self.paint("33", "note:"), printable(message));

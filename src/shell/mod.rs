@@ -426,17 +426,13 @@ impl<'a> Shell<'a> {
                     self.has_results |= matches!(output, Output::Append(_) | Output::Pipe(_));
                 }
                 // The reader has closed the pipe, as `head` does.
-                Err(Failure::ClosedPipe) => match output {
-                    Output::Command(_) => {}
-                    Output::Pipe(_) => {
-                        let message =
-                            "the command closed its input; results go to the terminal again";
-                        self.settings.report.warn(message);
-                        (self.output, self.has_results) = (Output::Terminal, false);
-                        rest = Output::Terminal;
-                    }
-                    _ => return true,
-                },
+                Err(Failure::ClosedPipe) if matches!(output, Output::Pipe(_)) => {
+                    let message = "the command closed its input; results go to the terminal again";
+                    self.settings.report.warn(message);
+                    (self.output, self.has_results) = (Output::Terminal, false);
+                    rest = Output::Terminal;
+                }
+                Err(Failure::ClosedPipe) => {}
                 Err(Failure::Error(error)) => {
                     self.report_sql_error(error, text);
                     return false;
