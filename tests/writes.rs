@@ -472,6 +472,10 @@ fn writes_that_would_lose_or_change_data_are_rejected() {
         let found = run_in_dir(&files, &script);
         assert!(found.contains(expected), "{script}: {found}");
     }
+    for (name, is_protected) in [(".git", true), ("module/.git", true), (".gitignore", false)] {
+        let found = run_in_dir(&[(name, "x"), ("a.csv", "v\n1\n")], &copy("OVERWRITE"));
+        assert_eq!(found.contains("would delete .git"), is_protected, "{name}: {found}");
+    }
 }
 
 /// `meanwhile(v)` is `v`, and does some work when it is first called.

@@ -37,10 +37,11 @@ fn has_concealed_entry(directory: &Path, sandbox: &Sandbox) -> bool {
 }
 
 /// The name of a hidden directory at any depth, other than journals, stages and Jupyter
-/// checkpoints.
+/// checkpoints. In a worktree or a submodule, `.git` is a file, and it counts too.
 pub(crate) fn find_foreign_directory(directory: &Path) -> Option<String> {
-    let entries = fs::read_dir(directory).ok()?.flatten();
-    let mut directories = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    let mut directories = fs::read_dir(directory).ok()?.flatten().filter(|entry| {
+        entry.file_name() == ".git" || entry.file_type().is_ok_and(|kind| kind.is_dir())
+    });
     directories.find_map(|entry| match entry.file_name().to_string_lossy() {
         name if name.contains(JOURNAL) || name == ".ipynb_checkpoints" => None,
         name if name.starts_with('.') => Some(name.into_owned()),
