@@ -266,6 +266,26 @@ fn a_transaction_reads_one_version_or_fails() {
 }
 
 #[test]
+fn serializable_prevents_write_skew_between_a_catalog_and_a_location() {
+    for (kind, is_serializable) in kinds().flat_map(|kind| [(kind, true), (kind, false)]) {
+        let dir = tempfile::tempdir().expect("a directory");
+        let (session, other) = (open(Some(dir.path())), open(Some(dir.path())));
+        let lake = Lake::new(kind, &session);
+        let begin = if is_serializable { "BEGIN ISOLATION LEVEL SERIALIZABLE" } else { "BEGIN" };
+        let write = format!("{begin}; INSERT INTO # SELECT 100 + count(*), 0, 0 FROM c");
+        let skewed = lake.expand(&format!("{begin}; INSERT INTO c SELECT count(*) FROM #; COMMIT"));
+        lake.run(&format!("CREATE TABLE c (n BIGINT); {write}; COMMIT; {write}"));
+        run(&other, &skewed);
+        let error = session.query("COMMIT").err().map(|error| error.code());
+        assert_eq!(error, is_serializable.then_some(ErrorCode::SerializationFailure), "{kind}");
+        // A transaction that only reads always commits.
+        lake.run(&format!("{begin}; FROM c"));
+        run(&other, &skewed);
+        lake.run("COMMIT");
+    }
+}
+
+#[test]
 fn a_commit_to_a_part_of_what_was_read_is_a_conflict() {
     let (session, other) = (open(None), open(None));
     let reads = ["FROM #", "FROM '{dir}/t/*/*.parquet'", "FROM '{dir}/**/*.parquet'"];

@@ -115,6 +115,12 @@ impl Prepared {
         tables.filter(|(_, entry)| changed.contains(&entry.file)).map(|it| it.0.clone()).collect()
     }
 
+    /// Fails if others have changed anything in the catalog since the transaction began.
+    pub(in crate::engine) fn check_unchanged(&self) -> Result<()> {
+        let now = self.committed.read_latest()?;
+        changed_by_others(&self.base, &now).first().map_or(Ok(()), |file| Err(conflict(file)))
+    }
+
     /// Requires the locks of [`Self::table_keys`]. If it `is_serializable`, any change by others is
     /// a conflict, because it may have read that object.
     pub(in crate::engine) fn commit(
@@ -125,9 +131,7 @@ impl Prepared {
         let Prepared { committed, base, pending, staged } = self;
         let changed = changed_files(&base, &pending);
         committed.commit_files(staged, executor, |now| {
-            let mut others = changed_files(&base, now);
-            // Drawing values changes the file of a sequence.
-            others.retain(|file| file.kind != Kind::Sequence || !has_file([&base, now], file));
+            let others = changed_by_others(&base, now);
             let is_taken = |(key, file): &(&String, &FileId)| {
                 changed.contains(file)
                     && now.relations.get(*key).is_some_and(|it| !changed.contains(&it.file))
@@ -151,6 +155,13 @@ impl Prepared {
             changed.iter().map(change).collect()
         })
     }
+}
+
+fn changed_by_others<'a>(base: &'a Definitions, now: &'a Definitions) -> BTreeSet<&'a FileId> {
+    let mut changed = changed_files(base, now);
+    // Drawing values changes the file of a sequence.
+    changed.retain(|file| file.kind != Kind::Sequence || !has_file([base, now], file));
+    changed
 }
 
 fn has_file(versions: [&Definitions; 2], file: &FileId) -> bool {

@@ -68,6 +68,12 @@ impl Catalog {
         }))
     }
 
+    pub(super) fn read_latest(&self) -> Result<Arc<Definitions>> {
+        let mut latest = Arc::default();
+        self.store.read(|files| latest = self.definitions(files))?;
+        Ok(latest)
+    }
+
     /// Whether a write may merge this data file with others. If a transaction did that to committed
     /// files, its appends would conflict with those of others.
     pub(in crate::engine) fn may_merge(&self, name: &str) -> bool {

@@ -61,7 +61,7 @@ async fn end(planner: &mut Planner<'_>, commits: bool) -> Result<()> {
     if !commits {
         return catalog.undo(ended).await;
     }
-    let changes = ended.changes.take().filter(|changes| !changes.is_empty());
+    let changes = ended.changes.take();
     let (keys, mut committed) = (changes.as_ref().map(Prepared::table_keys), Vec::new());
     let result =
         match ended.is_failed {
@@ -117,6 +117,10 @@ fn commit(
     committed: &mut Vec<String>,
 ) -> Result<()> {
     let executor = &planner.executor;
+    let (changes, unwritten) = match changes {
+        Some(changes) if changes.is_empty() => (None, Some(changes)),
+        changes => (changes, None),
+    };
     let lock =
         |changes: &Prepared| lock_tables(&changes.committed, executor, &changes.table_keys());
     let _locks = changes.as_ref().map(lock).transpose()?;
@@ -124,6 +128,8 @@ fn commit(
     let writes = files.prepare(&executor.storage.sandbox, &executor.cancellation.commit_point)?;
     if changes.is_some() || !writes.is_empty() {
         unchanged?;
+        // What it writes to files may depend on what it has read from the catalog.
+        unwritten.filter(|_| modes.is_serializable).map_or(Ok(()), |it| it.check_unchanged())?;
     }
     match changes {
         Some(changes) => {
