@@ -4,9 +4,8 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StructArray};
-use datafusion::arrow::compute::{cast, max, min};
+use datafusion::arrow::compute::{max, min};
 use datafusion::arrow::datatypes::{DataType, Date32Type, Field, Schema, SchemaRef};
-use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::json::writer::{EncoderOptions, make_encoder};
 
 use super::embedded_json::{embed_json, embedded_paths};
@@ -84,21 +83,6 @@ pub(crate) fn with_unique_names(schema: &Schema) -> SchemaRef {
     Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()))
 }
 
-/// Casts the keys of a map to strings, as JSON requires.
-fn with_string_keys(column: &ArrayRef) -> Result<ArrayRef, ArrowError> {
-    let DataType::Map(entries, is_sorted) = column.data_type() else {
-        return Ok(Arc::clone(column));
-    };
-    let DataType::Struct(fields) = entries.data_type() else { return Ok(Arc::clone(column)) };
-    let mut fields: Vec<_> = fields.iter().map(|field| field.as_ref().clone()).collect();
-    match fields.first_mut() {
-        Some(key) if !key.data_type().is_string() => key.set_data_type(DataType::Utf8),
-        _ => return Ok(Arc::clone(column)),
-    }
-    let entries = entries.as_ref().clone().with_data_type(DataType::Struct(fields.into()));
-    cast(column, &DataType::Map(Arc::new(entries), *is_sorted))
-}
-
 fn can_format_date(days: i32) -> bool {
     Date32Type::to_naive_date_opt(days).is_some()
 }
@@ -114,7 +98,7 @@ fn write_rows(
     let schema = with_unique_names(&batch.schema());
     let (mut fields, mut columns) = (Vec::new(), Vec::new());
     for (position, (field, column)) in schema.fields().iter().zip(batch.columns()).enumerate() {
-        let mut column = with_string_keys(column).map_err(io::Error::other)?;
+        let mut column = Arc::clone(column);
         for path in embedded.get(position).into_iter().flatten() {
             column = embed_json(&column, path, field.name())?;
         }

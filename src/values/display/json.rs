@@ -1,10 +1,12 @@
 //! The values that Arrow's JSON writer would write in another way than the other formats.
 
-use datafusion::arrow::array::{Array, AsArray, StringViewArray};
+use datafusion::arrow::array::{Array, AsArray, MapArray, StringViewArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, FieldRef, IntervalUnit};
 use datafusion::arrow::error::ArrowError;
-use datafusion::arrow::json::writer::{Encoder, EncoderFactory, EncoderOptions, NullableEncoder};
+use datafusion::arrow::json::writer::{
+    Encoder, EncoderFactory, EncoderOptions, NullableEncoder, make_encoder,
+};
 use datafusion::arrow::util::display::{ArrayFormatter, FormatOptions};
 
 use super::scalar_text::{Scalars, TimestampStyle};
@@ -14,7 +16,8 @@ use crate::common::zone::{array_formatter, has_irregular_offsets};
 /// The only field of a struct that wraps raw JSON, which is written without quotes.
 pub(crate) const JSON_WITHIN: &str = "__swath_json";
 
-/// Writes intervals and dates as the other formats do, and embeds JSON without quotes.
+/// Writes intervals and dates as the other formats do, embeds JSON without quotes, and gives every
+/// map string keys.
 #[derive(Debug)]
 pub(crate) struct JsonEncoders;
 
@@ -23,7 +26,7 @@ impl EncoderFactory for JsonEncoders {
         &self,
         _: &'a FieldRef,
         array: &'a dyn Array,
-        _: &'a EncoderOptions,
+        options: &'a EncoderOptions,
     ) -> Result<Option<NullableEncoder<'a>>, ArrowError> {
         struct Spans<'a>(&'a dyn Array);
         impl Encoder for Spans<'_> {
@@ -67,7 +70,45 @@ impl EncoderFactory for JsonEncoders {
                 let nulls = strings.nulls().cloned();
                 Ok(Some(NullableEncoder::new(Box::new(Strings(strings)), nulls)))
             }
+            DataType::Map(..) if !array.as_map().key_type().is_string() => {
+                let maps = Box::new(Maps::try_new(array.as_map(), options)?);
+                Ok(Some(NullableEncoder::new(maps, array.nulls().cloned())))
+            }
             _ => Ok(None),
         }
+    }
+}
+
+/// Writes maps whose keys are not strings, as objects with the keys cast to strings.
+struct Maps<'a> {
+    offsets: &'a [i32],
+    keys: StringViewArray,
+    values: NullableEncoder<'a>,
+}
+
+impl<'a> Maps<'a> {
+    fn try_new(maps: &'a MapArray, options: &'a EncoderOptions) -> Result<Self, ArrowError> {
+        Ok(Maps {
+            offsets: maps.value_offsets(),
+            keys: cast(maps.keys(), &DataType::Utf8View)?.as_string_view().clone(),
+            values: make_encoder(&maps.entries().fields()[1], maps.values(), options)?,
+        })
+    }
+}
+
+impl Encoder for Maps<'_> {
+    fn encode(&mut self, row: usize, out: &mut Vec<u8>) {
+        let (start, end) = (self.offsets[row] as usize, self.offsets[row + 1] as usize);
+        out.push(b'{');
+        for position in start..end {
+            out.extend((position > start).then_some(b','));
+            serde_json::to_writer(&mut *out, self.keys.value(position)).expect("a Vec cannot fail");
+            out.push(b':');
+            match self.values.is_null(position) {
+                true => out.extend_from_slice(b"null"),
+                false => self.values.encode(position, out),
+            }
+        }
+        out.push(b'}');
     }
 }

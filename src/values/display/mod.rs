@@ -37,6 +37,8 @@ enum Shape<'a> {
     Plain(ArrayFormatter<'a>),
     List(Box<Values<'a>>, &'a [i32]),
     Struct(Vec<(&'a str, Values<'a>)>),
+    /// The keys and the values.
+    Map(Box<[Values<'a>; 2]>, &'a [i32]),
 }
 
 impl<'a> Values<'a> {
@@ -51,6 +53,11 @@ impl<'a> Values<'a> {
                 let columns = columns
                     .map(|(field, column)| Ok((field.name().as_str(), Values::new(column)?)));
                 Shape::Struct(columns.collect::<io::Result<_>>()?)
+            }
+            DataType::Map(..) => {
+                let maps = array.as_map();
+                let entries = [Values::new(maps.keys())?, Values::new(maps.values())?];
+                Shape::Map(Box::new(entries), maps.value_offsets())
             }
             _ => {
                 let options = format_options();
@@ -92,32 +99,50 @@ impl<'a> Values<'a> {
             Shape::List(items, offsets) => {
                 let positions = offsets[row] as usize..offsets[row + 1] as usize;
                 let items = positions
-                    .map(|position| items.format_nested(position))
+                    .map(|position| items.format_nested(position, &[]))
                     .collect::<io::Result<Vec<_>>>()?;
                 format!("[{}]", items.join(", "))
             }
             Shape::Struct(fields) => {
-                let fields = fields
-                    .iter()
-                    .map(|(name, values)| Ok(format!("{name}: {}", values.format_nested(row)?)))
-                    .collect::<io::Result<Vec<_>>>()?;
-                format!("{{{}}}", fields.join(", "))
+                let fields = fields.iter().map(|(name, values)| {
+                    let name = if needs_quotes(name) { quote(name) } else { name.to_string() };
+                    Ok(format!("{name}: {}", values.format_nested(row, &[])?))
+                });
+                format!("{{{}}}", fields.collect::<io::Result<Vec<_>>>()?.join(", "))
+            }
+            Shape::Map(entries, offsets) => {
+                let [keys, values] = &**entries;
+                let entries = (offsets[row] as usize..offsets[row + 1] as usize).map(|position| {
+                    // A cast also reads DuckDB's `key=value`.
+                    let key = keys.format_nested(position, &['='])?;
+                    Ok(format!("{key}: {}", values.format_nested(position, &[])?))
+                });
+                format!("{{{}}}", entries.collect::<io::Result<Vec<_>>>()?.join(", "))
             }
         };
         Ok(Some(text))
     }
 
-    /// Formats a value inside a list or struct. A string is quoted if it could be mistaken for
-    /// several values or for NULL.
-    fn format_nested(&self, row: usize) -> io::Result<String> {
+    /// Formats a value inside a nested one. A string is quoted if it could be mistaken for several
+    /// values or for NULL, or has one of the further `delimiters`.
+    fn format_nested(&self, row: usize, delimiters: &[char]) -> io::Result<String> {
         let Some(text) = self.get(row)? else { return Ok("NULL".into()) };
-        let is_unambiguous = !self.array.data_type().is_string()
-            || !text.is_empty()
-                && text.trim() == text
-                && !text.eq_ignore_ascii_case("null")
-                && !text.contains([',', ':', '[', ']', '{', '}', '\'', '"']);
-        Ok(if is_unambiguous { text } else { format!("'{}'", text.replace('\'', "''")) })
+        let is_ambiguous = self.array.data_type().is_string()
+            && (text.is_empty()
+                || text.eq_ignore_ascii_case("null")
+                || needs_quotes(&text)
+                || text.contains(delimiters));
+        Ok(if is_ambiguous { quote(&text) } else { text })
     }
+}
+
+/// Whether a cast would split or trim a string inside a nested value.
+fn needs_quotes(text: &str) -> bool {
+    text.trim() != text || text.contains([',', ':', '[', ']', '{', '}', '\'', '"'])
+}
+
+fn quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// The interval or duration in a row: months, days and nanoseconds.
