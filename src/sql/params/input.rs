@@ -43,7 +43,9 @@ pub(super) fn bind_operands(expr: &mut Expr, params: &Params) {
             bind(left, compared);
             bind(right, compared);
         }
-        Expr::InList { list, .. } => list.iter_mut().for_each(|item| bind(item, compared)),
+        Expr::InList { expr, list, .. } => {
+            list.iter_mut().chain([&mut **expr]).for_each(|operand| bind(operand, compared));
+        }
         Expr::Like { expr: left, pattern: right, .. }
         | Expr::ILike { expr: left, pattern: right, .. } => {
             bind(left, string);
