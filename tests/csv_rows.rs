@@ -203,6 +203,36 @@ fn copied_files_keep_every_row() {
 }
 
 #[test]
+fn a_header_that_looks_like_its_rows_reads_back_as_the_header() {
+    let (engine, dir) = (engine(), tempfile::tempdir().expect("dir"));
+    // The columns, and whether the header needs quotes.
+    let cases = [
+        ("['a', 'x', 'b'][i % 3 + 1] AS x", true),
+        ("if(i = 2, 'x', 'a') AS x, if(i = 3, 'y', 'b') AS y", true),
+        ("'item ' || i AS \"item 1\"", true),
+        ("'a' || i AS a1, 'b' || i AS b1", true),
+        ("'one more of those lines' AS \"the name is a sentence\"", true),
+        ("'a' AS x, 'b' AS y", false),
+        ("'x' AS x, i AS y", false),
+    ];
+    for (idx, (columns, is_quoted)) in cases.into_iter().enumerate() {
+        for (row_count, extension) in [(5, "csv"), (5, "tsv"), (40_000, "csv")] {
+            let path = dir.path().join(format!("{idx}-{row_count}.{extension}"));
+            let (query, file) =
+                (format!("SELECT {columns} FROM range({row_count}) t(i)"), path.display());
+            engine.query(&format!("COPY ({query}) TO '{file}'")).expect("copied");
+            let [written, read] = [query, format!("FROM '{file}'")].map(|sql| {
+                let result = engine.query(&sql).expect("rows");
+                (result.schema().field(0).name().clone(), result.row_count())
+            });
+            assert_eq!(read, written, "{columns}, {row_count} rows");
+            let text = std::fs::read_to_string(&path).expect("read");
+            assert_eq!(text.starts_with('"'), is_quoted, "{columns}, {row_count} rows");
+        }
+    }
+}
+
+#[test]
 fn true_totals_and_footers_are_skipped() {
     let (engine, dir) = (engine(), tempfile::tempdir().expect("dir"));
     for seed in seeds() {

@@ -9,6 +9,7 @@ use datafusion::arrow::buffer::NullBuffer;
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::{DataType, Schema, SchemaRef};
 
+use super::csv_header_check::{HeaderCheck, Headers};
 use super::csv_marks::{Mark, Marker, Marks, is_scalar, is_typed};
 use super::csv_short_result::ShortResult;
 use super::parallel_encoder::ParallelEncoder;
@@ -25,7 +26,7 @@ const SCALAR_PUNCTUATION: &[u8] = b"+-.: ";
 
 /// Writes delimited text with a header.
 pub(in crate::output) struct CsvWriter<W> {
-    out: ShortResult<W>,
+    out: ShortResult<HeaderCheck<W>>,
     encoder: ParallelEncoder,
     dialect: Dialect,
     /// Finds the rows that a reader of the file might skip.
@@ -71,9 +72,17 @@ impl<W: Write> CsvWriter<W> {
         if options.has_byte_order_mark {
             write!(out, "{BOM}")?;
         }
-        let header = (!options.no_header).then(|| dialect.header(schema, is_file));
+        let is_marked = |name: &str| is_file && may_be_value(name);
+        let header = (!options.no_header).then(|| dialect.header(schema, &is_marked));
+        let has_only_strings = !schema.fields().iter().any(|field| is_scalar(field.data_type()));
+        let headers =
+            header.as_ref().filter(|_| is_file && has_only_strings).map(|plain| Headers {
+                plain_len: plain.len(),
+                quoted: dialect.header(schema, &|_| true),
+                delimiter: dialect.delimiter,
+            });
         let marker = (is_file || header.is_some()).then(Marker::default);
-        let out = ShortResult::new(out, header, schema.fields().len())?;
+        let out = ShortResult::new(HeaderCheck::new(out, headers), header, schema.fields().len())?;
         let shared = dialect.clone();
         let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| shared.write_rows(batch, out);
         let encoder = ParallelEncoder::new(options.thread_count, encode);
@@ -149,14 +158,13 @@ enum FastColumn {
 }
 
 impl Dialect {
-    fn header(&self, schema: &SchemaRef, marks_values: bool) -> Vec<u8> {
+    fn header(&self, schema: &SchemaRef, is_marked: &dyn Fn(&str) -> bool) -> Vec<u8> {
         // A name that equals the text of NULL needs no quotes.
         let dialect = Dialect { null_text: String::new(), ..self.clone() };
         let mut line = Vec::new();
         for (idx, name) in names(schema).into_iter().enumerate() {
             line.extend((idx > 0).then_some(self.delimiter));
-            let is_marked = marks_values && may_be_value(name);
-            dialect.write_text(name, false, is_marked, &mut line);
+            dialect.write_text(name, false, is_marked(name), &mut line);
         }
         line.push(b'\n');
         line

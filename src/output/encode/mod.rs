@@ -1,6 +1,7 @@
 //! Encoders: convert batches to the bytes of a file format, wherever those are written.
 
 pub(super) mod csv;
+mod csv_header_check;
 mod csv_marks;
 mod csv_short_result;
 pub(super) mod embedded_json;

@@ -257,6 +257,21 @@ pub(super) fn has_quoted_name(records: &[Record<'_>]) -> bool {
         })
 }
 
+/// Whether the first record is all in quotes that it does not need, unlike most rows below. The CSV
+/// writer marks a header in this way if it looks like its rows.
+pub(super) fn has_only_quoted_names(records: &[Record<'_>]) -> bool {
+    let [first, below @ ..] = records else { return false };
+    let is_word = |cell: &str| {
+        cell.starts_with(char::is_alphanumeric)
+            && !cell.ends_with(' ')
+            && !cell.contains([',', ';', '|', '\t', '"', '\n', '\r'])
+    };
+    let has_bare_cell = |row: &&Record<'_>| row.filled().any(|(idx, _)| !row.quoted.contains(&idx));
+    first.quoted.len() == first.values.len()
+        && first.values.iter().any(|cell| is_word(cell))
+        && below.iter().filter(has_bare_cell).count() * 2 > below.len()
+}
+
 /// Whether the first line of a one-column file is like the lines below it, as in a log or a list of
 /// identifiers, paths or sentences.
 fn is_line_of_data(records: &[Record<'_>]) -> bool {

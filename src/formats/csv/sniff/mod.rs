@@ -32,8 +32,8 @@ use self::dialect::sniff_dialect;
 use self::directives::read_directives;
 pub(crate) use self::header::may_be_value;
 use self::header::{
-    begins_with_names, has_header, has_quoted_name, report_mixed_votes, report_unconfirmed_header,
-    report_years, unique_names,
+    begins_with_names, has_header, has_only_quoted_names, has_quoted_name, report_mixed_votes,
+    report_unconfirmed_header, report_years, unique_names,
 };
 use self::header_rows::{may_have_two_rows, merge_header_rows};
 use self::header_search::{TableStart, find_table_start, find_wider_rows};
@@ -343,7 +343,8 @@ fn read_header(
     let is_quoted = has_quoted_name(records);
     dialect.header = options.header.unwrap_or_else(|| {
         is_quoted
-            || has_header(records) && !options.names_without_header.as_ref().is_some_and(is_renamed)
+            || (has_header(records) || has_only_quoted_names(records))
+                && !options.names_without_header.as_ref().is_some_and(is_renamed)
     });
     if options.header.is_none() && !is_quoted {
         let years = report_years(records, dialect.header, excerpt);
