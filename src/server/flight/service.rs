@@ -25,7 +25,7 @@ use super::results::{OpenResult, portable_schema};
 use super::session::{Call, Prepared, new_handle};
 use super::{listings, parameters, type_info};
 use crate::server::error::{ClientError, Result, sqlstate};
-use crate::{Description, Effect, Params};
+use crate::{Description, Effect, Params, TransactionStatus};
 
 /// How many encoded messages may wait for the client.
 const MESSAGES_WAITING_MAX: usize = 2;
@@ -186,8 +186,11 @@ impl FlightSqlService for Service {
             Ok(())
         };
         let result: Result<()> = run_all.await;
-        result.map_err(|error| {
-            error.detail(format!("rows of parameters already committed: {run_count}"))
+        result.map_err(|error| match call.client.session.transaction_status() {
+            TransactionStatus::Idle => {
+                error.detail(format!("rows of parameters already committed: {run_count}"))
+            }
+            _ => error,
         })?;
         if !has_batches {
             // Some clients bind the values in a call of its own.

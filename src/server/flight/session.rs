@@ -184,6 +184,12 @@ impl Drop for CallGuard {
     }
 }
 
+impl Drop for FlightSession {
+    fn drop(&mut self) {
+        self.client.log_lost_changes();
+    }
+}
+
 impl FlightSession {
     /// Adds a socket. A session counts as one connection, and so does each further socket that uses
     /// it, whose permit is returned.
