@@ -12,7 +12,7 @@ use datafusion::arrow::array::{
     Array, ArrayRef, AsArray, BinaryArray, IntervalMonthDayNanoArray, StringViewArray,
 };
 use datafusion::arrow::compute::{CastOptions, cast, cast_with_options, is_null};
-use datafusion::arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef, Int64Type, IntervalUnit};
 use datafusion::common::{Result, ScalarValue, internal_err};
 use datafusion::logical_expr::interval_arithmetic::Interval;
 use datafusion::logical_expr::preimage::PreimageResult;
@@ -26,6 +26,7 @@ use super::decimal_text::cast_strings;
 use super::{number_text, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
+use crate::common::time_zone::ticks_per_second;
 use crate::common::zone::{TABLES_END, has_time_outside};
 use crate::functions::datetime::{
     cast_iso_strings, date_of, instant_in_zone, start_of_day, time_of, timestamp_of,
@@ -227,7 +228,8 @@ impl Caster {
 
     pub(super) fn arrow_cast(self, values: &dyn Array, target: &DataType) -> Result<ArrayRef> {
         let options = CastOptions { safe: self.is_try, ..CastOptions::default() };
-        Ok(cast_with_options(values, target, &options)?)
+        let floored = floor_to_unit(values, target)?;
+        Ok(cast_with_options(floored.as_deref().unwrap_or(values), target, &options)?)
     }
 
     /// Casts with Arrow, and again after rewriting the strings that it rejects.
@@ -338,4 +340,22 @@ fn unescape_bytes(text: &str) -> Vec<u8> {
         }
     }
     bytes
+}
+
+/// Timestamps in the unit of `target`, if that is coarser. Arrow would divide toward zero, which
+/// moves a time before 1970 forward.
+fn floor_to_unit(values: &dyn Array, target: &DataType) -> Result<Option<ArrayRef>> {
+    let (DataType::Timestamp(from, zone), DataType::Timestamp(to, _)) =
+        (values.data_type(), target)
+    else {
+        return Ok(None);
+    };
+    let divisor = ticks_per_second(*from) / ticks_per_second(*to);
+    if divisor <= 1 {
+        return Ok(None);
+    }
+    let ticks = cast(values, &DataType::Int64)?;
+    let ticks =
+        ticks.as_primitive::<Int64Type>().unary::<_, Int64Type>(|it| it.div_euclid(divisor));
+    Ok(Some(cast(&ticks, &DataType::Timestamp(*to, zone.clone()))?))
 }

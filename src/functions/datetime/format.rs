@@ -135,7 +135,10 @@ impl Fields {
 
     fn read_zone(&mut self, text: &str) -> Option<usize> {
         let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"/_+-".contains(byte);
-        let len = text.bytes().take_while(is_part).count();
+        let len = match text.as_bytes() {
+            [b'+' | b'-', _, _, b':', b'0'..=b'9', b'0'..=b'9', ..] => "+02:00".len(),
+            _ => text.bytes().take_while(is_part).count(),
+        };
         self.zone = Some(canonical_name(&text[..len]).parse().ok()?);
         Some(len)
     }
