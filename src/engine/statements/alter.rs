@@ -107,7 +107,7 @@ pub(super) async fn create_index(planner: &Planner<'_>, index: &CreateIndex) -> 
     for column in index.columns.iter().filter_map(as_identifier) {
         find_column(&names, column)?;
     }
-    Ok(without_effect(planner, "CREATE"))
+    Ok(without_effect(planner, "CREATE INDEX has no effect: only unique indexes are kept"))
 }
 
 pub(super) async fn drop_index(planner: &mut Planner<'_>, names: &[ObjectName]) -> Result<Planned> {
@@ -145,12 +145,13 @@ pub(super) async fn drop_index(planner: &mut Planner<'_>, names: &[ObjectName]) 
             .await;
         }
     }
-    Ok(without_effect(planner, "DROP"))
+    let message = "DROP INDEX has no effect: no table in memory or in the catalog has such a unique \
+                   index; for one on files, use ALTER TABLE 'location' DROP CONSTRAINT name";
+    Ok(without_effect(planner, message))
 }
 
-fn without_effect(planner: &Planner<'_>, verb: &str) -> Planned {
-    let message = format!("{verb} INDEX has no effect: only unique indexes are kept");
-    planner.executor.notes.add(NoteKind::NotWritten, message);
+fn without_effect(planner: &Planner<'_>, message: &str) -> Planned {
+    planner.executor.notes.add(NoteKind::NotWritten, message.to_string());
     Planned::done()
 }
 

@@ -53,6 +53,18 @@ pub(super) fn describe_outcome(statement: &Statement, result: &Planned) -> Optio
         Statement::CreateTable(table) => created("table", &table.name, table.if_exists),
         Statement::CreateView(view) => created("view", &view.name, view.if_exists),
         Statement::AlterTable(alter) => format!("altered table {}", shown_table(&alter.table)),
+        Statement::Rename(rename) => {
+            let condition = if rename.if_exists { ", if it existed" } else { "" };
+            format!(
+                "renamed {} to {}{condition}",
+                shown_table(&rename.old),
+                shown_table(&rename.new)
+            )
+        }
+        Statement::Comment(comment) => format!("set a comment in {}", shown_table(&comment.table)),
+        Statement::CreateIndex(index) if index.is_unique => {
+            format!("created a unique index on {}", shown_table(&index.table))
+        }
         Statement::RefreshView(name) => format!("refreshed view {}", shown_table(name)),
         Statement::Drop(drop) if matches!(drop.kind, ObjectKind::Table | ObjectKind::View) => {
             let names: Vec<String> = drop.names.iter().map(shown_table).collect();
