@@ -1,7 +1,9 @@
 """Finding a table, defaults, refusals, damaged files, and the rest of swath on an Iceberg table."""
 
 import datetime
+import functools
 import gzip
+import http.server
 import itertools
 import json
 import operator
@@ -9,6 +11,7 @@ import pathlib
 import random
 import socket
 import subprocess
+import threading
 import time
 
 import pytest
@@ -270,3 +273,14 @@ def test_a_transaction_of_a_server_reads_one_snapshot(swath, start):
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             connection.execute("ATTACH '' AS lake (TYPE iceberg, ENDPOINT 'http://127.0.0.1:1', TOKEN 'hunter2')")
     assert "ATTACH" in log.read_text() and "hunter2" not in log.read_text()
+
+
+def test_a_web_server_needs_no_range_requests(swath):
+    numbers(swath.directory / "t")
+    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=swath.directory)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            assert swath.lines(f"{SUM} iceberg_scan('http://127.0.0.1:{server.server_port}/t')") == ["6,23"]
+        finally:
+            server.shutdown()

@@ -324,7 +324,7 @@ pub(crate) fn is_same_version(one: (Option<&str>, i128), other: (Option<&str>, i
 }
 
 /// Whether a server responded to a range request with the whole object.
-fn lacks_range_support(error: &object_store::Error) -> bool {
+pub(super) fn lacks_range_support(error: &object_store::Error) -> bool {
     matches!(error, object_store::Error::NotSupported { .. })
         || reason(error).contains("non-partial response")
 }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::{GetOptions, ObjectMeta, ObjectStoreExt, PutMode};
 
+use super::read::lacks_range_support;
 use super::{Action, Object, Objects, bucket_and_key, failed, is_unsupported, shown, wait};
 use crate::common::error::{Error, ErrorCode, Place, Result};
 
@@ -16,10 +17,17 @@ impl Objects {
     /// Reads an object, or a range of it; `None` if it does not exist.
     pub(crate) fn get_bytes(&self, url: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>> {
         let (store, key) = self.resolve(url)?;
-        let options = GetOptions::new().with_range(range);
+        let options = GetOptions::new().with_range(range.clone());
         match wait(async move { store.get_opts(&key, options).await?.bytes().await })? {
             Ok(bytes) => Ok(Some(bytes)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error) if range.is_some() && lacks_range_support(&error) => {
+                let Range { start, end } = range.unwrap_or_default();
+                Ok(self.get_bytes(url, None)?.map(|whole| {
+                    let clamp = |offset: u64| offset.min(whole.len() as u64) as usize;
+                    whole.slice(clamp(start.min(end))..clamp(end))
+                }))
+            }
             Err(error) => Err(failed(Action::Read, url, &error)),
         }
     }
