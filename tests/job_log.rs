@@ -24,12 +24,18 @@ fn project() -> tempfile::TempDir {
 fn a_script_logs_what_each_statement_did() {
     let dir = project();
     let script = "COPY INTO 'lake' FROM 'raw'; COPY INTO 'lake' FROM 'raw'; FROM 'lake';
-        DELETE FROM 'lake' WHERE id = 1; COPY 'lake' TO 'out.csv'";
+        DELETE FROM 'lake' WHERE id = 1; COPY 'lake' TO 'out.csv';
+        CREATE TABLE t (a INT); CREATE UNIQUE INDEX i ON t (a);
+        COMMENT ON TABLE t IS 'x'; ALTER TABLE t RENAME TO u";
     fs::write(dir.path().join("job.sql"), script).expect("writes");
     let log = "loaded 2 rows from 1 file into 'lake'
 loaded 0 rows from 0 files into 'lake'; skipped 1 file from earlier loads
 deleted 1 row from 'lake'
 wrote 1 row to 'out.csv'
+created table t
+created a unique index on t
+set a comment in t
+renamed t to u
 ";
     assert_eq!(run(dir.path(), &["-f", "job.sql"]), (true, log.to_string()));
     for args in [&["-q", "-f", "job.sql"][..], &["--notes", "off", "-f", "job.sql"], &[script]] {

@@ -67,6 +67,7 @@ fn a_type_is_declared_or_inferred_from_the_use_or_the_value() {
             (&count("s = $e AND $e = s AND s LIKE $e"), Ok("1")),
             (&count("s = $z"), Ok("1")),
             (&count("s IN ($e, $n)"), Ok("2")),
+            ("SELECT $e IN ('1000'), $e IN ('a', '1e3'), $e IN (5, 1000)", Ok("false,true,true")),
             (&count("s IS DISTINCT FROM $n"), Ok("4")),
             ("SELECT 1000 = $e, $n + 1, $e::VARCHAR LIMIT $n", Ok("true,8,1e3")),
             ("SELECT s > $n FROM (VALUES ('10')) t(s)", Ok("true")),

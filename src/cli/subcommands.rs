@@ -22,7 +22,7 @@ const SUBCOMMANDS: [(&str, &str, &str); 12] = [
     ("head", "PATH...", "Show the first 10 rows"),
     ("summarize", "PATH...", "Show the range, quantiles and NULL percentage of each column"),
     ("files", "PATH...", "List the files with their sizes and formats"),
-    ("sniff", "PATH...", "Show the detected format and a call that reads it explicitly"),
+    ("sniff", "PATH...", "Show the detected format and, for CSV, a call that reads it explicitly"),
     ("check", "PATH...", "Validate the files; exit with code 3 if there are problems"),
     ("convert", "PATH FILE", "Write all rows to FILE, in the format given by its extension"),
     ("compact", "PATH", "Merge the small files of a directory or a Delta table"),

@@ -58,7 +58,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
             command(
                 ".sniff",
                 "'PATH'",
-                "Show the detected format and a call that reads it explicitly",
+                "Show the detected format and, for CSV, a call that reads it explicitly",
                 |shell, path| {
                     shell.with_expanded_output(|shell| {
                         shell.inspect(path, inspect_queries::SNIFF, ".sniff 'data.csv'")
