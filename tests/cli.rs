@@ -578,6 +578,17 @@ fn scans_have_a_limit() {
 }
 
 #[test]
+fn the_first_result_replaces_the_file_of_output() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("o.csv");
+    std::fs::write(&path, "old\n").expect("written");
+    let script =
+        format!(".output {}\nSET threads = 1; SELECT 1 AS a; SELECT 2 AS b;", path.display());
+    assert_eq!(swath(&[&script]).code, 0);
+    assert_eq!(std::fs::read_to_string(path).expect("read"), "a\n1\nb\n2\n");
+}
+
+#[test]
 fn a_warning_of_the_program_is_json_too() {
     let stderr = swath(&["--notes", "json", "BEGIN; CREATE TABLE t (a INT)"]).stderr;
     assert!(

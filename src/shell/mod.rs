@@ -422,8 +422,8 @@ impl<'a> Shell<'a> {
                     self.notes = ran.notes.list();
                     if ran.has_result {
                         *once = None;
+                        self.has_results |= matches!(output, Output::Append(_) | Output::Pipe(_));
                     }
-                    self.has_results |= matches!(output, Output::Append(_) | Output::Pipe(_));
                 }
                 // The reader has closed the pipe, as `head` does.
                 Err(Failure::ClosedPipe) if matches!(output, Output::Pipe(_)) => {
