@@ -602,6 +602,8 @@ fn short_pathological_statements_are_errors() {
         (nested("CAST(", "1 +", " AS INT)", 60), "expected AS"),
         (nested("POSITION(", "1 +", ")", 60), "has a syntax error"),
         (nested("CAST(", "1", " AS INT)", 1000), "levels deep"),
+        (nested("(SELECT ", "1", ")", 60), "subqueries in expressions"),
+        (nested("EXISTS (SELECT ", "1", ")", 25), "subqueries in expressions"),
         (nested("INTERVAL ", "1", "", 50_000), "a chain"),
         (nested("", "1", " ISNULL", 50_000), "a chain"),
         (nested("value * ", "1", "", 50_000), "a chain"),
@@ -623,6 +625,7 @@ fn short_pathological_statements_are_errors() {
         assert!(error.message().contains(expected), "{}: {}", &sql[..40], error.message());
     }
     assert!(engine(1).query(&nested("coalesce(NULL, ", "1", ")", 40)).is_ok());
+    assert!(engine(1).query(&nested("(SELECT 1) + ", "1", "", 40)).is_ok());
 }
 
 #[test]

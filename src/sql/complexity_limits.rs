@@ -35,6 +35,8 @@ pub(crate) const DEPTH_MAX: usize = 200;
 /// The maximum number of operators in one chain (`a + b + ...`, `x OR y OR ...`) and set operations
 /// in one statement. Each adds a level to the syntax tree.
 const CHAIN_LEN_MAX: usize = 1500;
+/// DataFusion's check of a plan takes twice as long for each level of subqueries in expressions.
+const SUBQUERY_DEPTH_MAX: usize = 24;
 
 const MORE_TIME: &str =
     "or raise the limit, in the shell or in an earlier call: SET swath.planning_limit = '1min'";
@@ -218,10 +220,17 @@ impl Retries {
 ///
 /// # Errors
 /// When CTEs that use another one twice, or expressions that repeat an operand such as `coalesce`
-/// and BETWEEN, are nested about twenty levels deep.
+/// and BETWEEN, or subqueries in expressions, are nested about twenty levels deep.
 pub(crate) fn check_copies(statement: &Statement, planning_limit: Option<Duration>) -> Result<()> {
     let mut copies = ExpandedSize { open: vec![0], ..ExpandedSize::default() };
-    let _ = walk(statement, &mut copies);
+    if walk(statement, &mut copies).is_break() {
+        let message = format!(
+            "subqueries in expressions are nested more than {SUBQUERY_DEPTH_MAX} levels deep"
+        );
+        return Err(Error::sql(message)
+            .with_code(ErrorCode::LimitExceeded)
+            .hint("store an inner result first: CREATE TABLE t AS ..."));
+    }
     if copies.open[0].saturating_sub(copies.written_count) <= words_max(planning_limit) {
         return Ok(());
     }
@@ -234,10 +243,12 @@ pub(crate) fn check_copies(statement: &Statement, planning_limit: Option<Duratio
         .hint(MORE_TIME))
 }
 
-/// Counts the nodes of a tree, both as written and after repeated parts are expanded.
+/// Counts the nodes of a tree, both as written and after repeated parts are expanded. Stops at a
+/// subquery that is nested too deeply.
 #[derive(Default)]
 struct ExpandedSize {
     written_count: usize,
+    subquery_depth: usize,
     /// The expanded size so far of each node that is being visited.
     open: Vec<usize>,
     /// How many copies of these operands there will be.
@@ -287,6 +298,10 @@ impl Visitor for ExpandedSize {
     }
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        self.subquery_depth += usize::from(has_subquery(expr));
+        if self.subquery_depth > SUBQUERY_DEPTH_MAX {
+            return ControlFlow::Break(());
+        }
         let (operands, times) = copied(expr);
         self.operands
             .extend(operands.into_iter().map(|operand| (std::ptr::from_ref(operand), times)));
@@ -296,9 +311,14 @@ impl Visitor for ExpandedSize {
 
     fn post_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         let count = self.open.pop().unwrap_or_default();
+        self.subquery_depth -= usize::from(has_subquery(expr));
         let times = self.operands.remove(&std::ptr::from_ref(expr)).unwrap_or(1);
         self.add(count.saturating_mul(times))
     }
+}
+
+fn has_subquery(expr: &Expr) -> bool {
+    matches!(expr, Expr::Subquery(_) | Expr::InSubquery { .. } | Expr::Exists { .. })
 }
 
 /// The length of the regular expression in a call. Each character becomes a node of its tree.
