@@ -31,6 +31,8 @@ pub(in crate::formats::csv) struct Sample<'a> {
     /// The records that name the columns.
     pub(in crate::formats::csv) header: &'a [Record<'a>],
     pub(in crate::formats::csv) names: &'a [String],
+    /// Whether only quotes distinguish the header from the rows, so that a row may equal it.
+    pub(in crate::formats::csv) is_header_like_rows: bool,
     /// Whether a comment was detected above the header.
     pub(in crate::formats::csv) has_comments: bool,
     /// The offset of a later line that may be the real header.
@@ -216,7 +218,9 @@ impl Sample<'_> {
         let (text, width) = (self.excerpt.text, table.width);
         let commented_width = self.has_comments.then_some(width);
         let mut filter = RowFilter { commented_width, ..RowFilter::default() };
-        if self.header.last().is_some_and(|names| is_unlike_data(names, records)) {
+        if !self.is_header_like_rows
+            && self.header.last().is_some_and(|names| is_unlike_data(names, records))
+        {
             filter.header_lines = self.header.iter().map(|record| self.line_of(record)).collect();
         }
         let Some(first) = self.header.last().or(records.first()).filter(|_| width > 1) else {

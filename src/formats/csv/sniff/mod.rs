@@ -158,6 +158,7 @@ pub(super) fn sniff_with(
         notes.push(excerpt.note(&format!("if line {line} is the header: skip => {}", line - 1)));
     }
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
+    let is_header_like_rows = has_only_quoted_names(&header) && !has_header(&header);
     let width = count_columns(&header, dialect.header);
     // With a header, `columns` may give the type of a partition key or of another file's column.
     if width > 1 && !dialect.header && lines::expects_one_column(options) {
@@ -185,6 +186,7 @@ pub(super) fn sniff_with(
         dialect: &dialect,
         header: &header,
         names: &names,
+        is_header_like_rows,
         has_comments,
         later_header: start.later_header,
         totals,
