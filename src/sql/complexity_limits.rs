@@ -28,6 +28,7 @@ use super::parser::dialect::{IN_VALUE, NOT_IN_VALUE, is_glob, is_null_test};
 use super::statement::Statement;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::format_count;
+use crate::sql::ast::inspect::is_subquery;
 use crate::sql::ast::visit::walk;
 
 /// Expressions nested deeper than this are rejected before they can exhaust the stack.
@@ -298,7 +299,7 @@ impl Visitor for ExpandedSize {
     }
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
-        self.subquery_depth += usize::from(has_subquery(expr));
+        self.subquery_depth += usize::from(is_subquery(expr));
         if self.subquery_depth > SUBQUERY_DEPTH_MAX {
             return ControlFlow::Break(());
         }
@@ -311,14 +312,10 @@ impl Visitor for ExpandedSize {
 
     fn post_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         let count = self.open.pop().unwrap_or_default();
-        self.subquery_depth -= usize::from(has_subquery(expr));
+        self.subquery_depth -= usize::from(is_subquery(expr));
         let times = self.operands.remove(&std::ptr::from_ref(expr)).unwrap_or(1);
         self.add(count.saturating_mul(times))
     }
-}
-
-fn has_subquery(expr: &Expr) -> bool {
-    matches!(expr, Expr::Subquery(_) | Expr::InSubquery { .. } | Expr::Exists { .. })
 }
 
 /// The length of the regular expression in a call. Each character becomes a node of its tree.

@@ -14,6 +14,7 @@ use datafusion::arrow::datatypes::{
 };
 use datafusion::arrow::util::display::{ArrayFormatter, DurationFormat, FormatOptions};
 
+use crate::common::units::quote_literal;
 use crate::common::zone::array_formatter;
 
 fn format_options() -> FormatOptions<'static> {
@@ -105,7 +106,8 @@ impl<'a> Values<'a> {
             }
             Shape::Struct(fields) => {
                 let fields = fields.iter().map(|(name, values)| {
-                    let name = if needs_quotes(name) { quote(name) } else { name.to_string() };
+                    let name =
+                        if needs_quotes(name) { quote_literal(name) } else { name.to_string() };
                     Ok(format!("{name}: {}", values.format_nested(row, &[])?))
                 });
                 format!("{{{}}}", fields.collect::<io::Result<Vec<_>>>()?.join(", "))
@@ -132,17 +134,13 @@ impl<'a> Values<'a> {
                 || text.eq_ignore_ascii_case("null")
                 || needs_quotes(&text)
                 || text.contains(delimiters));
-        Ok(if is_ambiguous { quote(&text) } else { text })
+        Ok(if is_ambiguous { quote_literal(&text) } else { text })
     }
 }
 
 /// Whether a cast would split or trim a string inside a nested value.
 fn needs_quotes(text: &str) -> bool {
     text.trim() != text || text.contains([',', ':', '[', ']', '{', '}', '\'', '"'])
-}
-
-fn quote(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// The interval or duration in a row: months, days and nanoseconds.

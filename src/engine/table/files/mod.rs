@@ -139,9 +139,7 @@ impl FileAppender {
         let writer = Box::new(FileAppender { target, types: definition.logical_types() });
         Ok(AppendTarget { definition: definition.bind_defaults(planner).await?, writer })
     }
-}
 
-impl FileAppender {
     async fn stage_rows(
         self,
         planner: &Planner<'_>,
