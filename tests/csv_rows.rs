@@ -212,6 +212,7 @@ fn a_header_that_looks_like_its_rows_reads_back_as_the_header() {
         ("'item ' || i AS \"item 1\"", true),
         ("'a' || i AS a1, 'b' || i AS b1", true),
         ("'one more of those lines' AS \"the name is a sentence\"", true),
+        ("['a', '_x', 'b'][i % 3 + 1] AS _x", true),
         ("'a' AS x, 'b' AS y", false),
         ("'x' AS x, i AS y", false),
     ];
@@ -229,6 +230,23 @@ fn a_header_that_looks_like_its_rows_reads_back_as_the_header() {
             let text = std::fs::read_to_string(&path).expect("read");
             assert_eq!(text.starts_with('"'), is_quoted, "{columns}, {row_count} rows");
         }
+    }
+}
+
+#[test]
+fn a_header_that_only_quotes_identify_has_a_note() {
+    let dir = tempfile::tempdir().expect("dir");
+    let rows = "item 2,a2\nitem 3,a3\nitem 4,a4\nitem 5,a5\n";
+    let cases = [("\"item 1\",\"a1\"", true), ("item 1,a1", false), ("\"name\",\"code\"", false)];
+    for (idx, (first, has_note)) in cases.into_iter().enumerate() {
+        let path = dir.path().join(format!("{idx}.csv"));
+        std::fs::write(&path, format!("{first}\n{rows}")).expect("written");
+        let stderr = swath(&[&format!("FROM '{}'", path.display())]).stderr;
+        assert_eq!(
+            stderr.contains("if it is data: header => false"),
+            has_note,
+            "{first}: {stderr}"
+        );
     }
 }
 

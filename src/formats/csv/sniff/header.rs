@@ -261,14 +261,14 @@ pub(super) fn has_quoted_name(records: &[Record<'_>]) -> bool {
 /// writer marks a header in this way if it looks like its rows.
 pub(super) fn has_only_quoted_names(records: &[Record<'_>]) -> bool {
     let [first, below @ ..] = records else { return false };
-    let is_word = |cell: &str| {
-        cell.starts_with(char::is_alphanumeric)
+    let needs_no_quotes = |cell: &str| {
+        cell.starts_with(|start| !matches!(start, ' ' | '#' | '\\'))
             && !cell.ends_with(' ')
             && !cell.contains([',', ';', '|', '\t', '"', '\n', '\r'])
     };
     let has_bare_cell = |row: &&Record<'_>| row.filled().any(|(idx, _)| !row.quoted.contains(&idx));
     first.quoted.len() == first.values.len()
-        && first.values.iter().any(|cell| is_word(cell))
+        && first.values.iter().any(|cell| needs_no_quotes(cell))
         && below.iter().filter(has_bare_cell).count() * 2 > below.len()
 }
 

@@ -159,6 +159,7 @@ pub(super) fn sniff_with(
     }
     let merged_names = read_header(&header, &mut dialect, options, &excerpt, &mut notes);
     let is_header_like_rows = has_only_quoted_names(&header) && !has_header(&header);
+    let has_quoted_values = is_header_like_rows && has_quoted_name(&header);
     let width = count_columns(&header, dialect.header);
     // With a header, `columns` may give the type of a partition key or of another file's column.
     if width > 1 && !dialect.header && lines::expects_one_column(options) {
@@ -212,7 +213,16 @@ pub(super) fn sniff_with(
         && (!truncated || !data.is_empty())
     {
         let line_number = excerpt.line_number(first.start).unwrap_or(1);
-        notes.extend(report_unconfirmed_header(first, data, &evidence, line_number, file_name));
+        // A file without a header may have quotes in its first row alone.
+        let report_quotes = || {
+            let line = excerpt.describe_line(first.start);
+            let message = format!("treated {line} as the header; if it is data: header => false");
+            FileNote { tag: Some(NoteTag::Routine), ..excerpt.note(&message) }
+        };
+        let unconfirmed = report_unconfirmed_header(first, data, &evidence, line_number, file_name);
+        notes.extend(
+            unconfirmed.or_else(|| (is_header_like_rows && !has_quoted_values).then(report_quotes)),
+        );
     }
     let declared: Vec<String> = options.declared_columns.iter().map(|it| it.name.clone()).collect();
     let given = options.names.as_ref().or(Some(&declared).filter(|names| !names.is_empty()));
