@@ -247,7 +247,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
              1, swath_top_count(n))",
         ]),
     function("median(x)",
-        "Returns the middle value, or the mean of the two middle numbers, times or intervals.",
+        "Returns the middle value, or the mean of the two middle numbers, times or intervals; the \
+         mean of DECIMAL values is truncated to their scale.",
         "SELECT median(x) FROM range(1, 5) t(x)")
         .properties(&[PicksValue, ComparesArguments, Holistic]),
     function("min(x [, n])", "Returns the smallest value, or a list of the n smallest.",

@@ -46,7 +46,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Rounds down to a multiple of an interval, counted from the origin (default 1970-01-01).",
         "SELECT date_bin(INTERVAL '15 minutes', TIMESTAMP '2024-03-15 10:47:30')"),
     function("date_diff(part, start, end)",
-        "Counts the boundaries of a date part, such as 'month' or month, that lie between start and end.",
+        "Counts the boundaries of a date part, such as 'month' or month, that lie between start \
+         and end. For 'week' it counts whole spans of 7 days, and here centuries and millennia \
+         start in years such as 2000.",
         "SELECT date_diff('month', DATE '2024-01-31', DATE '2024-02-01')")
         .aliases(&["datediff"])
         .properties(&[TakesDatePart])

@@ -39,7 +39,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         r#"SELECT json_as_text('{"a": ["x", "y"]}', 'a', 1)"#)
         .properties(&[Expensive]),
     function("json_contains(json, value)",
-        "Tests whether a JSON value occurs anywhere in a document.",
+        "Tests whether a JSON value occurs anywhere in a document; an object or array also matches \
+         one that has further keys or elements.",
         r#"SELECT json_contains('{"a": [1, 2]}', '2')"#)
         .properties(&[Expensive]),
     function("json_deep_merge(json, patch, ...)",

@@ -318,7 +318,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT inner_product([1, 2], [3, 4])")
         .aliases(&["dot_product"]),
     function("list_aggregate(list, name)",
-        "Applies an aggregate, such as 'sum', 'median' or 'count', to the elements.",
+        "Applies an aggregate that has a list_ function, such as 'sum', 'median' or 'count', to \
+         the elements.",
         "SELECT list_aggregate([1, 2, 3], 'sum')")
         .aliases(&["aggregate", "array_aggr", "array_aggregate", "list_aggr"])
         .macros(&[

@@ -46,7 +46,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Tests whether a number, date or timestamp is neither infinite nor NaN.",
         "SELECT isfinite(1.5::DOUBLE)"),
     function("isinf(x)",
-        "Tests whether a number, date or timestamp is positive or negative infinity.",
+        "Tests whether a number is positive or negative infinity; false for a date or timestamp.",
         "SELECT isinf('-inf'::DOUBLE)"),
     function("isnan(x)", "Tests whether a number is NaN.", "SELECT isnan('nan'::DOUBLE)"),
     function("iszero(x)", "Tests whether a number is zero, of either sign.", "SELECT iszero(0.0)"),

@@ -47,7 +47,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT decode('6869', 'hex')")
         .macros(&["decode(x) AS arrow_cast(CAST(x AS BLOB), 'Utf8View')"]),
     function("digest(value, algorithm)",
-        "Hashes a value to a BLOB with an algorithm such as 'md5', 'sha256' or 'blake3'.",
+        "Hashes a string or BLOB to a BLOB with an algorithm such as 'md5', 'sha256' or 'blake3'.",
         "SELECT digest('abc', 'md5')"),
     function("encode(string) or encode(value, encoding)",
         "Returns the UTF-8 bytes of a string, or encodes a string or BLOB as 'hex', 'base64' \

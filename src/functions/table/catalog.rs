@@ -14,7 +14,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
          skipped.",
         "SELECT * FROM files('testdata/hive/sales')"),
     function("generate_series([start, ] stop [, step])",
-        "Generates numbers or timestamps up to and including stop: as rows in FROM, and elsewhere \
+        "Generates integers or timestamps up to and including stop: as rows in FROM, and elsewhere \
          as a list.",
         "SELECT * FROM generate_series(1, 3)")
         .generic(&[Item, Item, Other])
@@ -56,7 +56,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Reads the table or location that a string names, or the union of a list of them.",
         "SELECT * FROM query_table('testdata/formats/plain.csv')"),
     function("range([start, ] stop [, step])",
-        "Generates numbers or timestamps up to but excluding stop: as rows in FROM, and elsewhere \
+        "Generates integers or timestamps up to but excluding stop: as rows in FROM, and elsewhere \
          as a list.",
         "SELECT * FROM range(0, 10, 5)")
         .generic(&[Item, Item, Other])
