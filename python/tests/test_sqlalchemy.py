@@ -163,6 +163,75 @@ def test_threads_lose_no_update(engine, level):
     assert commits and run(engine, "FROM t") == [(commits,)]
 
 
+def test_objects_in_a_schema_lose_no_update(engine):
+    class Account(orm.declarative_base()):
+        __table__ = sa.Table("t", sa.MetaData(), sa.Column("id", primary_key=True), sa.Column("v"), schema="s1")
+
+    run(engine, "CREATE SCHEMA s1; CREATE TABLE s1.t AS SELECT 1 AS id, 100 AS v")
+    with orm.Session(engine) as first, orm.Session(engine) as second:
+        one, other = first.get(Account, 1), second.get(Account, 1)
+        one.v += 1
+        first.commit()
+        other.v += 10
+        with pytest.raises(sa.exc.OperationalError, match="has changed `t`"):
+            second.commit()
+    assert run(engine, "SELECT v FROM s1.t") == [(101,)]
+
+
+def interleave(read, other_write, write, setup="SELECT 1"):
+    """Another connection commits a write between the read and the write of a transaction."""
+    engine = sa.create_engine("swath://")
+    run(engine, "CREATE SCHEMA s1; CREATE SCHEMA s2")
+    for name in ("t", "u", "s1.t", "s2.t", 's1."T (x"'):
+        run(engine, f"CREATE TABLE {name} (id INTEGER PRIMARY KEY, u INTEGER)")
+    run(engine, setup)
+    try:
+        with engine.begin() as connection:
+            connection.exec_driver_sql(read).all()
+            run(engine, other_write)
+            connection.exec_driver_sql(write)
+    finally:
+        engine.dispose()
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        ("FROM public.t", "UPDATE t SET u = 1", "DELETE FROM memory.main.t"),
+        ("FROM t", "UPDATE PUBLIC.T SET u = 1", "DELETE FROM t"),
+        ("FROM t", "TRUNCATE TABLE t", "UPDATE t SET u = 1"),
+        ("FROM t", "UPDATE t SET u = 1", "truncate t"),
+        ("FROM t", "UPDATE s1.t SET u = 1", "DELETE FROM t", "USE s1"),
+        ("FROM s2.t", "UPDATE t SET u = 1", "DELETE FROM s2.t", "SET search_path = 's2,s1'"),
+        ('FROM u, s1."T (x"', 'UPDATE /* it\'s */ "s1" . "T (x" SET u = 1', 'DELETE FROM s1."T (x"'),
+        ("FROM s1.t", "WITH x AS (SELECT ')') UPDATE s1.t SET u = 1", "INSERT OR REPLACE INTO s1.t FROM u"),
+        ("FROM t", "INSERT INTO t FROM u ON CONFLICT (id) DO UPDATE SET u = 1", "DELETE FROM t"),
+        ("FROM s1.t", "MERGE INTO s1.t USING u ON true WHEN MATCHED THEN DELETE", "DELETE FROM s1.t"),
+        ("FROM t", "UPDATE (t) SET u = 1", "DELETE FROM t"),
+    ],
+)
+def test_a_conflict_is_found_under_any_name(steps):
+    with pytest.raises(sa.exc.OperationalError, match="has changed"):
+        interleave(*steps)
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        ("FROM s1.t", "UPDATE s2.t SET u = 1", "DELETE FROM s1.t"),
+        ("FROM t", "UPDATE s1.t SET u = 1", "DELETE FROM t"),
+        ("FROM s1.t", "UPDATE t SET u = 1", "DELETE FROM t"),
+        ("SELECT t.u, 'public.u' FROM t", "UPDATE u SET u = 1", "DELETE FROM u"),
+        ("FROM s1.t", "INSERT INTO s1.t FROM u ON CONFLICT DO NOTHING", "DELETE FROM s1.t"),
+        ("FROM u", "UPDATE t SET u = (SELECT max(u) FROM u)", "UPDATE u SET u = 1"),
+        ("FROM u", "WITH x AS (FROM u) DELETE FROM t USING x", "UPDATE u SET u = 1"),
+        ("FROM u", "INSERT OR REPLACE INTO t FROM u", "UPDATE u SET u = 1"),
+    ],
+)
+def test_a_table_whose_rows_were_not_replaced_is_no_conflict(steps):
+    interleave(*steps)
+
+
 def test_with_autocommit_a_rollback_reports_the_writes_that_stay():
     engine = sa.create_engine("swath://?autocommit=true")
     run(engine, "CREATE TABLE t (a INTEGER)")

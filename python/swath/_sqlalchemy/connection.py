@@ -12,18 +12,16 @@ import re
 import sys
 import threading
 import weakref
-from collections import Counter
 from collections.abc import Iterator
 
-from .. import _connection, _transactions, dbapi
+from .. import _connection, _transactions, _values, dbapi
 from .._errors import Error, TransactionException
 from .._swath import Statement
+from .tables import TableName, find_named, find_replaced, parse_search_path
 
 AUTOCOMMIT, READ_UNCOMMITTED = "AUTOCOMMIT", "READ UNCOMMITTED"
 READ_COMMITTED, SERIALIZABLE = "READ COMMITTED", "SERIALIZABLE"
 WAIT_SECONDS = 30.0
-
-_REPLACES_ROWS = re.compile(r"^(UPDATE|DELETE|MERGE|INSERT OR REPLACE)\b|\b(DO UPDATE|DELETE FROM)\b|\) UPDATE\b")
 
 
 class _Turns:
@@ -36,8 +34,13 @@ class _Turns:
         self.owner_thread = 0
         # The statements that are starting on the session while it has no transaction.
         self.outside_count = 0
-        # How many commits have replaced rows of each table.
-        self.versions: Counter[str] = Counter()
+        # Each commit makes a new version. A table has that of the last commit that replaced its rows.
+        self.version = 0
+        self.table_versions: dict[TableName, int] = {}
+
+    def record_commit(self, replaced: set[TableName]) -> None:
+        self.version += 1
+        self.table_versions.update(dict.fromkeys(replaced, self.version))
 
 
 _turns: weakref.WeakKeyDictionary[_connection.Connection, _Turns] = weakref.WeakKeyDictionary()
@@ -50,9 +53,9 @@ class Connection(dbapi.Connection):
     def __init__(self, native: _connection.Connection, level: str = READ_COMMITTED) -> None:
         super().__init__(native)
         self.level = level
-        # Since its last commit: the versions of the tables that it has read, and those that it has changed.
-        self._read: dict[str, int] = {}
-        self._replaced: set[str] = set()
+        # Since its last commit: the version at its first read of each table, and the tables it has changed.
+        self._read: dict[TableName, int] = {}
+        self._replaced: set[TableName] = set()
         # The engine does not know of a write that has failed on its parameters.
         self._has_failed = False
         with _turns_lock:
@@ -69,7 +72,7 @@ class Connection(dbapi.Connection):
                 if sys.exc_info()[0] is None:
                     message = "cannot commit: a write of the transaction failed"
                     raise _error(message, "the transaction was rolled back", "in_failed_sql_transaction", "25P02")
-            self._turns.versions.update(self._replaced)
+            self._turns.record_commit(self._replaced)
             super().commit()
 
     def rollback(self) -> None:
@@ -113,16 +116,16 @@ class Connection(dbapi.Connection):
         only_reads = not writes and all(map(native._open_session().only_reads, statements))
         is_transactional = self.level in (READ_COMMITTED, SERIALIZABLE)
         begins = is_transactional and (writes or is_control or self.level == SERIALIZABLE and only_reads)
-        names = {name.lower() for each in statements for name in each.table_names()}
-        replaced = names if any(map(_REPLACES_ROWS.search, normalized)) else set()
+        has_names = any(each.table_names() for each in statements)
+        read = {table for each in statements for table in find_named(each)} if is_transactional and only_reads else set()
+        replaced = {table for each in statements for table in find_replaced(each)} if writes else set()
         with turns.lock:
             # Any other statement that reads would see the changes of the owner.
-            is_setting = not names and not any(map(native._open_session().only_reads, statements))
+            is_setting = not has_names and not any(map(native._open_session().only_reads, statements))
             if turns.owner is not self and (writes or is_control or begins or not (only_reads or is_setting)):
                 self._wait(is_exclusive=begins or is_control)
             self._check_unchanged(replaced)
-            if is_transactional and only_reads:
-                self._read = {name: turns.versions[name] for name in names} | self._read
+            self._read = dict.fromkeys(read, turns.version) | self._read
             if turns.owner is None and (begins or is_control):
                 self._begin(is_implicit=begins and not re.match("BEGIN|START", normalized[0]))
             if turns.owner is self:
@@ -135,10 +138,13 @@ class Connection(dbapi.Connection):
         try:
             with self._ending() if is_control else contextlib.nullcontext():
                 if any(re.match("COMMIT|END", sql) for sql in normalized):
-                    turns.versions.update(self._replaced)
+                    turns.record_commit(self._replaced)
                 yield native
             with turns.lock:
-                (self._replaced if turns.owner is self else turns.versions).update(replaced)
+                if turns.owner is self:
+                    self._replaced |= replaced
+                else:
+                    turns.record_commit(replaced)
             self._has_failed &= not any(sql.startswith("ROLLBACK") for sql in normalized)
         except (Error, TypeError, ValueError):
             self._has_failed |= writes and turns.owner is self
@@ -156,11 +162,22 @@ class Connection(dbapi.Connection):
             hint = "commit or roll back the other connection first"
             raise _error("another connection of this engine has a write in progress", hint)
 
-    def _check_unchanged(self, names: set[str]) -> None:
-        for name in sorted(names & self._read.keys()):
-            if self._read[name] != self._turns.versions[name]:
+    def _check_unchanged(self, tables: set[TableName]) -> None:
+        for table in sorted(tables):
+            reads = (version for each, version in self._read.items() if self._may_be_same(each, table))
+            first_read = min(reads, default=self._turns.version)
+            changed = (each for each, version in self._turns.table_versions.items() if version > first_read)
+            if any(self._may_be_same(each, table) for each in changed):
                 hint = "roll back, and run the transaction again"
-                raise _error(f"another connection has changed `{name}` after this transaction read it", hint)
+                raise _error(f"another connection has changed `{table[1]}` after this transaction read it", hint)
+
+    def _may_be_same(self, first: TableName, second: TableName) -> bool:
+        if first == second:
+            return True
+        if first[1] != second[1] or (first[0] and second[0]):
+            return False
+        setting = self.native._run_internal(self.native._open_session(), "SELECT current_setting('search_path')")
+        return (first[0] or second[0]) in parse_search_path(_values.column(setting, 0)[0] or "")
 
     def _begin(self, is_implicit: bool) -> None:
         if is_implicit:
