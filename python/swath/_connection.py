@@ -26,7 +26,7 @@ from ._swath import Session, Statement, Table
 from ._values import Row
 
 _READ_KEYWORD = r"SELECT|WITH|FROM|VALUES|TABLE|(UN)?PIVOT|\(|DESC|EXPLAIN|SHOW|SUMMARIZE|(RE)?SET|PREPARE|DEALLOCATE"
-_SETTING_KEYWORD = r"((RE)?SET|PRAGMA|USE|INSTALL|LOAD)\b"
+_SETTING_KEYWORD = r"((RE)?SET|PRAGMA|USE|(FORCE )?INSTALL|LOAD)\b"
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 # Held while a named database in memory is looked up and started.
@@ -458,7 +458,9 @@ def _may_write(statement: Statement) -> bool:
     if _transactions.is_control(statement):
         return False
     text = re.sub("'[^']*'|\"[^\"]*\"", "", _words(statement))
-    return not re.match(_READ_KEYWORD, text) or bool(re.search(r"\b(INTO|DELETE FROM|UPDATE .* SET)\b", text))
+    # The engine has no PRAGMA that writes: each is a SET, a DESCRIBE or a SHOW.
+    is_read = re.match(_READ_KEYWORD, text) or re.match(_SETTING_KEYWORD, text)
+    return not is_read or bool(re.search(r"\b(INTO|DELETE FROM|UPDATE .* SET)\b", text))
 
 
 def _cache_dir(home: str) -> str | None:

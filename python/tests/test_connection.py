@@ -49,6 +49,18 @@ def test_rollback_does_not_pretend(con, write):
         con.rollback()
 
 
+@pytest.mark.filterwarnings("ignore:.*is built in")
+@pytest.mark.parametrize(
+    "setting", ["use memory", "PRAGMA threads=1", "PRAGMA show_tables", "LOAD json", "INSTALL json", "FORCE INSTALL json"]
+)
+def test_a_setting_is_not_a_write(con, setting):
+    con.sql(setting)
+    con.rollback()
+    con.sql(f"CREATE TABLE t (a INTEGER); {setting}")
+    with pytest.raises(swath.NotSupportedError):
+        con.rollback()
+
+
 @pytest.mark.parametrize("connect", [swath.connect, dbapi.connect])
 def test_transactions(connect, tmp_path):
     con, other = connect(tmp_path), swath.connect(tmp_path)
