@@ -42,7 +42,7 @@ def column(table: Table, index: int) -> list[Any]:
         raise DataError(message, ["cast the column to VARCHAR, or use .arrow()"]) from None
     if is_truncated:
         name = table.fields()[index][0]
-        warn(Note(f"nanoseconds in `{name}` were dropped; .df(), .pl() and .arrow() keep them", "rounded"))
+        warn(Note(f"nanoseconds in `{name}` were dropped; .pl() and .arrow() keep them", "rounded"))
     return values
 
 

@@ -93,3 +93,14 @@ def test_values_that_python_cannot_hold(con):
         con.sql("SELECT DATE '9999-12-31' + 1 AS d").fetchall()
     with pytest.warns(swath.Note, match="nanoseconds"):
         con.sql("SELECT '2024-01-01 00:00:00.000000001'::TIMESTAMP_NS").fetchall()
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("value", ["TIME '01:00:00.000000001'", "['2024-01-01 00:00:00.000000001'::TIMESTAMP_NS]"])
+def test_the_hint_about_nanoseconds_names_only_methods_that_keep_them(con, value):
+    result = con.sql(f"SELECT {value} AS a")
+    with pytest.warns(swath.Note, match=r"dropped; \.pl\(\) and \.arrow\(\) keep them"):
+        result.df()
+    assert result.pl()["a"].explode().to_physical()[0] % 1000 == 1
+    assert "[ns]" in str(result.arrow().schema.types[0])
+    con.sql(f"SELECT {value.replace('000000001', '000001')}").df()
