@@ -31,6 +31,7 @@ _SETTING_KEYWORD = r"((RE)?SET|PRAGMA|USE|(FORCE )?INSTALL|LOAD)\b"
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 # Held while a named database in memory is looked up and started.
 _named_lock = threading.Lock()
+_named_executions: weakref.WeakValueDictionary[str, Executions] = weakref.WeakValueDictionary()
 
 
 class Connection(Exports):
@@ -431,6 +432,8 @@ def connect(
             if read_only:
                 connection._open_session().refuse_writes()
         connection._shared_as = shared_as
+        if is_named:
+            connection._executions.shared = _named_executions.setdefault(location, Executions())
     return connection
 
 

@@ -136,18 +136,23 @@ class Executions:
     """The statements of a connection that have not ended. It does not keep them alive."""
 
     def __init__(self) -> None:
+        # The statements of all connections to the same database in memory, which share their functions.
+        self.shared: Executions | None = None
         self._references: list[weakref.ref[Execution]] = []
         self._lock = threading.RLock()
 
     def add(self, execution: Execution) -> None:
         with self._lock:
             self._references = [weakref.ref(each) for each in (*self.live(), execution)]
+        if self.shared:
+            self.shared.add(execution)
 
     def live(self) -> list[Execution]:
         return [each for reference in self._references if (each := reference()) and not each.has_ended]
 
     def handles(self) -> list[Handle]:
-        return [execution.handle for execution in self.live()]
+        """The handles of the statements that may be calling a function of the connection."""
+        return [execution.handle for execution in (self.shared or self).live()]
 
 
 @contextlib.contextmanager

@@ -114,3 +114,21 @@ def test_cursors_run_side_by_side_with_their_own_frames():
     with swath.connect(threads=1) as con, ThreadPoolExecutor(2) as pool:
         con.create_function("meet", lambda n: (barrier.wait(), n)[1], [int], int)
         assert list(pool.map(query, [1, 2])) == [1, 2]
+
+
+def test_connections_to_a_named_database_call_each_others_functions():
+    with swath.connect(":memory:functions") as first, swath.connect(":memory:functions") as second:
+        first.create_function("f", lambda n: n + 1, [int], int)
+        assert second.sql("SELECT f(1)").fetchall() == [(2,)]
+        first.close()
+        assert second.sql("SELECT f(2)").fetchall() == [(3,)]
+
+
+def test_an_interrupt_stops_a_shared_function_only_for_its_own_connection():
+    with swath.connect(":memory:interrupts") as first, swath.connect(":memory:interrupts") as second:
+        calls = []
+        first.create_function("f", lambda n: calls.append(n) or first.interrupt() or n, [int], int)
+        with pytest.raises(swath.OperationalError, match="canceled"):
+            first.sql("SELECT f(i) FROM range(100) t(i)")
+        assert calls == [0]
+        assert second.sql("SELECT sum(f(i)) FROM range(100) t(i)").fetchall() == [(4950,)]
