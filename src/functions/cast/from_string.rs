@@ -26,7 +26,7 @@ use super::decimal_text::cast_strings;
 use super::{number_text, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
-use crate::common::time_zone::ticks_per_second;
+use crate::common::time_zone::{UTC, is_utc, ticks_per_second};
 use crate::common::zone::{TABLES_END, has_time_outside};
 use crate::functions::datetime::{
     cast_iso_strings, date_of, instant_in_zone, start_of_day, time_of, timestamp_of,
@@ -136,26 +136,50 @@ impl ScalarUDFImpl for StringCast {
         result.map(ColumnarValue::Array)
     }
 
-    /// `t::DATE = day` becomes a range of instants, to which the statistics of files apply.
+    /// `t::DATE = day`, and likewise a cast to a coarser unit, becomes a range of instants, to
+    /// which the statistics of files apply.
     fn preimage(
         &self,
         args: &[Expr],
         value: &Expr,
         info: &SimplifyContext,
     ) -> Result<PreimageResult> {
-        let ([column @ Expr::Column(_), ..], Some(ScalarValue::Date32(Some(day)))) =
-            (args, value.as_literal())
-        else {
+        let ([column @ Expr::Column(_), ..], Some(value)) = (args, value.as_literal()) else {
             return Ok(PreimageResult::None);
         };
-        let data_type = info.get_data_type(column)?;
-        let start = |day: i64| start_of_day(day, &data_type);
-        let Some((first, end)) = start(i64::from(*day)).zip(start(i64::from(*day) + 1)) else {
+        let Some((first, end)) = instants_cast_to(value, &info.get_data_type(column)?) else {
             return Ok(PreimageResult::None);
         };
         let interval = Box::new(Interval::try_new(first, end)?);
         Ok(PreimageResult::Range { expr: column.clone(), interval })
     }
+}
+
+/// The half-open range of the timestamps of type `source` that are cast to `value`.
+fn instants_cast_to(value: &ScalarValue, source: &DataType) -> Option<(ScalarValue, ScalarValue)> {
+    if let ScalarValue::Date32(Some(day)) = value {
+        let start = |day: i64| start_of_day(day, source);
+        return start(i64::from(*day)).zip(start(i64::from(*day) + 1));
+    }
+    let (DataType::Timestamp(from, from_zone), DataType::Timestamp(to, to_zone)) =
+        (source, value.data_type())
+    else {
+        return None;
+    };
+    let keeps_instant = match (from_zone.as_deref(), to_zone.as_deref()) {
+        (Some(zone), None) | (None, Some(zone)) => is_utc(zone),
+        _ => true,
+    };
+    let factor = ticks_per_second(*from) / ticks_per_second(to);
+    if !keeps_instant || factor <= 1 {
+        return None;
+    }
+    let first = i64::try_from(value.cast_to(&DataType::Int64).ok()?).ok()?.checked_mul(factor)?;
+    let instant = |ticks: i64| {
+        let utc = DataType::Timestamp(*from, from_zone.as_ref().map(|_| UTC.into()));
+        ScalarValue::from(ticks).cast_to(&utc).and_then(|time| time.cast_to(source)).ok()
+    };
+    instant(first).zip(instant(first.checked_add(factor)?))
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

@@ -5,7 +5,7 @@
 //! Arrow writes `2024-01-01T10:00:00`, and cannot parse `2024-01-01 10:00`, `1e3` as an integer, or
 //! `[1, 2]`.
 
-use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, IntervalUnit};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::expr::ScalarFunction;
@@ -93,11 +93,8 @@ fn needs_parsing(source: &DataType, target: &DataType) -> bool {
         (DataType::Struct(_) | DataType::Map(..), DataType::Struct(_) | DataType::Map(..)) => {
             source != target
         }
-        // Arrow rounds a time before 1970 up. Casts to microseconds keep that error of under one
-        // microsecond, because they are common in filters and only Arrow's cast prunes files.
-        (DataType::Timestamp(from, _), DataType::Timestamp(to, _)) => {
-            to < from && *to < TimeUnit::Microsecond
-        }
+        // Arrow rounds a time before 1970 up.
+        (DataType::Timestamp(from, _), DataType::Timestamp(to, _)) => to < from,
         (DataType::Time32(_) | DataType::Time64(_), target) => *target == INTERVAL,
         (_, DataType::Binary | DataType::BinaryView) => is_string(source),
         _ => is_string(source) && (target.is_numeric() || target.is_nested()),
