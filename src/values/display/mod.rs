@@ -5,6 +5,7 @@ pub(crate) mod json;
 pub(crate) mod scalar_text;
 
 use std::io;
+use std::ops::Range;
 
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::compute::cast;
@@ -36,7 +37,7 @@ pub(crate) struct Values<'a> {
 /// The formatter of a scalar type, or those of the children of a nested type.
 enum Shape<'a> {
     Plain(ArrayFormatter<'a>),
-    List(Box<Values<'a>>, &'a [i32]),
+    List(Box<Values<'a>>),
     Struct(Vec<(&'a str, Values<'a>)>),
     /// The keys and the values.
     Map(Box<[Values<'a>; 2]>, &'a [i32]),
@@ -44,11 +45,11 @@ enum Shape<'a> {
 
 impl<'a> Values<'a> {
     pub(crate) fn new(array: &'a ArrayRef) -> io::Result<Self> {
+        let list = |items| Values::new(items).map(|items| Shape::List(Box::new(items)));
         let shape = match array.data_type() {
-            DataType::List(_) => {
-                let lists = array.as_list::<i32>();
-                Shape::List(Box::new(Values::new(lists.values())?), lists.value_offsets())
-            }
+            DataType::List(_) => list(array.as_list::<i32>().values())?,
+            DataType::LargeList(_) => list(array.as_list::<i64>().values())?,
+            DataType::FixedSizeList(..) => list(array.as_fixed_size_list().values())?,
             DataType::Struct(fields) => {
                 let columns = fields.iter().zip(array.as_struct().columns());
                 let columns = columns
@@ -97,9 +98,8 @@ impl<'a> Values<'a> {
                 );
                 if is_time { trim_fraction(text) } else { text }
             }
-            Shape::List(items, offsets) => {
-                let positions = offsets[row] as usize..offsets[row + 1] as usize;
-                let items = positions
+            Shape::List(items) => {
+                let items = item_positions(self.array, row)
                     .map(|position| items.format_nested(position, &[]))
                     .collect::<io::Result<Vec<_>>>()?;
                 format!("[{}]", items.join(", "))
@@ -125,16 +125,36 @@ impl<'a> Values<'a> {
         Ok(Some(text))
     }
 
-    /// Formats a value inside a nested one. A string is quoted if it could be mistaken for several
-    /// values or for NULL, or has one of the further `delimiters`.
+    /// Formats a value inside a nested one. A string or BLOB is quoted if it could be mistaken for
+    /// several values or for NULL, or has one of the further `delimiters`.
     fn format_nested(&self, row: usize, delimiters: &[char]) -> io::Result<String> {
         let Some(text) = self.get(row)? else { return Ok("NULL".into()) };
-        let is_ambiguous = self.array.data_type().is_string()
+        let is_free_text = |data_type: &DataType| data_type.is_string() || data_type.is_binary();
+        let may_need_quotes = match self.array.data_type() {
+            DataType::Dictionary(_, values) => is_free_text(values),
+            other => is_free_text(other),
+        };
+        let is_ambiguous = may_need_quotes
             && (text.is_empty()
                 || text.eq_ignore_ascii_case("null")
                 || needs_quotes(&text)
                 || text.contains(delimiters));
         Ok(if is_ambiguous { quote_literal(&text) } else { text })
+    }
+}
+
+/// The positions of the items of one list among those of all lists.
+fn item_positions(lists: &dyn Array, row: usize) -> Range<usize> {
+    match lists.data_type() {
+        DataType::FixedSizeList(_, len) => row * *len as usize..(row + 1) * *len as usize,
+        DataType::LargeList(_) => {
+            let offsets = lists.as_list::<i64>().value_offsets();
+            offsets[row] as usize..offsets[row + 1] as usize
+        }
+        _ => {
+            let offsets = lists.as_list::<i32>().value_offsets();
+            offsets[row] as usize..offsets[row + 1] as usize
+        }
     }
 }
 
