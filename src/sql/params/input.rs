@@ -8,6 +8,7 @@ use crate::common::error::Result;
 use crate::functions::annotation;
 use crate::sql::ast::build;
 use crate::sql::binder::references::parameter_key;
+use crate::sql::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
 use crate::sql::parser::parse_with;
 
 /// The text as a value of the named type.
@@ -26,7 +27,7 @@ pub(super) fn with_type(text: &str, type_name: &str) -> Result<Expr, String> {
 ///
 /// `<` and `>` are not among these uses: strings would compare in another order than numbers.
 pub(super) fn bind_operands(expr: &mut Expr, params: &Params) {
-    use BinaryOperator::{Eq, Minus, NotEq, Plus};
+    use BinaryOperator::{Custom, Eq, Minus, NotEq, Plus};
     let bind = |operand: &mut Expr, convert: fn(&str) -> Option<Expr>| {
         if let Some(Param::Input { text, type_name: None }) =
             parameter_key(operand).and_then(|key| params.get(key))
@@ -45,6 +46,16 @@ pub(super) fn bind_operands(expr: &mut Expr, params: &Params) {
         }
         Expr::InList { expr, list, .. } => {
             list.iter_mut().chain([&mut **expr]).for_each(|operand| bind(operand, compared));
+        }
+        Expr::Case { operand: Some(operand), conditions, .. } => {
+            let values = conditions.iter_mut().map(|branch| &mut branch.condition);
+            values.chain([&mut **operand]).for_each(|operand| bind(operand, compared));
+        }
+        Expr::AnyOp { left, compare_op: Eq | NotEq, .. }
+        | Expr::AllOp { left, compare_op: Eq | NotEq, .. }
+        | Expr::InSubquery { expr: left, .. } => bind(left, compared),
+        Expr::BinaryOp { left, op: Custom(op), .. } if op == IN_VALUE || op == NOT_IN_VALUE => {
+            bind(left, compared);
         }
         Expr::Like { expr: left, pattern: right, .. }
         | Expr::ILike { expr: left, pattern: right, .. } => {

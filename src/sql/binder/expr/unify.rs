@@ -280,7 +280,7 @@ fn with_items(list: &DataType, items: &DataType) -> Option<DataType> {
 
 /// Resolves the operands that have two readings. A parameter whose type was guessed is its text
 /// beside a string, and a difference of dates is an interval beside one.
-fn choose_readings(operands: &mut [Operand], scope: &Scope<'_>) {
+pub(super) fn choose_readings(operands: &mut [Operand], scope: &Scope<'_>) {
     for position in 0..operands.len() {
         let Some(other) = operands.get(usize::from(position == 0)) else { return };
         let value = &operands[position].value;
