@@ -117,10 +117,18 @@ fn exchanges_and_repartitioned_joins_give_the_local_result() {
         "SELECT k, list(k) FILTER (k % 2 = 0) OVER (ORDER BY k) FROM 'DIR/a' ORDER BY k",
         "SELECT k, last_value(nullif(p, 0) IGNORE NULLS) OVER (ORDER BY k) FROM 'DIR/a' ORDER BY k",
         "SELECT k, nth_value(k, 2) OVER (ORDER BY k), nth_value(k, 2) OVER (ORDER BY k DESC) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, lag(k) OVER (ORDER BY k), lag(k, 2) OVER (ORDER BY k DESC) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, lead(nullif(p, 0), 2 IGNORE NULLS) OVER (ORDER BY k) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, corr(k, p) FILTER (k > 2) OVER (ORDER BY k ROWS 4 PRECEDING) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, sum(k) OVER (ORDER BY p RANGE CURRENT ROW EXCLUDE TIES), \
+         sum(k) OVER (ORDER BY p RANGE CURRENT ROW EXCLUDE CURRENT ROW) FROM 'DIR/a' ORDER BY k",
+        "SELECT k, fill(nullif(k, 4)) OVER (ORDER BY k) FROM 'DIR/a' ORDER BY k",
         "SELECT rank() OVER (PARTITION BY k ORDER BY p) FROM 'DIR/a' WHERE k = 1",
     ] {
-        let rows = |engine: &Engine| engine.query(&in_dir(sql)).expect(sql).to_string();
-        assert_eq!(rows(&remote), rows(&local), "{sql}");
+        let run = |engine: &Engine| engine.query(&in_dir(sql)).expect(sql);
+        let result = run(&remote);
+        assert_eq!(result.to_string(), run(&local).to_string(), "{sql}");
+        assert!(!result.notes().iter().any(|note| note.kind == NoteKind::RanHere), "{sql}");
     }
 }
 

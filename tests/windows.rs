@@ -204,8 +204,7 @@ fn large_inputs_give_the_same_results_in_memory_and_spilled() {
     }
 }
 
-/// The kernels are chosen by the `Debug` output of DataFusion's expressions. A result that is not
-/// fixed-width is computed by the hash window only if it has a kernel.
+/// A result that is not fixed-width is computed by the hash window only if it has a kernel.
 #[test]
 fn kernels_are_recognized() {
     let session = session(Engine::builder().threads(2), 10);

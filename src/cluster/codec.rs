@@ -10,7 +10,7 @@ use datafusion::arrow::datatypes::Schema;
 use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Result, internal_err, not_impl_err};
 use datafusion::execution::TaskContext;
-use datafusion::logical_expr::{ColumnarValue, HigherOrderUDF, ScalarUDF};
+use datafusion::logical_expr::{AggregateUDF, ColumnarValue, HigherOrderUDF, ScalarUDF, WindowUDF};
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::physical_expr::scalar_subquery::ScalarSubqueryExpr;
 use datafusion::physical_expr::{PhysicalExpr, PhysicalSortExpr};
@@ -26,7 +26,10 @@ use datafusion_proto::protobuf::{PhysicalExprNode, PhysicalPlanNode};
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
-use super::functions::{internal_functions_in_keys, with_internal_functions};
+use super::functions::{
+    filtered_aggregate, internal_functions_in_keys, window_function, window_options,
+    with_internal_functions,
+};
 use super::scan_codec;
 use crate::common::traverse::Traverse;
 use crate::exec::partitioned_top_n::{GroupLimit, PartitionedTopNExec};
@@ -168,10 +171,25 @@ impl PhysicalExtensionCodec for Codec {
     }
 
     fn try_decode_udf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<ScalarUDF>> {
-        match functions::internal_function(name) {
-            Some(function) => Ok(Arc::new(function)),
-            None => not_impl_err!("function `{name}` does not exist on the cluster"),
+        require_function(name, functions::internal_function(name).map(Arc::new))
+    }
+
+    fn try_decode_udaf(&self, name: &str, _bytes: &[u8]) -> Result<Arc<AggregateUDF>> {
+        require_function(name, filtered_aggregate(name))
+    }
+
+    fn try_encode_udwf(&self, function: &WindowUDF, bytes: &mut Vec<u8>) -> Result<()> {
+        match window_options(function).map(|options| postcard::to_stdvec(&options)) {
+            Some(Ok(encoded)) => bytes.extend(encoded),
+            Some(Err(error)) => return internal_err!("cannot encode a window function: {error}"),
+            None => {}
         }
+        Ok(())
+    }
+
+    fn try_decode_udwf(&self, name: &str, bytes: &[u8]) -> Result<Arc<WindowUDF>> {
+        let options = postcard::from_bytes(bytes).ok();
+        require_function(name, options.and_then(|options| window_function(name, options)))
     }
 
     fn try_decode_higher_order_function(
@@ -179,11 +197,13 @@ impl PhysicalExtensionCodec for Codec {
         name: &str,
         _bytes: &[u8],
     ) -> Result<Arc<HigherOrderUDF>> {
-        match higher_order::functions().into_iter().find(|function| function.name() == name) {
-            Some(function) => Ok(Arc::new(function)),
-            None => not_impl_err!("function `{name}` does not exist on the cluster"),
-        }
+        let found = higher_order::functions().into_iter().find(|function| function.name() == name);
+        require_function(name, found.map(Arc::new))
     }
+}
+
+fn require_function<T>(name: &str, found: Option<T>) -> Result<T> {
+    found.map_or_else(|| not_impl_err!("function `{name}` does not exist on the cluster"), Ok)
 }
 
 /// Serializes a plan, with each scalar subquery replaced by its value.

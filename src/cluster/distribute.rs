@@ -126,9 +126,6 @@ pub(super) fn distribute(
         if let Some(name) = functions::unknown_aggregate_or_window(node.as_ref()) {
             found = Some(format!("function `{name}` is only registered locally"));
         }
-        if let Some(option) = functions::find_lost_window_option(node.as_ref()) {
-            found = Some(format!("a window function with {option} cannot be distributed"));
-        }
         reason = reason.take().or(found);
         Ok(TreeNodeRecursion::Continue)
     })?;

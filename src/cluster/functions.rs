@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::execution::TaskContext;
 use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{AggregateUDF, ScalarUDF, WindowUDF};
 use datafusion::physical_expr::window::{
     PlainAggregateWindowExpr, SlidingAggregateWindowExpr, StandardWindowExpr, WindowExpr,
 };
@@ -14,10 +14,16 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::windows::WindowUDFExpr;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use serde::{Deserialize, Serialize};
 
 use crate::exec::resources::hide_local_filesystem;
-use crate::exec::window::calls::{function_flags, has_filter, window_calls};
+use crate::exec::window::calls::window_calls;
 use crate::functions;
+use crate::functions::registry::written_name;
+use crate::functions::window::filtered;
+use crate::functions::window::general::spec::Spec;
+use crate::functions::window::general::{self, GeneralWindow};
+use crate::functions::window::navigation::{Navigation, Options};
 
 /// The built-in functions: those of a session without UDFs.
 static BUILTINS: LazyLock<Arc<BallistaFunctionRegistry>> = LazyLock::new(|| {
@@ -76,18 +82,37 @@ pub(super) fn with_internal_functions(context: &TaskContext, names: Vec<String>)
     )
 }
 
-/// An option of a window call that DataFusion silently omits when it serializes a plan.
-pub(super) fn find_lost_window_option(node: &dyn ExecutionPlan) -> Option<&'static str> {
-    window_calls(node).iter().find_map(|call| {
-        let Some(standard) = call.as_any().downcast_ref::<StandardWindowExpr>() else {
-            return has_filter(call.as_ref()).then_some("FILTER");
-        };
-        match function_flags(standard.get_standard_func_expr().as_any().downcast_ref()?) {
-            Some((false, false)) => None,
-            Some((true, false)) => Some("the opposite order of another window"),
-            _ => Some("IGNORE NULLS"),
+/// The options that a window function holds. DataFusion serializes only its name.
+#[derive(Serialize, Deserialize)]
+pub(super) enum WindowOptions {
+    General(Spec),
+    Navigation(Options),
+}
+
+pub(super) fn window_options(function: &WindowUDF) -> Option<WindowOptions> {
+    match GeneralWindow::downcast(function) {
+        Some(general) => Some(WindowOptions::General(general.spec.clone())),
+        None => Some(Navigation::downcast(function)?.options)
+            .filter(|options| *options != Options::default())
+            .map(WindowOptions::Navigation),
+    }
+}
+
+pub(super) fn window_function(name: &str, options: WindowOptions) -> Option<Arc<WindowUDF>> {
+    let name = written_name(name);
+    Some(match options {
+        WindowOptions::General(spec) => {
+            Arc::new(GeneralWindow::new(name, BUILTINS.aggregate_functions.get(name), spec)?.into())
+        }
+        WindowOptions::Navigation(options) => {
+            Navigation::downcast(BUILTINS.window_functions.get(name)?)?.with_options(options)
         }
     })
+}
+
+pub(super) fn filtered_aggregate(name: &str) -> Option<Arc<AggregateUDF>> {
+    let inner = BUILTINS.aggregate_functions.get(name.strip_prefix(filtered::PREFIX)?)?;
+    Some(filtered::function(Arc::clone(inner)))
 }
 
 /// The name of an aggregate or window function in an operator that is not built in.
@@ -96,10 +121,11 @@ pub(super) fn unknown_aggregate_or_window(node: &dyn ExecutionPlan) -> Option<&s
     if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
         names.extend(aggregate.aggr_expr().iter().map(|call| call.fun().name()));
     }
-    names.extend(window_calls(node).iter().filter_map(window_function_name));
+    names.extend(window_calls(node).iter().filter_map(window_function_name).map(written_name));
     names.into_iter().find(|name| {
         !BUILTINS.aggregate_functions.contains_key(*name)
             && !BUILTINS.window_functions.contains_key(*name)
+            && *name != general::FILL
     })
 }
 

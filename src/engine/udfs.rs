@@ -20,7 +20,6 @@ use crate::functions::closure::aggregate::{self, AggregateState, AggregateUpdate
 use crate::functions::closure::scalar::{self, ScalarFunction};
 use crate::functions::closure::table::ClosureTable;
 use crate::functions::closure::values::{FunctionArgument, FunctionResult};
-use crate::functions::window;
 
 impl Session {
     /// Registers a closure as a scalar function, replacing any function that was registered under
@@ -133,15 +132,11 @@ impl Session {
     /// # Errors
     /// When a built-in function has its name or one of its aliases.
     pub fn register_udaf(&self, function: AggregateUDF) -> Result<()> {
-        let names = claim_names(&self.catalog, function.name(), function.aliases())?;
+        claim_names(&self.catalog, function.name(), function.aliases())?;
         let function = match lower_case_alias(function.name()) {
             Some(alias) => function.with_aliases([alias]),
             None => function,
         };
-        for name in names {
-            let aggregate = Arc::new(function.clone());
-            window::general::register_aggregate(self.catalog.context(), &name, aggregate);
-        }
         self.catalog.context().register_udaf(function);
         Ok(())
     }
@@ -193,9 +188,9 @@ fn claim_name(catalog: &SessionCatalog, name: &str) -> Result<String> {
     Ok(name)
 }
 
-fn claim_names(catalog: &SessionCatalog, name: &str, aliases: &[String]) -> Result<Vec<String>> {
-    let names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
-    names.map(|name| claim_name(catalog, name)).collect()
+fn claim_names(catalog: &SessionCatalog, name: &str, aliases: &[String]) -> Result<()> {
+    let mut names = std::iter::once(name).chain(aliases.iter().map(String::as_str));
+    names.try_for_each(|name| claim_name(catalog, name).map(drop))
 }
 
 /// Unquoted names are looked up in lower case. DataFusion accepts only static strings as aliases.

@@ -83,7 +83,7 @@ use operators::{cast_to_bigint_if, is_integer_decimal};
 use registry::{Property, has_property};
 use string::{format, regexp, slice};
 use struct_map::lookup;
-use window::{non_reversible, sliding_aggregate};
+use window::sliding_aggregate;
 
 /// Holds the values of every integer type.
 const ANY_INTEGER: DataType = DataType::Decimal128(20, 0);
@@ -107,16 +107,13 @@ pub(crate) fn register(context: &mut SessionContext) {
     context.register_udaf(string_agg::string_agg());
     context.register_udaf(percentile::percentile_cont());
     context.register_udaf(quantiles::function());
-    context.register_udwf(non_reversible::lag());
     to_timestamp::register(context);
     statistical::register(context);
     quantile_cont::register(context);
     aggregate::grouped::register(context);
     list::aggregate::register(context);
     sliding_aggregate::register(context);
-    window::shift::register(context);
-    // After all aggregates.
-    window::general::register(context);
+    window::navigation::register(context);
     for function in higher_order::functions() {
         context.register_higher_order_function(Arc::new(function));
     }

@@ -220,11 +220,14 @@ pub(crate) fn has_property(name: &str, property: Property) -> bool {
     find_entry(written_name(name)).is_some_and(|entry| entry.properties.contains(&property))
 }
 
-/// The name of the function that a general window function or a keyed function implements. Any
-/// other name is unchanged.
+/// The name of the function that a general, filtered or keyed function implements. Any other name
+/// is unchanged.
 pub(crate) fn written_name(name: &str) -> &str {
-    let prefixes = [window::general::PREFIX, super::comparison::keyed::PREFIX];
-    prefixes.iter().find_map(|prefix| name.strip_prefix(*prefix)).unwrap_or(name)
+    let prefixes =
+        [window::general::PREFIX, window::filtered::PREFIX, super::comparison::keyed::PREFIX];
+    let rest = prefixes.iter().find_map(|prefix| name.strip_prefix(*prefix));
+    // The options of a general function follow its name.
+    rest.and_then(|rest| rest.split(' ').next()).unwrap_or(name)
 }
 
 /// The roles of the arguments of a generic function, without end. Nothing for another function.

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use super::analyzer::comparison_keys;
 use super::logical::{
     aggregate_join_keys, build_side, common_subplan, computed_structs, eager_aggregation,
-    grouping_sets, not_in, prune_columns, regexp_groups, shared_quantiles,
+    grouping_sets, not_in, prune_columns, regexp_groups, shared_quantiles, window_filters,
 };
 use super::physical::{divide_row_groups, hash_window, nested_pruning, parquet_scan, range_join};
 use super::tree::replace_operators;
@@ -41,7 +41,7 @@ type LogicalPass = fn(LogicalPlan, Goal) -> Result<LogicalPlan>;
 type OperatorPass = fn(Plan, PlanTarget) -> Result<Plan>;
 
 const LOGICAL_PASSES: [(&str, LogicalPass); 8] = [
-    ("hash_window", |plan, _| hash_window::move_filters_into_arguments(plan)),
+    ("window_filters", |plan, _| window_filters::move_into_arguments(plan)),
     ("eager_aggregation", |plan, goal| match goal {
         Goal::Incremental => Ok(plan),
         Goal::Fastest => eager_aggregation::aggregate_before_joins(plan),

@@ -1,8 +1,4 @@
 //! Chooses the kernel for each of DataFusion's window expressions.
-//!
-//! DataFusion 55 has no accessors for `IGNORE NULLS`, for reversal and for the `FILTER` of an
-//! aggregate, so they are read from the end of the `Debug` output. An expression whose output is
-//! not recognized is left to DataFusion's evaluator.
 
 use std::sync::Arc;
 
@@ -17,14 +13,13 @@ use datafusion::physical_expr::window::{
 use datafusion::physical_plan::windows::WindowUDFExpr;
 
 use super::aggregate::Aggregate;
-use super::calls::{function_flags, has_filter};
 use super::frame::{Bound, Frame};
 use super::kernels::Ranking;
 use super::sort;
 use crate::functions::aggregate::moving::MovingAggregate;
 use crate::functions::registry::{Property, has_property};
-use crate::functions::window::general::spec::Spec;
-use crate::functions::window::{general, non_reversible};
+use crate::functions::window::general::GeneralWindow;
+use crate::functions::window::navigation::{Navigation, Options};
 
 #[derive(Debug)]
 pub(super) enum Function {
@@ -105,10 +100,11 @@ pub(super) fn is_literal(expr: &Arc<dyn PhysicalExpr>) -> bool {
 pub(super) fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function> {
     let standard = expr.as_any().downcast_ref::<StandardWindowExpr>()?;
     let call = standard.get_standard_func_expr().as_any().downcast_ref::<WindowUDFExpr>()?;
-    if let Some(name) = call.fun().name().strip_prefix(general::PREFIX) {
-        return calendar_function(name, call.args(), expr, schema);
+    if let Some(general) = GeneralWindow::downcast(call.fun()) {
+        return calendar_function(general, call.args(), expr, schema);
     }
-    let (is_reversed, ignores_nulls) = function_flags(call)?;
+    let Options { ignores_nulls, is_reversed } =
+        Navigation::downcast(call.fun()).map(|function| function.options).unwrap_or_default();
     let direction: i64 = if is_reversed { -1 } else { 1 };
 
     let literal = |index: usize| Some(call.args().get(index)?.downcast_ref::<Literal>()?.value());
@@ -145,7 +141,7 @@ pub(super) fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<
         "percent_rank" => Ranking::PercentRank,
         "cume_dist" => Ranking::CumeDist,
         "ntile" => Ranking::Ntile(u32::try_from(integer(0)?).ok().filter(|count| *count > 0)?),
-        "lag" | non_reversible::LAG => return shift(-1),
+        "lag" => return shift(-1),
         "lead" => return shift(1),
         // Reversal exchanges these two functions.
         "first_value" => return nth_value(Frame::new(expr, schema)?, 1, None),
@@ -158,23 +154,23 @@ pub(super) fn window_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<
 
 /// The kernel of a general call whose only special feature is a calendar interval as its offset.
 fn calendar_function(
-    name: &str,
+    general: &GeneralWindow,
     args: &[Arc<dyn PhysicalExpr>],
     expr: &dyn WindowExpr,
     schema: &Schema,
 ) -> Option<Function> {
-    let ([spec, filter, start, end, _, _, value], [key]) = (args, expr.order_by()) else {
+    let ([filter, start, end, _, _, value], [key]) = (args, expr.order_by()) else {
         return None;
     };
-    let [spec, filter, start, end] =
-        [spec, filter, start, end].map(|arg| arg.downcast_ref::<Literal>().map(Literal::value));
-    let spec = Spec::decode(spec?.try_as_str().flatten()?)?;
+    let [filter, start, end] =
+        [filter, start, end].map(|arg| arg.downcast_ref::<Literal>().map(Literal::value));
+    let (name, spec) = (general.function_name.as_str(), &general.spec);
     let is_plain = spec.order.is_empty()
         && !spec.is_distinct
         && *filter? == ScalarValue::Boolean(Some(true))
         && !is_literal(&key.expr)
         && matches!(key.expr.data_type(schema), Ok(DataType::Timestamp(..)));
-    let frame = Frame::from_spec(&spec, start?, end?).filter(|_| is_plain)?;
+    let frame = Frame::from_spec(spec, start?, end?).filter(|_| is_plain)?;
     let (value, result_type) = (Arc::clone(value), expr.field().ok()?.data_type().clone());
     let n = match name {
         "first_value" => 1,
@@ -193,9 +189,6 @@ fn aggregate_function(expr: &dyn WindowExpr, schema: &Schema) -> Option<Function
         Some(plain) => plain.get_aggregate_expr(),
         None => expr.as_any().downcast_ref::<SlidingAggregateWindowExpr>()?.get_aggregate_expr(),
     };
-    if has_filter(expr) {
-        return None;
-    }
     let (name, frame) = (call.fun().name(), Frame::new(expr, schema)?);
     let is_whole = matches!(frame, Frame { start: Bound::Unbounded, end: Bound::Unbounded });
     if is_whole

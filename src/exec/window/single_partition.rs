@@ -14,7 +14,6 @@ use datafusion::physical_expr::window::{PlainAggregateWindowExpr, WindowExpr};
 use futures::{StreamExt, TryStreamExt, stream};
 
 use super::Batches;
-use super::calls::has_filter;
 use super::distribution::Distribution;
 use super::streaming::{self, Column};
 use super::task::{Task, into_stream};
@@ -155,7 +154,7 @@ impl PartitionBuffer {
         // Estimates such as `approx_median` depend on how the rows are divided into batches.
         let takes_batches =
             self.is_spilled || has_property(call.fun().name(), Property::OrderInsensitive);
-        (is_whole && takes_batches && !has_filter(expr)).then(|| call.create_accumulator())
+        (is_whole && takes_batches).then(|| call.create_accumulator())
     }
 
     async fn load(&mut self) -> Result<RecordBatch> {

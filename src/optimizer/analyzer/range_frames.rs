@@ -5,7 +5,7 @@
 //!
 //! DataFusion also assumes that the bounds of frames never move backwards. They do for calendar
 //! intervals: a month before March 30 23:00 is later than a month before March 31 01:00, and a day
-//! varies in length when clocks change. Such calls become [`general`] window calls.
+//! varies in length when clocks change. Such calls become calls of a [`GeneralWindow`].
 //!
 //! A bound that overflows becomes the edge of the partition in DataFusion, beyond the NULLs that
 //! sort there. The same two remedies apply to BIGINT and to timestamps in nanoseconds.
@@ -32,7 +32,7 @@ use crate::functions::cast::table::decoded;
 use crate::functions::comparison::keys::KeyFunction;
 use crate::functions::datetime::nanos_per;
 use crate::functions::operators::NANOS_PER_DAY;
-use crate::functions::window::general;
+use crate::functions::window::general::GeneralWindow;
 use crate::functions::window::general::spec::{Bound, Exclude, Spec, Units};
 use crate::optimizer::with_expressions;
 
@@ -243,9 +243,9 @@ fn calendar_call(call: &WindowFunction, schema: &DFSchema) -> Option<WindowFunct
     };
     let filter = params.filter.as_deref().cloned().unwrap_or(lit(true));
     let (keys, no_keys) = (r#struct(vec![key.expr.clone()]), lit(ScalarValue::Null));
-    let mut args = vec![lit(spec.encode()), filter, start_offset, end_offset, keys, no_keys];
+    let mut args = vec![filter, start_offset, end_offset, keys, no_keys];
     args.extend(params.args.iter().cloned());
-    let mut general = WindowFunction::new(general::general_form(&call.fun)?, args);
+    let mut general = WindowFunction::new(GeneralWindow::from_function(&call.fun, spec)?, args);
     general.params.partition_by.clone_from(&params.partition_by);
     general.params.order_by.clone_from(&params.order_by);
     Some(general)

@@ -24,12 +24,13 @@
 //! | `shared_ctes` | no | A CTE with several references is computed once |
 //! | `shared_quantiles` | yes | Several quantiles of one value share one list of values |
 //! | `tie_break` | no | The groups that a LIMIT returns do not depend on scheduling |
+//! | `window_filters` | no | The FILTER of a window aggregate becomes an argument |
 //! | `window_quantile` | yes | `quantile_disc` over a window builds no lists |
 //!
 //! The planner calls some of them directly: `tie_break`, `constant_rows`, `shared_ctes` and
 //! `prune_columns` before all other rules; then, on the optimized plan, `common_subplan`,
-//! `grouping_sets`, `eager_aggregation`, `aggregate_join_keys`, `not_in`, `computed_structs`,
-//! `shared_quantiles`, `regexp_groups` and `build_side`.
+//! `grouping_sets`, `window_filters`, `eager_aggregation`, `aggregate_join_keys`, `not_in`,
+//! `computed_structs`, `shared_quantiles`, `regexp_groups` and `build_side`.
 
 pub(crate) mod aggregate_join_keys;
 pub(crate) mod build_side;
@@ -53,4 +54,5 @@ pub(crate) mod regexp_groups;
 pub(crate) mod shared_ctes;
 pub(crate) mod shared_quantiles;
 pub(crate) mod tie_break;
+pub(crate) mod window_filters;
 pub(crate) mod window_quantile;

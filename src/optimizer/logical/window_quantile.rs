@@ -16,7 +16,7 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
 use crate::common::traverse::Traverse;
 use crate::functions::aggregate::frame_quantile;
-use crate::functions::window::general;
+use crate::functions::window::general::GeneralWindow;
 
 /// The rule.
 #[derive(Debug)]
@@ -147,9 +147,11 @@ fn add_call(
 fn quantile_call(list: &Expr, fraction: f64) -> Option<Expr> {
     let Expr::WindowFunction(mut call) = list.clone().unalias_nested().data else { return None };
     let function = WindowFunctionDefinition::AggregateUDF(Arc::new(frame_quantile::function()));
-    call.fun = match call.fun.name().strip_suffix("array_agg")? {
-        "" if !call.params.distinct => function,
-        general::PREFIX => WindowFunctionDefinition::WindowUDF(general::general_form(&function)?),
+    call.fun = match GeneralWindow::in_call(&call) {
+        Some(general) if general.function_name == "array_agg" => {
+            GeneralWindow::from_function(&function, general.spec.clone())?
+        }
+        None if call.fun.name() == "array_agg" && !call.params.distinct => function,
         _ => return None,
     };
     call.params.args.push(lit(fraction));

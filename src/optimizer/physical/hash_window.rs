@@ -7,11 +7,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::Transformed;
-use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::expr::Case;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan};
+use datafusion::common::Result;
 use datafusion::physical_expr::{LexOrdering, PhysicalExpr, PhysicalSortExpr};
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
@@ -28,9 +24,8 @@ use datafusion::physical_plan::{ExecutionPlanProperties, InputOrderMode};
 
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::window::{HashWindowExec, OutputOrder, Window};
-use crate::functions::aggregate::moving::MovingAggregate;
 use crate::functions::registry::{Property, has_property};
-use crate::optimizer::tree::{Plan, has_windows, rewrite_exprs};
+use crate::optimizer::tree::{Plan, has_windows};
 
 /// Replaces the windows of a plan that [`HashWindowExec`] supports.
 ///
@@ -145,37 +140,4 @@ fn needs_input_order(plan: &Plan, needs_order: bool) -> bool {
         // A barrier may keep reporting the order that its input had.
         || (plan.is::<PropertyBarrierExec>() && plan.output_ordering().is_none());
     needs_order || !only_passes_order || plan.fetch().is_some()
-}
-
-/// Rewrites `sum(x) FILTER (WHERE c) OVER w` to `sum(CASE WHEN c THEN x END) OVER w`, and likewise
-/// the other aggregates that skip NULLs. A physical window expression does not expose its filter,
-/// so it could not be evaluated by a kernel.
-///
-/// # Errors
-/// When the plan cannot be rebuilt.
-pub(crate) fn move_filters_into_arguments(plan: LogicalPlan) -> Result<LogicalPlan> {
-    rewrite_exprs(plan, has_movable_filter, move_filter)
-}
-
-fn has_movable_filter(expr: &Expr) -> bool {
-    // All functions that ignore the row order also skip NULLs.
-    matches!(expr, Expr::WindowFunction(call) if call.params.filter.is_some()
-        && (MovingAggregate::exists_for(call.fun.name())
-            || call.params.args.len() == 1
-                && has_property(call.fun.name(), Property::OrderInsensitive)))
-}
-
-fn move_filter(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
-    if has_movable_filter(&expr)
-        && let Expr::WindowFunction(call) = &mut expr
-        && let Some(filter) = call.params.filter.clone()
-        && filter.get_type(schema)? == DataType::Boolean
-        && call.params.args[0].get_type(schema).is_ok_and(|of| of.is_primitive() || of.is_string())
-    {
-        let branch = (filter, Box::new(call.params.args.remove(0)));
-        call.params.args.insert(0, Expr::Case(Case::new(None, vec![branch], None)));
-        call.params.filter = None;
-        return Ok(Transformed::yes(expr));
-    }
-    Ok(Transformed::no(expr))
 }

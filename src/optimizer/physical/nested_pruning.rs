@@ -8,7 +8,6 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecu
 use datafusion::common::{JoinSide, Result};
 use datafusion::datasource::physical_plan::FileScanConfig;
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::physical_expr::window::StandardWindowExpr;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::coop::CooperativeExec;
@@ -29,7 +28,7 @@ use crate::exec::partitioned_top_n::PartitionedTopNExec;
 use crate::exec::property_barrier::PropertyBarrierExec;
 use crate::exec::unnest::ListUnnestExec;
 use crate::exec::window::HashWindowExec;
-use crate::exec::window::calls::{has_filter, window_calls};
+use crate::exec::window::calls::window_calls;
 use crate::formats::parquet::decode::Usage;
 use crate::optimizer::tree::Plan;
 
@@ -129,17 +128,9 @@ fn usage_of_join_inputs(join: &HashJoinExec, used: &[Usage]) -> [Vec<Usage>; 2] 
 /// Whether the output of an operator starts with its input columns, and it reads them only through
 /// the expressions that it reports.
 fn carries_columns(node: &Plan) -> bool {
-    let calls = match node.downcast_ref::<HashWindowExec>() {
-        Some(window) => window.window_expr(),
-        None => window_calls(node.as_ref()),
-    };
-    if !calls.is_empty() {
-        // A window does not report the FILTER of an aggregate.
-        return calls
-            .iter()
-            .all(|call| call.as_any().is::<StandardWindowExpr>() || !has_filter(call.as_ref()));
-    }
-    node.is::<SortExec>()
+    node.is::<HashWindowExec>()
+        || !window_calls(node.as_ref()).is_empty()
+        || node.is::<SortExec>()
         || node.is::<SortPreservingMergeExec>()
         || node.is::<PartitionedTopNExec>()
         || node.downcast_ref::<RepartitionExec>().is_some_and(|exchange| !exchange.preserve_order())

@@ -3,8 +3,9 @@
 use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
-    Expr, ExprWithAlias, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, Query,
-    SelectItem, SetExpr, SetQuantifier, TableFactor, TableWithJoins, Visit, Visitor,
+    Expr, ExprWithAlias, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
+    FunctionArguments, Ident, NullTreatment, Query, SelectItem, SetExpr, SetQuantifier,
+    TableFactor, TableWithJoins, Visit, Visitor,
 };
 
 use super::build;
@@ -165,4 +166,11 @@ pub(crate) fn passes_columns_on(query: &Query) -> bool {
     query.with.is_none()
         && matches!(&select.from[..], [only] if is_table(only))
         && select.projection.iter().all(is_passed_on)
+}
+
+/// Whether a call has IGNORE NULLS, inside or after its parentheses.
+pub(crate) fn ignores_nulls(function: &Function) -> bool {
+    let clause = FunctionArgumentClause::IgnoreOrRespectNulls(NullTreatment::IgnoreNulls);
+    function.null_treatment == Some(NullTreatment::IgnoreNulls)
+        || matches!(&function.args, FunctionArguments::List(list) if list.clauses.contains(&clause))
 }

@@ -5,6 +5,7 @@ pub(crate) mod call_sites;
 pub(crate) mod inspect;
 pub(crate) mod sort_keys;
 pub(crate) mod visit;
+pub(crate) mod window_call;
 
 // The nodes that the layers above hold and pass back. Only this layer looks inside them.
 pub(crate) use datafusion::sql::sqlparser::ast::{

@@ -15,7 +15,7 @@ use super::plans::{
 use super::select::Clauses;
 use super::{Binder, Result};
 use crate::functions::registry::{Property, has_property};
-use crate::functions::window::general;
+use crate::functions::window::general::GeneralWindow;
 
 impl Binder<'_> {
     /// Adds a column with `row_number()`.
@@ -102,6 +102,6 @@ fn follows_input_order(call: &WindowFunction) -> bool {
     let is_partial = !frame.start_bound.is_unbounded() || !frame.end_bound.is_unbounded();
     call.params.order_by.is_empty()
         && (is_partial
-            || name.starts_with(general::PREFIX)
+            || GeneralWindow::in_call(call).is_some()
             || has_property(name, Property::OrderSensitive))
 }

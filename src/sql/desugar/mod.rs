@@ -32,7 +32,6 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::Volatility;
 use datafusion::sql::sqlparser::ast;
 
-pub(crate) use self::expr::COUNTED_ROW;
 pub(crate) use self::item_names::{name_described, name_parts};
 pub(crate) use self::literals::{double, literal};
 pub(crate) use self::row_values::{BY_ROW_SHAPE, COMPARED_ROWS};
@@ -195,8 +194,7 @@ impl Rewriter<'_> {
     fn rewrite_expr(&self, expr: &mut ast::Expr) -> Result<()> {
         literals::rewrite_exponent(expr)?;
         expr::check_clauses(expr, self.functions)?;
-        expr::rewrite_general_window(expr, self.functions)?;
-        if has_packed_operands(expr) {
+        if expr::is_general_window(expr, self.functions)? || has_packed_operands(expr) {
             return Ok(());
         }
         if let Some(rewritten) = json_operators::rewrite_extraction(expr)?

@@ -13,6 +13,7 @@ use crate::functions::json::lookup::JSON_MATCHES;
 use crate::functions::list::higher_order::{CAUGHT, NAMED, NUMBERED};
 use crate::functions::registry::{Property, has_property};
 use crate::functions::struct_map::lookup;
+use crate::functions::window::general;
 
 /// The types of the columns that expressions refer to.
 pub(crate) struct ColumnTypes<'a> {
@@ -43,10 +44,10 @@ impl ColumnTypes<'_> {
             }
             Expr::Unnest(unnest) => return self.derive_item_type(&unnest.expr),
             _ if let Some(declared) = LogicalType::from_annotation(expr) => return Some(declared),
-            Expr::ScalarFunction(call) => (call.name(), &call.args),
-            Expr::HigherOrderFunction(call) => (call.func.name(), &call.args),
-            Expr::AggregateFunction(call) => (call.func.name(), &call.params.args),
-            Expr::WindowFunction(call) => (call.fun.name(), &call.params.args),
+            Expr::ScalarFunction(call) => (call.name(), &call.args[..]),
+            Expr::HigherOrderFunction(call) => (call.func.name(), &call.args[..]),
+            Expr::AggregateFunction(call) => (call.func.name(), &call.params.args[..]),
+            Expr::WindowFunction(call) => (call.fun.name(), general::written_arguments(call)),
             _ => return None,
         };
         let is = |property| has_property(name, property);

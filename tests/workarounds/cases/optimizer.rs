@@ -348,7 +348,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "lead_ignore_nulls_unordered",
-        files: &["src/functions/window/shift.rs"],
+        files: &["src/functions/window/navigation.rs"],
         defect: "The streaming evaluator of `lead` with IGNORE NULLS loses the rows after a \
                  NULL.",
         sql: "SELECT lead(y, 2) IGNORE NULLS OVER () FROM (VALUES (5), (1), (5), (3), (2), (1), \
@@ -359,7 +359,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "limit_below_negative_lag",
-        files: &["src/functions/window/shift.rs"],
+        files: &["src/functions/window/navigation.rs"],
         defect: "A LIMIT is pushed below a `lag` with a negative offset, which needs later \
                  rows.",
         sql: "SELECT x, lag(x, -2) OVER (ORDER BY x ROWS UNBOUNDED PRECEDING) FROM (VALUES (3), \

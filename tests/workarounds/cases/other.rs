@@ -147,11 +147,11 @@ pub(super) const CASES: &[Workaround] = &[
     Workaround {
         name: "serialized_window_options",
         dependency: "datafusion-proto",
-        files: &["src/cluster/functions.rs"],
+        files: &["src/functions/window/filtered.rs", "src/functions/window/navigation.rs"],
         defect: "A serialized window call loses its FILTER, its IGNORE NULLS and its reversal.",
         plain: ByHand {
             version: "55.2.0",
-            how: "remove `find_lost_window_option` and run the tests in tests/cluster.rs",
+            how: "stop encoding `navigation::Options` in the codec and run the tests in tests/cluster.rs",
         },
         ..DEFAULT
     },

@@ -73,7 +73,7 @@ pub(super) const CASES: &[Workaround] = &[
     },
     Workaround {
         name: "lead_ignore_nulls",
-        files: &["src/sql/desugar/expr/workarounds.rs", "src/functions/window/non_reversible.rs"],
+        files: &["src/sql/desugar/expr/workarounds.rs", "src/functions/window/navigation.rs"],
         defect: "`lead(x, n) IGNORE NULLS` with an offset of 2 or more stops at a NULL.",
         sql: "SELECT lead(y, 2) IGNORE NULLS OVER (ORDER BY x) FROM (VALUES (0, 5), (1, 1), (2, \
               5), (3, 3), (4, 2), (5, 1), (6, NULL), (7, 4)) t(x, y) ORDER BY x",

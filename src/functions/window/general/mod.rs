@@ -2,17 +2,16 @@
 //! ORDER BY among the arguments, EXCLUDE, offsets that differ by row or with the calendar, and
 //! `fill`.
 //!
-//! Desugaring turns a call of `f` into a call of the window function `swath_window_f`, which gets a
-//! whole partition and computes the frames itself. Everything that it needs is in its name and
-//! arguments, so it runs unchanged in every operator and on a cluster:
+//! The binder turns such a call into one of a [`GeneralWindow`], which holds its options, gets a
+//! whole partition and computes the frames itself. So it runs unchanged in every window operator.
+//! Its arguments are:
 //!
 //! ```text
-//! swath_window_f(spec, filter, start, end, struct(window keys), struct(argument keys), args...)
+//! filter, start, end, struct(window keys), struct(argument keys), args...
 //! ```
 //!
-//! `spec` is a [`Spec`] as JSON. `start` and `end` are the offsets of a ROWS or GROUPS frame, and
-//! the boundary values of a RANGE frame, or its constant intervals if the key is a timestamp. What
-//! a call does not have is NULL.
+//! `start` and `end` are the offsets of a ROWS or GROUPS frame, and the boundary values of a RANGE
+//! frame, or its constant intervals if the key is a timestamp. What a call does not have is NULL.
 
 mod aggregate;
 mod fill;
@@ -28,18 +27,13 @@ use std::sync::Arc;
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, new_empty_array};
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::{Result, internal_err};
-use datafusion::execution::FunctionRegistry;
-use datafusion::logical_expr::function::{
-    ExpressionArgs, PartitionEvaluatorArgs, WindowUDFFieldArgs,
-};
+use datafusion::logical_expr::expr::WindowFunction;
+use datafusion::logical_expr::function::{PartitionEvaluatorArgs, WindowUDFFieldArgs};
 use datafusion::logical_expr::type_coercion::functions::fields_with_udf;
 use datafusion::logical_expr::{
-    AggregateUDF, PartitionEvaluator, Signature, Volatility, WindowFunctionDefinition, WindowUDF,
-    WindowUDFImpl,
+    AggregateUDF, Expr, PartitionEvaluator, Signature, Volatility, WindowFunctionDefinition,
+    WindowUDF, WindowUDFImpl,
 };
-use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr::expressions::Literal;
-use datafusion::prelude::SessionContext;
 
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
@@ -54,47 +48,12 @@ pub(crate) const PREFIX: &str = "swath_window_";
 pub(crate) const FILL: &str = "fill";
 
 /// The number of arguments before those of the call.
-const LEADING_COUNT: usize = 6;
+const LEADING_COUNT: usize = 5;
 
-/// Adds the general form of each window function, and of each aggregate that the context has.
-pub(crate) fn register(context: &SessionContext) {
-    for name in context.udafs() {
-        if let Ok(aggregate) = context.udaf(&name) {
-            register_aggregate(context, &name, aggregate);
-        }
-    }
-    // These replace the aggregates of the same names.
-    for (name, positional) in Positional::ALL {
-        context.register_udwf(function(name, Kind::Positional(positional)));
-    }
-    context.register_udwf(function(FILL, Kind::Fill));
-}
-
-/// Registers the general form of one aggregate.
-pub(crate) fn register_aggregate(
-    context: &SessionContext,
-    name: &str,
-    aggregate: Arc<AggregateUDF>,
-) {
-    context.register_udwf(function(name, Kind::Aggregate(aggregate)));
-}
-
-/// The general form of a function, if it reads its frame.
-pub(crate) fn general_form(definition: &WindowFunctionDefinition) -> Option<Arc<WindowUDF>> {
-    let name = definition.name();
-    let kind = match (Positional::from_name(name), definition) {
-        (Some(positional), _) if positional.reads_frame() => Kind::Positional(positional),
-        (_, WindowFunctionDefinition::AggregateUDF(aggregate)) => {
-            Kind::Aggregate(Arc::clone(aggregate))
-        }
-        _ => return None,
-    };
-    Some(Arc::new(function(name, kind)))
-}
-
-fn function(name: &str, kind: Kind) -> WindowUDF {
-    let signature = Signature::user_defined(Volatility::Immutable);
-    WindowUDF::new_from_impl(GeneralWindow { name: format!("{PREFIX}{name}"), kind, signature })
+/// The arguments of a window call, without those that a general one has before them.
+pub(crate) fn written_arguments(call: &WindowFunction) -> &[Expr] {
+    let skipped = if GeneralWindow::in_call(call).is_some() { LEADING_COUNT } else { 0 };
+    &call.params.args[skipped..]
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -104,14 +63,65 @@ enum Kind {
     Fill,
 }
 
+/// A window function or an aggregate, with the options of one call.
 #[derive(Debug, PartialEq, Eq, Hash)]
-struct GeneralWindow {
+pub(crate) struct GeneralWindow {
+    /// The name of the function that it evaluates.
+    pub(crate) function_name: String,
+    pub(crate) spec: Spec,
+    /// Includes the options, because DataFusion names the result of a call after its function.
     name: String,
     kind: Kind,
     signature: Signature,
 }
 
 impl GeneralWindow {
+    /// `aggregate` is the aggregate with this name, if there is one. Returns `None` for a function
+    /// without a general form.
+    pub(crate) fn new(
+        name: &str,
+        aggregate: Option<&Arc<AggregateUDF>>,
+        spec: Spec,
+    ) -> Option<GeneralWindow> {
+        let kind = match Positional::from_name(name) {
+            Some(positional) => Kind::Positional(positional),
+            None if name == FILL => Kind::Fill,
+            None => Kind::Aggregate(Arc::clone(aggregate?)),
+        };
+        Some(GeneralWindow {
+            function_name: name.to_string(),
+            name: format!("{PREFIX}{name} {spec:?}"),
+            spec,
+            kind,
+            signature: Signature::user_defined(Volatility::Immutable),
+        })
+    }
+
+    /// The general form of a function, if it reads its frame.
+    pub(crate) fn from_function(
+        function: &WindowFunctionDefinition,
+        spec: Spec,
+    ) -> Option<WindowFunctionDefinition> {
+        let aggregate = match function {
+            WindowFunctionDefinition::AggregateUDF(aggregate) => Some(aggregate),
+            _ if Positional::from_name(function.name())?.reads_frame() => None,
+            _ => return None,
+        };
+        let general = GeneralWindow::new(function.name(), aggregate, spec)?;
+        Some(WindowFunctionDefinition::WindowUDF(Arc::new(general.into())))
+    }
+
+    pub(crate) fn downcast(function: &WindowUDF) -> Option<&GeneralWindow> {
+        function.inner().downcast_ref()
+    }
+
+    pub(crate) fn in_call(call: &WindowFunction) -> Option<&GeneralWindow> {
+        match &call.fun {
+            WindowFunctionDefinition::WindowUDF(function) => GeneralWindow::downcast(function),
+            WindowFunctionDefinition::AggregateUDF(_) => None,
+        }
+    }
+
     /// The types that the arguments of the call are cast to, or `None` if they do not fit.
     fn coerce_arguments(&self, types: &[DataType]) -> Option<Vec<DataType>> {
         match &self.kind {
@@ -138,7 +148,7 @@ impl GeneralWindow {
         let fields = fields.get(LEADING_COUNT..).unwrap_or_default();
         let types: Vec<DataType> = fields.iter().map(|field| field.data_type().clone()).collect();
         let Some(types) = self.coerce_arguments(&types) else {
-            let name = &self.name[PREFIX.len()..];
+            let name = &self.function_name;
             let types = types.iter().map(sql_type_name).collect::<Vec<_>>().join(", ");
             let message = format!("`{name}` does not accept the argument types ({types})");
             return Err(Error::sql(message).with_code(ErrorCode::UndefinedFunction).into());
@@ -166,7 +176,7 @@ impl WindowUDFImpl for GeneralWindow {
             return Ok(types.to_vec());
         };
         let mut all = leading.to_vec();
-        all[1] = DataType::Boolean;
+        all[0] = DataType::Boolean;
         all.extend(self.coerce_arguments(given).unwrap_or_else(|| given.to_vec()));
         Ok(all)
     }
@@ -175,22 +185,11 @@ impl WindowUDFImpl for GeneralWindow {
         Ok(Arc::new(Field::new(args.name(), self.result_type(args.input_fields())?, true)))
     }
 
-    /// The specification is not repeated for each row.
-    fn expressions(&self, args: ExpressionArgs) -> Vec<Arc<dyn PhysicalExpr>> {
-        args.input_exprs().iter().skip(1).cloned().collect()
-    }
-
     fn partition_evaluator(
         &self,
         args: PartitionEvaluatorArgs,
     ) -> Result<Box<dyn PartitionEvaluator>> {
         let (exprs, fields) = (args.input_exprs(), args.input_fields());
-        let spec = exprs.first().filter(|_| exprs.len() >= LEADING_COUNT).and_then(|spec| {
-            Spec::decode(spec.downcast_ref::<Literal>()?.value().try_as_str().flatten()?)
-        });
-        let Some(spec) = spec else {
-            return Err(Error::sql(format!("`{}` cannot be called directly", self.name)).into());
-        };
         let result_type = self.result_type(fields)?;
         let function = match &self.kind {
             Kind::Aggregate(aggregate) => Function::Aggregate(Aggregator::try_new(
@@ -202,7 +201,7 @@ impl WindowUDFImpl for GeneralWindow {
             Kind::Positional(positional) => Function::Positional(*positional),
             Kind::Fill => Function::Fill,
         };
-        Ok(Box::new(Evaluator { spec, function, result_type }))
+        Ok(Box::new(Evaluator { spec: self.spec.clone(), function, result_type }))
     }
 }
 

@@ -33,7 +33,7 @@ use Positional::{
 };
 
 impl Positional {
-    pub(super) const ALL: [(&str, Positional); 10] = [
+    const ALL: [(&str, Positional); 10] = [
         ("first_value", FirstValue),
         ("last_value", LastValue),
         ("nth_value", NthValue),

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How a call is evaluated. It is passed as a string literal.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// How a call is evaluated.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Spec {
     pub(crate) units: Units,
     pub(crate) start: Bound,
@@ -18,14 +18,6 @@ pub(crate) struct Spec {
 }
 
 impl Spec {
-    pub(crate) fn encode(&self) -> String {
-        serde_json::to_string(self).expect("a specification has only flags, names and lists")
-    }
-
-    pub(crate) fn decode(text: &str) -> Option<Spec> {
-        serde_json::from_str(text).ok()
-    }
-
     /// Whether the frames depend on the ORDER BY keys of the window.
     pub(crate) fn needs_keys(&self) -> bool {
         self.units != Units::Rows || matches!(self.exclude, Exclude::Group | Exclude::Ties)
@@ -33,7 +25,7 @@ impl Spec {
 }
 
 /// What the offsets of a frame count.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Units {
     Rows,
     Range,
@@ -41,7 +33,7 @@ pub(crate) enum Units {
 }
 
 /// One end of a frame.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Bound {
     Unbounded,
     Preceding,
@@ -50,7 +42,7 @@ pub(crate) enum Bound {
 }
 
 /// The rows that are removed from a frame.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Exclude {
     NoOthers,
     CurrentRow,
@@ -59,7 +51,7 @@ pub(crate) enum Exclude {
 }
 
 /// The direction of a sort key.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Direction {
     pub(crate) descending: bool,
     pub(crate) nulls_first: bool,

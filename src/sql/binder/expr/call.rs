@@ -26,7 +26,7 @@ use crate::sql::binder::identifiers::{name_parts, normalize};
 use crate::sql::binder::plans::{contains, is_volatile};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Interrupt, Result, error_at};
-use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE, COUNTED_ROW};
+use crate::sql::desugar::{BY_ROW_SHAPE, BY_TYPE};
 use crate::sql::macros::MacroPart;
 use crate::sql::parser::markers::{ASSIGNED, IN_ZONE_OF};
 use crate::sql::types::explicit_casts::explicit_cast;
@@ -185,7 +185,6 @@ impl Binder<'_> {
                 self.call_with_casts(self.state.udf("to_char")?, args, scope)?
             }
             BY_ROW_SHAPE => self.bind_by_row_shape(call, scope)?,
-            COUNTED_ROW => self.bind_counted_row(call, scope)?,
             BY_TYPE => self.bind_by_type(call, scope)?,
             "map" | "make_map" => {
                 let args = self.bind_exprs(positional_arguments(call)?, scope)?;
@@ -225,12 +224,14 @@ impl Binder<'_> {
             let (target, is_try) = (scope.type_of(reference)?, name != "cast_to_type");
             return Ok(explicit_cast(value.clone(), target, is_try, scope.schema())?);
         }
-        // These names serve both strings and lists.
+        // The meaning of these names depends on their arguments.
         match (function.name(), &args[..]) {
             ("contains", [list, value]) if is_a(list, DataType::is_list) => {
                 return self.list_contains(list, value, scope);
             }
             ("array_has", [list, value]) => return self.list_contains(list, value, scope),
+            // A quotient of natural logarithms is not exact for the powers of ten.
+            ("log", [_]) => return self.call_with_casts(self.state.udf("log10")?, args, scope),
             ("octet_length", [blob]) if is_a(blob, DataType::is_binary) => {
                 return self.call_builtin("swath_blob_length", args);
             }

@@ -11,7 +11,7 @@ use crate::functions::cast::enums::EnumConversion;
 use crate::functions::errors::wrong_argument_type;
 use crate::functions::json::arguments::wrong_arguments;
 use crate::functions::registry::{Property, has_property};
-use crate::functions::window::general;
+use crate::functions::window::general::GeneralWindow;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
 use crate::sql::types::implicit_casts::{is_null_literal, string_literal};
@@ -47,6 +47,8 @@ pub(super) fn in_enum_order(
     finish: impl FnOnce(Expr) -> Result<Expr>,
 ) -> Result<Expr> {
     let result = scope.logical_type_of(&call).filter(LogicalType::has_enum);
+    let is_general_window =
+        matches!(&call, Expr::WindowFunction(call) if GeneralWindow::in_call(call).is_some());
     let (name, args) = match &mut call {
         Expr::ScalarFunction(call) => (call.func.name(), &mut call.args),
         Expr::AggregateFunction(call) => (call.func.name(), &mut call.params.args),
@@ -55,7 +57,7 @@ pub(super) fn in_enum_order(
     };
     let is_enum =
         |arg: &Expr| scope.logical_type_of(arg).is_some_and(|enum_type| enum_type.has_enum());
-    if name.starts_with(general::PREFIX) && args.iter().any(is_enum) {
+    if is_general_window && args.iter().any(is_enum) {
         return Err(Error::unsupported(
             "an ENUM in a window call with EXCLUDE, computed bounds or its own ORDER BY",
         )

@@ -1,21 +1,21 @@
-//! Calls with an OVER clause. Desugaring has inlined named windows, and has replaced the calls that
-//! DataFusion's window functions cannot express.
+//! Calls with an OVER clause. Desugaring has inlined named windows.
 
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, Field};
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::expr::WindowFunction;
+use datafusion::logical_expr::expr::{NullTreatment, WindowFunction};
 use datafusion::logical_expr::{
-    Expr, SortExpr, WindowFrame, WindowFrameBound, WindowFrameUnits, cast,
+    Expr, SortExpr, WindowFrame, WindowFrameBound, WindowFrameUnits, WindowUDF, cast,
 };
 use datafusion::sql::sqlparser::ast;
 
 use super::call::CallClauses;
 use super::unsupported_syntax;
 use crate::common::error::Error;
-use crate::functions::window::general::Positional;
-use crate::functions::window::non_reversible;
+use crate::functions::window::general::{GeneralWindow, Positional};
+use crate::functions::window::navigation::{Navigation, Options};
+use crate::sql::ast::window_call::{WindowCall, classify_window_call};
 use crate::sql::binder::plans::{contains, is_unnest, is_window};
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::windows::default_frame;
@@ -34,50 +34,39 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let window = match over {
             ast::WindowType::WindowSpec(window)
-                if window.window_name.is_none()
-                    && clauses.order_by.is_empty()
-                    && call.within_group.is_empty() =>
+                if window.window_name.is_none() && call.within_group.is_empty() =>
             {
                 window
             }
             _ => return Err(unsupported_syntax(call)),
         };
-        // A function that picks a row has a faster form as a window function.
-        let aggregate = self
-            .state
-            .aggregate_functions()
-            .get(name)
-            .filter(|found| Positional::from_name(found.name()).is_none());
-        let mut bound = match (aggregate, self.state.window_functions().get(name)) {
-            (Some(function), _) => {
-                let mut args = self.bind_aggregate_arguments(function, call, scope)?;
-                implicit_casts::match_aggregate(function, &mut args, scope.schema())?;
-                WindowFunction::new(Arc::clone(function), args)
-            }
-            (None, Some(function)) => {
-                let mut args = self.bind_arguments(call, function.signature(), scope)?;
-                if let ("lag" | "lead" | non_reversible::LAG, [value, _, default]) =
-                    (name, &mut args[..])
-                {
-                    let (found, target) = (scope.type_of(default)?, scope.type_of(value)?);
-                    check_assignment(&found, &Field::new(name, target.clone(), true))?;
-                    // DataFusion would truncate a fraction, and ignore the time zone.
-                    if found != target && !found.is_null() && !target.is_null() {
-                        *default = cast(default.clone(), target);
-                    }
+        let aggregate = self.state.aggregate_functions().get(name);
+        let (mut bound, frame) =
+            match classify_window_call(call, window, name, aggregate.is_some())? {
+                WindowCall::Standard(frame) => {
+                    (self.bind_standard_window_function(name, call, clauses, scope)?, Some(frame))
                 }
-                WindowFunction::new(Arc::clone(function), args)
-            }
-            (None, None) => return Err(self.undefined_function(name, call)),
-        };
+                WindowCall::General { spec, leading, args } => {
+                    let function = GeneralWindow::new(name, aggregate, spec)
+                        .ok_or_else(|| self.undefined_function(name, call))?;
+                    let mut values = self.bind_exprs(leading.iter().chain(&args), scope)?;
+                    if args.is_empty() && name == "count" {
+                        values.push(self.bind_counted_row(call, scope)?);
+                    }
+                    values
+                        .iter_mut()
+                        .for_each(|value| implicit_casts::decode(value, scope.schema()));
+                    (WindowFunction::new(Arc::new(WindowUDF::from(function)), values), None)
+                }
+            };
         let params = &mut bound.params;
         params.partition_by = self.bind_exprs(&window.partition_by, scope)?;
         params.partition_by.retain(|key| key.as_literal().is_none());
         params.order_by = self.bind_sort_keys(&window.order_by, scope)?;
-        params.window_frame =
-            bind_frame(window.window_frame.as_ref(), &mut params.order_by, scope)?;
-        params.filter = self.bind_filter(call, scope)?;
-        (params.distinct, params.null_treatment) = (clauses.is_distinct, clauses.null_treatment);
+        // A general call gets the whole partition.
+        if let Some(frame) = frame {
+            params.window_frame = bind_frame(frame.as_ref(), &mut params.order_by, scope)?;
+        }
         let keys = params.partition_by.iter().chain(params.order_by.iter().map(|key| &key.expr));
         if params
             .args
@@ -93,6 +82,56 @@ impl Binder<'_> {
             .into());
         }
         Ok(Expr::from(bound))
+    }
+
+    /// A call in DataFusion's form, without its window.
+    fn bind_standard_window_function(
+        &mut self,
+        name: &str,
+        call: &ast::Function,
+        clauses: &CallClauses<'_>,
+        scope: &Scope<'_>,
+    ) -> Result<WindowFunction> {
+        if !clauses.order_by.is_empty() {
+            return Err(unsupported_syntax(call));
+        }
+        // A function that picks a row has a faster form as a window function.
+        let aggregate = self
+            .state
+            .aggregate_functions()
+            .get(name)
+            .filter(|found| Positional::from_name(found.name()).is_none());
+        let mut bound = match (aggregate, self.state.window_functions().get(name)) {
+            (Some(function), _) => {
+                let mut args = self.bind_aggregate_arguments(function, call, scope)?;
+                implicit_casts::match_aggregate(function, &mut args, scope.schema())?;
+                WindowFunction::new(Arc::clone(function), args)
+            }
+            (None, Some(function)) => {
+                let mut args = self.bind_arguments(call, function.signature(), scope)?;
+                if let ("lag" | "lead", [value, _, default]) = (name, &mut args[..]) {
+                    let (found, target) = (scope.type_of(default)?, scope.type_of(value)?);
+                    check_assignment(&found, &Field::new(name, target.clone(), true))?;
+                    // DataFusion would truncate a fraction, and ignore the time zone.
+                    if found != target && !found.is_null() && !target.is_null() {
+                        *default = cast(default.clone(), target);
+                    }
+                }
+                let ignores_nulls = clauses.null_treatment == Some(NullTreatment::IgnoreNulls);
+                let function = match Navigation::downcast(function) {
+                    Some(plain) => {
+                        plain.with_options(Options { ignores_nulls, is_reversed: false })
+                    }
+                    None => Arc::clone(function),
+                };
+                WindowFunction::new(function, args)
+            }
+            (None, None) => return Err(self.undefined_function(name, call)),
+        };
+        let params = &mut bound.params;
+        params.filter = self.bind_filter(call, scope)?;
+        (params.distinct, params.null_treatment) = (clauses.is_distinct, clauses.null_treatment);
+        Ok(bound)
     }
 }
 

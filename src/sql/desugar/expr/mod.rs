@@ -4,7 +4,6 @@
 //! only forms that DataFusion plans correctly. A rewrite returns `None` when it does not apply.
 
 mod casts;
-mod general_window;
 mod intervals;
 mod nested;
 mod operators;
@@ -23,9 +22,8 @@ use crate::functions::datetime::parts::canonical_date_part;
 use crate::sql::ast::build;
 use crate::sql::ast::inspect::{only_arg, text_in};
 use crate::sql::parser::dialect::{GLOB, NOT_GLOB};
-pub(crate) use general_window::COUNTED_ROW;
-pub(super) use general_window::rewrite_general_window;
 pub(super) use operators::{negate_base, quantify_list_searches};
+pub(super) use window::is_general_window;
 pub(super) use workarounds::check_clauses;
 
 /// The replacement for an expression whose children are already rewritten, if it needs one.

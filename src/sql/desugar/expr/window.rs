@@ -6,9 +6,28 @@ use datafusion::sql::sqlparser::ast::{
     NullTreatment, WindowFrameBound, WindowType,
 };
 
-use super::workarounds::{ignore_nulls_as_lag, ignores_nulls};
+use super::workarounds::ignore_nulls_as_lag;
+use crate::common::error::Result;
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::only_arg;
+use crate::sql::ast::inspect::{ignores_nulls, only_arg};
+use crate::sql::ast::window_call::{WindowCall, classify_window_call};
+use crate::sql::binder::identifiers::written_name;
+use crate::sql::desugar::Functions;
+
+/// Whether an expression is a general window call. Its evaluator needs no workaround.
+///
+/// # Errors
+/// When the frame or the clauses of a window call are invalid.
+pub(in crate::sql::desugar) fn is_general_window(
+    expr: &Expr,
+    functions: Functions<'_>,
+) -> Result<bool> {
+    let Expr::Function(call) = expr else { return Ok(false) };
+    let Some(WindowType::WindowSpec(window)) = &call.over else { return Ok(false) };
+    let name = written_name(&call.name).to_lowercase();
+    let form = classify_window_call(call, window, &name, functions.is_aggregate(&name))?;
+    Ok(matches!(form, WindowCall::General { .. }))
+}
 
 /// Rewrites `lag(x, 1, y)` where `y` is not a literal. `lag(true, 1)` is NULL exactly where the
 /// default applies.

@@ -4,13 +4,12 @@
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentClause, FunctionArguments, NullTreatment, OrderByExpr, UnaryOperator, Value,
-    WindowType,
+    FunctionArgumentClause, FunctionArguments, OrderByExpr, UnaryOperator, Value, WindowType,
 };
 
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::functions::window::non_reversible;
 use crate::sql::ast::build::{self, nested};
+use crate::sql::ast::inspect::ignores_nulls;
 use crate::sql::ast::inspect::is_called;
 use crate::sql::desugar::Functions;
 
@@ -93,8 +92,7 @@ fn positional_args(function: &Function) -> Vec<&Expr> {
 
 /// `lag` or `lead` with an offset and IGNORE NULLS, as a `lag` that only looks backward.
 ///
-/// DataFusion (55) stops at a NULL when it looks forward, and it turns `lag` into `lead` when the
-/// input is already sorted the other way.
+/// DataFusion (55) stops at a NULL when it looks forward.
 pub(super) fn ignore_nulls_as_lag(function: &Function) -> Option<Expr> {
     let mut lag = Some(function).filter(|function| ignores_nulls(function))?.clone();
     let FunctionArguments::List(list) = &mut lag.args else { return None };
@@ -115,14 +113,8 @@ pub(super) fn ignore_nulls_as_lag(function: &Function) -> Option<Expr> {
         key.options.asc = Some(!key.options.asc.unwrap_or(true));
         key.options.nulls_first = Some(!key.options.nulls_first.unwrap_or(false));
     }
-    lag.name = build::object_name(non_reversible::LAG);
+    lag.name = build::object_name("lag");
     Some(Expr::Function(lag))
-}
-
-pub(super) fn ignores_nulls(function: &Function) -> bool {
-    let clause = FunctionArgumentClause::IgnoreOrRespectNulls(NullTreatment::IgnoreNulls);
-    function.null_treatment == Some(NullTreatment::IgnoreNulls)
-        || matches!(&function.args, FunctionArguments::List(list) if list.clauses.contains(&clause))
 }
 
 /// `5 IN (x, 7)` as `5 = x OR 5 = 7`: DataFusion (55) compares a literal only with the first row.

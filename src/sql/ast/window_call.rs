@@ -1,72 +1,68 @@
-//! Window calls that DataFusion cannot express become calls of [`general`] window functions: ORDER
-//! BY among the arguments, EXCLUDE, offsets that are not constant, frames that start after their
-//! end, FILTER on a function that picks a row, and `fill`. Any other call keeps DataFusion's form,
-//! which has faster operators.
+//! Decides from its syntax how a window call is evaluated.
+//!
+//! DataFusion cannot express ORDER BY among the arguments, EXCLUDE, offsets that are not constant,
+//! frames that start after their end, FILTER on a function that picks a row, and `fill`. Such a
+//! call is [`general`]. Any other keeps DataFusion's form, which has faster operators.
 
 use datafusion::arrow::compute::kernels::cast_utils::parse_interval_month_day_nano;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, DataType, DuplicateTreatment, Expr, Function, FunctionArg, FunctionArgExpr,
     FunctionArgumentClause, FunctionArguments, OrderByExpr, Value, WindowFrame, WindowFrameBound,
-    WindowFrameUnits, WindowSpec, WindowType,
+    WindowFrameUnits, WindowSpec,
 };
 
-use super::workarounds::ignores_nulls;
+use super::build;
+use super::inspect::{ignores_nulls, text_in};
+use super::visit::has;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::window::general::spec::{Bound, Direction, Exclude, Spec, Units};
 use crate::functions::window::general::{self, Positional};
-use crate::sql::ast::build;
-use crate::sql::ast::inspect::text_in;
-use crate::sql::ast::visit::has;
-use crate::sql::desugar::Functions;
 use crate::sql::parser::markers::{EXCLUSION, is_marker};
 
-/// Wraps the wildcard of a general `count`, with its DISTINCT.
-pub(crate) const COUNTED_ROW: &str = "__swath_counted_row";
+pub(crate) enum WindowCall {
+    /// DataFusion's form, with this frame.
+    Standard(Option<WindowFrame>),
+    /// The options and the arguments of a [`general::GeneralWindow`]. A wildcard is omitted.
+    General { spec: Spec, leading: Vec<Expr>, args: Vec<Expr> },
+}
 
-/// Rewrites a window call if it needs general evaluation.
+/// Classifies a call of the function `name` over a window.
 ///
 /// # Errors
 /// When its frame or its clauses are invalid.
-pub(in crate::sql::desugar) fn rewrite_general_window(
-    expr: &mut Expr,
-    functions: Functions<'_>,
-) -> Result<()> {
-    let Expr::Function(function) = expr else { return Ok(()) };
-    let Some(WindowType::WindowSpec(window)) = &mut function.over else { return Ok(()) };
-    let exclude = window.window_frame.as_mut().map_or(Exclude::NoOthers, take_exclusion);
-    let name = function.name.0.last().and_then(|part| part.as_ident());
-    let name = name.map(|name| name.value.to_lowercase()).unwrap_or_default();
-    let positional = Positional::from_name(&name);
-    let is_fill = name == general::FILL;
+pub(crate) fn classify_window_call(
+    function: &Function,
+    window: &WindowSpec,
+    name: &str,
+    is_aggregate: bool,
+) -> Result<WindowCall> {
+    let mut frame = window.window_frame.clone();
+    let exclude = frame.as_mut().map_or(Exclude::NoOthers, take_exclusion);
+    let (positional, is_fill) = (Positional::from_name(name), name == general::FILL);
     let (args, mut order) = match split_arguments(&function.args) {
         Some(parts) => parts,
-        None if exclude == Exclude::NoOthers => return Ok(()),
+        None if exclude == Exclude::NoOthers => return Ok(WindowCall::Standard(frame)),
         None => {
             return Err(Error::unsupported(format!("EXCLUDE with these arguments of `{name}`")));
         }
     };
     let reads_frame = match positional {
         Some(positional) => positional.reads_frame() || !order.is_empty(),
-        None => functions.is_aggregate(&name),
+        None => is_aggregate,
     };
     let is_unusual = |frame: &WindowFrame| {
         bounds(frame).into_iter().any(has_computed_offset) || may_be_inverted(frame)
     };
-    let has_general_frame =
-        exclude != Exclude::NoOthers || window.window_frame.as_ref().is_some_and(is_unusual);
-    if has_general_frame && !reads_frame {
-        window.window_frame = None;
-    }
+    let has_general_frame = exclude != Exclude::NoOthers || frame.as_ref().is_some_and(is_unusual);
     let offset = positional.and_then(|positional| args.get(positional.offset_position()?));
     let is_general = is_fill
         || reads_frame && (has_general_frame || !order.is_empty())
         || offset.is_some_and(may_vary)
         || positional.is_some_and(Positional::reads_frame) && function.filter.is_some();
     if !is_general {
-        return Ok(());
+        return Ok(WindowCall::Standard(frame.filter(|_| !has_general_frame)));
     }
 
-    let window = window.clone();
     let is_distinct = matches!(&function.args, FunctionArguments::List(list)
         if list.duplicate_treatment == Some(DuplicateTreatment::Distinct));
     if is_distinct && (is_fill || positional.is_some()) || !reads_frame && function.filter.is_some()
@@ -79,7 +75,7 @@ pub(in crate::sql::desugar) fn rewrite_general_window(
         order.clone_from(&window.order_by);
     }
     let (frame, exclude) = match reads_frame {
-        true => (window.window_frame.clone().unwrap_or_default(), exclude),
+        true => (frame.unwrap_or_default(), exclude),
         false => (whole_partition(), Exclude::NoOthers),
     };
     let [(start, start_value), (end, end_value)] = translate_bounds(&frame, &window.order_by)?;
@@ -99,25 +95,8 @@ pub(in crate::sql::desugar) fn rewrite_general_window(
     };
     let filter = function.filter.as_deref().cloned().unwrap_or_else(|| build::boolean(true));
     let keys = if spec.needs_keys() { pack(&window.order_by) } else { build::null() };
-    let leading = [build::text(spec.encode()), filter, start_value, end_value, keys, pack(&order)];
-    let row = (args.is_empty() && name == "count")
-        .then(|| Expr::Function(build::function_with(COUNTED_ROW, wildcard_of(&function.args))));
-    let args = leading.into_iter().chain(args).chain(row);
-    let window = WindowSpec { window_frame: Some(whole_partition()), ..window };
-    *function = Function {
-        over: Some(WindowType::WindowSpec(window)),
-        ..build::function(&format!("{}{name}", general::PREFIX), args)
-    };
-    Ok(())
-}
-
-/// The arguments of `count(*)` without their ORDER BY.
-fn wildcard_of(args: &FunctionArguments) -> FunctionArguments {
-    let mut args = args.clone();
-    if let FunctionArguments::List(list) = &mut args {
-        list.clauses.clear();
-    }
-    args
+    let leading = vec![filter, start_value, end_value, keys, pack(&order)];
+    Ok(WindowCall::General { spec, leading, args })
 }
 
 /// The arguments other than a wildcard, and their ORDER BY. `None` if the call has anything else.

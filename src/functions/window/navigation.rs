@@ -1,0 +1,123 @@
+//! The navigation functions: `lag`, `lead`, `first_value`, `last_value` and `nth_value`.
+//!
+//! DataFusion 55 keeps IGNORE NULLS and the reversal of a call in private fields, which it neither
+//! exposes nor serializes. Here they are part of the function, so that the kernels of our window
+//! operator and the executors of a cluster see them.
+//!
+//! The wrapper also avoids three defects. The evaluator of `lead` stops at NULLs that it should
+//! ignore, so a `lag` with IGNORE NULLS is never reversed. It loses rows after a NULL while it
+//! streams, so it gets the whole partition. And a LIMIT is pushed below a `lag` with a negative
+//! offset, which then does not see the rows that it needs.
+
+use std::sync::Arc;
+
+use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::{Result, ScalarValue};
+use datafusion::functions_window::lead_lag::{lag_udwf, lead_udwf};
+use datafusion::functions_window::nth_value::{first_value_udwf, last_value_udwf, nth_value_udwf};
+use datafusion::logical_expr::function::{
+    ExpressionArgs, PartitionEvaluatorArgs, WindowUDFFieldArgs,
+};
+use datafusion::logical_expr::{
+    Documentation, LimitEffect, PartitionEvaluator, ReversedUDWF, Signature, WindowUDF,
+    WindowUDFImpl,
+};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Literal;
+use datafusion::prelude::SessionContext;
+use serde::{Deserialize, Serialize};
+
+/// Replaces DataFusion's functions in a context.
+pub(crate) fn register(context: &SessionContext) {
+    for inner in [lag_udwf(), lead_udwf(), first_value_udwf(), last_value_udwf(), nth_value_udwf()]
+    {
+        context.register_udwf(Navigation { inner, options: Options::default() }.into());
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Options {
+    pub(crate) ignores_nulls: bool,
+    /// Whether the call gets its rows in the opposite order, which another window has sorted.
+    pub(crate) is_reversed: bool,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Navigation {
+    inner: Arc<WindowUDF>,
+    pub(crate) options: Options,
+}
+
+impl Navigation {
+    pub(crate) fn downcast(function: &WindowUDF) -> Option<&Navigation> {
+        function.inner().downcast_ref()
+    }
+
+    pub(crate) fn with_options(&self, options: Options) -> Arc<WindowUDF> {
+        Arc::new(Navigation { inner: Arc::clone(&self.inner), options }.into())
+    }
+
+    fn is_shift(&self) -> bool {
+        self.inner == lag_udwf() || self.inner == lead_udwf()
+    }
+}
+
+impl WindowUDFImpl for Navigation {
+    as_inner! {
+        fn name(&self) -> &str;
+        fn signature(&self) -> &Signature;
+        fn expressions(&self, args: ExpressionArgs) -> Vec<Arc<dyn PhysicalExpr>>;
+        fn field(&self, args: WindowUDFFieldArgs) -> Result<FieldRef>;
+        fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>>;
+        fn documentation(&self) -> Option<&Documentation>;
+    }
+
+    fn partition_evaluator(
+        &self,
+        args: PartitionEvaluatorArgs,
+    ) -> Result<Box<dyn PartitionEvaluator>> {
+        let ignores_nulls = self.options.ignores_nulls || args.ignore_nulls();
+        let evaluator = self.inner.partition_evaluator_factory(PartitionEvaluatorArgs::new(
+            args.input_exprs(),
+            args.input_fields(),
+            self.options.is_reversed,
+            ignores_nulls,
+        ))?;
+        if ignores_nulls && self.is_shift() && !evaluator.is_causal() {
+            return Ok(Box::new(WholePartition(evaluator)));
+        }
+        Ok(evaluator)
+    }
+
+    fn reverse_expr(&self) -> ReversedUDWF {
+        match self.inner.reverse_expr() {
+            ReversedUDWF::Reversed(inner) if !(self.options.ignores_nulls && self.is_shift()) => {
+                let options = Options { is_reversed: !self.options.is_reversed, ..self.options };
+                ReversedUDWF::Reversed(Arc::new(Navigation { inner, options }.into()))
+            }
+            _ => ReversedUDWF::NotSupported,
+        }
+    }
+
+    fn limit_effect(&self, args: &[Arc<dyn PhysicalExpr>]) -> LimitEffect {
+        let is_plain = |offset: &Arc<dyn PhysicalExpr>| {
+            let value = offset.downcast_ref::<Literal>().map(Literal::value);
+            matches!(value, Some(ScalarValue::Int64(Some(0..))))
+        };
+        match args.get(1).is_none_or(is_plain) {
+            true => self.inner.inner().limit_effect(args),
+            false => LimitEffect::Unknown,
+        }
+    }
+}
+
+/// An evaluator that does not offer to stream.
+#[derive(Debug)]
+struct WholePartition(Box<dyn PartitionEvaluator>);
+
+impl PartitionEvaluator for WholePartition {
+    fn evaluate_all(&mut self, values: &[ArrayRef], row_count: usize) -> Result<ArrayRef> {
+        self.0.evaluate_all(values, row_count)
+    }
+}
