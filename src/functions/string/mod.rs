@@ -18,6 +18,7 @@ pub(super) mod regexp_cache;
 pub(crate) mod regexp_catalog;
 pub(crate) mod regexp_extract;
 pub(crate) mod regexp_fast_path;
+mod regexp_match;
 pub(crate) mod regexp_options;
 mod reverse;
 mod shift_left;
@@ -57,6 +58,7 @@ pub(crate) fn functions() -> Vec<ScalarUDF> {
     all.push(glob::function());
     all.push(re2::function());
     all.extend([regexp_extract::function(), regexp_extract::groups_function()]);
+    all.push(regexp_match::function());
     all.push(regexp_options::function());
     all.push(similar_to::function());
     all.push(substring::function());

@@ -80,7 +80,9 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Returns a non-cryptographic UBIGINT hash of values of any type, including NULL; it is \
          the same in every run and on every machine, but differs from DuckDB's.",
         "SELECT hash('lamp', 42) % 10"),
-    function("input_file_name()", "Returns the path of the file that the row was read from.",
+    function("input_file_name()",
+        "Returns the object store key of the row's file, which has no leading slash. The column \
+         filename has its path.",
         "SELECT input_file_name() FROM 'testdata/formats/data.parquet'")
         .properties(&[ScanMetadata]),
     function("uuid()",

@@ -127,7 +127,10 @@ pub(crate) fn rewrite_extraction(expr: &Expr) -> Result<Option<Expr>> {
         _ if let Some(args) = args_of_call(expr, AS_TYPE).filter(|args| args.len() == 2) => {
             (AS_TYPE, args)
         }
-        _ if let Some(args) = args_of_call(expr, AS_KEYS).filter(|args| has_paths(args)) => {
+        _ if let Some(args) = args_of_call(expr, AS_KEYS)
+            .or_else(|| args_of_call(expr, "json_object_keys"))
+            .filter(|args| has_paths(args)) =>
+        {
             (AS_KEYS, args)
         }
         Expr::Function(call) => {

@@ -223,6 +223,15 @@ pub(super) const CASES: &[Workaround] = &[
         ..DEFAULT
     },
     Workaround {
+        name: "regexp_match_optional_groups",
+        files: &["src/functions/string/regexp_match.rs"],
+        defect: "`regexp_match` omits a group that takes no part in the match.",
+        sql: "SELECT array_length(regexp_match('b', '(a)?(b)'))",
+        plain: Gives(Rows("1")),
+        right: Rows("2"),
+        ..DEFAULT
+    },
+    Workaround {
         name: "sliding_bit_xor",
         files: &["src/functions/window/sliding_aggregate.rs"],
         defect: "A sliding `bit_xor` is 0 instead of NULL after the last value has left the frame.",
