@@ -200,10 +200,7 @@ class Project:
         job.kill()
         job.communicate()
         assert self.read_table() in [sorted(rows.items()) for rows in self.job_states()]
-        # The cleanup of a half-done commit to a directory counts as another writer's change.
-        if messages := self.run_job(may_fail=True):
-            assert "after this transaction read it" in messages, messages
-            self.run_job()
+        self.run_job()
 
     def move_project(self):
         moved = self.top / self.new_name() / "project"
