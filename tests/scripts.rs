@@ -89,6 +89,50 @@ fn a_type_is_declared_or_inferred_from_the_use_or_the_value() {
 }
 
 #[test]
+fn every_test_for_equality_with_a_string_uses_the_text_of_a_parameter() {
+    let tests = [
+        "%a = %b",
+        "%a = (%b)",
+        "NOT (%a <> %b)",
+        "%a <=> %b",
+        "%a IS NOT DISTINCT FROM %b",
+        "%a IN (%b)",
+        "%a IN (%b, NULL)",
+        "%a IN [%b]",
+        "%a IN [%b, NULL]",
+        "%a IN [%b, %b]",
+        "%a = ANY([%b])",
+        "NOT (%a <> ALL([%b]))",
+        "(%a, 1) = (%b, 1)",
+        "(%a, 1) IN ((%b, 1))",
+        "CASE %a WHEN %b THEN true END",
+        "nullif(%a, %b) IS NULL",
+        "[%a] @> [%b]",
+        "[%a] && [%b]",
+        "contains([%a], %b)",
+        "list_contains([%a], %b)",
+        "list_has_any([%a], [%b])",
+        "list_position([%a], %b) = 1",
+        "len(list_remove([%a], %b)) = 0",
+        "len(list_intersect([%a], [%b])) = 1",
+    ];
+    let select = |rows: &str, test: &str| {
+        format!("SELECT string_agg(v::VARCHAR, ' ') FROM (VALUES {rows}) t(v) WHERE {test}")
+    };
+    let mut cases = Vec::new();
+    // Beside a number, the parameter stays a number.
+    for (rows, expected) in [("('1e3'), ('1000'), ('x')", "1e3"), ("(1000), (1)", "1000")] {
+        for (test, [a, b]) in tests.iter().flat_map(|it| [(it, ["v", "$e"]), (it, ["$e", "v"])]) {
+            let test = test.replace("%a", a).replace("%b", b);
+            cases.push((select(rows, &test), expected));
+        }
+    }
+    cases.push((select("('1e3'), ('1000')", "v IN [$e, $n, 'x']"), "1e3"));
+    let cases = Vec::from_iter(cases.iter().map(|(sql, expected)| (sql.as_str(), Ok(*expected))));
+    check(&["-Pe=1e3", "-Pn=7"], &cases);
+}
+
+#[test]
 fn fatal_notes_fail_before_the_commit_and_allow_reruns() {
     let fatal = Err("because of --fatal-notes");
     check(

@@ -89,6 +89,8 @@ pub(crate) enum Property {
     /// An aggregate or window function that returns no NaN other than the canonical one if its
     /// input has none.
     KeepsCanonicalNan,
+    /// Tests its first two arguments, or their items, for equality.
+    EquatesArguments,
     /// A list function that compares its first two arguments and returns no list item.
     SearchesList,
     /// Its first argument is the name of a date part.

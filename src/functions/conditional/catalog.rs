@@ -1,6 +1,6 @@
 //! Registry entries for the conditional functions, in alphabetical order.
 
-use crate::functions::registry::Property::{ComparesArguments, UnifiesArguments};
+use crate::functions::registry::Property::{ComparesArguments, EquatesArguments, UnifiesArguments};
 use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -23,7 +23,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .properties(&[ComparesArguments, UnifiesArguments]),
     function("nullif(a, b)", "Returns NULL if a equals b, and otherwise a.",
         "SELECT nullif('n/a', 'n/a')")
-        .properties(&[UnifiesArguments]),
+        .properties(&[EquatesArguments, UnifiesArguments]),
     function("nvl(value, fallback)", "Returns the value, or the fallback if it is NULL.",
         "SELECT nvl(NULL, 0)")
         .aliases(&["ifnull"])

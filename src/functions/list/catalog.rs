@@ -2,8 +2,9 @@
 
 use crate::functions::registry::Parameter::{Item, List, Other};
 use crate::functions::registry::Property::{
-    CombinesLists, ComparesArguments, Constructor, ListsArguments, NeedsDefaultListField,
-    PicksItem, PicksValue, SearchesList, SortsItems, TakesLambda, UnifiesArguments,
+    CombinesLists, ComparesArguments, Constructor, EquatesArguments, ListsArguments,
+    NeedsDefaultListField, PicksItem, PicksValue, SearchesList, SortsItems, TakesLambda,
+    UnifiesArguments,
 };
 use crate::functions::registry::{Entry, function, unlisted};
 
@@ -77,7 +78,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_except([1, 1, 2, 3], [2])")
         .generic(&[List])
         .aliases(&["list_except"])
-        .properties(&[PicksValue]),
+        .properties(&[EquatesArguments, PicksValue]),
     function("array_filter(list, x -> condition)", "Keeps the elements that satisfy a condition.",
         "SELECT array_filter([1, 2, 3], x -> x > 1)")
         .aliases(&["filter", "list_filter"])
@@ -94,17 +95,17 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_has([1, 2], 2)")
         .generic(&[List, Item])
         .aliases(&["array_contains", "list_contains", "list_has"])
-        .properties(&[SearchesList]),
+        .properties(&[EquatesArguments, SearchesList]),
     function("array_has_all(a, b)", "Tests whether a contains every non-NULL element of b.",
         "SELECT array_has_all([1, 2, 3], [3, 1])")
         .generic(&[List])
         .aliases(&["list_has_all"])
-        .properties(&[SearchesList]),
+        .properties(&[EquatesArguments, SearchesList]),
     function("array_has_any(a, b)", "Tests whether two lists have a non-NULL element in common.",
         "SELECT array_has_any([1, 2], [2, 5])")
         .generic(&[List])
         .aliases(&["arrays_overlap", "list_has_any"])
-        .properties(&[SearchesList]),
+        .properties(&[EquatesArguments, SearchesList]),
     function("array_histogram(list)", "Returns a map from each distinct element to its count.",
         "SELECT array_histogram([1, 2, 2])")
         .aliases(&["list_histogram"])
@@ -113,7 +114,7 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_intersect([1, 2, 2], [2, 3])")
         .generic(&[List])
         .aliases(&["list_intersect"])
-        .properties(&[PicksValue]),
+        .properties(&[EquatesArguments, PicksValue]),
     function("array_kurtosis(list)", "Returns the sample excess kurtosis of the elements.",
         "SELECT array_kurtosis([1, 2, 4, 9])")
         .aliases(&["list_kurtosis"]),
@@ -160,12 +161,12 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_position([5, 6, 6], 6), array_position([5], 7)")
         .generic(&[List, Item, Other])
         .aliases(&["array_indexof", "list_indexof", "list_position"])
-        .properties(&[SearchesList]),
+        .properties(&[EquatesArguments, SearchesList]),
     function("array_positions(list, element)", "Returns the 1-based indexes of all occurrences.",
         "SELECT array_positions([5, 6, 6], 6)")
         .generic(&[List, Item])
         .aliases(&["list_positions"])
-        .properties(&[SearchesList]),
+        .properties(&[EquatesArguments, SearchesList]),
     function("array_prepend(element, list)", "Adds an element at the start.",
         "SELECT array_prepend(0, [1, 2])")
         .generic(&[Item, List])
@@ -187,33 +188,36 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT array_remove([1, 2, 1], 1)")
         .generic(&[List, Item])
         .aliases(&["list_remove"])
-        .properties(&[PicksValue]),
+        .properties(&[EquatesArguments, PicksValue]),
     function("array_remove_all(list, element)", "Removes every occurrence of an element.",
         "SELECT array_remove_all([1, 2, 1], 1)")
         .generic(&[List, Item])
         .aliases(&["list_remove_all"])
-        .properties(&[PicksValue]),
+        .properties(&[EquatesArguments, PicksValue]),
     function("array_remove_n(list, element, n)", "Removes the first n occurrences of an element.",
         "SELECT array_remove_n([1, 1, 2, 1], 1, 2)")
         .generic(&[List, Item, Other])
         .aliases(&["list_remove_n"])
-        .properties(&[PicksValue]),
+        .properties(&[EquatesArguments, PicksValue]),
     function("array_repeat(element, n)", "Builds a list of n copies of an element.",
         "SELECT array_repeat('a', 3)")
         .aliases(&["list_repeat"]).properties(&[NeedsDefaultListField]),
     function("array_replace(list, old, new)", "Replaces the first occurrence of an element.",
         "SELECT array_replace([1, 2, 1], 1, 9)")
         .generic(&[List, Item])
-        .aliases(&["list_replace"]),
+        .aliases(&["list_replace"])
+        .properties(&[EquatesArguments]),
     function("array_replace_all(list, old, new)", "Replaces every occurrence of an element.",
         "SELECT array_replace_all([1, 2, 1], 1, 9)")
         .generic(&[List, Item])
-        .aliases(&["list_replace_all"]),
+        .aliases(&["list_replace_all"])
+        .properties(&[EquatesArguments]),
     function("array_replace_n(list, old, new, n)",
         "Replaces the first n occurrences of an element.",
         "SELECT array_replace_n([1, 1, 1], 1, 9, 2)")
         .generic(&[List, Item, Item, Other])
-        .aliases(&["list_replace_n"]),
+        .aliases(&["list_replace_n"])
+        .properties(&[EquatesArguments]),
     function("array_resize(list, length [, fill])",
         "Truncates a list to a length, or pads it with fill (default NULL).",
         "SELECT array_resize([1], 3, 0)")

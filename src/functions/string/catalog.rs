@@ -1,6 +1,8 @@
 //! Registry entries for the string functions, in alphabetical order.
 
-use crate::functions::registry::Property::{Expensive, ReadsString, RejectsLists};
+use crate::functions::registry::Property::{
+    EquatesArguments, Expensive, ReadsString, RejectsLists,
+};
 use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -38,7 +40,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "Joins values, and the elements of lists, with a separator, skipping NULLs.",
         "SELECT concat_ws('-', 'a', NULL, 'b')"),
     function("contains(string, search)", "Tests whether a string contains a substring.",
-        "SELECT contains('desk lamp', 'lamp')"),
+        "SELECT contains('desk lamp', 'lamp')")
+        .properties(&[EquatesArguments]),
     function("damerau_levenshtein(a, b)",
         "Returns the edit distance, counting a swap of adjacent characters as one edit.",
         "SELECT damerau_levenshtein('lamp', 'lmap')"),

@@ -1,6 +1,6 @@
 //! Registry entries for the struct, map and union functions, in alphabetical order.
 
-use crate::functions::registry::Property::{Constructor, Replaceable};
+use crate::functions::registry::Property::{Constructor, EquatesArguments, Replaceable};
 use crate::functions::registry::{Entry, function};
 
 #[rustfmt::skip]
@@ -15,7 +15,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         "SELECT map_concat(MAP {'a': 1}, MAP {'a': 2, 'b': 3})"),
     function("map_contains(map, key)", "Tests whether a map has a key.",
         "SELECT map_contains(MAP {'a': 1}, 'a')")
-        .macros(&["map_contains(m, k) AS array_has(map_keys(m), k)"]),
+        .macros(&["map_contains(m, k) AS array_has(map_keys(m), k)"])
+        .properties(&[EquatesArguments]),
     function("map_contains_entry(map, key, value)", "Tests whether a map has a key with a value.",
         "SELECT map_contains_entry(MAP {'a': 1}, 'a', 1)")
         .macros(&[
@@ -24,7 +25,8 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         ]),
     function("map_contains_value(map, value)", "Tests whether a map has a value.",
         "SELECT map_contains_value(MAP {'a': 1}, 1)")
-        .macros(&["map_contains_value(m, v) AS array_has(map_values(m), v)"]),
+        .macros(&["map_contains_value(m, v) AS array_has(map_values(m), v)"])
+        .properties(&[EquatesArguments]),
     function("map_entries(map)",
         "Returns the entries of a map as a list of structs with the fields key and value.",
         "SELECT map_entries(MAP {'a': 1})"),

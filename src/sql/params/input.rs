@@ -1,11 +1,15 @@
 //! Parameters that were typed as text. Their type is stated, decided by their use, or guessed.
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, DataType, Expr, TimezoneInfo};
+use datafusion::sql::sqlparser::ast::{
+    Array, BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArguments, TimezoneInfo,
+};
 use datafusion::sql::sqlparser::tokenizer::Token;
 
 use super::{Param, Params};
 use crate::common::error::Result;
 use crate::functions::annotation;
+use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
 use crate::sql::binder::references::parameter_key;
 use crate::sql::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
@@ -24,59 +28,108 @@ pub(super) fn with_type(text: &str, type_name: &str) -> Result<Expr, String> {
 }
 
 /// Replaces the untyped parameters among the operands of `expr` whose type it can decide.
-///
-/// `<` and `>` are not among these uses: strings would compare in another order than numbers.
 pub(super) fn bind_operands(expr: &mut Expr, params: &Params) {
-    use BinaryOperator::{Custom, Eq, Minus, NotEq, Plus};
     let bind = |operand: &mut Expr, convert: fn(&str) -> Option<Expr>| {
-        if let Some(Param::Input { text, type_name: None }) =
-            parameter_key(operand).and_then(|key| params.get(key))
-            && let Some(value) = convert(text)
-        {
+        if let Some(value) = untyped_text(operand, params).and_then(convert) {
             *operand = value;
         }
     };
     let string: fn(&str) -> Option<Expr> = |text| Some(build::text(text));
     match expr {
-        Expr::BinaryOp { left, op: Eq | NotEq, right }
-        | Expr::IsDistinctFrom(left, right)
-        | Expr::IsNotDistinctFrom(left, right) => {
-            bind(left, compared);
-            bind(right, compared);
-        }
-        Expr::InList { expr, list, .. } => {
-            list.iter_mut().chain([&mut **expr]).for_each(|operand| bind(operand, compared));
-        }
-        Expr::Case { operand: Some(operand), conditions, .. } => {
-            let values = conditions.iter_mut().map(|branch| &mut branch.condition);
-            values.chain([&mut **operand]).for_each(|operand| bind(operand, compared));
-        }
-        Expr::AnyOp { left, compare_op: Eq | NotEq, .. }
-        | Expr::AllOp { left, compare_op: Eq | NotEq, .. }
-        | Expr::InSubquery { expr: left, .. } => bind(left, compared),
-        Expr::BinaryOp { left, op: Custom(op), .. } if op == IN_VALUE || op == NOT_IN_VALUE => {
-            bind(left, compared);
-        }
         Expr::Like { expr: left, pattern: right, .. }
         | Expr::ILike { expr: left, pattern: right, .. } => {
             bind(left, string);
             bind(right, string);
         }
         Expr::Cast { expr, data_type, .. } if is_string(data_type) => bind(expr, string),
-        Expr::BinaryOp { left, op: Plus | Minus, right }
+        Expr::BinaryOp { left, op: BinaryOperator::Plus | BinaryOperator::Minus, right }
             if matches!(**right, Expr::Interval(_)) =>
         {
             bind(left, date_or_timestamp);
+        }
+        _ => equated_operands(expr).into_iter().for_each(|operand| keep_text(operand, params)),
+    }
+}
+
+/// The operands that `expr` tests for equality.
+///
+/// Those of `<` and `>` are not among them: strings would compare in another order than numbers.
+fn equated_operands(expr: &mut Expr) -> Vec<&mut Expr> {
+    use BinaryOperator::{ArrowAt, AtArrow, Custom, Eq, NotEq, PGOverlap, Spaceship};
+    let is_equality = |op: &BinaryOperator| match op {
+        Custom(op) => op == IN_VALUE || op == NOT_IN_VALUE,
+        _ => matches!(op, Eq | NotEq | Spaceship | ArrowAt | AtArrow | PGOverlap),
+    };
+    match expr {
+        Expr::BinaryOp { left, op, right }
+        | Expr::AnyOp { left, compare_op: op, right, .. }
+        | Expr::AllOp { left, compare_op: op, right } => {
+            if is_equality(op) {
+                vec![left, right]
+            } else {
+                Vec::new()
+            }
+        }
+        Expr::IsDistinctFrom(left, right) | Expr::IsNotDistinctFrom(left, right) => {
+            vec![left, right]
+        }
+        Expr::InList { expr, list, .. } => list.iter_mut().chain([&mut **expr]).collect(),
+        Expr::InSubquery { expr, .. } => vec![expr],
+        Expr::Case { operand: Some(operand), conditions, .. } => {
+            let values = conditions.iter_mut().map(|branch| &mut branch.condition);
+            values.chain([&mut **operand]).collect()
+        }
+        Expr::Function(Function { name, args: FunctionArguments::List(list), .. }) => {
+            let name = name.to_string().to_lowercase();
+            let count = if has_property(&name, Property::EquatesArguments) { 2 } else { 0 };
+            let values = list.args.iter_mut().take(count).filter_map(|argument| match argument {
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) => Some(value),
+                _ => None,
+            });
+            values.collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Replaces each parameter of an operand by its guess together with its text. The binder chooses,
+/// since it knows the type of the other operand.
+fn keep_text(operand: &mut Expr, params: &Params) {
+    let guess_and_text = |value: &Expr| {
+        let text = untyped_text(value, params)?;
+        let guess = Some(Param::parse(text)).filter(|guess| !matches!(guess, Param::Text(_)))?;
+        Some((guess.to_expr().ok()?, build::text(text)))
+    };
+    let choices = match &*operand {
+        // In other lists, the remaining items decide.
+        Expr::Array(list) if list.elem.iter().any(|item| *item != build::null()) => {
+            let items = list.elem.iter().map(|item| match *item == build::null() {
+                true => Some((build::null(), build::null())),
+                false => guess_and_text(item),
+            });
+            let lists = items.collect::<Option<(Vec<_>, Vec<_>)>>();
+            lists.map(|(guesses, texts)| (build::array(guesses), build::array(texts)))
+        }
+        value => guess_and_text(value),
+    };
+    match (choices, operand) {
+        (Some((guess, text)), operand) => {
+            let args = [guess, build::text(annotation::GUESS), build::number(0), text];
+            *operand = build::call(annotation::NAME, args);
+        }
+        (None, Expr::Nested(inner)) => keep_text(inner, params),
+        (None, Expr::Array(Array { elem: items, .. }) | Expr::Tuple(items)) => {
+            items.iter_mut().for_each(|item| keep_text(item, params));
         }
         _ => {}
     }
 }
 
-/// The guess together with the text. The binder chooses, since it knows the other operand's type.
-fn compared(text: &str) -> Option<Expr> {
-    let guess = Some(Param::parse(text)).filter(|guess| !matches!(guess, Param::Text(_)))?;
-    let (guess, kind) = (guess.to_expr().ok()?, build::text(annotation::GUESS));
-    Some(build::call(annotation::NAME, [guess, kind, build::number(0), build::text(text)]))
+fn untyped_text<'a>(value: &Expr, params: &'a Params) -> Option<&'a str> {
+    match params.get(parameter_key(value)?)? {
+        Param::Input { text, type_name: None } => Some(text),
+        _ => None,
+    }
 }
 
 fn date_or_timestamp(text: &str) -> Option<Expr> {

@@ -7,7 +7,7 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast};
 
-use super::unify::{Operand, choose_readings};
+use super::unify::Operand;
 use crate::common::time_zone::is_utc;
 use crate::functions::cast::common_type::Context;
 use crate::functions::datetime;
@@ -93,9 +93,6 @@ impl Binder<'_> {
             false => Context::Arguments,
         };
         if operands.len() > 1 {
-            if context == Context::Comparison {
-                choose_readings(&mut operands, scope);
-            }
             self.unify_operands(&mut operands, context, &format!("`{name}`"))?;
             positions.into_iter().zip(operands).for_each(|(at, operand)| args[at] = operand.value);
         }

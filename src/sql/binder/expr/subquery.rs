@@ -9,7 +9,7 @@ use datafusion::sql::sqlparser::ast;
 
 use super::enums::comparable;
 use super::operators::plan_operator;
-use super::unify::{Operand, choose_readings};
+use super::unify::Operand;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::units::HIDDEN;
@@ -52,7 +52,6 @@ impl Binder<'_> {
         });
         let rows = rows.into_rows()?;
         let mut operands = [Operand::new(value, scope), Operand::column(&rows, 0, logical_type)];
-        choose_readings(&mut operands, scope);
         self.unify_operands(&mut operands, Context::Comparison, "")?;
         let [value, member] = operands.map(|operand| match &ordered {
             Some(member_type) => member_type.convert_enums(EnumConversion::ToKey, operand.value),

@@ -39,26 +39,42 @@ pub(in crate::sql::binder) struct Operand {
     list_type: Option<DataType>,
     /// The constant that defines the value, if that is a column of a select list.
     definition: Option<Expr>,
+    /// What the value means beside one of another class: the text of a parameter whose type was
+    /// guessed, or a difference of dates as an interval.
+    alternative: Option<Box<Operand>>,
 }
 
 impl Operand {
     /// A value whose type is invalid is taken for NULL and left alone. Its error is reported later,
     /// unless another type for a column of a text file resolves it.
     pub(in crate::sql::binder) fn new(value: Expr, scope: &Scope<'_>) -> Self {
+        let (value, alternative) = match annotation::parts(&value, annotation::GUESS) {
+            Some((_, [guess, _, _, text])) => (guess.clone(), Some(text.clone())),
+            _ => {
+                let interval = elapsed_time(&value, scope.schema());
+                (value, interval)
+            }
+        };
+        let alternative = alternative.map(|value| Box::new(Operand::new(value, scope)));
         let data_type = scope.type_of(&value).unwrap_or(DataType::Null);
         let logical_type = scope.logical_type_of(&value);
-        Operand { value, data_type, logical_type, list_type: None, definition: None }
+        Operand { value, data_type, logical_type, list_type: None, definition: None, alternative }
     }
 
     /// The items of a list. Any other value is left alone.
     pub(super) fn items(list: Expr, scope: &Scope<'_>) -> Self {
-        let Operand { value, data_type, logical_type, .. } = Operand::new(list, scope);
+        Operand::new(list, scope).into_items()
+    }
+
+    fn into_items(self) -> Self {
+        let Operand { value, data_type, logical_type, alternative, .. } = self;
         Operand {
             value,
             data_type: list_item(&data_type).map_or(DataType::Null, |it| it.data_type().clone()),
             logical_type: logical_type.and_then(LogicalType::into_item),
             list_type: Some(data_type),
             definition: None,
+            alternative: alternative.map(|list| Box::new(list.into_items())),
         }
     }
 
@@ -69,7 +85,8 @@ impl Operand {
     ) -> Self {
         let data_type = rows.schema().field(position).data_type().clone();
         let value = column_at(rows, position);
-        Operand { value, data_type, logical_type, list_type: None, definition: None }
+        let (list_type, definition, alternative) = (None, None, None);
+        Operand { value, data_type, logical_type, list_type, definition, alternative }
     }
 
     /// Lets a column that is defined by a literal count as that literal.
@@ -111,9 +128,6 @@ impl Binder<'_> {
         let mut values = Vec::from_iter(values);
         let operands = values.iter_mut().map(|value| Operand::new(std::mem::take(*value), scope));
         let mut operands = Vec::from_iter(operands);
-        if context == Context::Comparison {
-            choose_readings(&mut operands, scope);
-        }
         self.unify_operands(&mut operands, context, purpose)?;
         values.into_iter().zip(operands).for_each(|(value, operand)| *value = operand.value);
         Ok(())
@@ -134,6 +148,7 @@ impl Binder<'_> {
         context: Context,
         purpose: &str,
     ) -> Result<()> {
+        choose_alternatives(operands, context);
         self.convert_beside_json(operands, context)?;
         self.cast_to_common_type(operands, context, purpose)?;
         self.normalize_beside_uuids(operands, context)
@@ -278,22 +293,22 @@ fn with_items(list: &DataType, items: &DataType) -> Option<DataType> {
     })
 }
 
-/// Resolves the operands that have two readings. A parameter whose type was guessed is its text
-/// beside a string, and a difference of dates is an interval beside one.
-pub(super) fn choose_readings(operands: &mut [Operand], scope: &Scope<'_>) {
-    for position in 0..operands.len() {
-        let Some(other) = operands.get(usize::from(position == 0)) else { return };
-        let value = &operands[position].value;
-        let chosen = match annotation::parts(value, annotation::GUESS) {
-            Some((_, [_, _, _, text])) if other.is_string() => Some(text.clone()),
-            Some((_, [guess, ..])) => Some(guess.clone()),
-            _ if other.class() == Some(TypeClass::Interval) => elapsed_time(value, scope.schema()),
-            _ => None,
+/// Replaces each operand by its alternative, if that has the class of the value that it meets: for
+/// the first operand another one, and for the others the first.
+fn choose_alternatives(operands: &mut [Operand], context: Context) {
+    let choose = |operand: &mut Operand, other: Option<TypeClass>| {
+        let fits = |alternative: &mut Box<Operand>| {
+            alternative.class() == other
+                && (context == Context::Comparison || alternative.is_string())
         };
-        if let Some(chosen) = chosen {
-            operands[position] = Operand::new(chosen, scope);
+        if let Some(alternative) = operand.alternative.take_if(fits) {
+            *operand = *alternative;
         }
-    }
+    };
+    let Some((first, others)) = operands.split_first_mut() else { return };
+    let mut certain = others.iter().filter(|other| other.alternative.is_none());
+    choose(first, certain.find_map(Operand::class));
+    others.iter_mut().for_each(|operand| choose(operand, first.class()));
 }
 
 /// Gives a compared number the type of the columns: only the nearest REAL can equal `0.7`, and
