@@ -29,6 +29,7 @@ use datafusion::logical_expr::{
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::array_udf;
+use super::cast::from_string;
 use super::comparison::keys::KeyFunction;
 use super::errors::wrong_argument_type;
 use super::list::set_ops;
@@ -506,16 +507,16 @@ impl Overload {
         }
     }
 
-    fn rewrite(self, arg: Expr, given: &DataType) -> Expr {
+    fn rewrite(self, arg: Expr, given: &DataType) -> Result<Expr> {
         let value = match self {
             Overload::Length if given.is_list() => {
                 super::list::length::array_length().call(vec![arg])
             }
             Overload::Length if given.is_null() => lit(ScalarValue::Int64(None)),
             Overload::Length => character_length().call(vec![arg]),
-            Overload::Ceil | Overload::Floor if given.is_integer() => return arg,
-            Overload::Ceil => return ceil().call(vec![cast(arg, widen_by_one_digit(given))]),
-            Overload::Floor => return floor().call(vec![cast(arg, widen_by_one_digit(given))]),
+            Overload::Ceil | Overload::Floor if given.is_integer() => return Ok(arg),
+            Overload::Ceil => return Ok(ceil().call(vec![cast(arg, widen_by_one_digit(given))])),
+            Overload::Floor => return Ok(floor().call(vec![cast(arg, widen_by_one_digit(given))])),
             Overload::SinceEpoch(unit) if is_span(given) || is_time(given) => {
                 let nanos = match is_time(given) {
                     true => cast(arg, DataType::Time64(TimeUnit::Nanosecond)),
@@ -530,12 +531,19 @@ impl Overload {
                 };
                 cast(nanos, DataType::Int64) / lit(nanos_per_unit)
             }
+            // Arrow's cast would round a time before 1970 up.
+            Overload::SinceEpoch(unit)
+                if let DataType::Timestamp(from, zone) = given
+                    && unit < *from =>
+            {
+                from_string::call(arg, &DataType::Timestamp(unit, zone.clone()), false)?
+            }
             Overload::SinceEpoch(unit) => {
                 let arg = if is_integral(given) { cast(arg, DataType::Int64) } else { arg };
                 cast(arg, DataType::Timestamp(unit, None))
             }
         };
-        cast(value, self.result_type(given))
+        Ok(cast(value, self.result_type(given)))
     }
 }
 
@@ -577,7 +585,7 @@ impl ScalarUDFImpl for OverloadedFunction {
     fn simplify(&self, mut args: Vec<Expr>, info: &SimplifyContext) -> Result<ExprSimplifyResult> {
         let Some(arg) = args.pop() else { return Ok(ExprSimplifyResult::Original(args)) };
         let given = info.get_data_type(&arg)?;
-        Ok(ExprSimplifyResult::Simplified(self.meaning.rewrite(arg, &given)))
+        Ok(ExprSimplifyResult::Simplified(self.meaning.rewrite(arg, &given)?))
     }
 
     fn invoke_with_args(&self, _: ScalarFunctionArgs) -> Result<ColumnarValue> {

@@ -24,7 +24,7 @@ MACROS = [
     "to_date(t TIMESTAMP) AS t::DATE",
     "to_local_time(t) AS t::TIMESTAMP",
     "to_time(s VARCHAR) AS s::TIME",
-    "to_unixtime(t TIMESTAMP) AS trunc(epoch(t))::BIGINT",
+    "to_unixtime(t TIMESTAMP) AS floor(epoch(t))::BIGINT",
 
     "json_as_text(j, key) AS j ->> key",
     "json_get_bool(j, key) AS json_if(j, key, 'BOOLEAN')::BOOLEAN",

@@ -3,7 +3,8 @@
 //!
 //! In this function and its variants for other units, a valid timestamp that nanoseconds cannot
 //! hold is an error that TRY does not turn into NULL, daylight saving time continues after
-//! 2099, and a string without a format is read as in a cast to TIMESTAMPTZ.
+//! 2099, a string without a format is read as in a cast to TIMESTAMPTZ, and a timestamp is
+//! truncated toward the past.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -80,7 +81,19 @@ impl ScalarUDFImpl for ToTimestamp {
 
 impl ToTimestamp {
     /// Converts strings, dates or timestamps.
-    fn convert_times(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+    fn convert_times(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let unit = match args.return_type() {
+            DataType::Timestamp(unit, _) => *unit,
+            _ => TimeUnit::Second,
+        };
+        if let Some(times) = args.args.first_mut()
+            && let DataType::Timestamp(from, zone) = times.data_type()
+            && unit < from
+        {
+            let (given, target) =
+                (times.to_array(args.number_rows)?, DataType::Timestamp(unit, zone));
+            *times = ColumnarValue::Array(cast_array(&given, &target, false)?);
+        }
         let Ok(times) = self.inner.inner().invoke_with_args(args.clone()) else {
             return self.convert_rejected(args).map(ColumnarValue::Array);
         };
