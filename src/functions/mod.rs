@@ -150,6 +150,7 @@ static SCALARS: LazyLock<Vec<ScalarUDF>> = LazyLock::new(|| {
         range::range(),
         round::round(),
         round::trunc(),
+        math::log::function(),
         math::round_even::break_ties(),
         random::random(),
         random::seeded_random(),

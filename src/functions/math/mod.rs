@@ -5,6 +5,7 @@ pub(crate) mod catalog;
 pub(crate) mod checked_arithmetic;
 pub(crate) mod decimal_product;
 pub(crate) mod finite;
+pub(crate) mod log;
 pub(crate) mod random;
 pub(crate) mod range_check;
 pub(crate) mod round;

@@ -230,8 +230,6 @@ impl Binder<'_> {
                 return self.list_contains(list, value, scope);
             }
             ("array_has", [list, value]) => return self.list_contains(list, value, scope),
-            // A quotient of natural logarithms is not exact for the powers of ten.
-            ("log", [_]) => return self.call_with_casts(self.state.udf("log10")?, args, scope),
             ("octet_length", [blob]) if is_a(blob, DataType::is_binary) => {
                 return self.call_builtin("swath_blob_length", args);
             }
