@@ -42,7 +42,7 @@ struct FirstListing {
 impl FirstListing {
     fn new(listing: &Listing) -> Self {
         let canonical = |(path, state): (&PathBuf, &JournalState)| {
-            (canonicalize(path).unwrap_or_else(|_| path.clone()), state.clone())
+            (canonicalize(path).unwrap_or_else(|_| path.clone()), state.after_recovery())
         };
         let mut journals: BTreeMap<_, _> =
             listing.directories.journals.iter().map(canonical).collect();
@@ -75,7 +75,8 @@ impl FirstListing {
     fn find_changed(&self, is_relevant: impl Fn(&Path) -> bool) -> Option<&PathBuf> {
         let has_commit = |(path, state): &(&PathBuf, &JournalState)| {
             is_relevant(path)
-                && !JournalState::read(path).is_ok_and(|it| it.unwrap_or_default() == **state)
+                && !JournalState::read(path)
+                    .is_ok_and(|it| it.unwrap_or_default().after_recovery() == **state)
         };
         let starts = self.patterns.iter().map(|((start, _), id)| (start, id));
         let mut replaced = starts.filter(|(start, id)| {

@@ -27,7 +27,7 @@
 //! The file names and the JSON form of [`Change`] are a stored format that other releases read.
 
 use std::collections::BTreeSet;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Component, Path, PathBuf};
@@ -119,10 +119,15 @@ impl Journal {
 
     /// Gives the journal a version that it never had before.
     pub(super) fn bump_version(&self) -> io::Result<()> {
-        let (old, directory) = (list_versions(&self.directory)?, self.file_path(VERSIONS));
+        self.set_version(new_id().as_ref())
+    }
+
+    fn set_version(&self, version: &OsStr) -> io::Result<()> {
+        let (mut old, directory) = (list_versions(&self.directory)?, self.file_path(VERSIONS));
+        old.remove(version);
         self.disk.create_dir_all(&directory)?;
         // Add the new version first: the state without a version could recur, and hide a commit.
-        self.write(&directory.join(new_id()), b"")?;
+        self.write(&directory.join(version), b"")?;
         old.iter().try_for_each(|name| self.disk.remove_file(&directory.join(name)))?;
         self.disk.remove_file(&self.file_path(LEGACY_VERSION))
     }
@@ -151,7 +156,8 @@ impl Journal {
             self.write(&self.file_path(&batch_marker_name(batch)), b"")?;
         }
         self.remove(&change.remove)?;
-        self.bump_version()?;
+        // Readers of the entry know this name, and so can tell its completion from another commit.
+        self.set_version(committed.file_name().unwrap_or_default())?;
         self.disk.remove_file(committed)
     }
 
@@ -246,6 +252,15 @@ impl JournalState {
         let legacy_version = read_regular_file(&journal.join(LEGACY_VERSION))?.unwrap_or_default();
         let versions = list_versions(&journal)?;
         Ok(Some(JournalState { legacy_version, versions, changes: read_entries(&journal)? }))
+    }
+
+    /// The state that recovery leaves. It changes with each commit, but not when the entry of a
+    /// crashed writer is rolled back or completed.
+    pub(crate) fn after_recovery(&self) -> Self {
+        match self.changes.iter().rfind(|(name, _)| name.starts_with("commit-")) {
+            Some((name, _)) => JournalState { versions: [name.into()].into(), ..Self::default() },
+            None => JournalState { changes: Vec::new(), ..self.clone() },
+        }
     }
 
     /// The files that readers must skip: those added by an uncommitted entry, and those removed by

@@ -208,6 +208,31 @@ fn fails_at(steps: usize, crashes: bool, if_exists: IfExists, new: &[(&str, &str
 }
 
 #[test]
+fn a_commit_changes_the_state_after_recovery_but_recovery_does_not() {
+    let mut recovered_entries = BTreeSet::new();
+    for steps in 0.. {
+        let dir = tempfile::tempdir().expect("dir");
+        let target = dir.path().join("t");
+        write(&target, IfExists::Error, None, &OLD).expect("old");
+        let state = || JournalState::read(&target).expect("readable").unwrap_or_default();
+        let old = state();
+        fs_ops::STEPS_LEFT.set(steps);
+        fs_ops::CRASHES.set(true);
+        let written = write(&target, IfExists::ReplacePartitions, None, &NEW);
+        if fs_ops::STEPS_LEFT.replace(usize::MAX) > 0 {
+            break;
+        }
+        let crashed = state();
+        assert!(written.is_err() || crashed.after_recovery() != old, "{steps}");
+        recovered_entries
+            .extend(crashed.changes.iter().map(|(name, _)| name.starts_with("begin-")));
+        Replacement::recover(&target, &Default::default(), &Default::default()).expect("recovers");
+        assert_eq!(state(), crashed.after_recovery(), "{steps}");
+    }
+    assert_eq!(recovered_entries.len(), 2);
+}
+
+#[test]
 fn concurrent_appends_lose_nothing() {
     let dir = tempfile::tempdir().expect("dir");
     let target = dir.path().join("t");
