@@ -110,11 +110,13 @@ fn dispatch(minimize_retained_memory: fn()) -> ExitCode {
     kind.map_or(ExitCode::SUCCESS, |kind| ExitCode::from(kind.exit_code()))
 }
 
+fn report_error(settings: &Settings, error: &Error) -> ErrorKind {
+    settings.report.error(error, None);
+    error.kind()
+}
+
 fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
-    let report_error = |error: crate::Error| {
-        settings.report.error(&error, None);
-        error.kind()
-    };
+    let report_error = |error| report_error(settings, &error);
     if let Some(caveat) = SANDBOX_CAVEAT
         && !args.allowed_dirs.is_empty()
         && !settings.report.json
@@ -151,8 +153,25 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     }
     let engine = engine(args, sql_from_stdin).map_err(report_error)?;
     let _cleanup = SpillCleanup(&engine);
+    let result = run_task(task, args, &engine, settings, &interrupt, sql_from_stdin);
+    if matches!(result, Err(ErrorKind::Interrupted | ErrorKind::Limit)) {
+        engine.wait_for_stopped();
+    }
+    result
+}
+
+/// Runs a subcommand, the statements or the shell.
+fn run_task(
+    task: Option<Task>,
+    args: &Args,
+    engine: &Engine,
+    settings: &Settings,
+    interrupt: &Interrupt,
+    sql_from_stdin: bool,
+) -> Result<(), ErrorKind> {
+    let report_error = |error| report_error(settings, &error);
     if let Some(Task::Compact(location)) = &task {
-        return compact::run(location, args, &engine, settings, &interrupt).map_err(report_error);
+        return compact::run(location, args, engine, settings, interrupt).map_err(report_error);
     }
     if let Some(Task::Watch(sql)) = &task {
         let every = crate::common::units::parse_duration(&args.every).map_err(report_error)?;
@@ -163,20 +182,20 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
             ));
         }
         let session = engine.default_session();
-        return watch(session, sql, every, settings, &interrupt).map_err(|error| {
+        return watch(session, sql, every, settings, interrupt).map_err(|error| {
             settings.report.error(&error, Some(sql));
             error.kind()
         });
     }
     if args.has_statement() || sql_from_stdin {
-        return one_shot::run(args, task, &engine, settings, &interrupt);
+        return one_shot::run(args, task, engine, settings, interrupt);
     }
     if args.single_transaction {
         let error = Error::usage("--single-transaction requires statements to run");
         return Err(report_error(error.hint("in the shell, use BEGIN and COMMIT")));
     }
     let files = Files { history: history_path(), rc: rc_path().filter(|_| !args.no_rc) };
-    crate::shell::run(&engine, settings.clone(), &interrupt, &files).map_err(report_error)
+    crate::shell::run(engine, settings.clone(), interrupt, &files).map_err(report_error)
 }
 
 /// Deletes the spill files at exit, which the engine does not while a statement still holds it.

@@ -65,6 +65,12 @@ impl Engine {
         EngineBuilder::default()
     }
 
+    /// Gives canceled statements time to delete their staged files. Dropping the engine does not,
+    /// because they may still hold it.
+    pub(crate) fn wait_for_stopped(&self) {
+        self.inner.workers.wait_for_stopped();
+    }
+
     /// The spill directory.
     pub(crate) fn spill_path(&self) -> &std::path::Path {
         self.inner.spill_directory.path()

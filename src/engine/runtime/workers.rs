@@ -100,6 +100,17 @@ impl Workers {
         self.watchdog.as_ref().map(|watchdog| watchdog.spawn(work))
     }
 
+    /// Blocks until the tasks of stopped statements have ended, unless they are overdue.
+    pub(in crate::engine) fn wait_for_stopped(&self) {
+        let is_stopping = |account: &&Arc<Account>| !account.is_overdue();
+        let stopping =
+            Vec::from_iter(self.accounts().iter().filter(is_stopping).map(Arc::downgrade));
+        let started = Instant::now();
+        while stopping.iter().any(|it| it.strong_count() > 0) && started.elapsed() < SHUTDOWN_WAIT {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+
     /// The accounts of all statements that still have tasks.
     pub(in crate::engine) fn accounts(&self) -> Vec<Arc<Account>> {
         self.pools.lock().iter().flat_map(Pool::accounts).collect()
