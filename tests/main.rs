@@ -10,6 +10,7 @@ mod archives;
 /// The metadata cache, across processes.
 mod cache;
 mod cached_plans;
+mod casts;
 /// The persistent catalog.
 mod catalog;
 /// UPDATE, DELETE, MERGE and TRUNCATE of files.

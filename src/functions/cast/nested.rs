@@ -11,18 +11,18 @@ use datafusion::arrow::array::{
     new_null_array,
 };
 use datafusion::arrow::buffer::OffsetBuffer;
-use datafusion::arrow::compute::{cast, interleave, is_null, nullif, take};
+use datafusion::arrow::compute::{cast, filter, interleave, is_not_null, is_null, nullif, take};
 use datafusion::arrow::datatypes::{
-    DECIMAL128_MAX_PRECISION, DataType, Field, Fields, Float32Type, Float64Type, Int64Type,
-    TimeUnit,
+    DECIMAL128_MAX_PRECISION, DataType, Field, FieldRef, Fields, Float32Type, Float64Type,
+    Int64Type, TimeUnit,
 };
 use datafusion::common::{DataFusionError, Result};
 
 use super::from_string::Caster;
-use super::table::intermediate_type;
+use super::table::{counts_seconds, intermediate_type};
 use super::{nested_to_string, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
-use crate::common::nested_types::find_counterpart;
+use crate::common::nested_types::{find_counterpart, list_item};
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone::Zone;
 use crate::common::zone_offsets::ZoneOffsets;
@@ -48,6 +48,11 @@ impl Caster {
                 let lists =
                     ListArray::try_new(Arc::clone(to), offsets, items, lists.nulls().cloned());
                 self.arrow_cast(&lists?, target)
+            }
+            (source, List(item) | LargeList(item) | FixedSizeList(item, _))
+                if list_item(source).is_none() =>
+            {
+                self.arrow_cast(&self.wrap_in_lists(values, item)?, target)
             }
             (Struct(_), Struct(fields)) => self.cast_structs(values.as_struct(), fields, target),
             (Struct(_), Map(..)) => self.structs_to_maps(values.as_struct(), target),
@@ -86,6 +91,9 @@ impl Caster {
             (Timestamp(_, Some(_)), Timestamp(_, Some(_))) => {
                 timestamp_range::check_cast(values, target, self.arrow_cast(values, target))
             }
+            (DataType::Int64, Timestamp(_, zone)) if counts_seconds(values.data_type(), target) => {
+                self.cast_any(&cast(values, &Timestamp(TimeUnit::Second, zone.clone()))?, target)
+            }
             // Arrow would not check for overflow.
             (DataType::Date64, Timestamp(..)) => {
                 self.cast_any(&cast(values, &Timestamp(TimeUnit::Millisecond, None))?, target)
@@ -95,6 +103,14 @@ impl Caster {
             }
             _ => self.cast_scalars(values, target),
         }
+    }
+
+    /// A list of one item for each value, and NULL for NULL.
+    fn wrap_in_lists(self, values: &ArrayRef, item: &FieldRef) -> Result<ListArray> {
+        let is_valid = is_not_null(values)?;
+        let items = self.cast_any(&filter(values, &is_valid)?, item.data_type())?;
+        let offsets = OffsetBuffer::from_lengths(is_valid.values().iter().map(usize::from));
+        Ok(ListArray::try_new(Arc::clone(item), offsets, items, values.logical_nulls())?)
     }
 
     /// Converts timestamps from or to the local time of a zone. Returns them as integers.

@@ -4,7 +4,7 @@
 //! The table is about SQL types, so dictionaries, views, widths and units do not appear in it.
 
 use datafusion::arrow::compute::can_cast_types;
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, TimeUnit};
 
 use crate::common::nested_types::list_item;
 use crate::values::nested::entry_types;
@@ -134,6 +134,12 @@ pub(crate) fn intermediate_type(source: &DataType, target: &DataType) -> Option<
         _ => return None,
     };
     (step != *source && step != *target && !can_cast_types(source, target)).then_some(step)
+}
+
+/// Whether the cast is from BIGINT to TIMESTAMPTZ, in which Arrow would count nanoseconds.
+pub(crate) fn counts_seconds(source: &DataType, target: &DataType) -> bool {
+    *source == DataType::Int64
+        && matches!(target, DataType::Timestamp(TimeUnit::Nanosecond, Some(_)))
 }
 
 /// The types that a cast to a nested type converts, each with its target.

@@ -12,6 +12,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 
 use crate::functions::cast::nested_to_string::{self, has_custom_format};
+use crate::functions::cast::table::{TypeClass, counts_seconds, intermediate_type};
 use crate::functions::cast::{from_string, implicit};
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
@@ -89,6 +90,12 @@ fn needs_parsing(source: &DataType, target: &DataType) -> bool {
                 || is_string(source) && target.is_temporal()
                 || (source.is_floating() || source.is_decimal()) && target.is_integer()
                 || has_custom_format(source) && target.is_string()
+                || intermediate_type(source, target).is_some()
+                || counts_seconds(source, target)
+        }
+        // Arrow would convert the only item by its own rules, and make NULL an item too.
+        (_, List(_) | LargeList(_) | FixedSizeList(..)) => {
+            TypeClass::from_type(source).is_some_and(|class| class != TypeClass::List)
         }
         (DataType::Struct(_) | DataType::Map(..), DataType::Struct(_) | DataType::Map(..)) => {
             source != target

@@ -8,7 +8,7 @@ use super::implicit_casts::nearest_double;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::sql_type::sql_type_name;
 use crate::functions::cast::epoch_check;
-use crate::functions::cast::table::{TypeClass, cast_level};
+use crate::functions::cast::table::{TypeClass, cast_level, counts_seconds};
 
 pub(crate) fn explicit_cast(
     mut value: Expr,
@@ -32,8 +32,9 @@ pub(crate) fn explicit_cast(
             DataType::Date32 => !has_16_bits(&value, schema),
             _ => matches!(target, DataType::Timestamp(..)),
         };
-    if let (DataType::Int64, DataType::Timestamp(TimeUnit::Nanosecond, zone), false) =
-        (&source, &target, is_try)
+    // CAST also counts seconds for TIMESTAMP_NS, as in DataFusion.
+    if let (DataType::Int64, DataType::Timestamp(TimeUnit::Nanosecond, zone)) = (&source, &target)
+        && (!is_try || counts_seconds(&source, &target))
     {
         value = cast(value, DataType::Timestamp(TimeUnit::Second, zone.clone()));
     }
