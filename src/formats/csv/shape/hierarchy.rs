@@ -139,24 +139,41 @@ impl<'a> Table<'a> {
             return None;
         }
         let total = self.amount(heading, self.column).filter(|total| total.value > 0.0)?;
-        let groups = [false, true].into_iter().filter_map(|is_nested| {
-            let (mut sum, mut magnitude, mut best) = (0.0, 0.0, None::<(f64, usize)>);
-            for (idx, term) in self.terms(start, is_nested).enumerate() {
-                (sum, magnitude) = (sum + self.values[term], magnitude + self.values[term].abs());
-                if magnitude > total.value * MAGNITUDE_FACTOR_MAX {
-                    break;
-                }
-                let error = rounding_error(total, sum, idx + 1);
-                if let Some(error) = error.filter(|it| best.is_none_or(|(least, _)| *it < least)) {
-                    best = Some((error, idx + 1));
-                }
+        let (flat, has_heading) = self.match_terms(heading, total, start, false);
+        // Without a heading among the terms, a second search would find the same.
+        let nested = has_heading.then(|| self.match_terms(heading, total, start, true).0);
+        flat.into_iter().chain(nested.flatten()).max_by(|a, b| a.bits.total_cmp(&b.bits))
+    }
+
+    /// The terms from `start` on that come closest to a total, and whether any term that was tried
+    /// heads a group.
+    fn match_terms(
+        &self,
+        heading: usize,
+        total: Amount,
+        start: usize,
+        is_nested: bool,
+    ) -> (Option<Group>, bool) {
+        let (mut sum, mut magnitude, mut best) = (0.0, 0.0, None::<(f64, usize)>);
+        let mut has_heading = false;
+        for (idx, term) in self.terms(start, is_nested).enumerate() {
+            (sum, magnitude) = (sum + self.values[term], magnitude + self.values[term].abs());
+            if magnitude > total.value * MAGNITUDE_FACTOR_MAX {
+                break;
             }
-            let terms = Vec::from_iter(self.terms(start, is_nested).take(best?.1));
+            has_heading |= self.groups[term].is_some();
+            let error = rounding_error(total, sum, idx + 1);
+            if let Some(error) = error.filter(|it| best.is_none_or(|(least, _)| *it < least)) {
+                best = Some((error, idx + 1));
+            }
+        }
+        let group = best.and_then(|(_, count)| {
+            let terms = Vec::from_iter(self.terms(start, is_nested).take(count));
             let inner_bits = if is_nested { self.weigh_inner_groups(&terms) } else { 0.0 };
             let (end, bits) = (self.next(*terms.last()?, is_nested), self.weigh(heading, &terms));
             Some(Group { end, is_nested, bits: bits + inner_bits })
         });
-        groups.max_by(|a, b| a.bits.total_cmp(&b.bits))
+        (group, has_heading)
     }
 
     /// A group counts less for each row before it at which it could have started too.
@@ -199,14 +216,16 @@ fn rounding_error(total: Amount, sum: f64, count: usize) -> Option<f64> {
 }
 
 /// How unlikely it is that a running sum comes this close to a total. `None` if it does not match.
-fn weigh_column(total: Amount, terms: impl Iterator<Item = f64>) -> Option<f64> {
-    let (mut sum, mut count, mut last, mut divisor) = (0.0, 0, 0.0, 0);
-    for term in terms.filter(|term| *term != 0.0) {
+fn weigh_column(total: Amount, terms: impl Iterator<Item = f64> + Clone) -> Option<f64> {
+    let terms = terms.filter(|term| *term != 0.0);
+    let (mut sum, mut count, mut last) = (0.0, 0, 0.0);
+    for term in terms.clone() {
         (sum, count, last) = (sum + term, count + 1, term.abs());
-        divisor = greatest_common_divisor(divisor, (last / total.last_digit).round() as u64);
     }
     let error = rounding_error(total, sum, count)?;
     // Round numbers and multiples of one price match more often.
+    let units = terms.map(|term| (term.abs() / total.last_digit).round() as u64);
+    let divisor = units.fold(0, greatest_common_divisor);
     let precision = total.last_digit * divisor.max(1) as f64;
     let window = (2.0 * error + precision).max(total.value.abs() * EPSILON);
     let step = (total.value.abs() / count.max(1) as f64).min(2.0 * last);

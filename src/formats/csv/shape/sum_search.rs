@@ -144,7 +144,8 @@ impl SumSearch {
         let (mut locator, mut last) = (Locator::new(excerpt), None);
         let mut cells = Vec::with_capacity(rows.iter().map(|row| row.values.len()).sum());
         // The cells of each row that has a number, and its position.
-        let (mut ranges, mut positions) = (Vec::new(), Vec::new());
+        let (mut ranges, mut positions) =
+            (Vec::with_capacity(rows.len()), Vec::with_capacity(rows.len()));
         let first_index = self.record_count;
         for &row in rows {
             let index = self.record_count;
