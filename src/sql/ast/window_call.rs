@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::build;
-use super::inspect::{ignores_nulls, text_in};
+use super::inspect::{ignores_nulls, is_subquery, text_in};
 use super::visit::has;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::functions::window::general::spec::{Bound, Direction, Exclude, Spec, Units};
@@ -206,10 +206,9 @@ fn offset_parts(offset: &Expr) -> Option<[f64; 3]> {
 
 /// Whether constant folding may leave something other than a literal.
 fn may_vary(expr: &Expr) -> bool {
-    use Expr::{CompoundIdentifier, Exists, Identifier, InSubquery, Subquery};
     has(expr, |part| {
-        matches!(part, Identifier(_) | CompoundIdentifier(_) | Expr::Function(_))
-            || matches!(part, Subquery(_) | InSubquery { .. } | Exists { .. })
+        matches!(part, Expr::Identifier(_) | Expr::CompoundIdentifier(_) | Expr::Function(_))
+            || is_subquery(part)
     })
 }
 
