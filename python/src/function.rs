@@ -8,7 +8,7 @@ use swath::arrow::array::{
     Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, new_empty_array,
 };
 use swath::arrow::compute::{cast, concat_batches};
-use swath::arrow::datatypes::{DataType, Field, Schema};
+use swath::arrow::datatypes::{DataType, Field, Float64Type, Schema};
 
 use crate::error::call_python;
 use crate::frame::{copy_array, engine_type};
@@ -47,7 +47,9 @@ pub(crate) fn call_function(
 fn fits(values: &ArrayRef, to: &DataType) -> bool {
     let from = values.data_type();
     let is_same_kind = match (from, to) {
-        _ if from == to || from.is_null() || from.is_numeric() && to.is_floating() => return true,
+        _ if from == to || from.is_null() => return true,
+        (_, DataType::Float32) if from.is_numeric() => return fits_real(values),
+        _ if from.is_numeric() && to.is_floating() => return true,
         (DataType::List(_), DataType::List(item)) => {
             return fits(values.as_list::<i32>().values(), item.data_type());
         }
@@ -66,4 +68,12 @@ fn fits(values: &ArrayRef, to: &DataType) -> bool {
     };
     let round_trip = || cast(values, to).and_then(|converted| cast(&converted, from));
     is_same_kind && round_trip().is_ok_and(|back| back.to_data() == values.to_data())
+}
+
+/// Whether no finite number would become infinite.
+fn fits_real(numbers: &ArrayRef) -> bool {
+    cast(numbers, &DataType::Float64).is_ok_and(|doubles| {
+        let mut doubles = doubles.as_primitive::<Float64Type>().iter().flatten();
+        doubles.all(|double| !double.is_finite() || (double as f32).is_finite())
+    })
 }

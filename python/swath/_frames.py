@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from . import _logical, _objects, _pruning
 from ._arrow import decode_extensions, import_arrow, import_header
-from ._errors import DataError, ProgrammingError
+from ._errors import DataError, Note, ProgrammingError, warn
 from ._spool import MEMORY_BYTES_MAX, Path, Spool
 from ._swath import Table
 
@@ -222,9 +222,20 @@ def _from_polars(name: str, frame: Any) -> Source:
     return Source(Table.from_arrow(polars.DataFrame(schema=schema)), load, list(map(_logical.from_labels, labels)))
 
 
+def _warn_of_hidden_levels(name: str, frame: Any) -> None:
+    """Reports each index level that a column of the same name hides, unless they hold the same values."""
+    for label, column in frame.items():
+        if label is not None and label in frame.index.names:
+            level = frame.index.get_level_values(frame.index.names.index(label))
+            if not column.array.equals(level.array):
+                message = f"the index level `{label}` of `{name}` is not read, because a column has its name"
+                warn(Note(f"{message}; rename one of them to read both", "lost"))
+
+
 def _from_pandas(name: str, frame: Any) -> Source:
     # Named index levels are data, such as the keys after a groupby.
     levels = [level for level in frame.index.names if level is not None and level not in frame.columns]
+    _warn_of_hidden_levels(name, frame)
     frame = frame.reset_index(level=levels) if levels else frame.copy(deep=False)
     names = [str(label) for label in frame.columns]
     _check_unique(name, names)

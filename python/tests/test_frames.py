@@ -88,6 +88,16 @@ def test_pandas_index_categories_and_labels(con):
         con.sql("FROM twice")
 
 
+def test_an_index_level_that_a_column_hides_gives_a_note(con, recwarn):
+    frame = pd.DataFrame({"a": [1, 1], "b": [2, 3]})
+    copied = frame.set_index("a", drop=False)
+    assert con.sql("FROM copied").fetchall() == [(1, 2), (1, 3)]
+    assert not recwarn
+    sums = frame.groupby("a").agg(a=("b", "sum"))
+    with pytest.warns(swath.Note, match="index level `a` of `sums`"):
+        assert con.sql("FROM sums").fetchall() == [(5,)]
+
+
 def test_only_used_columns_are_converted(con):
     frame = pd.DataFrame({"a": [1, 2], "mixed": ["x", 2], "objects": [object(), object()]})
     assert con.sql("SELECT sum(a) FROM frame").fetchall() == [(3,)]

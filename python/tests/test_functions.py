@@ -46,6 +46,7 @@ def test_annotations_and_removal(con):
         ("BIGINT", 1, 1.5),
         ("BIGINT", 1, "1"),
         ("TINYINT", 1, 300),
+        ("REAL", float("inf"), 1e300),
         ("VARCHAR", "a", 1),
         ("DECIMAL(5, 2)", Decimal("1.5"), Decimal("1.234")),
         ("DATE", date(2024, 1, 1), datetime(2024, 1, 1, 12)),
