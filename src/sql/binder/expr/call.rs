@@ -399,7 +399,7 @@ impl Binder<'_> {
     pub(super) fn undefined_function(&self, name: &str, call: &ast::Function) -> Interrupt {
         let state = self.state;
         let error = if name == "try" {
-            Error::unsupported("TRY around an aggregate or a subquery")
+            Error::unsupported("TRY around an aggregate, a window function or a subquery")
                 .hint("move it inside: sum(TRY(x::INT))")
         } else if state.window_functions().contains_key(name) {
             Error::sql(format!("window function `{name}` requires an OVER clause"))

@@ -9,14 +9,17 @@ use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, Expr};
 
 use crate::functions::list::higher_order;
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::is_called;
+use crate::sql::ast::inspect::{is_called, is_subquery};
 use crate::sql::ast::visit::{has_outside_subqueries, visit_expressions_mut};
 use crate::sql::desugar::Functions;
 
 /// Rewrites `TRY(expr)`, with the variants that do not fail where they exist.
 pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr> {
+    let is_failing_cast = |part: &Expr| matches!(part, Expr::Cast { .. }) && can_fail(part);
     let is_evaluated_separately = |part: &Expr| {
-        matches!(part, Expr::Subquery(_) | Expr::Exists { .. } | Expr::InSubquery { .. })
+        is_subquery(part)
+            || matches!(part, Expr::Function(call) if call.over.is_some())
+                && has_outside_subqueries(part, is_failing_cast)
             || functions.is_aggregate_call(part) && has_outside_subqueries(part, can_fail)
     };
     if has_outside_subqueries(expr, is_evaluated_separately) {
