@@ -125,7 +125,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    fn convert_to_json(&self, mut value: Expr, scope: &Scope<'_>) -> Result<Expr> {
+    pub(super) fn convert_to_json(&self, mut value: Expr, scope: &Scope<'_>) -> Result<Expr> {
         if let Some(json) = self.as_document(&value, scope)? {
             return Ok(json);
         }

@@ -211,7 +211,9 @@ impl Binder<'_> {
         let mut value = self.quote_json_leaves(value, sql_type, scope)?;
         let is_instant = matches!(target, DataType::Timestamp(_, Some(_)));
         let target = far_timestamp_type(&value, &target).filter(|_| is_instant).unwrap_or(target);
-        if !target.is_string()
+        let logical = LogicalType::from_sql(sql_type);
+        if (!target.is_string()
+            || matches!(logical, Some(LogicalType::Uuid | LogicalType::Enum(_))))
             && !target.is_nested()
             && !target.is_binary()
             && scope.logical_type_of(&value) == Some(LogicalType::Json)
@@ -224,7 +226,7 @@ impl Binder<'_> {
         if names_bytea(sql_type) && holds_strings(&value, scope.schema()) {
             return Ok(bytea_call(value, &target, is_try)?);
         }
-        if let Some(logical) = LogicalType::from_sql(sql_type) {
+        if let Some(logical) = logical {
             let strings = if is_try { try_cast(value, target) } else { cast(value, target) };
             return Ok(logical.cast(strings, is_try, self.state)?);
         }

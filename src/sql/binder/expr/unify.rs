@@ -111,6 +111,15 @@ impl Operand {
         self.class() == Some(TypeClass::String)
     }
 
+    fn is_json(&self) -> bool {
+        self.logical_type == Some(LogicalType::Json)
+    }
+
+    /// Whether it is a list, a struct or a map with JSON in it.
+    fn contains_json(&self) -> bool {
+        !self.is_json() && self.logical_type.as_ref().is_some_and(LogicalType::has_json)
+    }
+
     fn replace(&mut self, data_type: DataType, change: impl FnOnce(Expr) -> Expr) {
         (self.value, self.data_type) = (change(std::mem::take(&mut self.value)), data_type);
     }
@@ -128,6 +137,12 @@ impl Binder<'_> {
         let mut values = Vec::from_iter(values);
         let operands = values.iter_mut().map(|value| Operand::new(std::mem::take(*value), scope));
         let mut operands = Vec::from_iter(operands);
+        if operands.iter().any(Operand::is_json) {
+            for operand in operands.iter_mut().filter(|operand| operand.contains_json()) {
+                let document = self.convert_to_json(std::mem::take(&mut operand.value), scope)?;
+                *operand = Operand::new(document, scope);
+            }
+        }
         self.unify_operands(&mut operands, context, purpose)?;
         values.into_iter().zip(operands).for_each(|(value, operand)| *value = operand.value);
         Ok(())
@@ -198,17 +213,24 @@ impl Binder<'_> {
     /// Other types become JSON beside JSON. A comparison with a scalar reads the JSON value
     /// instead.
     fn convert_beside_json(&self, operands: &mut [Operand], context: Context) -> Result<()> {
-        let is_json = |operand: &Operand| operand.logical_type == Some(LogicalType::Json);
-        if !operands.iter().any(is_json) {
+        if !operands.iter().any(Operand::is_json) {
             return Ok(());
         }
         let is_compared = context == Context::Comparison;
         let has_time = operands.iter().any(|it| it.class().is_some_and(TypeClass::is_temporal));
         for operand in operands.iter_mut().filter(|operand| operand.list_type.is_none()) {
             let (function, logical_type) = match operand.class() {
-                _ if is_json(operand) && is_compared && has_time => ("json_as_text", None),
+                _ if operand.is_json() && is_compared && has_time => ("json_as_text", None),
                 None | Some(TypeClass::String) => continue,
                 Some(class) if is_compared && !class.is_nested() => continue,
+                // The function would quote the JSON in it.
+                Some(_) if operand.contains_json() => {
+                    return Err(Error::unsupported(
+                        "JSON beside a nested value that contains JSON",
+                    )
+                    .hint("cast the nested value: x::JSON")
+                    .into());
+                }
                 Some(_) => ("swath_json", Some(LogicalType::Json)),
             };
             let value = self.call_builtin(function, vec![operand.value.clone()])?;
