@@ -15,6 +15,7 @@ use super::arguments::check_assigned;
 use super::{searched_case, unsupported_syntax};
 use crate::common::error::{Error, ErrorCode, nearest};
 use crate::functions::cast::implicit;
+use crate::functions::cast::json_uuid::{TRY_UUID, UUID};
 use crate::functions::cast::table::decoded;
 use crate::functions::datetime::CHECKED_FORMAT;
 use crate::functions::list::push_front;
@@ -31,6 +32,7 @@ use crate::sql::macros::MacroPart;
 use crate::sql::parser::markers::{ASSIGNED, IN_ZONE_OF};
 use crate::sql::types::explicit_casts::explicit_cast;
 use crate::sql::types::implicit_casts;
+use crate::sql::types::logical::LogicalType;
 
 /// The clauses of a call other than OVER.
 #[derive(Default)]
@@ -230,6 +232,12 @@ impl Binder<'_> {
                 return self.list_contains(list, value, scope);
             }
             ("array_has", [list, value]) => return self.list_contains(list, value, scope),
+            // A JSON string is cast without its quotes.
+            (name @ (UUID | TRY_UUID), [json])
+                if scope.logical_type_of(json) == Some(LogicalType::Json) =>
+            {
+                return self.call_builtin(name, vec![self.call_builtin("json_as_text", args)?]);
+            }
             ("octet_length", [blob]) if is_a(blob, DataType::is_binary) => {
                 return self.call_builtin("swath_blob_length", args);
             }

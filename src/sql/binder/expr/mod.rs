@@ -212,8 +212,7 @@ impl Binder<'_> {
         let is_instant = matches!(target, DataType::Timestamp(_, Some(_)));
         let target = far_timestamp_type(&value, &target).filter(|_| is_instant).unwrap_or(target);
         let logical = LogicalType::from_sql(sql_type);
-        if (!target.is_string()
-            || matches!(logical, Some(LogicalType::Uuid | LogicalType::Enum(_))))
+        if (!target.is_string() || matches!(logical, Some(LogicalType::Enum(_))))
             && !target.is_nested()
             && !target.is_binary()
             && scope.logical_type_of(&value) == Some(LogicalType::Json)
