@@ -206,6 +206,25 @@ fn a_date_whose_midnight_is_skipped_starts_an_hour_later() {
     assert_eq!(found, "1, true, false, true, true");
 }
 
+#[test]
+fn a_date_whose_midnight_is_repeated_is_one_group() {
+    let fixture = Fixture::new();
+    fixture.run(
+        "SET TimeZone = 'America/Havana';
+         CREATE TABLE t AS SELECT TIMESTAMPTZ '2020-11-01 04:30:00+00' + i * INTERVAL 1 HOUR AS z, part
+         FROM range(4) r(i), (VALUES ('day'), ('month'), ('hour')) p(part)",
+    );
+    for (part, expected) in [("day", "1, true"), ("month", "1, true"), ("hour", "4, false")] {
+        for argument in [format!("'{part}'"), "part".to_string()] {
+            let found = fixture.run(&format!(
+                "SELECT count(DISTINCT s), bool_and(s = z::DATE::TIMESTAMPTZ)
+                 FROM (SELECT z, date_trunc({argument}, z) AS s FROM t WHERE part = '{part}')"
+            ));
+            assert_eq!(found, expected, "{part} as {argument}");
+        }
+    }
+}
+
 /// Everything that applies a zone. `@t` is an instant, `@s` its local time as a string, and `@u` a
 /// local time that no transition skips or repeats.
 const ZONED_EXPRESSIONS: &[&str] = &[

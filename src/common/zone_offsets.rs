@@ -61,10 +61,14 @@ impl ZoneOffsets {
     }
 
     /// The instant of `local`, which is the truncated local time of the instant `time`, in seconds.
-    /// A local time that occurs twice keeps the offset of `time`.
+    /// An hour or a minute that occurs twice keeps the offset of `time`. A date has only one
+    /// instant, that of its cast, so that its rows form one group.
     #[inline]
-    pub(crate) fn truncated_instant(&self, local: i64, time: i64) -> Option<i64> {
+    pub(crate) fn truncated_instant(&self, local: i64, time: i64, is_date: bool) -> Option<i64> {
         self.unique_instant(local).or_else(|| {
+            if is_date {
+                return self.local_to_utc(local, TimeUnit::Second);
+            }
             let instant = local - (self.utc_to_local(time, TimeUnit::Second)? - time);
             match self.utc_to_local(instant, TimeUnit::Second)? == local {
                 true => Some(instant),

@@ -258,13 +258,14 @@ fn trunc_kernel(part: &str, result: DataType) -> Option<Kernel> {
         "hour" if is_zoned => |times| times.map_local(|time| time - time.rem_euclid(3600)),
         _ => return None,
     };
+    let is_date = part != "hour";
     Some(Box::new(move |operands: &[ColumnarValue]| {
         let [_, ColumnarValue::Array(array)] = operands else { return None };
         let times = Times::new(array)?;
         let mut starts = local_starts(&times)?;
         if let Some(zone) = &times.zone {
             for (start, &time) in starts.iter_mut().zip(&times.seconds) {
-                *start = zone.truncated_instant(*start, time)?;
+                *start = zone.truncated_instant(*start, time, is_date)?;
             }
         }
         let ticks = try_map_values(&starts, |start| start.checked_mul(per_second))?;

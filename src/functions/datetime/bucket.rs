@@ -3,7 +3,8 @@
 //! The DataFusion versions compute in nanoseconds, which cover the years 1678 to 2261. Outside that
 //! range `date_bin` returns an error instead of NULL, and `date_trunc` falls back to calendar
 //! arithmetic, as it does for the parts that DataFusion does not have. In a named zone it also does
-//! so after 2099, and in the years with offsets that have seconds, which DataFusion ignores.
+//! so after 2099, and in the years with offsets that have seconds, which DataFusion ignores, and
+//! for days and longer parts, which DataFusion splits in two if a clock change repeats midnight.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use super::parts::unit_of_date_part;
 use super::{TIMESTAMP, nanos_per};
 use crate::common::comparison_key::interval_length;
 use crate::common::error::{Error, ErrorCode};
+use crate::common::time_zone::is_utc;
 use crate::common::zone::has_irregular_offsets;
 use crate::common::zone_offsets::ZoneOffsets;
 use crate::functions::errors::wrong_argument_type;
@@ -182,7 +184,8 @@ impl DateTrunc {
             let times = args.args[1].to_array(args.number_rows)?;
             truncate_by_calendar(&times, *tick, zone.as_deref(), &unit).map(ColumnarValue::Array)
         };
-        if has_irregular_offsets(&args.args[1].to_array(1)?) {
+        let is_local_date = is_date_part(&unit) && zone.as_deref().is_some_and(|it| !is_utc(it));
+        if is_local_date || has_irregular_offsets(&args.args[1].to_array(1)?) {
             return by_calendar();
         }
         by_inner().or_else(|_| by_calendar())
@@ -215,6 +218,11 @@ impl DateTrunc {
     }
 }
 
+/// Whether a part is a day or longer.
+fn is_date_part(unit: &str) -> bool {
+    !matches!(unit, "hour" | "minute") && !unit.ends_with("second")
+}
+
 /// Truncates timestamps of any precision by the calendar of their zone.
 fn truncate_by_calendar(
     times: &ArrayRef,
@@ -228,7 +236,7 @@ fn truncate_by_calendar(
         Some(name) if !unit.ends_with("second") => Some(ZoneOffsets::shared(name, name.parse()?)),
         _ => None,
     };
-    let nanos_per_tick = nanos_per(tick);
+    let (nanos_per_tick, is_date) = (nanos_per(tick), is_date_part(unit));
     let truncate_nanos = |nanos: i128| {
         let micros = i64::try_from(nanos.div_euclid(1_000)).ok()?;
         Some(i128::from(truncate(micros, unit)?) * 1_000)
@@ -241,7 +249,7 @@ fn truncate_by_calendar(
                 let time = i64::try_from(nanos.div_euclid(SECOND)).ok()?;
                 let local = i128::from(zone.utc_to_local(time, TimeUnit::Second)?) * SECOND;
                 let start = i64::try_from(truncate_nanos(local)? / SECOND).ok()?;
-                i128::from(zone.truncated_instant(start, time)?) * SECOND
+                i128::from(zone.truncated_instant(start, time, is_date)?) * SECOND
             }
         };
         i64::try_from(start / nanos_per_tick).ok()
