@@ -354,6 +354,27 @@ fn a_conflict_in_one_location_rolls_back_all_locations() {
     }
 }
 
+/// A writer that is killed during its commit leaves a journal entry, and a file that readers skip.
+#[test]
+fn recovery_from_a_killed_commit_is_no_conflict() {
+    let (session, other, kind) = (open(None), open(None), KINDS[1]);
+    let left = r#"["k=1/left.parquet"]"#;
+    for (entry, add, remove) in [("begin-1", left, "[]"), ("commit-1", "[]", left)] {
+        for change in CHANGES {
+            let (lake, plain) = (Lake::new(kind, &session), Lake::new(kind, &other));
+            let root = lake.dir.path().join("t");
+            std::fs::copy(&lake.files()[0], root.join("k=1/left.parquet")).expect("copied");
+            std::fs::create_dir_all(root.join(".swath")).expect("created");
+            let json = format!(r#"{{"add": {add}, "remove": {remove}, "batch": null}}"#);
+            std::fs::write(root.join(".swath").join(entry), json).expect("written");
+            for lake in [&lake, &plain] {
+                lake.run(&format!("BEGIN ISOLATION LEVEL SERIALIZABLE; FROM #; {change}; COMMIT"));
+            }
+            assert_eq!(lake.rows(), plain.rows(), "{entry}: {change}");
+        }
+    }
+}
+
 #[cfg(feature = "shell")]
 #[test]
 fn the_next_writer_deletes_the_files_of_a_killed_transaction() {

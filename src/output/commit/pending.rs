@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use super::declarations::read_declarations;
 use super::directory_schema::DirectorySchema;
 use super::fs_ops::Disk;
-use super::journal::check_journal;
+use super::journal::{JournalState, check_journal};
 use super::listing::collect_files;
 use super::load_record::{PART_LEN_MAX_BYTES, read_load_record};
 use super::stage::{STAGED_SUFFIX, Stage};
@@ -296,9 +296,13 @@ impl Commit {
             IfExists::Append | IfExists::Error => Vec::new(),
         };
         let mut removed = BTreeMap::from_iter(self.replaced.iter().cloned());
+        // Recovery deletes the files that a crashed writer has left.
+        let journal = JournalState::read(&self.target)?.unwrap_or_default();
+        let invisible: HashSet<&Path> = journal.invisible_files().collect();
         for directory in directories {
             let mut committed = Vec::new();
             collect_files(&self.target, &directory, &mut committed)?;
+            committed.retain(|path| !invisible.contains(path.as_path()));
             for path in committed.into_iter().filter(|it| !changes.removed.contains_key(it)) {
                 removed.insert(path.clone(), self.target.join(path).symlink_metadata()?);
             }
