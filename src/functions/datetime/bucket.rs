@@ -184,7 +184,8 @@ impl DateTrunc {
             let times = args.args[1].to_array(args.number_rows)?;
             truncate_by_calendar(&times, *tick, zone.as_deref(), &unit).map(ColumnarValue::Array)
         };
-        let is_local_date = is_date_part(&unit) && zone.as_deref().is_some_and(|it| !is_utc(it));
+        let is_local_date =
+            is_day_or_longer(&unit) && zone.as_deref().is_some_and(|it| !is_utc(it));
         if is_local_date || has_irregular_offsets(&args.args[1].to_array(1)?) {
             return by_calendar();
         }
@@ -219,7 +220,7 @@ impl DateTrunc {
 }
 
 /// Whether a part is a day or longer.
-fn is_date_part(unit: &str) -> bool {
+fn is_day_or_longer(unit: &str) -> bool {
     !matches!(unit, "hour" | "minute") && !unit.ends_with("second")
 }
 
@@ -236,7 +237,7 @@ fn truncate_by_calendar(
         Some(name) if !unit.ends_with("second") => Some(ZoneOffsets::shared(name, name.parse()?)),
         _ => None,
     };
-    let (nanos_per_tick, is_date) = (nanos_per(tick), is_date_part(unit));
+    let (nanos_per_tick, is_date) = (nanos_per(tick), is_day_or_longer(unit));
     let truncate_nanos = |nanos: i128| {
         let micros = i64::try_from(nanos.div_euclid(1_000)).ok()?;
         Some(i128::from(truncate(micros, unit)?) * 1_000)

@@ -101,14 +101,14 @@ fn keep_text(operand: &mut Expr, params: &Params) {
         Some((guess.to_expr().ok()?, build::text(text)))
     };
     let choices = match &*operand {
-        // In other lists, the remaining items decide.
+        // A list of only parameters and NULLs is chosen as a whole, since no item has a known type.
         Expr::Array(list) if list.elem.iter().any(|item| *item != build::null()) => {
             let items = list.elem.iter().map(|item| match *item == build::null() {
                 true => Some((build::null(), build::null())),
                 false => guess_and_text(item),
             });
             let lists = items.collect::<Option<(Vec<_>, Vec<_>)>>();
-            lists.map(|(guesses, texts)| (build::array(guesses), build::array(texts)))
+            lists.map(|(guesses, strings)| (build::array(guesses), build::array(strings)))
         }
         value => guess_and_text(value),
     };
