@@ -314,11 +314,8 @@ fn the_result_is_correct_when_executors_are_killed() {
     let expected = Engine::open().expect("an engine").query(&sql).expect("here").to_string();
     let engine = Engine::builder().cluster(&address).expect("an address").build();
     let session = engine.expect("an engine").session();
-    let wait_start = Instant::now();
-    while session.members().expect("a scheduler").expect("a cluster").len() < 3 {
-        assert!(wait_start.elapsed() < Duration::from_secs(30), "the executors did not come");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    // An executor prints its address only once the scheduler has accepted it.
+    assert_eq!(session.members().expect("a scheduler").expect("a cluster").len(), 3);
     let query_start = Instant::now();
     assert_eq!(session.query(&sql).expect("there").to_string(), expected);
     let usual = query_start.elapsed();
@@ -558,10 +555,6 @@ fn connections_without_the_key_are_rejected() {
             engine.query("SELECT region, count(*) FROM 'testdata/sales' GROUP BY ALL ORDER BY ALL");
         answer.map(|answer| answer.to_string()).map_err(|error| error.to_string())
     };
-    let wait_start = Instant::now();
-    while run_query(Some(&key)).is_err() {
-        assert!(wait_start.elapsed() < Duration::from_secs(30), "{:?}", run_query(Some(&key)));
-    }
     assert!(run_query(Some(&key)).expect("rows").contains("north"));
     for wrong in [None, Some(other_key.as_str())] {
         let attempt_start = Instant::now();

@@ -13,7 +13,7 @@ use arrow_flight::flight_service_server::FlightServiceServer;
 use ballista_core::config::TaskSchedulingPolicy;
 use ballista_core::error::BallistaError;
 use ballista_core::extension::SessionConfigExt;
-use ballista_core::utils::create_grpc_server;
+use ballista_core::utils::{create_grpc_server, create_grpc_server_incoming};
 use ballista_executor::ArrowFlightServerProvider;
 use ballista_executor::executor_process::{ExecutorProcessConfig, start_executor_process};
 use ballista_executor::executor_server::TERMINATING;
@@ -45,8 +45,8 @@ const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(30);
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 /// How long an executor may take to shut down, including its running tasks.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
-/// The interval at which an executor checks whether it should stop.
-const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval at which an executor checks whether it has registered or should stop.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The age at which job data in the work directory is deleted, and the interval between sweeps.
 /// Nothing else deletes the result of a client that died, and no fetch can take longer than this.
 const JOB_DATA_TTL_SECONDS: u64 = 24 * 3600;
@@ -79,7 +79,7 @@ pub struct ExecutorOptions {
 
 /// Runs an executor until `is_stopped` returns true, reconnecting if the scheduler drops it.
 ///
-/// `started` is called with the address on which it serves data, once the scheduler is reachable.
+/// `started` is called with the address on which it serves data, once the scheduler has accepted it.
 ///
 /// # Errors
 /// When it cannot listen, cannot use its work directory, or finds no scheduler.
@@ -177,7 +177,8 @@ fn internal_task_address(key: &Key, public: SocketAddr) -> Result<SocketAddr> {
 
 /// The Flight service for shuffle data and our actions.
 ///
-/// Ballista starts it once a scheduler has accepted the executor, which sets `has_registered`.
+/// Ballista starts it once a scheduler has accepted the executor. It binds its port and then sets
+/// `has_registered`.
 fn flight_service(
     executor: Arc<ExecutorState>,
     key: Key,
@@ -189,6 +190,7 @@ fn flight_service(
               _: SocketAddr,
               mut stop: ballista_executor::shutdown::Shutdown,
               config| {
+            let incoming = create_grpc_server_incoming(address, &config);
             has_registered.store(true, Ordering::Relaxed);
             let executor = Arc::clone(&executor);
             let service =
@@ -202,7 +204,7 @@ fn flight_service(
             let server = key.configure_server(create_grpc_server(&config));
             tokio::spawn(async move {
                 let server = server.map_err(BallistaError::TonicError)?.add_service(service);
-                let served = server.serve_with_shutdown(address, stop.recv()).await;
+                let served = server.serve_with_incoming_shutdown(incoming?, stop.recv()).await;
                 served.map_err(BallistaError::TonicError)
             })
         },
@@ -262,8 +264,13 @@ async fn run_until_stopped(
     is_stopped: impl Fn() -> bool,
 ) -> Result<()> {
     let stopped = async {
+        let mut started = Some(started);
         while !is_stopped() {
-            tokio::time::sleep(STOP_POLL_INTERVAL).await;
+            // A client that is started next must find the executor.
+            if let Some(started) = started.take_if(|_| has_registered.load(Ordering::Relaxed)) {
+                started();
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         // Ballista shuts down by itself if it is already listening for the signal, which it starts
         // to do some time after it has registered.
@@ -276,7 +283,6 @@ async fn run_until_stopped(
         found = wait_for_scheduler(scheduler) => found?,
         () = &mut stopped => return Ok(()),
     }
-    started();
     let config = Arc::new(config);
     let mut ever_registered = false;
     loop {
