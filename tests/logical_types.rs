@@ -187,6 +187,52 @@ fn every_type_survives_every_source_and_construct() {
 }
 
 /// Writes a Parquet file with one annotated UUID and one annotated JSON value.
+#[test]
+fn every_conversion_reads_a_json_string_without_its_quotes() {
+    let engine = Engine::open().expect("an engine");
+    let uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
+    let mut cases = vec![
+        // These types keep the document as it is.
+        ("VARCHAR", "\"a\"".to_string(), "'\"a\"'".to_string()),
+        ("JSON", "null".to_string(), "'null'".to_string()),
+        // The quotes are removed only once.
+        ("ENUM('\"a\"')", r#""\"a\"""#.to_string(), "'\"a\"'".to_string()),
+    ];
+    for (name, text) in
+        [("INTEGER", "1"), ("DATE", "2024-01-05"), ("ENUM('a')", "a"), ("UUID", uuid)]
+    {
+        cases.push((name, format!("\"{text}\""), format!("'{text}'")));
+        cases.push((name, "null".to_string(), "NULL".to_string()));
+    }
+    let table = "CREATE OR REPLACE TABLE t (k INT PRIMARY KEY, v $t); INSERT INTO t (k) VALUES (0)";
+    let conversions = [
+        "SELECT CAST($x AS $t) AS v".to_string(),
+        "SELECT TRY_CAST(x AS $t) AS v FROM (VALUES ($x)) s(x)".to_string(),
+        "CREATE OR REPLACE TABLE t (v $t) AS SELECT $x; FROM t".to_string(),
+        format!("{table}; INSERT INTO t VALUES (1, $x); FROM t WHERE k = 1"),
+        format!("{table}; INSERT INTO t SELECT 1, $x; FROM t WHERE k = 1"),
+        format!("{table}; UPDATE t SET v = $x; FROM t"),
+        format!(
+            "{table}; INSERT INTO t VALUES (0, $x) ON CONFLICT DO UPDATE SET v = excluded.v; FROM t"
+        ),
+        format!(
+            "{table}; MERGE INTO t USING (SELECT $x AS x) s ON true WHEN MATCHED THEN UPDATE SET v = x; FROM t"
+        ),
+    ];
+    for (name, json, expected) in &cases {
+        for [outer, wrap, unwrap] in SHAPES {
+            let value = wrap.replace("$x", &format!("'{json}'::JSON"));
+            let condition = format!("{unwrap}::VARCHAR IS NOT DISTINCT FROM {expected}");
+            for conversion in &conversions {
+                let sql =
+                    conversion.replace("$t", &outer.replace("$t", name)).replace("$x", &value);
+                let result = holds(&engine, &sql, &condition);
+                assert!(matches!(result, Ok(true)), "{sql}: {result:?}");
+            }
+        }
+    }
+}
+
 fn write_annotated(path: &Path) {
     let message =
         "message m { required fixed_len_byte_array(16) u (UUID); required binary j (JSON); }";

@@ -31,6 +31,7 @@ use crate::sql::locations::copy_from::CopiedColumns;
 use crate::sql::statement::change::{Change, Insert, InsertColumns};
 use crate::sql::statement::on_conflict::{OnConflict, Resolution};
 use crate::sql::types::assignment::{TargetColumn, check_width};
+use crate::sql::types::json_unquoting::unquote_json;
 use crate::storage::load_record::Load;
 
 pub(super) async fn run_insert(
@@ -177,7 +178,7 @@ pub(super) fn assign(
     let mut targets: Vec<_> = assigned.iter().map(target).collect();
     targets.resize(query.plan.schema().fields().len(), None);
     let queries = vec![AssignedQuery { plan: query.plan.clone(), targets }];
-    let (rows, _) = planner.review(query, &Writes { queries, changes_rows: false })?;
+    let (rows, given_types) = planner.review(query, &Writes { queries, changes_rows: false })?;
     let (rows, state) =
         (tie_break::break_ties(rows, planner.ties)?, planner.executor.borrow_state());
     let value = |(idx, column): (usize, &TargetColumn)| {
@@ -196,6 +197,8 @@ pub(super) fn assign(
             return Err(decimal_comma_error(column.field.name()));
         }
         let value = Expr::from(rows.schema().qualified_field(given));
+        let given_type = given_types.get(given).and_then(Option::as_ref);
+        let value = unquote_json(value, given_type, column.sql_type(), rows.schema())?;
         match conversion {
             Conversion::Parse => column.assign_exactly(value, rows.schema(), &state),
             _ => column.assign(value, rows.schema(), &state),

@@ -9,7 +9,7 @@ pub(crate) mod from_string;
 pub(crate) mod implicit;
 pub(crate) mod json_uuid;
 pub(crate) mod lossless;
-mod nested;
+pub(crate) mod nested;
 pub(crate) mod nested_to_string;
 mod number_text;
 pub(crate) mod opaque;

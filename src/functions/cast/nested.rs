@@ -21,7 +21,7 @@ use datafusion::common::{DataFusionError, Result};
 use super::from_string::Caster;
 use super::table::{counts_seconds, intermediate_type};
 use super::{nested_to_string, timestamp_range};
-use crate::common::error::{Error, ErrorCode};
+use crate::common::error::{Detail, Error, ErrorCode};
 use crate::common::nested_types::{find_counterpart, list_item};
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone::Zone;
@@ -153,8 +153,13 @@ impl Caster {
         let fits = |double: &f64| !double.is_finite() || (*double as f32).is_finite();
         if let Some(double) = doubles.iter().flatten().find(|double| !self.is_try && !fits(double))
         {
-            let error = Error::data(format!("{double:e} is out of range for REAL"));
-            return Err(error.with_code(ErrorCode::NumericOutOfRange).into());
+            return Err(Error::data(format!(
+                "{double:e} is out of range for REAL (maximum: 3.4e38)"
+            ))
+            .with_code(ErrorCode::NumericOutOfRange)
+            .with_detail(Detail::CastTarget(sql_type_name(target)))
+            .hint("use DOUBLE, which has a larger range")
+            .into());
         }
         Ok(Arc::new(doubles.unary_opt::<_, Float32Type>(|x| fits(&x).then_some(x as f32))))
     }
@@ -217,7 +222,7 @@ fn visible_column(structs: &StructArray, position: usize) -> Result<ArrayRef> {
 }
 
 /// For each field of the target, the position of its source. `None` if the structs are unrelated.
-pub(super) fn match_fields(from: &Fields, to: &Fields) -> Option<Vec<Option<usize>>> {
+pub(crate) fn match_fields(from: &Fields, to: &Fields) -> Option<Vec<Option<usize>>> {
     let positions: Vec<_> =
         to.iter().map(|field| find_counterpart(from, field.name(), to)).collect();
     if from.is_empty() || positions.iter().any(Option::is_some) {

@@ -199,4 +199,5 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
     unlisted("swath_json_tree"),
     unlisted("swath_json_type_at"),
     unlisted("swath_try_json").properties(&[ReturnsJson]),
+    unlisted("swath_unquote_json"),
 ];

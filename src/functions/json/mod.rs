@@ -21,6 +21,7 @@ pub(crate) mod strict;
 pub(crate) mod structure;
 pub(crate) mod transform;
 mod truncation;
+pub(crate) mod unquote;
 mod value;
 
 use datafusion::logical_expr::ScalarUDF;
@@ -36,5 +37,5 @@ pub(super) fn functions() -> impl Iterator<Item = ScalarUDF> {
         .chain(lookup::functions())
         .chain(transform::functions())
         .chain(entries::functions())
-        .chain([leaves::function()])
+        .chain([leaves::function(), unquote::function()])
 }

@@ -18,6 +18,7 @@ use super::identifiers::{is_same_name, normalize};
 use super::plans::one_row;
 use super::select_list::Item;
 use crate::common::units::HIDDEN;
+use crate::sql::types::json_unquoting::{SqlType, unquote_json};
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::propagation::ColumnTypes;
 
@@ -257,6 +258,12 @@ impl<'a> Scope<'a> {
             self.chain().find_map(|scope| scope.input.logical_types.get(column).cloned())
         };
         ColumnTypes { schema: self.schema(), logical_type }.derive_type(expr)
+    }
+
+    /// Prepares the JSON in a value for its conversion to a type.
+    pub(super) fn unquote_json(&self, value: Expr, target: SqlType<'_>) -> Result<Expr> {
+        let source = self.logical_type_of(&value);
+        Ok(unquote_json(value, source.as_ref(), target, self.schema())?)
     }
 
     /// This scope and those around it, from the inside out.

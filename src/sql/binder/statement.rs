@@ -21,6 +21,7 @@ use crate::sql::statement::Statement;
 use crate::sql::statement::create::{CreateTable, IfExists};
 use crate::sql::statement::explain::Explain;
 use crate::sql::types::assignment::{TargetColumn, check_width};
+use crate::sql::types::json_unquoting::unquote_json;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
 
 /// Defaults become part of later statements, whose volatile calls must have other ids.
@@ -89,6 +90,7 @@ impl Binder<'_> {
             return Err(Error::internal("expected CREATE TABLE").into());
         };
         create.column_defaults = defaults;
+        let given_types = rows.as_ref().map(Relation::logical_types).unwrap_or_default();
         if let Some(rows) = rows.map(Relation::into_result).transpose()? {
             let declared = create.input.schema().fields();
             create.input = Arc::new(if declared.is_empty() {
@@ -97,9 +99,11 @@ impl Binder<'_> {
                 check_width(rows.schema().fields().len(), declared.len())?;
                 let exprs = plan_columns(&rows).into_iter().zip(declared.iter());
                 let exprs = exprs
-                    .zip(&types)
-                    .map(|((value, field), logical_type)| {
+                    .zip(types.iter().zip(&given_types))
+                    .map(|((value, field), (logical_type, given))| {
                         let column = TargetColumn::declared(field, logical_type.clone());
+                        let value =
+                            unquote_json(value, given.as_ref(), column.sql_type(), rows.schema())?;
                         Ok(column.assign(value, rows.schema(), self.state)?)
                     })
                     .collect::<Result<_>>()?;

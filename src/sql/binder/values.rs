@@ -41,8 +41,12 @@ impl Binder<'_> {
         let mut columns = Vec::new();
         for position in 0..width {
             let mut cells: Vec<&mut Expr> = rows.iter_mut().map(|row| &mut row[position]).collect();
-            let target = targets.get(position).filter(|it| !it.is_inferred).map(|it| &it.field);
-            if target.is_none() {
+            let target = targets.get(position).filter(|it| !it.is_inferred);
+            if let Some(target) = target {
+                for cell in &mut cells {
+                    **cell = scope.unquote_json(std::mem::take(*cell), target.sql_type())?;
+                }
+            } else {
                 let cells = cells.iter_mut().map(|cell| &mut **cell);
                 self.unify(cells, Context::Arguments, "a column of `VALUES`", &scope)?;
             }
@@ -55,7 +59,7 @@ impl Binder<'_> {
             let Some(target) = target else { continue };
             for cell in cells {
                 let value = std::mem::take(cell);
-                *cell = assignment_cast(value, target, scope.schema(), self.state.config())?;
+                *cell = assignment_cast(value, &target.field, scope.schema(), self.state.config())?;
             }
         }
         let plan = match rows.iter().flatten().any(|value| contains(value, is_subquery)) {

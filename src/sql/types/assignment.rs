@@ -6,6 +6,7 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, when};
 use datafusion::prelude::SessionConfig;
 
+use super::json_unquoting::SqlType;
 use super::logical::LogicalType;
 use super::postgres_literals::read_bytea;
 use crate::common::error::{Error, ErrorCode, Result};
@@ -32,6 +33,10 @@ impl TargetColumn {
     pub(crate) fn declared(field: &Field, logical_type: Option<LogicalType>) -> Self {
         let field = field.clone();
         TargetColumn { field, logical_type, default: None, is_inferred: false, is_in_path: false }
+    }
+
+    pub(crate) fn sql_type(&self) -> SqlType<'_> {
+        SqlType { arrow: self.field.data_type(), logical: self.logical_type.as_ref() }
     }
 
     /// A value with the type and the name of the column.

@@ -31,7 +31,9 @@ use crate::exec::spool::SpoolWriter;
 use crate::sql::ast::{Expr as SqlExpr, Query, build};
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::change::{Action, Clause, Rows};
-use crate::sql::types::assignment::assignment_cast;
+use crate::sql::types::assignment::{TargetColumn, assignment_cast};
+use crate::sql::types::json_unquoting::unquote_json;
+use crate::sql::types::logical::LogicalTypes;
 
 /// The column with the index of the clause that a row has chosen.
 const CHOICE: &str = "__swath_choice";
@@ -122,7 +124,7 @@ struct SelectList {
     /// The items that are computed only for the rows of one clause, each with that clause.
     guarded: Vec<(usize, u32)>,
     /// The items that are new values, each with its column.
-    assigned: Vec<(usize, Field)>,
+    assigned: Vec<(usize, TargetColumn)>,
     /// The items that stand for a default.
     defaults: Vec<(usize, Expr)>,
 }
@@ -178,7 +180,8 @@ impl SelectList {
                 }
             };
             self.guarded.push((self.values.len(), idx as u32));
-            self.assigned.push((self.values.len(), field.clone()));
+            let logical_type = change.table.columns[column].logical_type.clone();
+            self.assigned.push((self.values.len(), TargetColumn::declared(field, logical_type)));
             Some(self.push(value, field.data_type()))
         };
         columns.into_iter().enumerate().map(item).collect()
@@ -188,13 +191,18 @@ impl SelectList {
     fn assign(&self, plan: LogicalPlan) -> AssignedQuery {
         let mut targets = vec![None; self.values.len()];
         for (item, column) in &self.assigned {
-            targets[*item] = Some(Target::new(column.data_type(), Conversion::Cast));
+            targets[*item] = Some(Target::new(column.field.data_type(), Conversion::Cast));
         }
         AssignedQuery { plan, targets }
     }
 
     /// Adds the defaults and guards, and casts the values to the types of their columns.
-    fn convert(&self, plan: LogicalPlan, config: &SessionConfig) -> Result<LogicalPlan> {
+    fn convert(
+        &self,
+        plan: LogicalPlan,
+        given_types: &LogicalTypes,
+        config: &SessionConfig,
+    ) -> Result<LogicalPlan> {
         let (mut values, mut plan) = split_projection(plan);
         if values.len() != self.values.len() {
             return Err(Error::sql("the value of a column must not expand to several columns"));
@@ -204,7 +212,9 @@ impl SelectList {
         }
         for (item, column) in &self.assigned {
             let value = std::mem::take(&mut values[*item]);
-            values[*item] = assignment_cast(value, column, plan.schema(), config)?;
+            let given_type = given_types.get(*item).and_then(Option::as_ref);
+            let value = unquote_json(value, given_type, column.sql_type(), plan.schema())?;
+            values[*item] = assignment_cast(value, &column.field, plan.schema(), config)?;
         }
         if let Some(choice) = self.choice {
             // As a column, the choice is computed once, even if it is volatile.
@@ -280,8 +290,9 @@ impl Changes {
                 let config = planner.catalog.context().copied_config();
                 let query = planner.bind_plan(&bound.statement).await?;
                 let queries = vec![list.assign(query.plan.clone())];
-                let (plan, _) = planner.review(query, &Writes { queries, changes_rows: true })?;
-                let plan = list.convert(plan, &config)?;
+                let (plan, types) =
+                    planner.review(query, &Writes { queries, changes_rows: true })?;
+                let plan = list.convert(plan, &types, &config)?;
                 match bound.keeps_order || rows == Rows::SourceOnly || is_small {
                     true => planner.plan_in_order(&plan).await,
                     false => planner.physical(planner.catalog.context().state(), &plan).await,

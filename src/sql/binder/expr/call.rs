@@ -32,6 +32,7 @@ use crate::sql::macros::MacroPart;
 use crate::sql::parser::markers::{ASSIGNED, IN_ZONE_OF};
 use crate::sql::types::explicit_casts::explicit_cast;
 use crate::sql::types::implicit_casts;
+use crate::sql::types::json_unquoting::SqlType;
 use crate::sql::types::logical::LogicalType;
 
 /// The clauses of a call other than OVER.
@@ -224,7 +225,9 @@ impl Binder<'_> {
             && !is_a(reference, DataType::is_null)
         {
             let (target, is_try) = (scope.type_of(reference)?, name != "cast_to_type");
-            return Ok(explicit_cast(value.clone(), target, is_try, scope.schema())?);
+            let value =
+                scope.unquote_json(value.clone(), SqlType { arrow: &target, logical: None })?;
+            return Ok(explicit_cast(value, target, is_try, scope.schema())?);
         }
         // The meaning of these names depends on their arguments.
         match (function.name(), &args[..]) {
@@ -232,11 +235,10 @@ impl Binder<'_> {
                 return self.list_contains(list, value, scope);
             }
             ("array_has", [list, value]) => return self.list_contains(list, value, scope),
-            // A JSON string is cast without its quotes.
-            (name @ (UUID | TRY_UUID), [json])
-                if scope.logical_type_of(json) == Some(LogicalType::Json) =>
-            {
-                return self.call_builtin(name, vec![self.call_builtin("json_as_text", args)?]);
+            (UUID | TRY_UUID, [value]) => {
+                let uuid =
+                    SqlType { arrow: &DataType::Utf8View, logical: Some(&LogicalType::Uuid) };
+                args = vec![scope.unquote_json(value.clone(), uuid)?];
             }
             ("octet_length", [blob]) if is_a(blob, DataType::is_binary) => {
                 return self.call_builtin("swath_blob_length", args);

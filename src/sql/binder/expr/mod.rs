@@ -37,6 +37,7 @@ use crate::common::traverse::Traverse;
 use crate::functions::cast::common_type::Context;
 use crate::functions::cast::from_string::bytea_call;
 use crate::sql::types::explicit_casts::explicit_cast;
+use crate::sql::types::json_unquoting::SqlType;
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::postgres_literals::{holds_strings, names_bytea, with_dimensions};
 use crate::sql::types::string_literals::far_timestamp_type;
@@ -208,18 +209,12 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let target = type_names::plan_type(sql_type.clone(), self.state)?;
         let value = self.bind_expr(value, scope)?;
-        let mut value = self.quote_json_leaves(value, sql_type, scope)?;
+        let value = self.quote_json_leaves(value, sql_type, scope)?;
         let is_instant = matches!(target, DataType::Timestamp(_, Some(_)));
         let target = far_timestamp_type(&value, &target).filter(|_| is_instant).unwrap_or(target);
         let logical = LogicalType::from_sql(sql_type);
-        if (!target.is_string() || matches!(logical, Some(LogicalType::Enum(_))))
-            && !target.is_nested()
-            && !target.is_binary()
-            && scope.logical_type_of(&value) == Some(LogicalType::Json)
-        {
-            // A JSON string is cast without its quotes.
-            value = self.call_builtin("json_as_text", vec![value])?;
-        }
+        let value =
+            scope.unquote_json(value, SqlType { arrow: &target, logical: logical.as_ref() })?;
         let is_try = matches!(kind, ast::CastKind::TryCast | ast::CastKind::SafeCast);
         let target = with_dimensions(&value, target, scope.schema());
         if names_bytea(sql_type) && holds_strings(&value, scope.schema()) {

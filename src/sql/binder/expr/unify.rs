@@ -19,6 +19,7 @@ use crate::functions::cast::common_type::{Context, common_type};
 use crate::functions::cast::from_string::cast_constant;
 use crate::functions::cast::implicit;
 use crate::functions::cast::table::{TypeClass, decoded};
+use crate::functions::json::unquote;
 use crate::sql::binder::plans::column_at;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
@@ -26,6 +27,7 @@ use crate::sql::types::assignment::number_as_time_hint;
 use crate::sql::types::implicit_casts::{
     cast_implicitly, elapsed_time, is_null_literal, string_literal,
 };
+use crate::sql::types::json_unquoting::SqlType;
 use crate::sql::types::logical::LogicalType;
 use crate::sql::types::postgres_literals::read_bytea;
 use crate::sql::types::string_literals::{far_timestamp_type, literal_type};
@@ -217,10 +219,15 @@ impl Binder<'_> {
             return Ok(());
         }
         let is_compared = context == Context::Comparison;
-        let has_time = operands.iter().any(|it| it.class().is_some_and(TypeClass::is_temporal));
+        let is_unquoted = is_compared
+            && operands.iter().any(|it| {
+                SqlType { arrow: &it.data_type, logical: it.logical_type.as_ref() }.unquotes_json()
+            });
         for operand in operands.iter_mut().filter(|operand| operand.list_type.is_none()) {
-            let (function, logical_type) = match operand.class() {
-                _ if operand.is_json() && is_compared && has_time => ("json_as_text", None),
+            let (value, logical_type) = match operand.class() {
+                _ if operand.is_json() && is_unquoted => {
+                    (unquote::call(operand.value.clone(), &[]), None)
+                }
                 None | Some(TypeClass::String) => continue,
                 Some(class) if is_compared && !class.is_nested() => continue,
                 // The function would quote the JSON in it.
@@ -231,9 +238,11 @@ impl Binder<'_> {
                     .hint("cast the nested value: x::JSON")
                     .into());
                 }
-                Some(_) => ("swath_json", Some(LogicalType::Json)),
+                Some(_) => (
+                    self.call_builtin("swath_json", vec![operand.value.clone()])?,
+                    Some(LogicalType::Json),
+                ),
             };
-            let value = self.call_builtin(function, vec![operand.value.clone()])?;
             operand.replace(DataType::Utf8View, |_| implicit::cast(value, DataType::Utf8View));
             operand.logical_type = logical_type;
         }

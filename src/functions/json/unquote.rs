@@ -1,0 +1,50 @@
+//! Removes the quotes of JSON strings before they are converted to another type.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, StringViewArray};
+use datafusion::arrow::compute::cast;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{Result, ScalarValue};
+use datafusion::logical_expr::{ColumnarValue, Expr, ScalarUDF, lit};
+
+use super::value::Json;
+use crate::common::nested_values::map_values_at;
+use crate::functions::polymorphic_function::polymorphic_udf;
+
+/// Unquotes the JSON values that a path of field names leads to, as for [`map_values_at`].
+pub(crate) fn call(value: Expr, path: &[&str]) -> Expr {
+    function().call([value].into_iter().chain(path.iter().map(|name| lit(*name))).collect())
+}
+
+pub(super) fn function() -> ScalarUDF {
+    polymorphic_udf(
+        &["swath_unquote_json"],
+        &[],
+        |_, types| Ok(types[0].clone()),
+        |call| {
+            let path = call.args[1..].iter().filter_map(|name| match name {
+                ColumnarValue::Scalar(ScalarValue::Utf8(name)) => name.clone(),
+                _ => None,
+            });
+            map_values_at(&call.array(0)?, &Vec::from_iter(path), &unquote_all)
+        },
+    )
+}
+
+fn unquote_all(values: &ArrayRef) -> Result<ArrayRef> {
+    let documents = cast(values, &DataType::Utf8View)?;
+    let unquoted = documents.as_string_view().iter().map(|document| unquote(document?));
+    let unquoted: ArrayRef = Arc::new(StringViewArray::from_iter(unquoted));
+    Ok(cast(&unquoted, values.data_type())?)
+}
+
+/// A JSON column may hold any string. One that is not JSON is left to the conversion.
+fn unquote(document: &str) -> Option<Cow<'_, str>> {
+    let document = document.trim_ascii();
+    match document.starts_with('"').then(|| Json::parse(document)) {
+        Some(Ok(Json::String(content))) => Some(content),
+        _ => (document != "null").then_some(Cow::Borrowed(document)),
+    }
+}

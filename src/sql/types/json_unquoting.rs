@@ -1,0 +1,104 @@
+//! Where a conversion reads a JSON string without its quotes, and JSON null as NULL. Casts,
+//! assignments and comparisons share this rule.
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::{DFSchema, Result};
+use datafusion::logical_expr::{Expr, ExprSchemable};
+
+use super::logical::{KEY, LogicalType, VALUE};
+use crate::common::nested_types::element_of;
+use crate::functions::cast::nested::match_fields;
+use crate::functions::cast::table::TypeClass;
+use crate::functions::json::unquote;
+
+/// A type as SQL sees it.
+#[derive(Clone, Copy)]
+pub(crate) struct SqlType<'a> {
+    pub(crate) arrow: &'a DataType,
+    pub(crate) logical: Option<&'a LogicalType>,
+}
+
+impl<'a> SqlType<'a> {
+    /// Whether a JSON value loses its quotes when it becomes this type.
+    pub(crate) fn unquotes_json(self) -> bool {
+        match TypeClass::from_type(self.arrow) {
+            Some(TypeClass::String) => {
+                matches!(self.logical, Some(LogicalType::Uuid | LogicalType::Enum(_)))
+            }
+            None | Some(TypeClass::Blob) => false,
+            Some(class) => !class.is_nested(),
+        }
+    }
+
+    fn item(self) -> Option<Self> {
+        let logical = match self.logical {
+            Some(LogicalType::List(item)) => Some(&**item),
+            _ => None,
+        };
+        Some(SqlType { arrow: element_of(self.arrow)?, logical })
+    }
+
+    /// The fields of a struct, or the key and the value of a map.
+    fn fields(self) -> Vec<(&'a str, Self)> {
+        let field = |name: &'a str, arrow: &'a DataType| {
+            let logical = match self.logical {
+                Some(LogicalType::Map(entry)) => entry.field(name),
+                other => other.and_then(|row| row.field(name)),
+            };
+            (name, SqlType { arrow, logical })
+        };
+        match self.arrow {
+            DataType::Struct(fields) => {
+                fields.iter().map(|it| field(it.name(), it.data_type())).collect()
+            }
+            DataType::Map(entry, _) if let DataType::Struct(parts) = entry.data_type() => {
+                vec![field(KEY, parts[0].data_type()), field(VALUE, parts[1].data_type())]
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// Prepares a value of the logical type `source` for a conversion to `target`, at any depth.
+pub(crate) fn unquote_json(
+    value: Expr,
+    source: Option<&LogicalType>,
+    target: SqlType<'_>,
+    schema: &DFSchema,
+) -> Result<Expr> {
+    if !source.is_some_and(LogicalType::has_json) {
+        return Ok(value);
+    }
+    let arrow = value.get_type(schema)?;
+    let paths = find_paths(SqlType { arrow: &arrow, logical: source }, target);
+    Ok(paths.iter().fold(value, |value, path| unquote::call(value, path)))
+}
+
+/// The field names that lead to each JSON value that loses its quotes.
+fn find_paths<'a>(source: SqlType<'a>, target: SqlType<'_>) -> Vec<Vec<&'a str>> {
+    if source.logical == Some(&LogicalType::Json) {
+        return Vec::from_iter(target.unquotes_json().then(Vec::new));
+    }
+    if let (Some(from), Some(to)) = (source.item(), target.item()) {
+        return find_paths(from, to);
+    }
+    let (from, to) = (source.fields(), target.fields());
+    // The position of each field of the source, with that of the field that it becomes.
+    let pairs: Vec<(usize, usize)> = match (source.arrow, target.arrow) {
+        (DataType::Struct(from), DataType::Struct(to)) => {
+            let sources = match_fields(from, to).unwrap_or_default().into_iter().enumerate();
+            sources.filter_map(|(to, from)| Some((from?, to))).collect()
+        }
+        (DataType::Struct(from), DataType::Map(..)) => (0..from.len()).map(|at| (at, 1)).collect(),
+        (DataType::Map(..), DataType::Map(..)) => vec![(0, 0), (1, 1)],
+        _ => Vec::new(),
+    };
+    let mut paths = Vec::new();
+    for (source_idx, target_idx) in pairs {
+        let (name, field) = from[source_idx];
+        for path in find_paths(field, to[target_idx].1) {
+            paths.push([vec![name], path].concat());
+        }
+    }
+    paths
+}
