@@ -129,7 +129,7 @@ impl ScalarUDFImpl for StringCast {
         let (caster, target) = (self.caster, args.return_type());
         let has_timestamp =
             [values.data_type(), target].iter().any(|it| matches!(it, DataType::Timestamp(..)));
-        let result = match target.is_nested() || has_timestamp {
+        let result = match target.is_nested() || has_timestamp || values.data_type().is_floating() {
             true => caster.cast_any(&values, target),
             false => caster.cast(&values, target),
         };

@@ -110,6 +110,5 @@ pub(crate) static FUNCTIONS: &[Entry] = &[
         .macros(&["xor(a, b) AS (a | b) - (a & b)"]),
     unlisted("swath_decimal_38").properties(&[HiddenInExplain]),
     unlisted("swath_one_nan").properties(&[HiddenInExplain]),
-    unlisted("swath_real").properties(&[HiddenInExplain]),
     unlisted("swath_whole").properties(&[HiddenInExplain]),
 ];

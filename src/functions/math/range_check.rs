@@ -1,9 +1,8 @@
 //! Numeric range checks: a value that does not fit its type is an error.
 //!
-//! Without them a sum of decimals could have 39 digits and print as a different number, and a
-//! DOUBLE above the largest REAL would become infinite.
+//! Without them a sum of decimals could have 39 digits and print as a different number.
 
-use datafusion::arrow::array::{AsArray, Float32Array, Float64Array};
+use datafusion::arrow::array::{AsArray, Float64Array};
 use datafusion::arrow::datatypes::{
     DECIMAL128_MAX_PRECISION, DataType, Decimal128Type, Float64Type,
 };
@@ -13,16 +12,11 @@ use datafusion::logical_expr::{
 };
 use std::sync::Arc;
 
-use crate::common::error::{Detail, Error, ErrorCode};
+use crate::common::error::{Error, ErrorCode};
 
 /// Checks that a decimal has at most 38 digits.
 pub(crate) fn decimal() -> ScalarUDF {
     Bound::Decimal.function()
-}
-
-/// Casts DOUBLE to REAL, and fails on overflow.
-pub(crate) fn real() -> ScalarUDF {
-    Bound::Real.function()
 }
 
 /// Rounds a DOUBLE to the nearest integer, with ties to even as in IEEE 754.
@@ -37,7 +31,7 @@ pub(crate) fn identity() -> ScalarUDF {
 
 /// Looks up an internal function of this module by its name.
 pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
-    let all = [Bound::Decimal, Bound::Kept, Bound::Real, Bound::Whole];
+    let all = [Bound::Decimal, Bound::Kept, Bound::Whole];
     all.into_iter().find(|bound| bound.name() == name).map(Bound::function)
 }
 
@@ -45,7 +39,6 @@ pub(crate) fn by_name(name: &str) -> Option<ScalarUDF> {
 enum Bound {
     Decimal,
     Kept,
-    Real,
     Whole,
 }
 
@@ -54,7 +47,6 @@ impl Bound {
         match self {
             Bound::Decimal => "swath_decimal_38",
             Bound::Kept => "swath_kept",
-            Bound::Real => "swath_real",
             Bound::Whole => "swath_whole",
         }
     }
@@ -83,7 +75,6 @@ impl ScalarUDFImpl for RangeCheck {
     fn return_type(&self, arguments: &[DataType]) -> Result<DataType> {
         Ok(match self.bound {
             Bound::Decimal | Bound::Kept => arguments[0].clone(),
-            Bound::Real => DataType::Float32,
             Bound::Whole => DataType::Float64,
         })
     }
@@ -112,24 +103,6 @@ impl ScalarUDFImpl for RangeCheck {
                     array()?.as_primitive::<Float64Type>().unary(f64::round_ties_even);
                 Ok(ColumnarValue::Array(Arc::new(rounded)))
             }
-            Bound::Real => {
-                let reals: Float32Array =
-                    array()?.as_primitive::<Float64Type>().try_unary(|value: f64| {
-                        let real = value as f32;
-                        match real.is_infinite() && value.is_finite() {
-                            true => Err(real_overflow(value)),
-                            false => Ok(real),
-                        }
-                    })?;
-                Ok(ColumnarValue::Array(Arc::new(reals)))
-            }
         }
     }
-}
-
-fn real_overflow(value: f64) -> Error {
-    Error::data(format!("{value:e} is out of range for REAL (maximum: 3.4e38)"))
-        .with_code(ErrorCode::NumericOutOfRange)
-        .with_detail(Detail::CastTarget(crate::common::sql_type::sql_type_name(&DataType::Float32)))
-        .hint("use DOUBLE, which has a larger range")
 }

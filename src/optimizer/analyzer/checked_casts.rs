@@ -7,9 +7,9 @@
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
 use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::expr::Cast;
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
 
+use crate::functions::cast::from_string;
 use crate::functions::cast::table::intermediate_type;
 use crate::functions::math::range_check;
 use crate::optimizer::rule::ExprRule;
@@ -67,13 +67,13 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         *inner = rounded(std::mem::take(inner));
         return Ok(Transformed::yes(expr));
     }
+    let is_try = matches!(expr, Expr::TryCast(_));
+    if let Some((inner, into @ DataType::Float32)) = crate::optimizer::cast_parts(&mut expr)
+        && inner.get_type(schema)? == DataType::Float64
+    {
+        return from_string::call(std::mem::take(inner), into, is_try).map(Transformed::yes);
+    }
     match expr {
-        Expr::Cast(Cast { expr: inner, field })
-            if *field.data_type() == DataType::Float32
-                && matches!(inner.get_type(schema), Ok(DataType::Float64)) =>
-        {
-            Ok(Transformed::yes(range_check::real().call(vec![*inner])))
-        }
         expr if matches!(expr, Expr::BinaryExpr(_))
             && needs_check(&expr)
             && !has_right_operand(&expr, schema, DataType::is_floating)

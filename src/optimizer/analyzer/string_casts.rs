@@ -89,6 +89,7 @@ fn needs_parsing(source: &DataType, target: &DataType) -> bool {
             needs_parsing(source, target)
                 || is_string(source) && target.is_temporal()
                 || (source.is_floating() || source.is_decimal()) && target.is_integer()
+                || (source, target) == (&DataType::Float64, &DataType::Float32)
                 || has_custom_format(source) && target.is_string()
                 || intermediate_type(source, target).is_some()
                 || counts_seconds(source, target)
