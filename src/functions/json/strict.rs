@@ -17,6 +17,7 @@ use datafusion::prelude::SessionContext;
 use serde::de::IgnoredAny;
 
 use super::truncation::is_truncated;
+use super::value::too_deep;
 use super::{children, index};
 use crate::functions::cast::table::decoded;
 use crate::functions::errors::invalid_json;
@@ -27,6 +28,8 @@ pub(crate) const COMPLETE: &str = "swath_complete_json";
 
 /// How many characters of a document an error shows.
 const SHOWN_LEN_MAX: usize = 60;
+/// The parser of `datafusion-functions-json` finds nothing in or after a deeper value.
+const DEPTH_MAX: usize = 200;
 const NAMES: [&str; 8] = [
     "json_as_text",
     "json_get_bool",
@@ -108,18 +111,39 @@ pub(crate) fn complete() -> ScalarUDF {
     )
 }
 
-/// Fails if a document is truncated, or is invalid in a row that `needs_validation`.
+/// Fails if a document is truncated, or is invalid or too deep in a row that `needs_validation`.
 fn check_documents(documents: &ArrayRef, needs_validation: impl Fn(usize) -> bool) -> Result<()> {
     let documents = cast(documents, &DataType::Utf8View)?;
     for (row, text) in documents.as_string_view().iter().enumerate() {
-        if let Some(text) = text.filter(|text| needs_validation(row) || is_truncated(text))
-            && let Err(error) = serde_json::from_str::<IgnoredAny>(text)
-        {
+        let Some(text) = text.filter(|text| needs_validation(row) || is_truncated(text)) else {
+            continue;
+        };
+        if let Err(error) = serde_json::from_str::<IgnoredAny>(text) {
             let start: String = text.chars().take(SHOWN_LEN_MAX).collect();
             return Err(invalid_json(&start, &error)
                 .hint("to get NULL for such values: CASE WHEN json_valid(x) THEN x -> 'a' END")
                 .into());
         }
+        if text.len() > 2 * DEPTH_MAX && depth(text) > DEPTH_MAX {
+            return Err(too_deep("a JSON document", DEPTH_MAX).into());
+        }
     }
     Ok(())
+}
+
+/// The number of levels of a valid document.
+fn depth(document: &str) -> usize {
+    let (mut depth, mut deepest, mut is_in_string) = (0, 0, false);
+    let mut bytes = document.bytes();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            b'[' | b'{' if !is_in_string => depth += 1,
+            b']' | b'}' if !is_in_string => depth -= 1,
+            _ => {}
+        }
+        deepest = deepest.max(depth);
+    }
+    deepest
 }
