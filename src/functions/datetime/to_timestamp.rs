@@ -3,12 +3,14 @@
 //!
 //! In this function and its variants for other units, a valid timestamp that nanoseconds cannot
 //! hold is an error that TRY does not turn into NULL, daylight saving time continues after
-//! 2099, a string without a format is read as in a cast to TIMESTAMPTZ, and a timestamp is
+//! 2099, a string without a format is read as in a cast to TIMESTAMPTZ, and a time is
 //! truncated toward the past.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use chrono::format::{Fixed, Item, Numeric, StrftimeItems};
 use chrono::{NaiveDate, NaiveDateTime};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
@@ -18,6 +20,7 @@ use datafusion::arrow::datatypes::{DataType, Float64Type, TimeUnit};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::{Result, internal_err};
 use datafusion::execution::FunctionRegistry;
+use datafusion::functions::datetime::to_timestamp_nanos;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature,
 };
@@ -66,6 +69,7 @@ impl ScalarUDFImpl for ToTimestamp {
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let Some(count) = args.args.first_mut().filter(|given| given.data_type().is_numeric())
         else {
+            args.args.iter().skip(1).try_for_each(check_formats)?;
             return self.convert_times(args);
         };
         if self.name() == "to_timestamp" {
@@ -86,6 +90,11 @@ impl ToTimestamp {
             DataType::Timestamp(unit, _) => *unit,
             _ => TimeUnit::Second,
         };
+        if unit < TimeUnit::Nanosecond
+            && args.args.first().is_some_and(|times| times.data_type().is_string())
+        {
+            return parse_and_truncate(args, unit).map(ColumnarValue::Array);
+        }
         if let Some(times) = args.args.first_mut()
             && let DataType::Timestamp(from, zone) = times.data_type()
             && unit < from
@@ -147,6 +156,19 @@ impl ToTimestamp {
     }
 }
 
+/// DataFusion also parses strings as nanoseconds, but then truncates them toward 1970.
+fn parse_and_truncate(mut args: ScalarFunctionArgs, unit: TimeUnit) -> Result<ArrayRef> {
+    let (return_type, row_count) = (args.return_type().clone(), args.number_rows);
+    let inner = Arc::unwrap_or_clone(to_timestamp_nanos(&args.config_options));
+    let nanos_type = inner.return_type(&[DataType::Utf8])?;
+    args.return_field = Arc::new(args.return_field.as_ref().clone().with_data_type(nanos_type));
+    let nanos = ToTimestamp { inner }.convert_times(args)?.into_array(row_count)?;
+    let in_utc =
+        cast(&cast(&nanos, &DataType::Int64)?, &DataType::Timestamp(TimeUnit::Nanosecond, None))?;
+    let truncated = cast_array(&in_utc, &DataType::Timestamp(unit, None), false)?;
+    Ok(cast(&cast(&truncated, &DataType::Int64)?, &return_type)?)
+}
+
 fn session_zone(config: &ConfigOptions) -> &str {
     config.execution.time_zone.as_deref().unwrap_or(UTC)
 }
@@ -191,6 +213,33 @@ fn find_far_value(args: &[ColumnarValue]) -> Result<Option<String>> {
         })?;
         time.and_utc().timestamp_nanos_opt().is_none().then(|| quote_value(text))
     }))
+}
+
+/// Rejects a format with only a part of a time of day, which DataFusion would read as midnight.
+fn check_formats(formats: &ColumnarValue) -> Result<()> {
+    let formats = formats.cast_to(&DataType::Utf8View, None)?.into_array(1)?;
+    let distinct: BTreeSet<&str> = formats.as_string_view().iter().flatten().collect();
+    match distinct.into_iter().find(|format| has_partial_time(format)) {
+        Some(format) => Err(Error::sql(format!(
+            "the format {} has an incomplete time of day",
+            quote_value(format)
+        ))
+        .with_code(ErrorCode::InvalidParameterValue)
+        .hint("use strptime(x, format), or give the minutes and either %H or %I with %p")
+        .into()),
+        None => Ok(()),
+    }
+}
+
+fn has_partial_time(format: &str) -> bool {
+    use Numeric::{Hour, Hour12, Minute, Second};
+    let items = Vec::from_iter(StrftimeItems::new_lenient(format));
+    let has =
+        |field| items.iter().any(|it| matches!(it, Item::Numeric(found, _) if *found == field));
+    let has_half_day =
+        items.iter().any(|it| matches!(it, Item::Fixed(Fixed::LowerAmPm | Fixed::UpperAmPm)));
+    let is_complete = has(Minute) && (has(Hour) || has(Hour12) && has_half_day);
+    !is_complete && [Hour, Hour12, Minute, Second].into_iter().any(has)
 }
 
 fn check_range(seconds: &ColumnarValue) -> Result<()> {
