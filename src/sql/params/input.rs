@@ -11,6 +11,7 @@ use crate::common::error::Result;
 use crate::functions::annotation;
 use crate::functions::registry::{Property, has_property};
 use crate::sql::ast::build;
+use crate::sql::ast::inspect::unparenthesized;
 use crate::sql::binder::references::parameter_key;
 use crate::sql::parser::dialect::{IN_VALUE, NOT_IN_VALUE};
 use crate::sql::parser::parse_with;
@@ -43,7 +44,7 @@ pub(super) fn bind_operands(expr: &mut Expr, params: &Params) {
         }
         Expr::Cast { expr, data_type, .. } if is_string(data_type) => bind(expr, string),
         Expr::BinaryOp { left, op: BinaryOperator::Plus | BinaryOperator::Minus, right }
-            if matches!(**right, Expr::Interval(_)) =>
+            if matches!(unparenthesized(right), Expr::Interval(_)) =>
         {
             bind(left, date_or_timestamp);
         }
@@ -126,7 +127,7 @@ fn keep_text(operand: &mut Expr, params: &Params) {
 }
 
 fn untyped_text<'a>(value: &Expr, params: &'a Params) -> Option<&'a str> {
-    match params.get(parameter_key(value)?)? {
+    match params.get(parameter_key(unparenthesized(value))?)? {
         Param::Input { text, type_name: None } => Some(text),
         _ => None,
     }
