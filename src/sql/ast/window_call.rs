@@ -167,7 +167,11 @@ fn offset_of(bound: &WindowFrameBound) -> Option<&Expr> {
 
 fn has_computed_offset(bound: &WindowFrameBound) -> bool {
     match offset_of(bound) {
-        None | Some(Expr::Value(_) | Expr::Interval(_)) => false,
+        None => false,
+        // Whether `1 month -30 days` is negative depends on the row.
+        Some(offset @ (Expr::Value(_) | Expr::Interval(_))) => {
+            offset_parts(offset).is_some_and(|parts| parts.iter().any(|part| *part < 0.0))
+        }
         // A negative literal is rejected during planning.
         Some(Expr::UnaryOp { expr, .. }) => !matches!(**expr, Expr::Value(_)),
         Some(_) => true,
