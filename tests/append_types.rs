@@ -88,6 +88,8 @@ fn values_of_another_type_are_rejected() {
             ("DATE '2024-01-01'", "'soon'"),
             ("TIMESTAMP '2024-01-01 10:00:00'", "5"),
             ("true", "'maybe'"),
+            ("1", "INTERVAL 1 DAY"),
+            ("DATE '2024-01-01'", "'x'::BLOB"),
         ] {
             let dir = Scratch::new(&[]);
             let copy = |value: &str, mode: &str| {
@@ -101,6 +103,16 @@ fn values_of_another_type_are_rejected() {
             dir.refuse(&copy(added, "REPLACE_PARTITIONS"));
             dir.run(&copy(added, "OVERWRITE"));
         }
+    }
+}
+
+#[test]
+fn a_nested_value_is_rejected_in_a_column_of_numbers() {
+    for (format, added) in FORMATS.iter().flat_map(|it| [(it, "[1]"), (it, "{'a': 1}")]) {
+        let dir = Scratch::new(&[]);
+        dir.run(&format!("COPY (SELECT 1 AS v) TO '$/d/' (FORMAT {format})"));
+        dir.query(&format!("COPY (SELECT {added} AS v) TO '$/d' (APPEND)")).expect_err(format);
+        assert_eq!(dir.run("SELECT v + 1 FROM '$/d'"), "2");
     }
 }
 

@@ -28,6 +28,7 @@ use crate::engine::runtime::read_set::ReadSet;
 use crate::formats::Found;
 use crate::formats::csv::decode::{ColumnBuilder, ColumnSpec};
 use crate::formats::text::type_inference::Evidence;
+use crate::functions::cast::table::TypeClass;
 use crate::output::OutputFormat;
 use crate::output::partition::names::is_varchar_key;
 use crate::values::parse::{DateOrder, Notation};
@@ -112,8 +113,14 @@ fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: Outpu
     if given_type.is_null() || crate::output::is_embedded_json(given) {
         return Fit::Safe;
     }
-    let conflicts = |stored: &DataType| {
-        widen(stored, given_type).is_some_and(|common| becomes_string(stored, &common))
+    let conflicts = |stored: &DataType| match widen(stored, given_type) {
+        Some(common) => becomes_string(stored, &common),
+        // A text file would hold such a value as a string, and other files could not be merged.
+        None => TypeClass::from_type(stored).is_some_and(|class| {
+            class != TypeClass::Blob
+                && !class.is_nested()
+                && Some(class) != TypeClass::from_type(given_type)
+        }),
     };
     if directory.keys.iter().any(is_named) {
         // A key that was written from strings is a number only for as long as its values allow.
