@@ -98,6 +98,20 @@ fn limits_are_checked_before_decompression() {
 }
 
 #[test]
+fn a_file_replaces_a_member_only_if_it_has_the_same_content() {
+    let row_count = 68_000;
+    let rows = |n: u64| format!("n,s\n{}", format!("{n},{}\n", "x".repeat(997)).repeat(row_count));
+    let archive = zip_with(CompressionMethod::STORE, &[("a.csv", rows(1).as_bytes())]);
+    for (beside, expected) in [(1, row_count), (2, 3 * row_count)] {
+        let dir = tempfile::tempdir().expect("a directory");
+        fs::write(dir.path().join("t.zip"), &archive).expect("written");
+        fs::write(dir.path().join("a.csv"), rows(beside)).expect("written");
+        let found = sum(&Engine::open().expect("an engine"), dir.path()).expect("a sum");
+        assert_eq!(found, expected.to_string());
+    }
+}
+
+#[test]
 fn an_archive_is_read_from_stdin() {
     let archive = zip(&[("k=1/a.csv", b"n\n1\n"), ("k=2/a.csv", b"n\n2\n")]);
     let engine = Engine::builder().stdin(Cursor::new(archive)).build().expect("an engine");

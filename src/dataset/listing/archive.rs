@@ -25,8 +25,6 @@ const EXPANDED_LEN_MAX_BYTES: u64 = 250_000_000_000;
 const RATIO_MAX: u64 = 200;
 /// The ratio of a smaller archive is not checked, since reading it takes little time.
 const RATIO_CHECKED_MIN_BYTES: u64 = 250_000_000;
-/// A larger file with the path and the length of a member is taken for its copy without reading it.
-const COMPARED_LEN_MAX_BYTES: u64 = 64 << 20;
 
 /// A file that is probably an archive, and is expanded when its location has been walked.
 #[derive(Debug)]
@@ -182,10 +180,10 @@ fn is_extracted(
     let directory = archive.rfind('/').map_or("", |end| &archive[..=end]);
     let stem = archive.rsplit_once('.').map_or(archive, |(stem, _)| stem);
     let names = [format!("{directory}{}", path.trim_start_matches('/')), format!("{stem}{path}")];
-    names.iter().filter_map(|name| plain.get(name)).any(|copy| {
-        copy.identity.len == entry.len
-            && (entry.len > COMPARED_LEN_MAX_BYTES || checksum(copy) == Some(entry.crc32))
-    })
+    names
+        .iter()
+        .filter_map(|name| plain.get(name))
+        .any(|copy| copy.identity.len == entry.len && checksum(copy) == Some(entry.crc32))
 }
 
 fn checksum(file: &Arc<SourceFile>) -> Option<u32> {
