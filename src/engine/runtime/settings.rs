@@ -3,13 +3,17 @@
 use std::any::Any;
 use std::time::Duration;
 
+use datafusion::arrow::array::timezone::Tz;
 use datafusion::common::config::{ConfigEntry, ConfigExtension, ExtensionOptions};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::SetVariable;
 
 use super::shared::Inner;
 use crate::common::error::{Error, ErrorCode, nearest};
+use crate::common::zone::canonical_name;
 use crate::sql::macros::{DefaultOrder, NullOrder};
+
+pub(in crate::engine) const TIME_ZONE: &str = "datafusion.execution.time_zone";
 
 /// The settings whose names begin with `swath.`.
 #[derive(Debug, Clone)]
@@ -236,10 +240,14 @@ pub(in crate::engine) fn invalid_value(key: &str, value: &str, valid: &str) -> E
         .with_code(ErrorCode::InvalidParameterValue)
 }
 
-/// Rejects too large a value for a setting by which DataFusion sizes allocations up front, which
-/// could end the process.
-pub(in crate::engine) fn check_size(name: &str, value: &str) -> Result<(), Error> {
+/// Rejects the invalid values that DataFusion would accept: an unknown time zone, and too large a
+/// value for a setting by which it sizes allocations up front, which could end the process.
+pub(in crate::engine) fn check_value(name: &str, value: &str) -> Result<(), Error> {
     let most: u64 = match name {
+        TIME_ZONE if canonical_name(value).parse::<Tz>().is_err() => {
+            let valid = "a name such as 'Asia/Tokyo' or an offset such as '+09:00'";
+            return Err(invalid_value("the time zone", value, valid));
+        }
         "datafusion.execution.target_partitions" => 1 << 10,
         "datafusion.execution.batch_size" => 1 << 20,
         _ => return Ok(()),

@@ -3,7 +3,6 @@
 use datafusion::arrow::datatypes::Schema;
 use datafusion::logical_expr::{LogicalPlan, Statement as LogicalStatement};
 
-use super::set::TIME_ZONE;
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::notes::NoteKind;
 use crate::common::sql_type::sql_type_name;
@@ -72,7 +71,7 @@ async fn execute_command(
     if let Some(name) = check_setting(&command)? {
         executor.runtime.check_setting_access(&name)?;
         if let LogicalPlan::Statement(LogicalStatement::SetVariable(set)) = &mut command
-            && name == TIME_ZONE
+            && name == settings::TIME_ZONE
         {
             set.value = canonical_name(&set.value).to_string();
         }
@@ -112,7 +111,7 @@ fn note_scan_limit(executor: &Executor, value: &str) {
 fn check_setting(plan: &LogicalPlan) -> Result<Option<String>> {
     let name = match plan {
         LogicalPlan::Statement(LogicalStatement::SetVariable(set)) => {
-            settings::check_size(&set.variable.to_lowercase(), &set.value)?;
+            settings::check_value(&set.variable.to_lowercase(), &set.value)?;
             &set.variable
         }
         LogicalPlan::Statement(LogicalStatement::ResetVariable(reset)) => &reset.variable,

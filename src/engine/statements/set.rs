@@ -5,7 +5,6 @@
 use std::num::NonZeroUsize;
 use std::path::Path;
 
-use datafusion::arrow::array::timezone::Tz;
 use datafusion::logical_expr::{LogicalPlan, SetVariable, Statement as LogicalStatement};
 
 use crate::common::error::Result;
@@ -17,12 +16,11 @@ use crate::engine::catalog::names::{DEFAULT_SCHEMA, undefined_schema};
 use crate::engine::catalog::session_catalog::SessionCatalog;
 use crate::engine::planner::Planned;
 use crate::engine::runtime::executor::Executor;
-use crate::engine::runtime::settings::{check_size, invalid_value, parse_switch};
+use crate::engine::runtime::settings::{TIME_ZONE, check_value, invalid_value, parse_switch};
 use crate::sql::binder::identifiers::name_parts;
 use crate::sql::statement::setting::{StandardSetting, parse_schema_names};
 
 const TARGET_PARTITIONS: &str = "datafusion.execution.target_partitions";
-pub(super) const TIME_ZONE: &str = "datafusion.execution.time_zone";
 
 pub(super) async fn change_setting(
     catalog: &SessionCatalog,
@@ -66,12 +64,7 @@ pub(super) async fn change_setting(
             set_option(executor, TARGET_PARTITIONS, &count).await?;
         }
         StandardSetting::TimeZone => {
-            let zone = value.map_or(UTC, canonical_name);
-            if zone.parse::<Tz>().is_err() {
-                let valid = "a name such as 'Asia/Tokyo' or an offset such as '+09:00'";
-                return Err(invalid_value("the time zone", zone, valid));
-            }
-            set_option(executor, TIME_ZONE, zone).await?;
+            set_option(executor, TIME_ZONE, value.map_or(UTC, canonical_name)).await?;
         }
     }
     Ok(Planned::done())
@@ -79,7 +72,7 @@ pub(super) async fn change_setting(
 
 async fn set_option(executor: &Executor, name: &str, value: &str) -> Result<()> {
     executor.runtime.check_setting_access(name)?;
-    check_size(name, value)?;
+    check_value(name, value)?;
     let set = SetVariable { variable: name.to_string(), value: value.to_string() };
     let plan = LogicalPlan::Statement(LogicalStatement::SetVariable(set));
     executor.commit()?;
