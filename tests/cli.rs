@@ -456,6 +456,20 @@ fn a_closed_pipe_skips_no_write_and_no_commit() {
     assert_eq!(count.stdout, "n\n3\n");
 }
 
+#[test]
+fn a_closed_pipe_does_not_change_the_exit_code_of_check() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (text, code) in [("a,b\n1,2\n3,4\n5\n", 3), ("a,b\n1,2\n", 0)] {
+        let path = dir.path().join(format!("{code}.csv"));
+        std::fs::write(&path, text).expect("written");
+        let (reader, writer) = std::io::pipe().expect("a pipe");
+        drop(reader);
+        let mut command = isolated_swath();
+        let output = command.arg("check").arg(path).stdout(writer).output().expect("runs");
+        assert_eq!(output.status.code(), Some(code), "{text}");
+    }
+}
+
 fn run_with_closed_pipe(args: &[&str]) {
     let mut child = isolated_swath()
         .args(["--format", "csv"])

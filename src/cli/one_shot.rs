@@ -101,9 +101,16 @@ pub(super) fn run(
             stage_page: args.explain_html.as_deref().filter(|_| idx == last),
             last_result: None,
         };
-        match job.run(statement, &settings.report, interrupt) {
-            // The statements of `swath check` come first, one for each path.
-            Ok(ran) => found_any |= ran.row_count > 0 && idx < checked_count,
+        // The statements of `swath check` come first, one for each path.
+        let is_check = idx < checked_count;
+        let mut result = job.run(statement, &settings.report, interrupt);
+        if is_check && matches!(result, Err(Failure::ClosedPipe)) {
+            // The exit code must report the findings, even if nobody reads them.
+            let silent = StatementRunner { destination: Destination::Nowhere, ..job };
+            result = silent.run(statement, &settings.report, interrupt);
+        }
+        match result {
+            Ok(ran) => found_any |= is_check && ran.row_count > 0,
             // Nobody reads the rest of the output, but later statements may write or commit.
             Err(Failure::ClosedPipe) => {}
             Err(Failure::Error(error)) => return Err(failed(&error, Some(script))),
