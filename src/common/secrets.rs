@@ -6,10 +6,10 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 
 static ATTACH: LazyLock<Regex> =
-    LazyLock::new(|| Regex::new(r"(?i)\battach\s").expect("a valid pattern"));
+    LazyLock::new(|| Regex::new(r#"(?i)\battach(?:[\s'"$]|/\*|--)"#).expect("a valid pattern"));
 /// An option and its value, which may be misquoted: such a statement is shown with its error.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"(?i)([(,](?:\s|--.*\n|/\*[^*]*\*/)*"?(?:token|client_secret)\b"?[\s=>:]*)(e?'(?:[^']|'')*'?|"[^"]*"?|[^\s,);]+)"#;
+    let pattern = r#"(?i)([(,](?:\s|--.*\n|/\*[^*]*\*/)*"?(?:token|client_secret)\b"?[\s=>:]*)(e?'(?:[^']|'')*'?|"[^"]*"?|\$\w*\$(?s:.*?)(?:\$\w*\$|\z)|[^\s,);]+)"#;
     Regex::new(pattern).expect("a valid pattern")
 });
 
@@ -39,6 +39,8 @@ mod tests {
             ("attach '' (a 1,\n client_secret = abc)", "attach '' (a 1,\n client_secret = ***)"),
             ("ATTACH 'w' (token \"é\")", "ATTACH 'w' (token ***)"),
             ("ATTACH 'w' (token 'ab", "ATTACH 'w' (token '**"),
+            ("attach'w' (token $$a b$$, x 1)", "attach'w' (token *******, x 1)"),
+            ("SELECT attach, token 'b'", "SELECT attach, token 'b'"),
             ("SELECT a, token 'b' FROM attached", "SELECT a, token 'b' FROM attached"),
         ] {
             assert_eq!(mask_secrets(sql), expected);
