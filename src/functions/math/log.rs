@@ -1,5 +1,6 @@
 //! `log([base,] x)` as a quotient of base-10 logarithms, as in DuckDB. DataFusion divides natural
-//! logarithms, which is not exact for the powers of ten.
+//! logarithms, which is not exact for the powers of ten. Its claim that the result keeps the order
+//! of `x` is not passed on, since a base below 1 reverses it.
 
 use std::sync::Arc;
 

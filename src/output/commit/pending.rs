@@ -288,14 +288,14 @@ impl Commit {
 
     /// The committed and the staged files that the write removes.
     fn find_removed(&self, changes: &PendingChanges) -> io::Result<BTreeMap<PathBuf, Metadata>> {
+        let mut removed = BTreeMap::from_iter(self.replaced.iter().cloned());
         let directories = match self.if_exists {
             IfExists::Overwrite => vec![PathBuf::new()],
             IfExists::ReplacePartitions => {
                 self.find_replaced_partitions(&[&self.target, &changes.workspace.stage.path])?
             }
-            IfExists::Append | IfExists::Error => Vec::new(),
+            IfExists::Append | IfExists::Error => return Ok(removed),
         };
-        let mut removed = BTreeMap::from_iter(self.replaced.iter().cloned());
         // Recovery deletes the files that a crashed writer has left.
         let journal = JournalState::read(&self.target)?.unwrap_or_default();
         let invisible: HashSet<&Path> = journal.invisible_files().collect();
