@@ -219,11 +219,6 @@ fn arithmetic_and_sums_are_exact_or_an_error() {
         let (x, context) = (&term.sql, format!("{a}, {b}, {c}: {}", term.sql));
         let try_result = match session.query(&format!("SELECT TRY({x}) FROM {table} ORDER BY id")) {
             Err(error) if error.to_string().contains("requires a signed number") => continue,
-            // A common subexpression inside TRY is evaluated outside of it.
-            Err(error) if error.kind() == ErrorKind::Data => {
-                assert!(!(0..ROW_COUNT).all(|id| term.must_fit(id, &types)), "{context}: {error}");
-                continue;
-            }
             try_result => try_result.unwrap_or_else(|error| panic!("{context}: {error}")),
         };
         let (mut ids, mut values, mut shown) = (Vec::new(), Vec::new(), Vec::new());

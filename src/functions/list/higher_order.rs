@@ -96,6 +96,11 @@ impl HigherOrderUDFImpl for LambdaFunction {
         &self.signature
     }
 
+    /// A repeated subexpression must not be moved out of TRY, where its errors would not be caught.
+    fn short_circuits(&self) -> bool {
+        self.work == LambdaKind::Catch
+    }
+
     fn coerce_value_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
         let mut types = types.to_vec();
         if self.work == LambdaKind::Reduce {

@@ -5,8 +5,6 @@ use datafusion::sql::sqlparser::ast::{
     FunctionArguments, Ident, ObjectName, Value,
 };
 
-use crate::sql::ast::inspect::unparenthesized;
-
 /// The functions that are called without parentheses.
 const KEYWORD_FUNCTIONS: [&str; 6] =
     ["current_catalog", "current_role", "current_schema", "current_user", "session_user", "user"];
@@ -15,7 +13,7 @@ const KEYWORD_FUNCTIONS: [&str; 6] =
 pub(super) fn column_name(expr: &Expr) -> String {
     let folded =
         |name: &Ident| name.quote_style.map_or(name.value.to_lowercase(), |_| name.value.clone());
-    match unparenthesized(expr) {
+    match unnested(expr) {
         Expr::Identifier(name) => folded(name),
         Expr::CompoundIdentifier(parts) => parts.last().map(folded).unwrap_or_default(),
         Expr::Function(call) => last_part(&call.name),
@@ -34,7 +32,7 @@ pub(super) fn keyword_function(expr: &Expr) -> Option<&'static str> {
 }
 
 pub(super) fn parameter_key(expr: &Expr) -> Option<&str> {
-    let Expr::Value(literal) = unparenthesized(expr) else { return None };
+    let Expr::Value(literal) = unnested(expr) else { return None };
     let Value::Placeholder(placeholder) = &literal.value else { return None };
     placeholder.strip_prefix('$')
 }
@@ -58,6 +56,13 @@ pub(super) fn schema_of(name: &ObjectName) -> Option<String> {
 
 pub(super) fn type_name(data_type: &DataType) -> String {
     data_type.to_string().to_lowercase().replace("pg_catalog.", "")
+}
+
+pub(super) fn unnested(mut expr: &Expr) -> &Expr {
+    while let Expr::Nested(inner) = expr {
+        expr = inner;
+    }
+    expr
 }
 
 pub(super) fn string(text: &str) -> Expr {

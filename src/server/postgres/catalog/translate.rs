@@ -9,11 +9,11 @@ use datafusion::sql::sqlparser::ast::{
 
 use super::definitions::{KEY_TABLES, system_table_oid};
 use super::syntax::{
-    call, cast, column_name, keyword_function, last_part, schema_of, string, system_name, type_name,
+    call, cast, column_name, keyword_function, last_part, schema_of, string, system_name,
+    type_name, unnested,
 };
 use super::{activity, empty_tables};
 use crate::server::postgres::values::decode::split_array;
-use crate::sql::ast::inspect::unparenthesized;
 
 /// The columns of `pg_type` that name a function, where `-` equals the OID 0.
 const FUNCTION_COLUMNS: [&str; 4] = ["typinput", "typoutput", "typreceive", "typsend"];
@@ -217,13 +217,13 @@ impl VisitorMut for Translator {
 /// a value is represented by the OID if it was given as a name, and the other way round.
 fn translate_cast(expr: &Expr) -> Option<Expr> {
     let Expr::Cast { expr: operand, data_type, .. } = expr else { return None };
-    let (operand, target) = (unparenthesized(operand), type_name(data_type));
+    let (operand, target) = (unnested(operand), type_name(data_type));
     if target.ends_with("[]") {
         return Some(cast(array_literal(operand)?, data_type.clone()));
     }
     let (value, source, wants_name) = match operand {
         Expr::Cast { expr: value, data_type, .. } if type_name(data_type).starts_with("reg") => (
-            unparenthesized(value),
+            unnested(value),
             type_name(data_type),
             !["oid", "int", "integer", "bigint"].contains(&target.as_str()),
         ),
@@ -247,7 +247,7 @@ fn translate_cast(expr: &Expr) -> Option<Expr> {
 }
 
 fn is_string(expr: &Expr) -> bool {
-    match unparenthesized(expr) {
+    match unnested(expr) {
         Expr::Value(literal) => !matches!(literal.value, Value::Number(..)),
         Expr::Cast { data_type, .. } => {
             ["text", "varchar", "name"].contains(&type_name(data_type).as_str())
@@ -274,7 +274,7 @@ fn translate_type(data_type: &mut DataType) {
 
 /// A list for a string such as `'{r,v}'`.
 fn array_literal(expr: &Expr) -> Option<Expr> {
-    let literal = unparenthesized(expr).to_string();
+    let literal = unnested(expr).to_string();
     let items = split_array(&literal.strip_prefix('\'')?.strip_suffix('\'')?.replace("''", "'"))?;
     let item = |item: Option<String>| item.map_or(Expr::value(Value::Null), |text| string(&text));
     Some(call("make_array", items.into_iter().map(item)))
