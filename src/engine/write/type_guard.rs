@@ -115,6 +115,8 @@ fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: Outpu
     }
     let conflicts = |stored: &DataType| match widen(stored, given_type) {
         Some(common) => becomes_string(stored, &common),
+        // `append_check` rejects this by its type.
+        None if format == OutputFormat::Parquet && given_type.is_nested() => false,
         // A text file would hold such a value as a string, and other files could not be merged.
         None => TypeClass::from_type(stored).is_some_and(|class| {
             class != TypeClass::Blob
