@@ -603,6 +603,104 @@ fn the_first_result_replaces_the_file_of_output() {
 }
 
 #[test]
+fn a_plan_is_appended_to_the_file_of_output() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("o.csv");
+    let output = format!(".output {}", path.display());
+    let run = swath(&[&output, "SELECT 2 AS a", "EXPLAIN SELECT 1"]);
+    assert_eq!(run.show(), "exit 0");
+    let text = std::fs::read_to_string(&path).expect("read");
+    assert!(text.starts_with("a\n2\nplan\n"), "{text}");
+    // As the first result, it replaces the file.
+    assert_eq!(swath(&[&output, "EXPLAIN SELECT 1"]).code, 0);
+    assert!(std::fs::read_to_string(&path).expect("read").starts_with("plan\n"));
+}
+
+#[test]
+fn a_fatal_note_keeps_a_plan_from_being_published() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("plan.txt");
+    let target = path.display().to_string();
+    for (sql, code) in
+        [("EXPLAIN ANALYZE FROM 'testdata/shape/total.csv'", 3), ("EXPLAIN ANALYZE SELECT 1", 0)]
+    {
+        let run = swath(&["--fatal-notes", "-o", &target, sql]);
+        assert_eq!((run.code, path.exists()), (code, code == 0), "{sql}: {}", run.stderr);
+    }
+}
+
+#[test]
+fn watch_refuses_binary_formats() {
+    for format in ["parquet", "arrow", "xlsx"] {
+        // The query is invalid, so that the command ends in any case.
+        let run = swath(&["watch", "--format", format, "SELECT nothing"]);
+        assert!(run.code == 2 && run.stderr.contains("binary format"), "{}", run.show());
+    }
+    assert_eq!(swath(&["watch", "--format", "csv", "SELECT nothing"]).code, 1);
+}
+
+#[test]
+fn watch_reports_notes_on_stderr_unless_the_output_has_them() {
+    for (format, has_note) in [("csv", true), ("json", false)] {
+        let mut child = isolated_swath()
+            .args(["watch", "--timer", "--format", format, "FROM 'testdata/shape/total.csv'"])
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("starts");
+        // The time follows the notes, so there is always a line to read.
+        let mut stderr = std::io::BufReader::new(child.stderr.take().expect("a pipe"));
+        let mut line = String::new();
+        std::io::BufRead::read_line(&mut stderr, &mut line).expect("a line");
+        child.kill().expect("stopped");
+        child.wait().expect("ends");
+        assert_eq!(line.contains("as a footer"), has_note, "{format}: {line}");
+    }
+}
+
+#[test]
+fn convert_applies_the_csv_output_flags() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = |name: &str| dir.path().join(name).display().to_string();
+    std::fs::write(file("in.csv"), "a,b\n=1,\n").expect("written");
+    let flags = ["--escape-formulas", "--no-header", "--null", "N'A"];
+    for (flags, target, expected) in [
+        (&flags[..], "flags.csv", "'=1,N'A\n"),
+        (&flags[..], "flags.jsonl", "{\"a\":\"=1\",\"b\":null}\n"),
+        (&flags[..0], "plain.csv", "a,b\n=1,\n"),
+    ] {
+        let (from, to) = (file("in.csv"), file(target));
+        let run = swath(&[flags, &["convert", from.as_str(), to.as_str()]].concat());
+        assert_eq!(run.code, 0, "{target}: {}", run.stderr);
+        assert_eq!(std::fs::read_to_string(to).expect("read"), expected);
+    }
+}
+
+#[test]
+fn the_last_result_does_not_replace_a_table_of_the_user() {
+    let create = "CREATE TABLE _ AS SELECT 5 AS a; SELECT 1 AS b; FROM _";
+    assert_eq!(swath(&[".mode csv", create]).stdout, "b\n1\na\n5\n");
+    let run = swath(&[".mode csv", create, "DROP TABLE _; SELECT 2 AS c; FROM _"]);
+    assert_eq!(run.stdout, "b\n1\na\n5\nc\n2\nc\n2\n");
+    if cfg!(unix) {
+        let run = swath(&[".mode csv", create, "SELECT 2 AS c", "| cat"]);
+        assert_eq!(run.stdout, "b\n1\na\n5\nc\n2\nc\n2\n");
+    }
+}
+
+#[test]
+fn the_last_result_keeps_its_logical_types() {
+    let source = "SELECT unnest(['a', 'b'])::ENUM('b', 'a') AS e, '{}'::JSON AS j, '{}' AS s";
+    let run = |from: &str| {
+        let query = format!("SELECT e, to_json({{'j': j, 's': s}}) AS o FROM {from} ORDER BY e");
+        swath(&[".mode csv", source, &query])
+    };
+    let (last, subquery) = (run("_"), run(&format!("({source})")));
+    assert_eq!((last.code, last.stdout), (0, subquery.stdout));
+}
+
+#[test]
 fn a_warning_of_the_program_is_json_too() {
     let stderr = swath(&["--notes", "json", "BEGIN; CREATE TABLE t (a INT)"]).stderr;
     assert!(

@@ -103,7 +103,7 @@ pub(super) struct Args {
     #[arg(long)]
     pub(super) embed_json: bool,
 
-    /// Print this string for NULL values
+    /// Print this string for NULL values in text formats other than json, jsonl and insert
     #[arg(long, value_name = "TEXT")]
     pub(super) null: Option<String>,
 
@@ -154,7 +154,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "FORMAT", default_value = "auto")]
     pub(super) progress: ProgressArg,
 
-    /// Write the stages of the last statement and their metrics to an HTML file
+    /// Write the stages and metrics of the last query, or else of the last statement, to an HTML file
     #[arg(long, value_name = "FILE")]
     pub(super) explain_html: Option<PathBuf>,
 

@@ -123,7 +123,8 @@ fn run(args: &Args, settings: &Settings) -> Result<(), ErrorKind> {
     {
         settings.report.warn(caveat);
     }
-    let task = subcommands::parse_task(&args.sql, args.format.as_deref()).map_err(report_error)?;
+    let task = subcommands::parse_task(&args.sql, args.format.as_deref(), &settings.table)
+        .map_err(report_error)?;
     compact::check_flags(args, matches!(task, Some(Task::Compact(_)))).map_err(report_error)?;
     if args.single_transaction && matches!(task, Some(Task::Compact(_) | Task::Watch(_))) {
         let message = "--single-transaction does not apply to `swath compact` and `swath watch`";

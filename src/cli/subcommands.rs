@@ -6,6 +6,7 @@
 //! ```
 
 use std::io::{ErrorKind, Write};
+use std::path::Path;
 
 use clap::{Arg, Command, ValueEnum, ValueHint};
 use clap_complete::Shell;
@@ -14,7 +15,7 @@ use super::args::{Args, EXAMPLES};
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::common::units::quote_literal;
 use crate::console::inspect_queries;
-use crate::output::OutputFormat;
+use crate::output::{OutputFormat, TableOptions};
 
 /// The name, arguments and description of each subcommand.
 const SUBCOMMANDS: [(&str, &str, &str); 12] = [
@@ -55,7 +56,11 @@ pub(super) enum Task {
 ///
 /// # Errors
 /// When the arguments of the subcommand are invalid.
-pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Option<Task>> {
+pub(super) fn parse_task(
+    words: &[String],
+    format: Option<&str>,
+    table: &TableOptions,
+) -> Result<Option<Task>> {
     let Some((subcommand, rest)) = words.split_first() else { return Ok(None) };
     let Some((name, arguments, _)) = SUBCOMMANDS.iter().find(|(name, ..)| name == subcommand)
     else {
@@ -80,10 +85,10 @@ pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Optio
             format: Some(OutputFormat::Csv),
         },
         ("convert", [from, to]) => {
+            let options = copy_options(to, format, table);
             let (from, to) = (quote_literal(from), quote_literal(to));
-            let format = format.map(|name| format!(" (FORMAT {name})")).unwrap_or_default();
             Task::Statements {
-                sql: vec![format!("COPY (SELECT * FROM {from}) TO {to}{format}")],
+                sql: vec![format!("COPY (SELECT * FROM {from}) TO {to}{options}")],
                 format: None,
             }
         }
@@ -109,6 +114,28 @@ pub(super) fn parse_task(words: &[String], format: Option<&str>) -> Result<Optio
     }))
 }
 
+/// The options of COPY for the output flags of `swath convert`. It omits those that do not apply to
+/// the format of the target, because COPY rejects them.
+fn copy_options(target: &str, format_name: Option<&str>, table: &TableOptions) -> String {
+    let path = Path::new(target);
+    let format = match format_name {
+        Some(name) => OutputFormat::parse(name).ok(),
+        None if target.ends_with(std::path::is_separator) || path.is_dir() => None,
+        None => OutputFormat::from_path(path).ok(),
+    };
+    let is_csv = matches!(format, Some(OutputFormat::Csv | OutputFormat::Tsv));
+    let has_header_option = is_csv || format == Some(OutputFormat::Xlsx);
+    let null = table.null.as_deref().filter(|_| is_csv);
+    let options = [
+        format_name.map(|name| format!("FORMAT {name}")),
+        (has_header_option && !table.header).then(|| "HEADER false".to_string()),
+        null.map(|text| format!("NULLSTR {}", quote_literal(text))),
+        (is_csv && table.escapes_formulas).then(|| "ESCAPE_FORMULAS".to_string()),
+    ];
+    let options: Vec<String> = options.into_iter().flatten().collect();
+    if options.is_empty() { String::new() } else { format!(" ({})", options.join(", ")) }
+}
+
 /// The text of `swath SUBCOMMAND --help`, if the arguments ask for it.
 pub(super) fn find_help(words: &[String]) -> Option<String> {
     let (subcommand, rest) = words.split_first()?;
@@ -125,7 +152,7 @@ pub(super) fn find_help(words: &[String]) -> Option<String> {
 
 /// A hint for a misspelled subcommand, or for a path without one.
 pub(super) fn suggest(text: &str) -> Option<String> {
-    if std::path::Path::new(text).exists() {
+    if Path::new(text).exists() {
         return Some(match text.to_lowercase().ends_with(".sql") {
             true => format!("to run it: swath -f {text}"),
             false => format!("to preview it: swath head {text}"),
@@ -213,7 +240,8 @@ mod tests {
     #[test]
     fn a_subcommand_precedes_its_arguments() {
         let task = |words: &[&str]| {
-            parse_task(&words.iter().map(ToString::to_string).collect::<Vec<_>>(), None)
+            let words: Vec<String> = words.iter().map(ToString::to_string).collect();
+            parse_task(&words, None, &TableOptions::default())
         };
         assert_eq!(task(&["SELECT 1"]).expect("fine"), None);
         assert_eq!(

@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::catalog::{MemTable, TableProvider};
 
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::units::format_bytes;
+use crate::engine::{AnswerStream, Session};
 use crate::output::with_unique_names;
 
 /// A larger result is not retained.
@@ -17,6 +19,7 @@ const LEN_MAX_BYTES: usize = 64 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct LastResult {
     schema: Option<SchemaRef>,
+    logical_types: Vec<Option<String>>,
     batches: Vec<RecordBatch>,
     len_bytes: usize,
     /// Whether rows may still follow.
@@ -26,11 +29,12 @@ pub(crate) struct LastResult {
 }
 
 impl LastResult {
-    /// Begins a result of this schema.
-    pub(super) fn start(&mut self, schema: &SchemaRef) {
+    /// Begins a result with the columns of this stream.
+    pub(super) fn start(&mut self, answer: &AnswerStream) {
         let previous = Some(Box::new(std::mem::take(self)));
         *self = LastResult {
-            schema: Some(Arc::clone(schema)),
+            schema: Some(Arc::clone(answer.schema())),
+            logical_types: answer.logical_types(),
             is_open: true,
             previous,
             ..LastResult::default()
@@ -76,9 +80,9 @@ impl LastResult {
         Ok((schema, &self.batches))
     }
 
-    /// The rows as at least one batch, with unique column names, for registering as a table.
+    /// The rows as a table with unique column names, whose logical types the session knows.
     /// Returns `None` if there is no result.
-    pub(crate) fn table(&self) -> Option<Vec<RecordBatch>> {
+    pub(crate) fn table(&self, session: &Session) -> Option<Arc<dyn TableProvider>> {
         let (schema, batches) = self.rows().ok()?;
         let schema = with_unique_names(schema);
         let renamed = |batch: &RecordBatch| {
@@ -86,8 +90,11 @@ impl LastResult {
         };
         let mut batches = batches.iter().map(renamed).collect::<Option<Vec<_>>>()?;
         if batches.is_empty() {
-            batches.push(RecordBatch::new_empty(schema));
+            batches.push(RecordBatch::new_empty(Arc::clone(&schema)));
         }
-        Some(batches)
+        let table: Arc<dyn TableProvider> =
+            Arc::new(MemTable::try_new(schema, vec![batches]).ok()?);
+        session.declare_logical_types(&table, &self.logical_types).ok()?;
+        Some(table)
     }
 }

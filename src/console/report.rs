@@ -109,15 +109,7 @@ impl Report {
             self.print_json(&summary_object(notes, row_count, elapsed));
             return;
         }
-        for note in notes.list() {
-            let is_wanted = self.summary || note.kind.is_about_the_cluster() && !self.quiet;
-            if (note.kind.changes_the_answer() || is_wanted)
-                && !self.hides_notes
-                && self.is_new(&note)
-            {
-                self.warn(&note.message);
-            }
-        }
+        self.show_notes(&notes.list());
         if let Some(outcome) = notes.outcome().filter(|_| self.logs_outcomes && !self.hides_notes) {
             say!("{}", escape_control(&outcome, &[]));
         }
@@ -127,6 +119,19 @@ impl Report {
             say!("{}", self.paint("2", &summary));
         }
         self.time(elapsed);
+    }
+
+    /// Shows the notes that the settings do not hide.
+    pub(super) fn show_notes(&self, notes: &[Note]) {
+        for note in notes {
+            let is_wanted = self.summary || note.kind.is_about_the_cluster() && !self.quiet;
+            if (note.kind.changes_the_answer() || is_wanted)
+                && !self.hides_notes
+                && self.is_new(note)
+            {
+                self.warn(&note.message);
+            }
+        }
     }
 
     /// Records a note as shown. Notes on what a statement did, or on rows it dropped, always count

@@ -184,26 +184,26 @@ impl StatementRunner<'_> {
             }
             AnswerKind::Text => {
                 let answer = answer.collect_all()?;
-                if let Destination::File(path) | Destination::JobResult(path) = self.destination {
+                let row_count = answer.row_count() as u64;
+                if let Destination::File(path)
+                | Destination::JobResult(path)
+                | Destination::Append(path) = self.destination
+                {
+                    notes.check_fatal()?;
                     self.text_to_file(&answer, path)?;
-                    return Ok(RunSummary {
-                        has_result: true,
-                        row_count: answer.row_count() as u64,
-                        notes,
-                        elapsed: started.elapsed(),
-                        preview: None,
-                    });
+                    timed(row_count)
+                } else {
+                    let text = answer.to_string();
+                    let text = escape_control(&text, LINE_BREAK_AND_TAB);
+                    self.with_output(|mut out| {
+                        let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+                        written.map_err(write_failure).map(|()| timed(row_count))
+                    })?
                 }
-                let text = answer.to_string();
-                let text = escape_control(&text, LINE_BREAK_AND_TAB);
-                self.with_output(|mut out| {
-                    let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
-                    written.map_err(write_failure).map(|()| timed(answer.row_count() as u64))
-                })?
             }
             _ => {
                 if let Some(last_result) = self.last_result {
-                    last_result.borrow_mut().start(answer.schema());
+                    last_result.borrow_mut().start(&answer);
                 }
                 match self.destination {
                     Destination::File(path) | Destination::JobResult(path) => {
@@ -302,10 +302,14 @@ impl StatementRunner<'_> {
         )
     }
 
-    fn output(&self, path: &Path) -> Result<OutputFile> {
+    fn output(&self, path: &Path, format: OutputFormat) -> Result<OutputFile> {
         match self.destination {
             Destination::JobResult(_) => {
                 OutputFile::create(path, self.session.objects(), &Sandbox::default())
+            }
+            // A binary file holds only one result.
+            Destination::Append(_) if !format.is_binary() => {
+                OutputFile::open_for_append(path, self.session.objects(), self.session.sandbox())
             }
             _ => self.session.output(path),
         }
@@ -326,7 +330,7 @@ impl StatementRunner<'_> {
             OutputFormat::Json => text.starts_with('{'),
             _ => false,
         };
-        let file = self.output(path)?;
+        let file = self.output(path, format)?;
         let mut out = file.handle();
         let written = match is_verbatim {
             true => out.write_all(text.as_bytes()),
@@ -350,7 +354,7 @@ impl StatementRunner<'_> {
             Some(format) => format,
             None => OutputFormat::from_path(path)?,
         };
-        let file = self.output(path)?;
+        let file = self.output(path, format)?;
         let schema = std::sync::Arc::clone(answer.schema());
         let table = self.untruncated_table();
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
@@ -405,12 +409,10 @@ impl StatementRunner<'_> {
     fn append_to_file(&self, answer: AnswerStream, path: &Path) -> Result<u64, Failure> {
         let format = match self.format.map_or_else(|| OutputFormat::from_path(path), Ok) {
             Ok(format) if !format.is_binary() => format,
-            // A binary file holds only one result.
             _ => return self.to_file(answer, path),
         };
         let fail = |error: io::Error| Failure::Error(Error::cannot_write(path, &error));
-        let file =
-            OutputFile::open_for_append(path, self.session.objects(), self.session.sandbox())?;
+        let file = self.output(path, format)?;
         let schema = std::sync::Arc::clone(answer.schema());
         let out = Box::new(io::BufWriter::new(file.handle()));
         let writer = format.writer(out, &schema, &self.untruncated_table(), true).map_err(fail)?;

@@ -18,7 +18,7 @@ const RESERVED_LINES: usize = 8;
 /// pipe one JSON object per result.
 ///
 /// # Errors
-/// When the statement fails.
+/// When the format is binary, or the statement fails.
 pub(crate) fn watch(
     session: &Session,
     sql: &str,
@@ -26,6 +26,10 @@ pub(crate) fn watch(
     settings: &Settings,
     interrupt: &Interrupt,
 ) -> Result<()> {
+    if let Some(format) = settings.format.filter(|format| format.is_binary()) {
+        let message = format!("cannot watch a query in the binary format {}", format.name());
+        return Err(Error::usage(message).hint("use a text format, such as csv or jsonl"));
+    }
     let handle = interrupt.start();
     if !std::io::stdout().is_terminal() {
         cancel_when_stdout_closes(&handle);
@@ -65,6 +69,10 @@ fn show_results(answers: impl Iterator<Item = Result<Answer>>, settings: &Settin
             return Ok(());
         }
         drop(out);
+        // The drawn table and the JSON object contain their notes.
+        if settings.format.is_some_and(|format| format != OutputFormat::Json) {
+            settings.report.show_notes(answer.notes());
+        }
         settings.report.time(started.elapsed());
         started = Instant::now();
     }

@@ -225,6 +225,8 @@ struct Shell<'a> {
     palette: Option<Palette>,
     edit_mode: EditMode,
     last_result: RefCell<LastResult>,
+    /// Whether the table `_` is the last result, and not one that the user has created.
+    owns_last_table: bool,
     /// The notes of the last statement.
     notes: Vec<Note>,
     /// The most recent SQL input.
@@ -288,6 +290,7 @@ impl<'a> Shell<'a> {
             palette: None,
             edit_mode: EditMode::Emacs,
             last_result: RefCell::default(),
+            owns_last_table: false,
             notes: Vec::new(),
             last_sql: String::new(),
             failure: None,
@@ -452,12 +455,17 @@ impl<'a> Shell<'a> {
         self.settings.report.error(&error, Some(&("\n".repeat(self.lines_before) + text)));
     }
 
-    /// Registers the last result as a table, so that `FROM _` reads it.
-    fn register_last_result(&self) {
-        self.session.deregister(LAST);
-        if let Some(batches) = self.last_result.borrow().table() {
+    /// Registers the last result as a table, so that `FROM _` reads it, unless the user has a table
+    /// or view of that name.
+    fn register_last_result(&mut self) {
+        if std::mem::take(&mut self.owns_last_table) {
+            self.session.deregister(LAST);
+        }
+        if !self.session.table_names().iter().any(|name| name == LAST)
+            && let Some(table) = self.last_result.borrow().table(&self.session)
+        {
             // If that fails, `_` stays undefined.
-            let _ = self.session.register_batches(LAST, batches);
+            self.owns_last_table = self.session.register_table(LAST, table).is_ok();
         }
     }
 }

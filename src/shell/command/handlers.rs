@@ -165,7 +165,13 @@ impl Shell<'_> {
         }
         self.last_result.borrow().rows()?;
         let sql = format!("FROM {LAST}");
+        // For this statement, `_` is the last result even if the user has a table of that name.
+        let session = self.session.clone();
+        if let Some(table) = self.last_result.borrow().table(&session) {
+            self.session = session.with_table(LAST, table);
+        }
         let done = self.run_sql_to(&sql, &mut None, &Output::Command(to.to_string()));
+        self.session = session;
         Ok(done.then_some(Outcome::Continue))
     }
 
