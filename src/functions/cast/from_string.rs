@@ -23,6 +23,7 @@ use datafusion::logical_expr::{
 };
 
 use super::decimal_text::cast_strings;
+use super::table::counts_time_of_day;
 use super::{number_text, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
@@ -129,7 +130,9 @@ impl ScalarUDFImpl for StringCast {
         let (caster, target) = (self.caster, args.return_type());
         let has_timestamp =
             [values.data_type(), target].iter().any(|it| matches!(it, DataType::Timestamp(..)));
-        let result = match target.is_nested() || has_timestamp || values.data_type().is_floating() {
+        let is_number =
+            values.data_type().is_floating() || counts_time_of_day(values.data_type(), target);
+        let result = match target.is_nested() || has_timestamp || is_number {
             true => caster.cast_any(&values, target),
             false => caster.cast(&values, target),
         };

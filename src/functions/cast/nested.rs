@@ -19,13 +19,14 @@ use datafusion::arrow::datatypes::{
 use datafusion::common::{DataFusionError, Result};
 
 use super::from_string::Caster;
-use super::table::{counts_seconds, intermediate_type};
+use super::table::{counts_seconds, counts_time_of_day, intermediate_type};
 use super::{nested_to_string, timestamp_range};
 use crate::common::error::{Detail, Error, ErrorCode};
 use crate::common::nested_types::{find_counterpart, list_item};
 use crate::common::sql_type::sql_type_name;
 use crate::common::zone::Zone;
 use crate::common::zone_offsets::ZoneOffsets;
+use crate::functions::operators::NANOS_PER_DAY;
 use crate::values::nested::{build_maps, entry_types};
 
 impl Caster {
@@ -132,8 +133,26 @@ impl Caster {
         Ok(shifted)
     }
 
+    fn integers_to_times(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
+        let nanos = self.arrow_cast(values, &DataType::Int64)?;
+        let nanos = nanos.as_primitive::<Int64Type>();
+        let fits = |time: &i64| (0..NANOS_PER_DAY).contains(time);
+        if let Some(time) = nanos.iter().flatten().find(|time| !self.is_try && !fits(time)) {
+            return Err(Error::data(format!("{time} is out of range for TIME"))
+                .with_code(ErrorCode::DatetimeOverflow)
+                .with_detail(Detail::CastTarget(sql_type_name(target)))
+                .hint("the cast counts nanoseconds since midnight, within one day")
+                .into());
+        }
+        let times: Int64Array = nanos.unary_opt(|time| fits(&time).then_some(time));
+        self.arrow_cast(&times, target)
+    }
+
     fn cast_scalars(self, values: &ArrayRef, target: &DataType) -> Result<ArrayRef> {
         let source = values.data_type();
+        if counts_time_of_day(source, target) {
+            return self.integers_to_times(values, target);
+        }
         if let Some(step) = intermediate_type(source, target) {
             return self.arrow_cast(&self.arrow_cast(values, &step)?, target);
         }

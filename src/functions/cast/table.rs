@@ -142,6 +142,11 @@ pub(crate) fn counts_seconds(source: &DataType, target: &DataType) -> bool {
         && matches!(target, DataType::Timestamp(TimeUnit::Nanosecond, Some(_)))
 }
 
+/// Whether the cast is from an integer to TIME, in which Arrow would not check the range.
+pub(crate) fn counts_time_of_day(source: &DataType, target: &DataType) -> bool {
+    decoded(source).is_integer() && *target == DataType::Time64(TimeUnit::Nanosecond)
+}
+
 /// The types that a cast to a nested type converts, each with its target.
 pub(crate) fn element_pairs<'a>(
     source: &'a DataType,

@@ -2,7 +2,7 @@
 //! integer rounds.
 //!
 //! DataFusion keeps decimals of 39 digits, casts a DOUBLE that is too large for REAL to infinity,
-//! and truncates 3.7 to 3.
+//! casts any integer to TIME, and truncates 3.7 to 3.
 
 use datafusion::arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::tree_node::Transformed;
@@ -10,7 +10,7 @@ use datafusion::common::{DFSchema, Result};
 use datafusion::logical_expr::{Expr, ExprSchemable, Operator, cast};
 
 use crate::functions::cast::from_string;
-use crate::functions::cast::table::intermediate_type;
+use crate::functions::cast::table::{counts_time_of_day, intermediate_type};
 use crate::functions::math::range_check;
 use crate::optimizer::rule::ExprRule;
 use crate::optimizer::tree::has_right_operand;
@@ -33,6 +33,14 @@ fn is_list_of(list: &DataType, is_it: fn(&DataType) -> bool) -> bool {
 }
 
 fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
+    let is_try = matches!(expr, Expr::TryCast(_));
+    if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
+        && let source = inner.get_type(schema)?
+        && (counts_time_of_day(&source, into)
+            || (&source, into) == (&DataType::Float64, &DataType::Float32))
+    {
+        return from_string::call(std::mem::take(inner), into, is_try).map(Transformed::yes);
+    }
     if let Some((inner, into)) = crate::optimizer::cast_parts(&mut expr)
         && let Some(step) = intermediate_type(&inner.get_type(schema)?, into)
     {
@@ -66,12 +74,6 @@ fn add_check(mut expr: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
         };
         *inner = rounded(std::mem::take(inner));
         return Ok(Transformed::yes(expr));
-    }
-    let is_try = matches!(expr, Expr::TryCast(_));
-    if let Some((inner, into @ DataType::Float32)) = crate::optimizer::cast_parts(&mut expr)
-        && inner.get_type(schema)? == DataType::Float64
-    {
-        return from_string::call(std::mem::take(inner), into, is_try).map(Transformed::yes);
     }
     match expr {
         expr if matches!(expr, Expr::BinaryExpr(_))

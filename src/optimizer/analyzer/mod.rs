@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `bounded_calls` | String and list functions obey the memory limit and cancellation |
 //! | `checked_arithmetic` | Integer overflow is an error |
-//! | `checked_casts` | Overflow of decimal sums and of casts to REAL is an error |
+//! | `checked_casts` | Overflow of decimal sums and of casts to REAL and TIME is an error |
 //! | `clamp_timestamps` | Values outside the nanosecond range can be compared |
 //! | `comparison_keys` | Values are equal and ordered in the same way wherever they are compared |
 //! | `decorrelate` | Correlated subqueries become joins; IN and EXISTS work anywhere |

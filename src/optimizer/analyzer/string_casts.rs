@@ -12,7 +12,9 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
 
 use crate::functions::cast::nested_to_string::{self, has_custom_format};
-use crate::functions::cast::table::{TypeClass, counts_seconds, intermediate_type};
+use crate::functions::cast::table::{
+    TypeClass, counts_seconds, counts_time_of_day, intermediate_type,
+};
 use crate::functions::cast::{from_string, implicit};
 use crate::functions::datetime;
 use crate::optimizer::rule::ExprRule;
@@ -93,6 +95,7 @@ fn needs_parsing(source: &DataType, target: &DataType) -> bool {
                 || has_custom_format(source) && target.is_string()
                 || intermediate_type(source, target).is_some()
                 || counts_seconds(source, target)
+                || counts_time_of_day(source, target)
         }
         // Arrow would convert the only item by its own rules, and make NULL an item too.
         (_, List(_) | LargeList(_) | FixedSizeList(..)) => {

@@ -7,7 +7,7 @@ use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast};
 
-use super::unify::Operand;
+use super::unify::{Operand, narrow_nullif_literal};
 use crate::common::time_zone::is_utc;
 use crate::functions::cast::common_type::Context;
 use crate::functions::datetime;
@@ -42,6 +42,9 @@ impl Binder<'_> {
                 }
             }
         } else if has_property(name, Property::UnifiesArguments) {
+            if name == "nullif" {
+                narrow_nullif_literal(&mut args, scope)?;
+            }
             self.unify(&mut args, Context::Arguments, &format!("`{name}`"), scope)?;
         } else {
             self.unify_with_items(name, &mut args, scope)?;

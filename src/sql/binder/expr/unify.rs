@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{DFSchema, ScalarValue};
-use datafusion::logical_expr::{Expr, LogicalPlan, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, lit, when};
 use uuid::Uuid;
 
 use crate::common::error::{Error, ErrorCode};
@@ -364,6 +364,26 @@ fn narrow_literals(operands: &mut [Operand]) {
             operand.replace(target.clone(), |_| lit(value));
         }
     }
+}
+
+/// Makes `nullif` compare a REAL with a literal as `=` does. Only the second argument changes, and
+/// the common type is still DOUBLE, so the result keeps its value and type.
+pub(super) fn narrow_nullif_literal(args: &mut [Expr], scope: &Scope<'_>) -> Result<()> {
+    let [first, second] = args else { return Ok(()) };
+    let mut operands = [first.clone(), second.clone()].map(|arg| Operand::new(arg, scope));
+    let Some(position) = operands.iter().position(|it| it.data_type.is_decimal()) else {
+        return Ok(());
+    };
+    let decimal = operands[position].value.clone();
+    narrow_literals(&mut operands);
+    if operands[position].data_type == DataType::Float32 {
+        let [left, right] = operands.map(|operand| operand.value);
+        *second = match position {
+            0 => when(left.eq(right), cast_implicitly(decimal, DataType::Float64)).end()?,
+            _ => cast_implicitly(right, DataType::Float64),
+        };
+    }
+    Ok(())
 }
 
 /// The common type, or two types that have none.

@@ -1,15 +1,15 @@
 //! `TRY(expr)`: NULL for the rows where the expression fails.
 //!
-//! Casts, `%`, `//` and `strptime` have variants that do not fail, which are faster than catching
-//! errors. Any other expression is evaluated in a lambda whose errors are caught.
+//! Casts to scalar types, `%`, `//` and `strptime` have variants that do not fail, which are faster
+//! than catching errors. Any other expression is evaluated in a lambda whose errors are caught.
 
 use std::ops::ControlFlow;
 
-use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, Expr};
+use datafusion::sql::sqlparser::ast::{BinaryOperator, CastKind, DataType, Expr};
 
 use crate::functions::list::higher_order;
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::{is_called, is_subquery};
+use crate::sql::ast::inspect::{is_called, is_subquery, text_in, unparenthesized};
 use crate::sql::ast::visit::{has_outside_subqueries, visit_expressions_mut};
 use crate::sql::desugar::Functions;
 
@@ -29,6 +29,8 @@ pub(super) fn rewrite_try(expr: &Expr, functions: Functions<'_>) -> Option<Expr>
     let (mut passes_null_on, mut may_fail) = (true, false);
     let _ = visit_expressions_mut(&mut tried, |part| {
         match part {
+            // TRY_CAST would replace only the invalid elements by NULL.
+            Expr::Cast { data_type, .. } if is_nested(data_type) => may_fail = true,
             // TRY_CAST returns NULL for an invalid value.
             Expr::Cast { kind, .. } => *kind = CastKind::TryCast,
             Expr::BinaryOp {
@@ -69,7 +71,9 @@ fn catch_errors(mut expr: Expr) -> Expr {
     // A cast of a constant is folded during planning, where nothing is caught.
     let _ = visit_expressions_mut(&mut expr, |part| {
         if can_fail(part)
-            && let Expr::Cast { expr, .. } = part
+            && let Expr::Cast { expr, data_type, .. } = part
+            // Such a cast fails only at run time, and its literal gives an array its dimensions.
+            && !(is_nested(data_type) && text_in(unparenthesized(expr)).is_some())
         {
             let value = std::mem::replace(&mut **expr, build::null());
             **expr = build::case([(build::identifier(higher_order::GIVEN), value)], None);
@@ -77,6 +81,13 @@ fn catch_errors(mut expr: Expr) -> Expr {
         ControlFlow::<()>::Continue(())
     });
     build::call(higher_order::CAUGHT, [build::lambda(higher_order::GIVEN, build::nested(expr))])
+}
+
+fn is_nested(sql_type: &DataType) -> bool {
+    matches!(
+        sql_type,
+        DataType::Array(_) | DataType::Map(..) | DataType::Struct(..) | DataType::Tuple(_)
+    )
 }
 
 fn can_fail(expr: &Expr) -> bool {
