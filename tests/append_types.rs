@@ -200,3 +200,14 @@ fn a_copy_into_one_partition_is_checked_against_the_others() {
         dir.run(&append("1O", "k=2"));
     }
 }
+
+#[test]
+fn the_keys_in_the_path_of_the_target_are_checked() {
+    let dir = Scratch::new(&[]);
+    dir.run("COPY (SELECT 1 AS k, 1 AS m, 'a' AS s, 1 AS v) TO '$/d' (PARTITION_BY (k, m, s))");
+    let append = |to: &str| format!("COPY (SELECT 2 AS v) TO '$/d/{to}' (APPEND)");
+    dir.refuse(&append("k=x/m=1/s=a"));
+    dir.refuse(&append("k=1/m=007/s=a"));
+    dir.run(&append("k=2/m=__HIVE_DEFAULT_PARTITION__/s=3"));
+    assert_eq!(dir.run("SELECT sum(k), sum(m) FROM '$/d'"), "3 1");
+}

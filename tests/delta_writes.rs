@@ -156,6 +156,20 @@ fn a_file_url_names_the_same_table() {
     assert_eq!(table.run(ROWS), "a 1");
 }
 
+#[cfg(unix)]
+#[test]
+fn a_write_follows_a_symbolic_link_only_within_the_table() {
+    let table = Table::new();
+    table.run(&copy("(1, 'a')", "FORMAT delta, PARTITION_BY (k)"));
+    for (destination, link) in [("../out", "k=b"), ("inside", "k=c")] {
+        fs::create_dir(table.path(destination)).expect("created");
+        std::os::unix::fs::symlink(destination, table.path(link)).expect("linked");
+    }
+    table.check_rejected(&copy("(2, 'b')", "APPEND"), "resolves to a path outside");
+    table.run(&copy("(3, 'c')", "APPEND"));
+    assert_eq!(table.run(ROWS), "a 1 c 3");
+}
+
 #[test]
 fn a_failed_creation_leaves_nothing() {
     let table = Table::new();

@@ -529,6 +529,36 @@ fn concurrent_commits_of_another_writer_are_not_lost() {
 }
 
 #[test]
+fn an_append_restarts_only_if_another_writer_changes_the_columns() {
+    let insert = "INSERT INTO '$/t' SELECT meanwhile(2), 2";
+    let rename = "ALTER TABLE '$/t' RENAME a TO c";
+    for (append, other, expected) in [
+        (insert, rename, "1 1 2 2"),
+        (
+            "COPY (SELECT * REPLACE (meanwhile(2) AS b) FROM '$/t') TO '$/t' (APPEND)",
+            rename,
+            "1 1 1 2",
+        ),
+        // After a restart, the new row would have 5.
+        (
+            "INSERT INTO '$/t' SELECT meanwhile(max(a)), 2 FROM '$/t'",
+            "INSERT INTO '$/t' VALUES (5, 5)",
+            "1 1 1 2 5 5",
+        ),
+    ] {
+        let dir = tempfile::tempdir().expect("dir");
+        let other = other.replace('$', &dir.path().to_string_lossy());
+        let engine = with_meanwhile(Engine::open().expect("an engine"), move || {
+            let mut process = Command::new(env!("CARGO_BIN_EXE_swath"));
+            assert!(process.args(["--no-cache", &other]).output().expect("runs").status.success());
+        });
+        let script =
+            format!("COPY (SELECT 1 AS a, 1 AS b) TO '$/t/'; {append}; FROM '$/t' ORDER BY ALL");
+        assert_eq!(outcome(&engine, &script, dir.path()), expected, "{append}");
+    }
+}
+
+#[test]
 fn a_rewrite_detects_every_way_of_reading_its_target() {
     let views = "CREATE MATERIALIZED VIEW m AS FROM '$/t'; CREATE VIEW over_m AS FROM m; \
                  CREATE MATERIALIZED VIEW nested AS FROM over_m; \

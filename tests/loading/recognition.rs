@@ -145,6 +145,23 @@ fn a_rewrite_of_the_source_never_loads_its_rows_again() {
 }
 
 #[test]
+fn the_empty_file_that_a_delete_leaves_counts_as_loaded() {
+    let (insert, delete) =
+        (Run("INSERT INTO '@/raw' VALUES (2)"), Run("DELETE FROM '@/raw' WHERE id > 0"));
+    check(&[
+        Run("COPY (SELECT 1 AS id) TO '@/raw/'"),
+        Gives(LOAD, "1"),
+        delete,
+        Gives(LOAD, "0"),
+        insert,
+        Gives(LOAD, "1"),
+        Gives(ROWS, "1, 2"),
+        Run("UPDATE '@/raw' SET id = 3"),
+        Fails(LOAD, "in place of other files"),
+    ]);
+}
+
+#[test]
 fn a_copy_of_a_table_has_its_record_or_a_warning() {
     let load = "COPY INTO '@/new' FROM '@/raw'";
     for (copy, then) in [

@@ -157,6 +157,7 @@ impl Target {
 
     /// Returns the parts of the record.
     pub(in crate::engine) fn begin_load(&mut self, reads_target: bool) -> Result<HashSet<String>> {
+        self.depend_on_columns();
         let path = &self.path;
         // The directory may have been replaced in the meantime.
         let fail = |error: std::io::Error| Error::cannot_write(path, &error).transient();

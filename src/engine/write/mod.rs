@@ -38,7 +38,7 @@ use crate::dataset::listing::{self, StorageContext};
 use crate::dataset::{Dataset, hive_partitions};
 use crate::formats::InputFormat;
 use crate::output::commit::{
-    DeclarationsChange, DirectoryChanges, DirectoryVersion, IfExists, JOURNAL,
+    DeclarationsChange, DirectoryChanges, DirectorySchema, DirectoryVersion, IfExists, JOURNAL,
     check_outside_declared, contains_files,
 };
 #[cfg(feature = "delta")]
@@ -363,13 +363,14 @@ impl Target {
             ..PartitionedWriteOptions::default()
         };
         let directory = Some(Directory { kind, options, keys });
-        Target {
+        let mut target = Target {
             file,
             stored: Some(inferred),
             is_insert: true,
             ..Target::new(path, format, directory, storage)
-        }
-        .inspect()
+        };
+        target.depend_on_columns();
+        target.inspect()
     }
 
     /// Finds the plain files and the declarations that the rows must fit.
@@ -445,6 +446,20 @@ impl Target {
         Ok(())
     }
 
+    /// Makes a change of the columns from now on a conflict for an append, so that it does not
+    /// bring back a column that was renamed or dropped. A transaction checks that at its commit.
+    fn depend_on_columns(&mut self) {
+        if let Some(Directory { kind: DirectoryKind::Local(_), options, .. }) = &mut self.directory
+            && options.if_exists == IfExists::Append
+            && options.read_schema.is_none()
+            && self.storage.pending_writes().is_none()
+        {
+            // An append does not need the permission to list every subdirectory.
+            let schema = DirectorySchema::read(&self.path, &self.storage.sandbox);
+            options.read_schema = schema.ok().map(Arc::new);
+        }
+    }
+
     /// The schema of rows with these logical types, with marks on the JSON that is written as it
     /// is. A column that a directory declares as JSON would read a quoted number back as a string.
     pub(super) fn mark_json(
@@ -465,6 +480,9 @@ impl Target {
         let inputs = read_set.datasets();
         let types = inputs.iter().flat_map(|input| append_check::nanosecond_types(&input.dataset));
         self.file.nanosecond_types = types.collect();
+        if self.if_exists() == IfExists::Append && read_set.includes(&self.path, &self.storage) {
+            self.depend_on_columns();
+        }
         let Some(directory) = &mut self.directory else { return };
         let reads_target = || self.depends_on_rows || read_set.includes(&self.path, &self.storage);
         directory.options.read_version.take_if(|_| !reads_target());

@@ -89,16 +89,13 @@ impl RefusedValues {
             Some(origin) => origin.value.clone(),
             None => StrayValue { text, place: Place::file(&self.target) },
         };
-        let error = Error::data(format!(
-            "cannot append to {}: the {} value {} would turn the {} column `{}` into strings",
-            self.target,
-            sql_type_name(given),
-            value.quoted(),
-            sql_type_name(stored.data_type()),
-            stored.name()
-        ))
-        .with_code(ErrorCode::DatatypeMismatch)
-        .hint(suggest_conversion(stored, given, &value.text, origin.as_ref()));
+        let cause = format!("the {} value {}", sql_type_name(given), value.quoted());
+        let error = refusal_error(&self.target, &cause, stored).hint(suggest_conversion(
+            stored,
+            given,
+            &value.text,
+            origin.as_ref(),
+        ));
         let rewrite = self.rewrite_options.iter().filter(|_| is_string(given)).map(|options| {
             let (name, target) = (quote_name(stored.name()), quote_literal(&self.target));
             format!(
@@ -138,6 +135,15 @@ impl Origin {
     fn new(input: &ReadDataset, column: &ColumnSpec, value: StrayValue) -> Self {
         Origin { input: input.clone(), column: column.clone(), value }
     }
+}
+
+/// The error for a write in which `cause` would turn a stored column into strings.
+pub(super) fn refusal_error(target: &str, cause: &str, stored: &Field) -> Error {
+    let (name, stored) = (stored.name(), sql_type_name(stored.data_type()));
+    Error::data(format!(
+        "cannot append to {target}: {cause} would turn the {stored} column `{name}` into strings"
+    ))
+    .with_code(ErrorCode::DatatypeMismatch)
 }
 
 fn is_stream(input: &ReadDataset) -> bool {

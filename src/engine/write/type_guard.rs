@@ -15,12 +15,17 @@ use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::arrow::error::ArrowError;
 use datafusion::arrow::util::display::array_value_to_string;
 
+use super::Target;
 use super::append_check::open_stored;
-use super::refused_value::RefusedValues;
-use super::{Directory, Target};
+use super::existing_files::ExistingFiles;
+use super::refused_value::{RefusedValues, refusal_error};
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, Result};
 use crate::common::nested_types::list_item;
+use crate::common::platform::paths::path_text;
+use crate::common::sql_type::sql_type_name;
+use crate::common::units::quote_literal;
+use crate::dataset::hive_partitions::keys_in;
 use crate::dataset::schema_merge::widen;
 use crate::dataset::{Dataset, infer_key_type};
 use crate::engine::planner::Planner;
@@ -31,6 +36,7 @@ use crate::formats::text::type_inference::Evidence;
 use crate::functions::cast::table::TypeClass;
 use crate::output::OutputFormat;
 use crate::output::partition::names::is_varchar_key;
+use crate::storage::object_store::shown;
 use crate::values::parse::{DateOrder, Notation};
 
 /// Checks the rows of one write. Only columns whose type in the query is in doubt are checked.
@@ -77,19 +83,13 @@ pub(super) async fn plan_type_guard(
     read_set: &ReadSet,
 ) -> Option<TypeGuard> {
     let (directory, existing) = target.directory.as_ref().zip(target.existing.as_ref())?;
-    let fit = |stored: &Dataset, field: &Field| compare(field, stored, directory, target.format);
+    let fit =
+        |stored: &Dataset, field: &Field| compare(field, stored, &directory.keys, target.format);
+    let is_safe =
+        |first: &Dataset| given.fields().iter().all(|field| matches!(fit(first, field), Fit::Safe));
     let stored = match &target.stored {
         Some(opened) => Arc::clone(opened),
-        None => {
-            // Types only widen, so the first file settles most writes.
-            if let Some(first) = &existing.first
-                && let Some(first) = open_stored(planner, first).await
-                && given.fields().iter().all(|field| matches!(fit(&first, field), Fit::Safe))
-            {
-                return None;
-            }
-            open_stored(planner, &existing.directory).await?
-        }
+        None => open_unless_safe(planner, existing, is_safe).await?,
     };
     let mut columns = Vec::new();
     for (position, field) in given.fields().iter().enumerate() {
@@ -106,7 +106,48 @@ pub(super) async fn plan_type_guard(
     Some(TypeGuard { columns, refused })
 }
 
-fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: OutputFormat) -> Fit {
+/// Rejects a target such as `sales/year=x`, whose path would turn a partition key into strings.
+pub(super) async fn check_path_keys(planner: &Planner<'_>, target: &Target) -> Result<()> {
+    // The partition of an INSERT has files already.
+    let Some(existing) = target.existing.as_ref().filter(|_| !target.is_insert) else {
+        return Ok(());
+    };
+    let partition = target.path.strip_prefix(&existing.directory).map(path_text);
+    for (name, value) in keys_in(&format!("{}/", partition.unwrap_or_default())) {
+        let Some(value) = value else { continue };
+        let given = Field::new(&name, infer_key_type(&value).unwrap_or(DataType::Utf8View), true);
+        let keys = [name];
+        let fit = |stored: &Dataset| compare(&given, stored, &keys, target.format);
+        let is_safe = |first: &Dataset| matches!(fit(first), Fit::Safe);
+        if let Some(stored) = open_unless_safe(planner, existing, is_safe).await
+            && let Fit::Guarded(key, _) = fit(&stored)
+        {
+            let cause = format!("the value {} in its path", quote_literal(&value));
+            let hint = format!("name the partition by a {} value", sql_type_name(key.data_type()));
+            let error = refusal_error(&shown(&target.path.to_string_lossy()), &cause, &key);
+            return Err(error.hint(hint));
+        }
+    }
+    Ok(())
+}
+
+/// Opens all existing files, unless the first one `is_safe`. Types only widen, so that file settles
+/// most writes.
+async fn open_unless_safe(
+    planner: &Planner<'_>,
+    existing: &ExistingFiles,
+    is_safe: impl Fn(&Dataset) -> bool,
+) -> Option<Arc<Dataset>> {
+    if let Some(first) = &existing.first
+        && let Some(first) = open_stored(planner, first).await
+        && is_safe(first.as_ref())
+    {
+        return None;
+    }
+    open_stored(planner, &existing.directory).await
+}
+
+fn compare(given: &Field, stored: &Dataset, keys: &[String], format: OutputFormat) -> Fit {
     let (given_type, is_named) =
         (given.data_type(), |name: &String| name.to_lowercase() == given.name().to_lowercase());
     // Embedded JSON is not written as the string that holds it.
@@ -124,7 +165,7 @@ fn compare(given: &Field, stored: &Dataset, directory: &Directory, format: Outpu
                 && Some(class) != TypeClass::from_type(given_type)
         }),
     };
-    if directory.keys.iter().any(is_named) {
+    if keys.iter().any(is_named) {
         // A key that was written from strings is a number only for as long as its values allow.
         let layouts = stored.files.iter().filter_map(|file| file.layout.as_ref().ok());
         let mut footers = layouts.filter_map(|layout| layout.parquet());

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::immediate::{check_immediate_write, report_immediate_write};
 use super::replaced_rows::ReplacedRows;
-use super::type_guard::{TypeGuard, plan_type_guard};
+use super::type_guard::{TypeGuard, check_path_keys, plan_type_guard};
 use super::{Directory, DirectoryKind, Target, append_check, partition_positions};
 use crate::common::commit_point::{CommitPoint, interrupted};
 use crate::common::error::{Error, ErrorKind, Result};
@@ -70,6 +70,7 @@ impl Target {
             changes_objects && check_immediate_write(planner, "plain files in an object store")?;
         let read_set = planner.inherited.read_set.clone().unwrap_or_default();
         self.record_inputs(&read_set);
+        check_path_keys(planner, &self).await?;
         self.guard = plan_type_guard(planner, &self, &schema, &read_set).await;
         self = self.with_resources(runtime.thread_count(), runtime.row_group_len_max_bytes());
         let replaced =

@@ -1,5 +1,5 @@
-//! The schema and layout of a directory, by which a transaction checks that its appended files
-//! still fit after other writers have committed.
+//! The schema and layout of a directory, by which a statement or a transaction checks that its
+//! appended files still fit after other writers have committed.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{FieldRef, Fields};
 
+use super::Commit;
 use super::listing::collect_files;
 use crate::common::platform::paths::path_text;
 use crate::formats::compression::Compression;
@@ -19,7 +20,7 @@ use crate::storage::sandbox::Sandbox;
 
 /// What appended files must be compatible with.
 #[derive(Debug)]
-pub(super) struct DirectorySchema {
+pub(crate) struct DirectorySchema {
     /// The columns of the first readable Parquet file.
     columns: Option<Fields>,
     /// The partition keys and the extension of each kind of file.
@@ -27,7 +28,7 @@ pub(super) struct DirectorySchema {
 }
 
 impl DirectorySchema {
-    pub(super) fn read(root: &Path, sandbox: &Sandbox) -> io::Result<Self> {
+    pub(crate) fn read(root: &Path, sandbox: &Sandbox) -> io::Result<Self> {
         let mut files = Vec::new();
         collect_files(root, Path::new(""), &mut files)?;
         files.retain(|path| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"_")));
@@ -57,6 +58,21 @@ impl DirectorySchema {
         self.layouts.is_empty() == now.layouts.is_empty()
             && now.layouts.difference(&self.layouts).all(|layout| added_layouts.contains(layout))
             && self.columns.iter().flatten().all(is_kept)
+    }
+}
+
+impl Commit {
+    /// Fails if the files no longer fit the schema that they were written for. The caller holds the
+    /// lock.
+    pub(super) fn check_schema(&self) -> io::Result<()> {
+        let Some(read) = &self.read_schema else { return Ok(()) };
+        let added = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
+        let now = DirectorySchema::read(&self.target, &self.disk.0)?;
+        if read.allows_append(&now, &added.collect()) {
+            return Ok(());
+        }
+        let message = "another writer changed the columns or the layout of the directory";
+        Err(io::Error::new(io::ErrorKind::ResourceBusy, message))
     }
 }
 

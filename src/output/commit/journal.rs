@@ -41,7 +41,6 @@ use super::new_id;
 use crate::common::commit_point::CommitPoint;
 use crate::common::error::{Error, ErrorCode};
 use crate::common::platform::identity::Inode;
-use crate::common::platform::paths::canonicalize;
 use crate::storage::sandbox::resolve_links;
 
 /// The name of the journal directory.
@@ -162,7 +161,7 @@ impl Journal {
     }
 
     fn remove(&self, paths: &[PathBuf]) -> io::Result<()> {
-        self.check_within(paths)?;
+        check_within(&self.target, paths)?;
         paths.iter().try_for_each(|path| self.disk.remove_file(&self.target.join(path)))
     }
 
@@ -178,30 +177,28 @@ impl Journal {
         }
         Ok(files)
     }
+}
 
-    /// Rejects paths that lead outside the target, through `..`, a root or a symbolic link.
-    pub(super) fn check_within<'a>(
-        &self,
-        files: impl IntoIterator<Item = &'a PathBuf>,
-    ) -> io::Result<()> {
-        let target = canonicalize(&self.target)?;
-        let directories: BTreeSet<_> = files.into_iter().filter_map(|file| file.parent()).collect();
-        let is_outside = |directory: &&Path| {
-            directory.components().any(|part| !matches!(part, Component::Normal(_)))
-                || !resolve_links(&target.join(directory))
-                    .is_some_and(|found| found.starts_with(&target))
-        };
-        directories.into_iter().find(is_outside).map_or(Ok(()), |directory| {
-            let message =
-                format!("{} resolves to a path outside {}", directory.display(), target.display());
-            Err(io::Error::other(
-                Error::data(message).with_code(ErrorCode::InsufficientPrivilege).hint(
-                    "write to the target of the symbolic link, or replace the link with a \
-                     directory",
-                ),
-            ))
-        })
-    }
+/// Rejects relative paths that lead outside the target, through `..`, a root or a symbolic link.
+pub(in crate::output) fn check_within(
+    target: &Path,
+    files: impl IntoIterator<Item = impl AsRef<Path>>,
+) -> io::Result<()> {
+    let target = resolve_links(target).ok_or(io::ErrorKind::NotFound)?;
+    let directories: BTreeSet<PathBuf> =
+        files.into_iter().filter_map(|file| Some(file.as_ref().parent()?.to_path_buf())).collect();
+    let is_outside = |directory: &PathBuf| {
+        directory.components().any(|part| !matches!(part, Component::Normal(_)))
+            || !resolve_links(&target.join(directory))
+                .is_some_and(|found| found.starts_with(&target))
+    };
+    let Some(directory) = directories.into_iter().find(is_outside) else { return Ok(()) };
+    let message =
+        format!("{} resolves to a path outside {}", directory.display(), target.display());
+    let error = Error::data(message)
+        .with_code(ErrorCode::InsufficientPrivilege)
+        .hint("write to the target of the symbolic link, or replace the link with a directory");
+    Err(io::Error::other(error))
 }
 
 /// Rejects a journal that is a symbolic link or contains one.

@@ -49,10 +49,11 @@ pub(crate) use self::change::{CreateFile, DirectoryChange, NewFiles};
 pub(crate) use self::declarations::{
     DeclarationsChange, check_outside_declared, declarations_directory, has_declarations,
 };
+pub(crate) use self::directory_schema::DirectorySchema;
 use self::fs_ops::Disk;
 use self::journal::batch_marker_name;
-pub(super) use self::journal::check_journal;
 pub(crate) use self::journal::{JOURNAL, JournalState};
+pub(super) use self::journal::{check_journal, check_within};
 pub(crate) use self::listing::{DirectoryVersion, contains_files};
 pub(crate) use self::origins::{Origin, OriginFinder, origin_key};
 use self::overwrite_guard::check_safe_to_overwrite;
@@ -110,6 +111,7 @@ pub(crate) struct Commit {
     load: Option<Arc<Load>>,
     declarations: Option<DeclarationsChange>,
     read_version: Option<DirectoryVersion>,
+    read_schema: Option<Arc<DirectorySchema>>,
     observer: Option<Arc<dyn RemovalObserver>>,
     id: String,
     stage: Stage,
@@ -216,6 +218,7 @@ impl Commit {
             load: options.load.clone(),
             declarations: options.declarations.clone(),
             read_version: options.read_version.clone(),
+            read_schema: options.read_schema.clone(),
             observer: options.observer.clone(),
             id,
             stage,

@@ -9,7 +9,10 @@ use std::{fs, io};
 
 use super::journal::{Change, Journal, batch_marker_name};
 use super::listing::{collect_files, contains_files};
-use super::{Commit, DirectoryVersion, IfExists, JOURNAL, load_record, origins, parent_and_name};
+use super::{
+    Commit, DirectoryVersion, IfExists, JOURNAL, check_within, load_record, origins,
+    parent_and_name,
+};
 use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::open_files::OpenFiles;
 use crate::common::platform::paths::portable_path;
@@ -172,6 +175,7 @@ impl Commit {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
         self.check_staged()?;
         self.check_replaced()?;
+        self.check_schema()?;
         if !REPLACES_DIRECTORIES
             && self.if_exists == IfExists::Error
             && contains_files(&self.target)?
@@ -204,7 +208,7 @@ impl Commit {
             );
         }
         remove.extend(origins::obsolete_markers(&self.target, &remove)?);
-        journal.check_within(add.iter().chain(&remove))?;
+        check_within(&self.target, add.iter().chain(&remove))?;
         self.notify_removal(&remove);
         self.check_not_open_for_writing(&remove)?;
         let [add, remove] =

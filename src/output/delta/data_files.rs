@@ -19,7 +19,7 @@ use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::join;
 use crate::output::commit::fs_ops::Disk;
 use crate::output::commit::stage::Stage;
-use crate::output::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal};
+use crate::output::commit::{JOURNAL, STAGE_PREFIX, STAGED_SUFFIX, check_journal, check_within};
 use crate::storage::delta::pending::PendingLog;
 use crate::storage::delta::write::DeltaTable;
 use crate::storage::object_store::Objects;
@@ -107,6 +107,7 @@ impl DataFiles {
         for (name, location) in names.iter().zip(locations) {
             let path = Path::new(&location);
             let publish = || {
+                check_within(Path::new(&self.root), [name])?;
                 self.create_parent(path)?;
                 self.disk.rename(&DataFiles::staged_path(stage, name)?, path)
             };
@@ -120,6 +121,10 @@ impl DataFiles {
     pub(super) fn create(&self, name: &str) -> Result<OutputFile> {
         let location = join(&self.root, name);
         let path = Path::new(&location);
+        if self.objects.is_none() {
+            check_within(Path::new(&self.root), [name])
+                .map_err(|error| Error::cannot_write(path, &error))?;
+        }
         let staged = self.stage.as_ref().map(|stage| DataFiles::staged_path(stage, name));
         let staged = staged.transpose().map_err(|error| Error::cannot_write(path, &error))?;
         self.pending.iter().for_each(|log| log.add_data_file(name, staged.clone()));

@@ -23,7 +23,9 @@ use crate::common::error::{Error, Result};
 use crate::common::parallel::in_parallel;
 use crate::output::commit::atomic_file::OutputFile;
 use crate::output::commit::destination::Destination;
-use crate::output::commit::{Commit, DeclarationsChange, DirectoryVersion, IfExists};
+use crate::output::commit::{
+    Commit, DeclarationsChange, DirectorySchema, DirectoryVersion, IfExists,
+};
 use crate::output::format::{FileOptions, OutputFormat, RowWriter};
 use crate::output::transaction::PendingWrites;
 use crate::storage::load_record::Load;
@@ -69,6 +71,8 @@ pub(crate) struct PartitionedWriteOptions {
     pub declarations: Option<DeclarationsChange>,
     /// The version of the directory that was read, if the write depends on its contents.
     pub read_version: Option<DirectoryVersion>,
+    /// The schema of a local directory, if the appended rows were made to fit it.
+    pub read_schema: Option<Arc<DirectorySchema>>,
     /// Whether the rows may be those of the files that they replace.
     pub moves_rows: bool,
     /// Notified of the files that are replaced.

@@ -274,7 +274,7 @@ impl NewFiles {
         moved_sources: &HashSet<u32>,
         gone: &Gone,
     ) -> Status {
-        let listed = &self.files[idx].entry;
+        let LoadableFile { file, entry: listed, .. } = &self.files[idx];
         let moved = self.by_likeness.get(listed.place.into());
         let moved =
             moved.filter(|it| it.place == listed.place && moved_sources.contains(&it.source));
@@ -296,7 +296,10 @@ impl NewFiles {
         let may_replace_loaded = !gone.old_addresses.is_empty()
             || gone.directories.contains(&listed.directory)
             || moved_sources.iter().chain([&listed.source]).any(|it| gone.sources.contains(it));
+        // A DELETE can leave a file that only records the columns. Only Parquet has a row count.
+        let has_no_rows = || file.name.ends_with(".parquet") && has_no_values(file, &self.format);
         match origin {
+            Origin::Rewritten if may_replace_loaded && has_no_rows() => Status::Recognized,
             Origin::Files(keys) if keys.iter().all(is_loaded) => Status::Recognized,
             Origin::Files(keys) if keys.iter().any(|key| self.by_likeness.contains(*key)) => {
                 Status::Changed(Change::Rewritten)
