@@ -157,6 +157,42 @@ fn relative_locations_move_with_the_project() {
 }
 
 #[test]
+fn locations_in_query_table_and_nested_statements_start_at_the_base_directory() {
+    let dir = scratch();
+    let (project, other) = (dir.path().join("project;1"), dir.path().join("other"));
+    for (directory, text) in [(&project, "a\n1\n"), (&other, "b\n2\n")] {
+        fs::create_dir(directory).expect("created");
+        fs::write(directory.join("x.csv"), text).expect("written");
+    }
+    let create = "CREATE TABLE t AS SELECT 7 AS n; CREATE VIEW n AS FROM query_table('t');
+        CREATE VIEW q AS FROM query_table('x.csv');
+        CREATE VIEW s AS SELECT max FROM (SUMMARIZE 'x.csv');
+        CREATE VIEW d AS SELECT column_name FROM (DESCRIBE FROM read_csv('x.csv'))";
+    stdout(swath(&project).args(["--catalog", "../db", create]));
+    let query = |sql: &str| stdout(swath(&other).args(["--catalog", "../db", sql]));
+    assert_eq!(query("WITH project AS (FROM n, q, s, d) FROM project"), "7,1,1,a");
+    // Without a base directory, they start at the working directory.
+    let view = "CREATE VIEW q AS FROM query_table('x.csv');";
+    fs::write(dir.path().join("db/views/q.sql"), view).expect("written");
+    assert_eq!(query("FROM q"), "2");
+}
+
+#[test]
+fn a_view_depends_on_the_tables_that_it_describes_or_summarizes() {
+    let dir = scratch();
+    let session = open(dir.path());
+    rows(
+        &session,
+        "CREATE TABLE u AS SELECT 1 AS a; CREATE TABLE a AS SELECT 1 AS b;
+         CREATE VIEW v AS FROM (SUMMARIZE u);
+         CREATE VIEW w AS FROM (DESCRIBE FROM (DESCRIBE SELECT a FROM main.u))",
+    );
+    assert!(session.query("DROP TABLE u RESTRICT").is_err());
+    check(&session, "DROP TABLE a RESTRICT; SHOW TABLES", "u; v; w");
+    check(&session, "DROP TABLE u CASCADE; SHOW TABLES", "");
+}
+
+#[test]
 fn edits_are_picked_up_and_never_executed() {
     let dir = scratch();
     let session = open(dir.path());

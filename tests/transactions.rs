@@ -168,6 +168,7 @@ fn a_rollback_keeps_variables_and_the_positions_of_sequences() {
 #[test]
 fn concurrent_transactions_both_commit_or_conflict() {
     const APPEND: &str = "INSERT INTO log VALUES (2)";
+    const RESTART: &str = "CREATE OR REPLACE SEQUENCE q START 100";
     // The statement of a transaction, the one that commits before it, and the resulting rows of
     // `log`.
     for (own, other, expected) in [
@@ -182,6 +183,8 @@ fn concurrent_transactions_both_commit_or_conflict() {
         ("INSERT INTO t VALUES (3, 1)", "INSERT INTO t VALUES (3, 2)", None),
         ("CREATE TABLE x (a INT)", "CREATE TABLE x (a INT)", None),
         ("CREATE TABLE x (a INT)", "CREATE VIEW x AS SELECT 1", None),
+        (RESTART, "CREATE OR REPLACE SEQUENCE q START 200", None),
+        (RESTART, "SELECT nextval('q')", Some("1")),
     ] {
         let (session, dir) = prepare(true);
         let second = open(Some(&dir.path().join("catalog")));

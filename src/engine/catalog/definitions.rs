@@ -13,7 +13,7 @@ use super::table::StoredTable;
 use crate::common::error::{Error, ErrorCode, Place, Result};
 use crate::common::platform::paths::{canonicalize, portable_path};
 use crate::sql::binder::identifiers::{is_same_name, table_reference, view_key, written_name};
-use crate::sql::locations::relative::anchor_locations;
+use crate::sql::locations::relative::{BaseDirectory, anchor_locations};
 use crate::sql::macros::{self, Macro, Macros};
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::table_names::MAIN_SCHEMA;
@@ -27,8 +27,7 @@ const BASE_LINE: &str = "-- base directory: ";
 #[derive(Debug)]
 pub(in crate::engine) struct StoredSql {
     pub(in crate::engine) statement: SqlStatement,
-    /// Where its relative locations start.
-    pub(in crate::engine) base: PathBuf,
+    pub(in crate::engine) base: BaseDirectory,
 }
 
 #[derive(Debug, Clone)]
@@ -240,18 +239,18 @@ fn define_stored_macro(statement: &SqlStatement) -> Option<((String, usize), Mac
     }
 }
 
-fn base_directory(text: &str, catalog: &Path) -> PathBuf {
+fn base_directory(text: &str, catalog: &Path) -> BaseDirectory {
     let mut comments = text.lines().take_while(|line| line.is_empty() || line.starts_with("--"));
-    let relative = comments.find_map(|line| line.strip_prefix(BASE_LINE)).unwrap_or_default();
+    let relative = comments.find_map(|line| line.strip_prefix(BASE_LINE));
     let mut base = catalog.to_path_buf();
-    for component in Path::new(relative).components() {
+    for component in Path::new(relative.unwrap_or_default()).components() {
         match component {
             Component::ParentDir => _ = base.pop(),
             Component::CurDir => {}
             other => base.push(other),
         }
     }
-    base
+    BaseDirectory { path: base, is_explicit: relative.is_some() }
 }
 
 /// The line that leads from the catalog to the working directory.
@@ -264,7 +263,7 @@ pub(in crate::engine) fn base_line(catalog: &Path) -> Result<String> {
     let up = catalog.components().skip(shared_count).map(|_| Component::ParentDir);
     let relative: PathBuf = up.chain(working_directory.components().skip(shared_count)).collect();
     match portable_path(relative).to_str().filter(|text| !text.contains(char::is_control)) {
-        Some("") => Ok(String::new()),
+        Some("") => Ok(format!("{BASE_LINE}.\n")),
         Some(text) => Ok(format!("{BASE_LINE}{text}\n")),
         None => Err(Error::usage("the name of the working directory cannot be stored as text")
             .hint("use absolute locations")),

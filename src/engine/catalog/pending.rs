@@ -160,12 +160,18 @@ impl Prepared {
 fn changed_by_others<'a>(base: &'a Definitions, now: &'a Definitions) -> BTreeSet<&'a FileId> {
     let mut changed = changed_files(base, now);
     // Drawing values changes the file of a sequence.
-    changed.retain(|file| file.kind != Kind::Sequence || !has_file([base, now], file));
+    changed.retain(|file| !is_same_sequence([base, now], file));
     changed
 }
 
-fn has_file(versions: [&Definitions; 2], file: &FileId) -> bool {
-    versions.iter().all(|version| version.files.contains_key(file))
+/// Whether a file defines the same sequence in both versions, whatever its position.
+fn is_same_sequence(versions: [&Definitions; 2], file: &FileId) -> bool {
+    let definition = |version: &Definitions| match &version.entry(file)?.object {
+        Ok(Object::Sequence(sequence)) => Some((sequence.to_sql(), sequence.is_owned)),
+        _ => None,
+    };
+    let [old, new] = versions.map(definition);
+    old.is_some() && old == new
 }
 
 fn changed_files<'a>(old: &'a Definitions, new: &'a Definitions) -> BTreeSet<&'a FileId> {

@@ -12,6 +12,7 @@ use crate::engine::planner::materialized_view::discard_view_store;
 use crate::engine::planner::{Planned, Planner};
 use crate::sql::ast::ObjectName;
 use crate::sql::binder::identifiers::{table_reference, view_key};
+use crate::sql::locations::sources::nested_queries;
 use crate::sql::statement::table_names::{as_location, change_references};
 use crate::sql::statement::{Dependents, DropObjects, ObjectKind};
 
@@ -91,11 +92,18 @@ fn add_dependents(planner: &Planner<'_>, dropped: &mut Vec<String>, restricts: b
 fn view_inputs(planner: &Planner<'_>, key: &str) -> Vec<String> {
     let is_stored = |key: &str| planner.catalog.stored_kind(key).is_some();
     let mut inputs: Vec<String> = Vec::new();
-    change_references(&mut planner.resolver().view(key), &mut |name: &mut ObjectName, _| {
-        if as_location(name).is_none() {
-            inputs.push(view_key(name));
+    let mut pending = Vec::from_iter(planner.resolver().view(key));
+    while let Some(mut query) = pending.pop() {
+        change_references(&mut query, &mut |name: &mut ObjectName, _| {
+            if as_location(name).is_none() {
+                inputs.push(view_key(name));
+            }
+        });
+        for mut nested in nested_queries(query) {
+            planner.catalog.pin_references(&mut nested);
+            pending.push(nested);
         }
-    });
+    }
     inputs.retain(|input| !is_stored(key) || is_stored(input));
     inputs
 }

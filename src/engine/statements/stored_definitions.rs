@@ -7,7 +7,7 @@ use crate::engine::catalog::ddl::{creates, not_storable, reload};
 use crate::engine::catalog::definitions::{Object, base_line};
 use crate::engine::planner::Planner;
 use crate::engine::planner::resolve::Resolver;
-use crate::sql::locations::relative::anchor_locations;
+use crate::sql::locations::relative::{BaseDirectory, anchor_locations};
 use crate::sql::parser::markers::without_markers;
 use crate::sql::statement::Statement as SqlStatement;
 use crate::sql::statement::create::{CreateView, IfExists};
@@ -68,9 +68,9 @@ fn definition_text(
     // The argument of a macro may become a location.
     let mut expanded = definition.clone();
     resolver.expand(&mut expanded, &Notes::default())?;
-    let header = match anchor_locations(&mut expanded, store.directory(), &|name| {
-        resolver.catalog.is_relation(name)
-    }) {
+    let base = BaseDirectory { path: store.directory().to_path_buf(), is_explicit: true };
+    let is_table = |name: &str| resolver.catalog.is_relation(name);
+    let header = match anchor_locations(&mut expanded, &base, &is_table) {
         true => base_line(store.directory())?,
         false => String::new(),
     };

@@ -1,32 +1,48 @@
 //! Relative locations in stored definitions, which must not depend on the working directory.
 
 use std::ops::ControlFlow;
-use std::path::{MAIN_SEPARATOR, Path};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, FunctionArg, FunctionArgExpr, ObjectNamePart, TableFactor, VisitorMut,
 };
 
-use super::sources::takes_locations;
+use super::sources::{parse_nested_statement, takes_locations};
 use crate::common::platform::paths::{path_text, strip_home, with_slashes};
 use crate::sql::ast::build;
 use crate::sql::ast::visit::walk_mut;
+use crate::sql::desugar::derived_tables::expand_table_names;
+use crate::sql::parser::{self, location_parameters};
 use crate::sql::statement::Statement;
 
-/// Makes the relative locations of a statement absolute. `base` is absolute and has no links.
-/// Returns whether there were any.
+/// Where the relative locations of a definition start.
+#[derive(Debug)]
+pub(crate) struct BaseDirectory {
+    /// It is absolute and has no links.
+    pub path: PathBuf,
+    /// Whether the definition names it. Otherwise it is the catalog, and does not apply within
+    /// `query_table`, `summary`, DESCRIBE and SUMMARIZE: older catalogs have such definitions for
+    /// files in the working directory.
+    pub is_explicit: bool,
+}
+
+/// Makes the relative locations of a statement absolute. Returns whether there were any.
 pub(crate) fn anchor_locations(
     statement: &mut Statement,
-    base: &Path,
+    base: &BaseDirectory,
     is_table: &dyn Fn(&str) -> bool,
 ) -> bool {
+    // In a macro, the argument of `query_table` may be a parameter.
+    if base.is_explicit && !statement.is_template() {
+        expand_table_names(statement);
+    }
     let mut anchor = Anchor { base, is_table, has_changed: false };
     let _ = walk_mut(statement, &mut anchor);
     anchor.has_changed
 }
 
 struct Anchor<'a> {
-    base: &'a Path,
+    base: &'a BaseDirectory,
     is_table: &'a dyn Fn(&str) -> bool,
     has_changed: bool,
 }
@@ -36,12 +52,13 @@ impl Anchor<'_> {
         if matches!(location, "" | "stdin" | "-")
             || strip_home(location).is_some()
             || location.contains("://")
+            || location_parameters::key_of(location).is_some()
             || Path::new(location).is_absolute()
         {
             return None;
         }
         let location = with_slashes(location);
-        let (mut base, mut rest) = (self.base, location.trim_start_matches("./"));
+        let (mut base, mut rest) = (self.base.path.as_path(), location.trim_start_matches("./"));
         while let Some((below, parent)) = rest.strip_prefix("../").zip(base.parent()) {
             (base, rest) = (parent, below);
         }
@@ -66,15 +83,35 @@ impl Anchor<'_> {
             *argument = build::text(absolute);
         }
     }
+
+    /// The text of a nested DESCRIBE or SUMMARIZE with absolute locations, if it has relative ones.
+    fn anchor_nested_statement(&self, table: &TableFactor) -> Option<String> {
+        let mut nested = parse_nested_statement(table).filter(|_| self.base.is_explicit)?;
+        let has_changed =
+            parser::with_stack(|| anchor_locations(&mut nested, self.base, self.is_table));
+        let print = |statement: Statement| match statement {
+            Statement::Describe(query) => Some(format!("DESCRIBE {query}")),
+            Statement::Summarize(query) => Some(format!("SUMMARIZE {query}")),
+            _ => None,
+        };
+        let printed = has_changed.then_some(nested).and_then(print)?;
+        // Some syntax is printed with another meaning: `- -a` becomes a comment.
+        let reprinted = print(parser::parse(&printed).ok()?.pop()?)?;
+        (reprinted == printed).then(|| location_parameters::unmark(&printed))
+    }
 }
 
 impl VisitorMut for Anchor<'_> {
     type Break = ();
 
     fn pre_visit_table_factor(&mut self, table: &mut TableFactor) -> ControlFlow<()> {
+        let nested = self.anchor_nested_statement(table);
         let TableFactor::Table { name, args, .. } = table else { return ControlFlow::Continue(()) };
         if let Some(args) = args {
-            if takes_locations(&name.to_string().to_lowercase())
+            if let Some(text) = nested {
+                args.args = vec![build::argument(build::text(text))];
+                self.has_changed = true;
+            } else if takes_locations(&name.to_string().to_lowercase())
                 && let Some(FunctionArg::Unnamed(FunctionArgExpr::Expr(first))) =
                     args.args.first_mut()
             {

@@ -9,7 +9,7 @@
 //! This step only rewrites the syntax tree; it opens no file.
 
 use std::ops::ControlFlow;
-use std::path::MAIN_SEPARATOR;
+use std::path::{MAIN_SEPARATOR, Path};
 
 use datafusion::sql::sqlparser::ast::{
     Array, BinaryOperator, DataType as SqlType, Expr, FunctionArg, FunctionArgExpr,
@@ -23,11 +23,12 @@ use crate::dataset::table_functions::listed::ListedFunction;
 use crate::formats::{FORMATS, InputFormat};
 use crate::functions::annotation;
 use crate::sql::ast::build;
-use crate::sql::ast::inspect::args_of_call;
+use crate::sql::ast::inspect::{args_of_call, positional, text_in};
 use crate::sql::ast::visit::{flow, result, walk_mut};
 use crate::sql::binder::identifiers::{name_parts, view_key};
 use crate::sql::desugar::derived_tables;
 use crate::sql::parser::markers::{NESTED_STATEMENT, is_marker};
+use crate::sql::parser::parse;
 use crate::sql::statement::Statement;
 use crate::sql::statement::table_names::{
     CteScopes, DEFAULT_SCHEMA, change_references, other_schema,
@@ -332,9 +333,14 @@ impl Binder<'_> {
     /// which it cannot see.
     fn check_nested_statement(&self, statement: &[String]) -> Result<()> {
         let text = statement.join(" ").to_lowercase();
-        let mut words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
-        let verb = words.next().unwrap_or_default();
-        if !["describe", "desc", "summarize", "show"].contains(&verb) || text.contains(';') {
+        let is_separator = |c: char| !c.is_alphanumeric() && c != '_';
+        let verb = text.split(is_separator).next().unwrap_or_default();
+        // A stored view has absolute locations, in which directories can have any name.
+        let parts = text.split('\'').filter(|part| !Path::new(part).is_absolute());
+        let mut words = parts.flat_map(|part| part.split(is_separator)).skip(1);
+        let is_single =
+            !text.contains(';') || parse(&statement.concat()).is_ok_and(|all| all.len() == 1);
+        if !["describe", "desc", "summarize", "show"].contains(&verb) || !is_single {
             return Err(Error::sql(format!("{verb} cannot be used as a table"))
                 .hint("use FROM (DESCRIBE t), FROM (SUMMARIZE t) or FROM (SHOW TABLES)"));
         }
@@ -475,6 +481,29 @@ pub(crate) fn check_no_nested_statement(view: &Query) -> Result<()> {
         }
         _ => Ok(()),
     }))
+}
+
+/// The statement that a table holds as a string, if it is one such as `(DESCRIBE t)`.
+pub(super) fn parse_nested_statement(table: &TableFactor) -> Option<Statement> {
+    let TableFactor::Table { name, args: Some(args), .. } = table else { return None };
+    let argument = args.args.first().filter(|_| is_marker(&name.to_string(), NESTED_STATEMENT))?;
+    let mut statements = parse(text_in(positional(argument)?)?).ok()?;
+    statements.pop().filter(|_| statements.is_empty())
+}
+
+/// The queries that a view describes or summarizes, apart from those nested in them.
+pub(crate) fn nested_queries(mut view: Query) -> Vec<Query> {
+    let mut queries = Vec::new();
+    let _ = each_table(&mut view, &mut |table| {
+        if let Some(Statement::Describe(mut query) | Statement::Summarize(mut query)) =
+            parse_nested_statement(table)
+        {
+            derived_tables::expand_table_names(&mut *query);
+            queries.push(*query);
+        }
+        Ok(())
+    });
+    queries
 }
 
 fn needs_path(function: &str) -> Error {
