@@ -216,3 +216,30 @@ fn catalog_queries_are_evaluated_and_not_stubbed() {
     }
     assert!(client.query("SELECT 'missing'::regclass").is_err());
 }
+
+#[test]
+fn a_blob_beside_a_system_function_is_sent_as_bytea() {
+    let server = super::start(Engine::builder());
+    let client = Client::connect(&server);
+    for (sql, expected) in [
+        ("SELECT 'ab'::bytea, decode('61', 'hex'), current_user", "bytea bytea text"),
+        ("SELECT oid, typdelim AS d FROM pg_type", "oid char"),
+    ] {
+        let statement = client.runtime.block_on(client.client.prepare(sql)).expect(sql);
+        let types = Vec::from_iter(statement.columns().iter().map(|it| it.type_().name()));
+        assert_eq!(types.join(" "), expected, "{sql}");
+    }
+}
+
+#[test]
+fn a_catalog_query_rejects_a_variable_that_is_set() {
+    let server = super::start(Engine::builder());
+    let client = Client::connect(&server);
+    let count = "SELECT count(*) FROM pg_class WHERE relname = getvariable('v')";
+    assert_eq!(client.first_value(count), "0");
+    let error = client.query(&format!("SET VARIABLE v = 't'; {count}")).expect_err(count);
+    assert!(error.0.contains("cannot use variable `v`"), "{}", error.0);
+    let tables = "SET VARIABLE v = 't'; CREATE TABLE t (a INT);
+        SELECT table_name FROM information_schema.tables WHERE table_name = getvariable('v')";
+    assert_eq!(client.first_value(tables), "t");
+}

@@ -326,7 +326,9 @@ fn infer_types(
     let mut inferred: std::collections::HashMap<&str, Type> = parameters
         .filter_map(|parameter| {
             let data_type = parameter.data_type.as_ref().filter(|known| !known.is_null())?;
-            Some((parameter.name.as_str(), types::wire_type(data_type, query.catalog.is_some())))
+            let is_catalog =
+                query.catalog.as_ref().is_some_and(|it| it.may_have_system_type(data_type));
+            Some((parameter.name.as_str(), types::wire_type(data_type, is_catalog)))
         })
         .collect();
     let casts = query.catalog.iter().flat_map(|catalog| &catalog.parameter_types);

@@ -121,7 +121,9 @@ impl Query {
     /// The columns of its result as the client sees them. Only JSON among `logical_types` counts.
     pub(super) fn columns(&self, schema: &Schema, logical_types: &[Option<String>]) -> Vec<Column> {
         let column = |(idx, field): (usize, &FieldRef)| {
-            let mut column = Column::new(field, self.catalog.is_some());
+            let is_catalog =
+                self.catalog.as_ref().is_some_and(|it| it.may_have_system_type(field.data_type()));
+            let mut column = Column::new(field, is_catalog);
             if logical_types.get(idx).and_then(Option::as_deref) == Some(JSON) {
                 column.wire_type = Type::JSON;
             }

@@ -107,6 +107,7 @@ impl Connection {
         self.begin_in_engine().await?;
         self.client.session.read_strings_as_bytea();
         self.check_qualified(query)?;
+        self.check_variables(query)?;
         self.apply_search_path(execution).await?;
         let (session, applied_zone) = match &query.catalog {
             Some(needs) => {
@@ -142,6 +143,18 @@ impl Connection {
         let message = format!("table `{name}` is not in the search path");
         Err(ClientError::new(ErrorCode::UndefinedTable.sqlstate(), message)
             .hint(format!("name its schema, as in public.{name}, or RESET search_path")))
+    }
+
+    /// The session of `pg_catalog` has no variables, so it would read each one as NULL.
+    fn check_variables(&self, query: &Query) -> Result<()> {
+        let mut names = query.catalog.iter().flat_map(|catalog| &catalog.variables);
+        let Some(name) = names.find(|name| self.client.session.has_variable(name)) else {
+            return Ok(());
+        };
+        let message =
+            format!("cannot use variable `{name}` with the tables or functions of pg_catalog");
+        Err(ClientError::new(sqlstate::NOT_SUPPORTED, message)
+            .hint("write its value in the query, or pass it as a parameter"))
     }
 
     /// Passes the search path to the engine. As in PostgreSQL, missing schemas are skipped.

@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use arrow::datatypes::DataType;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Expr, Query, Statement, TableFactor, Visit, Visitor,
 };
@@ -11,8 +12,8 @@ use pgwire::api::Type;
 use super::definitions::{DEFINITIONS, words};
 use super::dialect::BoundedDialect;
 use super::syntax::{
-    column_name, keyword_function, last_part, parameter_key, schema_of, string, system_name,
-    type_name,
+    column_name, keyword_function, last_part, parameter_key, schema_of, string, string_argument,
+    system_name, type_name,
 };
 use super::translate::{translate, without_keys};
 use crate::server::postgres::values::types;
@@ -37,6 +38,10 @@ pub(crate) struct CatalogQuery {
     pub parameter_count: usize,
     /// The keys of the parameters that are cast, with the types of the casts.
     pub parameter_types: Vec<(String, Type)>,
+    /// The names that it passes to `getvariable`.
+    pub variables: Vec<String>,
+    /// Whether it reads `pg_type`, the only table that holds a `"char"` as a BLOB.
+    reads_types: bool,
 }
 
 impl CatalogQuery {
@@ -56,8 +61,20 @@ impl CatalogQuery {
             keyless.to_string()
         });
         translate(query);
-        let Usage { parameter_count, parameter_types, .. } = usage;
-        Some(CatalogQuery { sql: query.to_string(), keyless_sql, parameter_count, parameter_types })
+        Some(CatalogQuery {
+            sql: query.to_string(),
+            keyless_sql,
+            parameter_count: usage.parameter_count,
+            parameter_types: usage.parameter_types,
+            variables: usage.variables,
+            reads_types: usage.reads_types,
+        })
+    }
+
+    /// Whether a value of this type can be an `oid` or a `"char"` of a system table.
+    pub(crate) fn may_have_system_type(&self, data_type: &DataType) -> bool {
+        self.reads_types
+            || ![Type::BYTEA, Type::BYTEA_ARRAY].contains(&types::wire_type(data_type, false))
     }
 }
 
@@ -81,9 +98,11 @@ fn may_be_system_name(word: &str) -> bool {
 struct Usage {
     needs_catalog: bool,
     reads_information_schema: bool,
+    reads_types: bool,
     /// Whether it uses the engine's name of the database, or a variable of the client's session.
     needs_engine: bool,
     cte_names: Vec<String>,
+    variables: Vec<String>,
     parameter_count: usize,
     parameter_types: Vec<(String, Type)>,
 }
@@ -108,6 +127,7 @@ impl Visitor for Usage {
             return ControlFlow::Continue(());
         };
         let table = last_part(name);
+        self.reads_types |= table == "pg_type";
         let is_generator =
             ["generate_series", "unnest", "string_to_array"].contains(&table.as_str());
         match schema_of(name).as_deref() {
@@ -132,7 +152,10 @@ impl Visitor for Usage {
             Expr::Function(call) => {
                 self.needs_catalog |= schema_of(&call.name).as_deref() == Some("pg_catalog")
                     || DEFINITIONS.contains_key(last_part(&call.name).as_str());
-                self.needs_engine |= last_part(&call.name) == "getvariable";
+                if last_part(&call.name) == "getvariable" {
+                    self.needs_engine = true;
+                    self.variables.extend(string_argument(call));
+                }
             }
             Expr::BinaryOp { left, op: BinaryOperator::Eq, right }
                 if column_name(left).contains("catalog") =>

@@ -37,6 +37,17 @@ pub(super) fn parameter_key(expr: &Expr) -> Option<&str> {
     placeholder.strip_prefix('$')
 }
 
+/// The only argument of a call, if that is a string literal.
+pub(super) fn string_argument(call: &Function) -> Option<String> {
+    let FunctionArguments::List(list) = &call.args else { return None };
+    match &list.args[..] {
+        [FunctionArg::Unnamed(FunctionArgExpr::Expr(Expr::Value(literal)))] => {
+            literal.value.clone().into_string()
+        }
+        _ => None,
+    }
+}
+
 /// The name under which the session knows a system table.
 pub(super) fn system_name(name: &ObjectName) -> String {
     match schema_of(name).as_deref() {
