@@ -9,8 +9,11 @@ static ATTACH: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r#"(?i)\battach(?:[\s'"$]|/\*|--)"#).expect("a valid pattern"));
 /// An option and its value, which may be misquoted: such a statement is shown with its error.
 static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"(?i)([(,](?:\s|--.*\n|/\*[^*]*\*/)*"?(?:token|client_secret)\b"?[\s=>:]*)(e?'(?:[^']|'')*'?|"[^"]*"?|\$\w*\$(?s:.*?)(?:\$\w*\$|\z)|[^\s,);]+)"#;
-    Regex::new(pattern).expect("a valid pattern")
+    let name = r#"(?:[(,]|\*/)(?:\s|--.*\n)*"?(?:token|client_secret)\b"?"#;
+    let gap = r"(?:[\s=>:]|--.*\n|/\*(?:[^*/]|\*+[^*/]|/+[^*/])*\*+/)*";
+    // A pattern cannot find the end of a nested comment, so all text after its start is masked.
+    let value = r#"e?'(?:[^']|'')*'?|"[^"]*"?|\$\w*\$(?s:.*?)(?:\$\w*\$|\z)|/\*(?s:.*)|[^\s,);]+"#;
+    Regex::new(&format!("(?i)({name}{gap})({value})")).expect("a valid pattern")
 });
 
 /// Replaces the values of TOKEN and CLIENT_SECRET by asterisks, preserving lines and columns.
@@ -40,6 +43,11 @@ mod tests {
             ("ATTACH 'w' (token \"é\")", "ATTACH 'w' (token ***)"),
             ("ATTACH 'w' (token 'ab", "ATTACH 'w' (token '**"),
             ("attach'w' (token $$a b$$, x 1)", "attach'w' (token *******, x 1)"),
+            ("ATTACH 'w' (token /* c */ 'a', x 1)", "ATTACH 'w' (token /* c */ '*', x 1)"),
+            ("ATTACH 'w' (token --c\n= /**d**/ 'a')", "ATTACH 'w' (token --c\n= /**d**/ '*')"),
+            ("ATTACH 'w' (/* 2*3 */ token 'a')", "ATTACH 'w' (/* 2*3 */ token '*')"),
+            ("ATTACH 'w' (token /*/*c*/d*/ 'a')", "ATTACH 'w' (token ***********'*'*"),
+            ("ATTACH 'w' (x /* token */ 'a')", "ATTACH 'w' (x /* token */ 'a')"),
             ("SELECT attach, token 'b'", "SELECT attach, token 'b'"),
             ("SELECT a, token 'b' FROM attached", "SELECT a, token 'b' FROM attached"),
         ] {
