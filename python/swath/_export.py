@@ -68,6 +68,10 @@ def _to_polars(table: Table) -> Any:
         if "Interval(" in arrow_type:
             message = f"Polars cannot hold the intervals in `{name}`: they are nested, or have months or nanoseconds"
             raise DataError(message, ["cast the column to VARCHAR"])
+        # Polars panics when it imports such values, but accepts the type without rows.
+        if "Decimal256(" in arrow_type and len(table):
+            message = f"Polars cannot hold the decimals in `{name}`: their type is wider than 38 digits"
+            raise DataError(message, ["cast them to a DECIMAL of at most 38 digits, DOUBLE or VARCHAR"])
     names = [name for name, _ in table.fields()]
     if len(set(names)) == len(names):
         return polars.DataFrame(table)

@@ -6,6 +6,7 @@ a pair of a value and the Arrow type to cast it to.
 
 from __future__ import annotations
 
+import math
 import os
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -21,6 +22,8 @@ Params = Mapping[str, Any] | Sequence[Any]
 
 _DIGITS_MAX = 38
 _DEPTH_MAX = 32
+# The common type of a float and a decimal is a decimal with at least this scale.
+_FLOAT_SCALE = 15
 _MICROSECOND = timedelta(microseconds=1)
 
 
@@ -82,27 +85,51 @@ def encode(value: Any, depth: int = 0) -> Any:
 def encode_list(values: Iterable[Any], depth: int = 0) -> list[Any]:
     """Encodes values that must have a common type."""
     items = [encode(value, depth) for value in values]
-    kinds = set(_leaf_kinds(items))
+    _check_common_type(items)
+    return items
+
+
+def _check_common_type(items: list[Any]) -> None:
+    """Raises TypeError if encoded values would change in a cast to their common type."""
+    leaves = list(_leaves(items))
+    kinds = set(map(_kind, leaves))
     if "string" in kinds and len(kinds) > 1:
         raise TypeError("strings are mixed with values of another type")
     if {"naive", "aware"} <= kinds:
         raise TypeError("naive and aware datetimes are mixed")
-    if {"float", "large integer"} <= kinds:
+    if {"float", "decimal"} <= kinds:
+        scales = (len(leaf[0].partition(".")[2]) for leaf in leaves if _kind(leaf) == "decimal")
+        scale = max(_FLOAT_SCALE, *scales)
+        if any(isinstance(leaf, float) and math.isfinite(leaf) and round(leaf, scale) != leaf for leaf in leaves):
+            raise TypeError(f"decimals are mixed with floats that have more than {scale} decimal places")
+    elif {"float", "large integer"} <= kinds:
         raise TypeError("floats are mixed with integers that they cannot hold")
-    return items
+    if "struct" in kinds:
+        structs = [leaf for leaf in leaves if isinstance(leaf, dict)]
+        # Structs with different keys have no common type, so the keys of one are enough.
+        for key in structs[0]:
+            _check_common_type([struct.get(key) for struct in structs])
 
 
-def _leaf_kinds(items: list[Any]) -> Iterator[str]:
-    """Classifies encoded values, to find those that would change in a cast to their common type."""
+def _leaves(items: list[Any]) -> Iterator[Any]:
+    """The values other than None, at any depth of lists."""
     for item in items:
         if isinstance(item, list):
-            yield from _leaf_kinds(item)
-        elif isinstance(item, tuple) and str(item[1]).startswith("Timestamp"):
-            yield "aware" if "," in item[1] else "naive"
-        elif isinstance(item, int) and abs(item) > 2**53:
-            yield "large integer"
+            yield from _leaves(item)
         elif item is not None:
-            yield "string" if isinstance(item, str) else "float" if isinstance(item, float) else "other"
+            yield item
+
+
+def _kind(leaf: Any) -> str:
+    if isinstance(leaf, tuple) and str(leaf[1]).startswith("Timestamp"):
+        return "aware" if "," in leaf[1] else "naive"
+    if isinstance(leaf, tuple) and str(leaf[1]).startswith("Decimal"):
+        return "decimal"
+    if isinstance(leaf, int) and float(leaf) != leaf:
+        return "large integer"
+    if isinstance(leaf, dict):
+        return "struct"
+    return "string" if isinstance(leaf, str) else "float" if isinstance(leaf, float) else "other"
 
 
 def _plain(value: Any) -> Any:

@@ -40,6 +40,15 @@ def test_polars_and_arrow(con):
         con.sql("SELECT INTERVAL 1 MONTH").pl()
 
 
+@pytest.mark.parametrize("shape", ["?", "[?]", "{'a': ?}"])
+def test_polars_and_wide_decimals(con, shape):
+    wide, narrow = (f"SELECT {shape.replace('?', f'1.5::DECIMAL({digits}, 2)')} AS d" for digits in (39, 38))
+    with pytest.raises(swath.DataError, match="decimals in `d`"):
+        con.sql(wide).pl()
+    assert con.sql(narrow).pl().rows() == con.sql(wide).fetchall()
+    assert con.sql(f"{wide} WHERE false").pl().shape == (0, 1)
+
+
 def test_empty_result(con):
     result = con.sql(f"{MIXED} WHERE i < 0")
     assert result.df().shape == result.pl().shape == result.arrow().shape == (0, 8)

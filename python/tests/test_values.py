@@ -82,6 +82,25 @@ def test_invalid_parameters(con, params):
         con.sql("SELECT ?", params)
 
 
+@pytest.mark.parametrize("wrap", [lambda v: v, lambda v: [v], lambda v: {"a": v}, lambda v: {"a": [{"b": v}]}])
+@pytest.mark.parametrize(
+    ("good", "bad"),
+    [
+        ([Decimal(1), 1.5], [Decimal(1), 1e-20]),
+        ([Decimal("1E-20"), 2**-16], [Decimal("1E-15"), 2**-16]),
+        ([Decimal(1), 2**53 + 1, 1.5], [2**70, 1e-20]),
+        ([2**60, 1.5], [2**53 + 1, 1.5]),
+        ([{"a": 1, "b": "2"}, {"b": "3", "a": 4}], [1, "2"]),
+        ([datetime(2024, 1, 1), None], [datetime(2024, 1, 1), datetime(2024, 1, 1, tzinfo=timezone.utc)]),
+    ],
+)
+def test_list_parameters_keep_their_values_or_fail(con, wrap, good, bad):
+    values = list(map(wrap, good))
+    assert con.sql("SELECT ?", [values]).fetchall() == [(values,)]
+    with pytest.raises(swath.ProgrammingError, match="are mixed"):
+        con.sql("SELECT ?", [list(map(wrap, bad))])
+
+
 def test_session_time_zone(con):
     con.sql("SET TimeZone = 'Asia/Kolkata'")
     (value,) = con.sql("SELECT TIMESTAMPTZ '2024-01-01 00:00:00Z'").fetchone()
