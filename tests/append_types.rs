@@ -117,6 +117,29 @@ fn a_nested_value_is_rejected_in_a_column_of_numbers() {
 }
 
 #[test]
+fn a_load_into_a_table_and_an_insert_into_inferred_types_round_nothing() {
+    for (column, kept, rounded) in [
+        ("INT[]", "[1.0::DOUBLE, NULL]", "[1.5::DOUBLE]"),
+        ("DECIMAL(5, 1)[][]", "[[1.10], NULL]", "[[1.26]]"),
+        ("STRUCT(n INT, d DATE)", "{'d': '2024-1-5', 'n': 1.0}", "{'d': '2024-1-5', 'n': 1.5}"),
+        ("DECIMAL(5, 1)", "'1.30'", "'1.26'"),
+        ("BOOLEAN", "1", "5"),
+    ] {
+        for (value, is_loaded) in [(kept, true), (rounded, false)] {
+            let result = Scratch::new(&[]).query(&format!(
+                "COPY (SELECT {value} AS v) TO '$/d/'; CREATE TABLE t (v {column}); COPY INTO t FROM '$/d'"
+            ));
+            assert_eq!(result.is_ok(), is_loaded, "{value} as {column}: {result:?}");
+        }
+    }
+    let dir = Scratch::new(&[("j/a.jsonl", "{\"v\": [1]}\n")]);
+    dir.query("INSERT INTO '$/j' VALUES ([1.5])").expect_err("rounded");
+    dir.run("INSERT INTO '$/j' VALUES ([2.0]), (NULL)");
+    dir.run("CREATE TABLE r (v REAL[]); COPY (SELECT [0.1::DOUBLE] AS v) TO '$/d/'; COPY INTO r FROM '$/d'");
+    assert_eq!(dir.run("SELECT sum(v[1]) FROM '$/j'"), "3");
+}
+
+#[test]
 fn values_that_keep_or_widen_the_type_are_added() {
     for format in FORMATS {
         for (stored, added, expected) in [

@@ -13,8 +13,9 @@ use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::nested_types::list_item;
 use crate::common::sql_type::{sql_type_name, wider_type_name};
 use crate::common::units::format_counted;
-use crate::functions::cast::lossless;
+use crate::functions::cast::nested::match_fields;
 use crate::functions::cast::table::{CastLevel, TypeClass, cast_level};
+use crate::functions::cast::{from_string, lossless};
 
 /// A column of a table, as the target of an INSERT.
 #[derive(Debug, Clone)]
@@ -81,6 +82,9 @@ impl TargetColumn {
             _ => {}
         }
         let converted = assignment_cast(value.clone(), &self.field, schema, config)?;
+        if let Some(exact) = unrounded_type(&given, wanted) {
+            return self.check_elements(value, converted, &exact, "");
+        }
         let may_cut = wanted.is_integer() && !given.is_integer()
             || *wanted == DataType::Date32
             || self.is_in_path && (wanted.is_decimal() || *wanted == DataType::Boolean);
@@ -98,7 +102,24 @@ impl TargetColumn {
             // The month 01 is the month 1.
             is_same = is_same.or(text.clone().like(lit("0_")));
         }
-        let arguments = vec![is_same, text, lit(self.field.name()), lit("")];
+        self.fail_unless(is_same, text, converted, "")
+    }
+
+    /// Fails for a nested value whose conversion has rounded an element.
+    fn check_elements(
+        &self,
+        value: Expr,
+        converted: Expr,
+        exact: &DataType,
+        wider: &str,
+    ) -> Result<Expr> {
+        let is_same = cast(converted.clone(), exact.clone()).eq(cast(value.clone(), exact.clone()));
+        self.fail_unless(is_same, cast(value, DataType::Utf8), converted, wider)
+    }
+
+    /// The converted value, with the check of [`lossless::function`].
+    fn fail_unless(&self, is_same: Expr, text: Expr, converted: Expr, wider: &str) -> Result<Expr> {
+        let arguments = vec![is_same, text, lit(self.field.name()), lit(wider)];
         Ok(when(lossless::function().call(arguments), converted).end()?)
     }
 
@@ -112,8 +133,17 @@ impl TargetColumn {
     ) -> Result<Expr> {
         let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
         let assigned = self.assign(value.clone(), schema, state)?;
+        if given.is_string() && wanted.is_decimal() {
+            return Ok(from_string::exact_call(value, wanted)?.alias(self.field.name()));
+        }
+        if let Some(exact) = unrounded_type(&given, wanted).filter(|_| !self.is_inferred) {
+            let checked =
+                self.check_elements(value, assigned.unalias(), &exact, &sql_type_name(&exact))?;
+            return Ok(checked.alias(self.field.name()));
+        }
         let is_moment = |it: &DataType| matches!(it, DataType::Date32 | DataType::Timestamp(..));
-        let may_change = given.is_numeric() && wanted.is_numeric()
+        let may_change = given.is_numeric()
+            && (wanted.is_numeric() || *wanted == DataType::Boolean)
             || given.is_string() && wanted.is_integer()
             || matches!(given, DataType::Timestamp(..)) && is_moment(wanted);
         if !may_change || given == *wanted {
@@ -121,10 +151,31 @@ impl TargetColumn {
         }
         let (converted, wider) = (assigned.unalias(), wider_type_name(&given));
         let is_same = cast(converted.clone(), given).eq(value.clone());
-        let arguments =
-            vec![is_same, cast(value, DataType::Utf8), lit(self.field.name()), lit(wider)];
-        Ok(when(lossless::function().call(arguments), converted).end()?.alias(self.field.name()))
+        let checked = self.fail_unless(is_same, cast(value, DataType::Utf8), converted, &wider)?;
+        Ok(checked.alias(self.field.name()))
     }
+}
+
+/// The list or struct type `wanted`, with the type of `given` for each element that a cast would
+/// round to an integer or a decimal. `None` if there is no such element.
+fn unrounded_type(given: &DataType, wanted: &DataType) -> Option<DataType> {
+    let element = |from: &DataType, to: &DataType| {
+        let is_rounded =
+            (from.is_floating() || from.is_decimal()) && (to.is_integer() || to.is_decimal());
+        if is_rounded && from != to { Some(from.clone()) } else { unrounded_type(from, to) }
+    };
+    let (DataType::Struct(from), DataType::Struct(to)) = (given, wanted) else {
+        let item = element(list_item(given)?.data_type(), list_item(wanted)?.data_type())?;
+        return Some(DataType::new_list(item, true));
+    };
+    let (mut fields, mut has_changed) = (to.to_vec(), false);
+    for (field, source) in fields.iter_mut().zip(match_fields(from, to)?) {
+        if let Some(exact) = source.and_then(|at| element(from[at].data_type(), field.data_type()))
+        {
+            (*field, has_changed) = (Field::new(field.name(), exact, true).into(), true);
+        }
+    }
+    has_changed.then(|| DataType::Struct(fields.into()))
 }
 
 /// Checks that a query has one column for each column of the table that it fills.
