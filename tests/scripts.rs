@@ -75,6 +75,7 @@ fn a_type_is_declared_or_inferred_from_the_use_or_the_value() {
             (&count("s IS DISTINCT FROM $n"), Ok("4")),
             ("SELECT 1000 = $e, $n + 1, $e::VARCHAR LIMIT $n", Ok("true,8,1e3")),
             ("SELECT ($e)::VARCHAR, '1e3' LIKE ($e), [($e)] = ['1e3']", Ok("1e3,true,true")),
+            ("SELECT $e::CHAR VARYING, $e::CHARACTER VARYING, $e::DOUBLE", Ok("1e3,1e3,1000.0")),
             ("SELECT (($d) - (INTERVAL 1 DAY))::DATE", Ok("2024-02-29")),
             ("SELECT s > $n FROM (VALUES ('10')) t(s)", Ok("true")),
             ("SELECT ($d - INTERVAL 1 DAY)::DATE", Ok("2024-02-29")),

@@ -145,5 +145,16 @@ fn date_or_timestamp(text: &str) -> Option<Expr> {
 }
 
 fn is_string(data_type: &DataType) -> bool {
-    matches!(data_type, DataType::Varchar(_) | DataType::Text | DataType::String(_))
+    use DataType::{Char, CharVarying, Character, CharacterVarying, Nvarchar, Text, Varchar};
+    matches!(
+        data_type,
+        Varchar(_)
+            | Text
+            | DataType::String(_)
+            | Char(_)
+            | Character(_)
+            | CharVarying(_)
+            | CharacterVarying(_)
+            | Nvarchar(_)
+    )
 }
