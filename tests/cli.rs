@@ -442,6 +442,7 @@ const ENDLESS: &str = "SELECT value FROM generate_series(1, 100000000) t(value)"
 #[test]
 fn a_closed_pipe_ends_quietly() {
     run_with_closed_pipe(&[ENDLESS]);
+    run_with_closed_pipe(&[ENDLESS, ".print a", ".tables", ".mode"]);
 }
 
 #[test]
@@ -614,6 +615,15 @@ fn a_plan_is_appended_to_the_file_of_output() {
     // As the first result, it replaces the file.
     assert_eq!(swath(&[&output, "EXPLAIN SELECT 1"]).code, 0);
     assert!(std::fs::read_to_string(&path).expect("read").starts_with("plan\n"));
+}
+
+#[test]
+fn a_binary_mode_does_not_overwrite_the_first_result_of_output() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let output = format!(".output {}", dir.path().join("o.txt").display());
+    for (mode, code) in [(".mode parquet", 2), (".mode csv", 0)] {
+        assert_eq!(swath(&[mode, &output, "SELECT 1 AS a", "SELECT 2 AS b"]).code, code, "{mode}");
+    }
 }
 
 #[test]

@@ -2,7 +2,14 @@
 //!
 //! Ctrl-C cancels the running statement or clears the line; Ctrl-D exits. The history is in the XDG
 //! state directory and the startup script in the XDG config directory.
-#![expect(clippy::print_stdout, reason = "the shell talks to its user")]
+
+/// Prints a line to stdout. Unlike `println!`, it does not panic if the reader has closed the pipe.
+macro_rules! show {
+    ($($part:tt)*) => {{
+        let line = format!("{}\n", format_args!($($part)*));
+        let _ = std::io::Write::write_all(&mut std::io::stdout(), line.as_bytes());
+    }};
+}
 
 mod command;
 mod complete;
@@ -92,7 +99,7 @@ pub(crate) fn run(
         // The file may not exist yet.
         let _ = editor.load_history(path);
     }
-    println!(
+    show!(
         "swath {}: SQL over files. Type .help for help, Ctrl-D to exit.",
         env!("CARGO_PKG_VERSION")
     );
@@ -264,7 +271,9 @@ impl Output {
     fn single_result_name(&self, format: Option<OutputFormat>) -> Option<String> {
         match self {
             Output::Append(path) => {
-                command::holds_one_result(path).then(|| path.display().to_string())
+                let is_full =
+                    command::holds_one_result(path) || format.is_some_and(OutputFormat::is_binary);
+                is_full.then(|| path.display().to_string())
             }
             Output::Pipe(_) => {
                 let format = format.filter(|format| format.is_binary())?;

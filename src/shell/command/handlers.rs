@@ -77,18 +77,18 @@ impl Shell<'_> {
             address => Some(self.session.connect(Some(address))?),
         };
         let Some(members) = members else {
-            println!("statements run locally");
+            show!("statements run locally");
             return CONTINUE;
         };
         let cores: u32 = members.iter().map(|member| member.cores).sum();
         let executors = crate::common::units::format_counted(members.len() as u64, "executor");
-        println!(
+        show!(
             "statements run on {executors} with {}",
             crate::common::units::format_counted(cores.into(), "core")
         );
         for member in members {
             let cores = crate::common::units::format_counted(member.cores.into(), "core");
-            println!("  {}  {cores}", member.address());
+            show!("  {}  {cores}", member.address());
         }
         CONTINUE
     }
@@ -105,7 +105,7 @@ impl Shell<'_> {
         if names.is_empty() {
             names = self.session.data_paths();
         }
-        names.iter().for_each(|name| println!("{}", escape_control(name, &[])));
+        names.iter().for_each(|name| show!("{}", escape_control(name, &[])));
         CONTINUE
     }
 
@@ -115,11 +115,11 @@ impl Shell<'_> {
         }
         let names = self.table_names();
         if names.is_empty() {
-            println!("no tables are defined; to describe files: .schema 'data/sales'");
+            show!("no tables are defined; to describe files: .schema 'data/sales'");
         }
         let mut done = CONTINUE;
         for name in names {
-            println!("{}", escape_control(&name, &[]));
+            show!("{}", escape_control(&name, &[]));
             let quoted = name.replace('"', "\"\"");
             done = self.inspect(&format!("\"{quoted}\""), inspect_queries::SCHEMA, "");
         }
@@ -132,7 +132,7 @@ impl Shell<'_> {
             Some(OutputFormat::Line) => None,
             _ => Some(OutputFormat::Line),
         };
-        println!("mode is {}", self.settings.format.unwrap_or(OutputFormat::Table).name());
+        show!("mode is {}", self.settings.format.unwrap_or(OutputFormat::Table).name());
         CONTINUE
     }
 
@@ -186,10 +186,9 @@ impl Shell<'_> {
         let Some(file) = file else {
             let screen = Screen::from_terminal_or_default();
             let height = screen.height.saturating_sub(4).min(CHART_HEIGHT_MAX);
-            print!(
-                "{}",
-                chart.text(screen.width.saturating_sub(1), height, self.settings.table.color)
-            );
+            let text =
+                chart.text(screen.width.saturating_sub(1), height, self.settings.table.color);
+            show!("{}", text.strip_suffix('\n').unwrap_or(&text));
             return CONTINUE;
         };
         let image_format = ImageFormat::from_path(&file).ok_or_else(|| {
@@ -210,10 +209,10 @@ impl Shell<'_> {
             return done;
         }
         if self.notes.is_empty() {
-            println!("the last statement has no notes");
+            show!("the last statement has no notes");
         }
         for note in &self.notes {
-            println!("{}: {}", note.kind.name(), escape_control(&note.message, &[]));
+            show!("{}: {}", note.kind.name(), escape_control(&note.message, &[]));
         }
         CONTINUE
     }
@@ -222,7 +221,7 @@ impl Shell<'_> {
         if name.is_empty() {
             let names: Vec<_> = OutputFormat::ALL.iter().map(|(name, _)| *name).collect();
             let mode = self.settings.format.unwrap_or(OutputFormat::Table).name();
-            println!("mode is {mode}; available modes: {}", names.join(", "));
+            show!("mode is {mode}; available modes: {}", names.join(", "));
             return CONTINUE;
         }
         let format = parse_format(name)?;
@@ -235,7 +234,7 @@ impl Shell<'_> {
             Ok(count) => self.settings.table.rows_max = count,
             Err(_) if count == "-1" => self.settings.table.rows_max = usize::MAX,
             Err(_) if count.is_empty() => {
-                println!("tables show at most {} rows", self.settings.table.rows_max)
+                show!("tables show at most {} rows", self.settings.table.rows_max)
             }
             Err(_) => {
                 return Err(
@@ -254,8 +253,8 @@ impl Shell<'_> {
                     Error::usage(format!("invalid width '{count}'")).hint("example: .maxwidth 120")
                 );
             }
-            (Err(_), Some(width)) => println!("tables are at most {width} characters wide"),
-            (Err(_), None) => println!("tables are at most as wide as the terminal"),
+            (Err(_), Some(width)) => show!("tables are at most {width} characters wide"),
+            (Err(_), None) => show!("tables are at most as wide as the terminal"),
         }
         CONTINUE
     }
@@ -388,8 +387,8 @@ impl Shell<'_> {
             return self.session.open_catalog(self.path(path)).and(CONTINUE);
         }
         match self.session.catalog_directory() {
-            Some(directory) => println!("{}", escape_control(&directory.to_string_lossy(), &[])),
-            None => println!("no catalog is open; to open or create one: .open DIR"),
+            Some(directory) => show!("{}", escape_control(&directory.to_string_lossy(), &[])),
+            None => show!("no catalog is open; to open or create one: .open DIR"),
         }
         CONTINUE
     }
@@ -430,7 +429,7 @@ impl Shell<'_> {
             "emacs" => EditMode::Emacs,
             "vi" => EditMode::Vi,
             "" => {
-                println!(
+                show!(
                     "key bindings are {}",
                     if self.edit_mode == EditMode::Vi { "vi" } else { "emacs" }
                 );
@@ -470,7 +469,7 @@ pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> CommandResult 
     match word {
         "on" => *is_on = true,
         "off" => *is_on = false,
-        "" => println!("{}: {}", &name[1..], if *is_on { "on" } else { "off" }),
+        "" => show!("{}: {}", &name[1..], if *is_on { "on" } else { "off" }),
         _ => {
             return Err(Error::usage(format!("`{name}` requires on or off, got '{word}'"))
                 .hint(format!("example: {name} on")));

@@ -25,7 +25,7 @@ pub(super) fn help(name: &str, screen: Option<Screen>) -> CommandResult {
         let dotted = format!(".{name}");
         let command = commands().find(|command| command.name == dotted);
         let Command { name, arguments, help, .. } = command.ok_or_else(|| unknown(&dotted))?;
-        println!("{name} {arguments}\n  {help}");
+        show!("{name} {arguments}\n  {help}");
         return CONTINUE;
     }
     let mut text = String::new();

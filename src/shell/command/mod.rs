@@ -199,7 +199,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 |shell, address| shell.connect(address),
             ),
             command(".print", "TEXT", "Print a line of text", |_, text| {
-                println!("{}", unquoted(text));
+                show!("{}", unquoted(text));
                 CONTINUE
             }),
             command(".shell", "COMMAND", "Run a command in the system shell", |shell, line| {
