@@ -245,3 +245,17 @@ fn a_directory_of_several_tables_is_not_truncated() {
     }
     lake.check("TRUNCATE '$/t'", "4");
 }
+
+#[test]
+fn no_delete_without_where_empties_a_project() {
+    let lake = Lake::new("n", "FORMAT parquet");
+    fs::create_dir(lake.dir.path().join("t/.git")).expect("created");
+    lake.check("DELETE FROM '$/t' USING range(0)", "0");
+    lake.check("DELETE FROM '$/t' USING range(2) a JOIN range(2) b ON n = 0", "1");
+    lake.check("UPDATE '$/t' SET n = 7", "3");
+    for clause in ["", "RETURNING n", "USING range(2)"] {
+        let error = lake.query(&format!("DELETE FROM '$/t' {clause}")).expect_err(clause);
+        assert!(error.to_string().contains("it contains .git"), "{clause}: {error}");
+    }
+    lake.check("DELETE FROM '$/t' WHERE true RETURNING n", "7 7 7");
+}

@@ -545,6 +545,11 @@ fn an_append_restarts_only_if_another_writer_changes_the_columns() {
             "INSERT INTO '$/t' VALUES (5, 5)",
             "1 1 1 2 5 5",
         ),
+        (
+            "INSERT INTO '$/t' SELECT meanwhile(max(a)), 2 FROM '$/t'",
+            "UPDATE '$/t' SET a = 5",
+            "1 2 5 1",
+        ),
     ] {
         let dir = tempfile::tempdir().expect("dir");
         let other = other.replace('$', &dir.path().to_string_lossy());

@@ -36,6 +36,12 @@ pub(in crate::engine) trait ChangeWriter: Send {
     /// Deletes all rows without reading them, and returns their number. No edit follows.
     fn truncate(&mut self) -> Result<u64>;
 
+    /// Fails if the edits of a DELETE without WHERE, which remove `count` rows, amount to a
+    /// truncation that the table refuses.
+    fn check_delete_without_where(&self, _count: u64) -> Result<()> {
+        Ok(())
+    }
+
     /// Completes the files of the changes.
     fn stage(self: Box<Self>) -> Result<Staged>;
 }

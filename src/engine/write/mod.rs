@@ -317,7 +317,7 @@ impl Target {
             ..Target::new(path, format, directory, storage)
         };
         target.check_free(is_directory || !must_be_new)?;
-        target.inspect()
+        target.inspect().map(Target::sample_columns)
     }
 
     /// The target of an INSERT into a dataset, which must be one directory. Rows are cast to the
@@ -360,6 +360,7 @@ impl Target {
         let keys = keys.filter(|key| !hive_partitions::has_key(&above, key)).collect();
         let options = PartitionedWriteOptions {
             if_exists: IfExists::Append,
+            read_schema: sample_dataset(&path, dataset).map(Arc::new),
             ..PartitionedWriteOptions::default()
         };
         let directory = Some(Directory { kind, options, keys });
@@ -446,8 +447,29 @@ impl Target {
         Ok(())
     }
 
-    /// Makes a change of the columns from now on a conflict for an append, so that it does not
-    /// bring back a column that was renamed or dropped. A transaction checks that at its commit.
+    /// Records the columns of one file for an append, before its query or its load reads them.
+    fn sample_columns(mut self) -> Self {
+        if let Some(Directory { kind, options, .. }) = &mut self.directory
+            && matches!(kind, DirectoryKind::Local(_))
+            && options.if_exists == IfExists::Append
+            && let Some(existing) = &self.existing
+        {
+            let first = match existing.directory == self.path {
+                true => existing.first.clone(),
+                false => kind.first_file(&self.path),
+            };
+            let is_parquet = self.format == OutputFormat::Parquet;
+            let schema = first.and_then(|first| {
+                DirectorySchema::read_sample(&self.path, &first, is_parquet, &self.storage.sandbox)
+            });
+            options.read_schema = schema.map(Arc::new);
+        }
+        self
+    }
+
+    /// Makes a change of the columns a conflict for an append, so that it does not bring back a
+    /// column that was renamed or dropped. A transaction checks that at its commit. The directory
+    /// is listed only if no file could serve as a sample, as when it is empty.
     fn depend_on_columns(&mut self) {
         if let Some(Directory { kind: DirectoryKind::Local(_), options, .. }) = &mut self.directory
             && options.if_exists == IfExists::Append
@@ -482,6 +504,9 @@ impl Target {
         self.file.nanosecond_types = types.collect();
         if self.if_exists() == IfExists::Append && read_set.includes(&self.path, &self.storage) {
             self.depend_on_columns();
+        } else if let Some(directory) = &mut self.directory {
+            // The columns of any other COPY TO do not come from its target.
+            directory.options.read_schema.take_if(|_| !self.is_insert && self.load.is_none());
         }
         let Some(directory) = &mut self.directory else { return };
         let reads_target = || self.depends_on_rows || read_set.includes(&self.path, &self.storage);
@@ -533,6 +558,13 @@ impl Target {
             || self.path != Path::new("/dev/null")
                 && self.path.metadata().is_ok_and(|there| !there.is_file() && !there.is_dir())
     }
+}
+
+/// The schema of a local directory as it was when it was opened as `dataset`.
+fn sample_dataset(path: &Path, dataset: &Dataset) -> Option<DirectorySchema> {
+    let inspected = dataset.files.iter().filter(|file| file.layout.is_ok());
+    let first = inspected.min_by(|one, other| one.source.path().cmp(&other.source.path()))?;
+    DirectorySchema::from_file(path, &first.source, first.layout.as_ref().ok()?.parquet())
 }
 
 /// The positions of columns, matched without regard to case.

@@ -158,7 +158,8 @@ impl Commit {
         check_journal(&target.join(JOURNAL)).map_err(fail)?;
         let (id, disk, mut transaction) = (new_id(), Disk(options.sandbox.clone()), None);
         if let Some(writes) = &options.transaction {
-            let changes = writes.directories.open(&target, &disk)?;
+            let changes =
+                writes.directories.open(&target, &disk, options.read_schema.as_deref())?;
             target.clone_from(&changes.workspace.root);
             transaction = Some((Arc::clone(writes), changes));
         }

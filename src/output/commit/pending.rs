@@ -22,7 +22,7 @@ use super::load_record::{PART_LEN_MAX_BYTES, read_load_record};
 use super::stage::{STAGED_SUFFIX, Stage};
 use super::{Commit, DeclarationsChange, DirectoryVersion, IfExists, JOURNAL, STAGE_PREFIX};
 use crate::common::commit_point::transaction_ended;
-use crate::common::error::{Error, Result};
+use crate::common::error::{Error, ErrorCode, Result};
 use crate::common::platform::paths::canonicalize;
 use crate::storage::load_record::Load;
 use crate::storage::sandbox::resolve_links;
@@ -118,8 +118,14 @@ impl PendingDirectories {
         self.0.lock().take().unwrap_or_default()
     }
 
-    /// The changes so far to a directory that a statement is about to write to.
-    pub(super) fn open(&self, target: &Path, disk: &Disk) -> Result<Arc<PendingChanges>> {
+    /// The changes so far to a directory that a statement is about to write to. `read_schema` is
+    /// what the statement found when it opened the directory.
+    pub(super) fn open(
+        &self,
+        target: &Path,
+        disk: &Disk,
+        read_schema: Option<&DirectorySchema>,
+    ) -> Result<Arc<PendingChanges>> {
         let (all, fail) = (self.changes(), |error| Error::cannot_write(target, &error));
         let root = resolve_links(target).ok_or_else(|| fail(io::ErrorKind::NotFound.into()))?;
         if let Some(changes) = all.0.get(&root) {
@@ -132,8 +138,14 @@ impl PendingDirectories {
             ))
             .hint("name the outer directory in all statements"));
         }
+        let workspace = Workspace::new(&root, disk).map_err(fail)?;
+        // The commit of the transaction detects only the changes from here on.
+        if let Some(read) = read_schema {
+            let conflict = |it| fail(it).with_code(ErrorCode::SerializationFailure).transient();
+            read.check_append(&root, &disk.0, &BTreeSet::new()).map_err(conflict)?;
+        }
         Ok(Arc::new(PendingChanges {
-            workspace: Arc::new(Workspace::new(&root, disk).map_err(fail)?),
+            workspace: Arc::new(workspace),
             added: BTreeSet::new(),
             removed: BTreeMap::new(),
             read: None,

@@ -175,7 +175,10 @@ impl Commit {
         let Some(journal) = self.lock_journal()? else { return Ok(false) };
         self.check_staged()?;
         self.check_replaced()?;
-        self.check_schema()?;
+        let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
+        if let Some(read) = &self.read_schema {
+            read.check_append(&self.target, &self.disk.0, &add.clone().collect())?;
+        }
         if !REPLACES_DIRECTORIES
             && self.if_exists == IfExists::Error
             && contains_files(&self.target)?
@@ -188,7 +191,6 @@ impl Commit {
         let loaded = self.load_markers(&load_record::list_load_parts(&self.target)?)?;
         let markers =
             [loaded, declared, self.origin_markers.clone(), self.new_batch_markers()?].concat();
-        let add = self.files.iter().map(|(directory, name)| Path::new(directory).join(name));
         let add: Vec<PathBuf> = add.chain(markers.iter().cloned()).collect();
         remove.extend(self.replaced.iter().map(|(path, _)| path.clone()));
         if self.if_exists == IfExists::ReplacePartitions {

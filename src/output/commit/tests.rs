@@ -259,3 +259,27 @@ fn concurrent_appends_lose_nothing() {
     });
     assert_eq!(read(&target).len(), 81);
 }
+
+#[test]
+fn an_append_depends_on_a_file_that_was_committed_when_it_opened_the_directory() {
+    let dir = tempfile::tempdir().expect("dir");
+    let sandbox = crate::storage::sandbox::Sandbox::default();
+    let target = dir.path().join("t");
+    write(&target, IfExists::Error, None, &[("k=1", "old")]).expect("old");
+    let file = target.join("k=1/part-00000.csv");
+    let sample = || DirectorySchema::read_sample(&target, &file, false, &sandbox);
+    let read = sample().expect("committed");
+    let fits = || read.check_append(&target, &sandbox, &BTreeSet::new()).is_ok();
+    assert!(fits());
+
+    let entry = target.join(JOURNAL).join("begin-1");
+    fs::create_dir_all(target.join(JOURNAL)).expect("created");
+    fs::write(&entry, r#"{"add":["k=1/part-00000.csv"],"remove":[]}"#).expect("written");
+    assert!(sample().is_none());
+    fs::remove_file(entry).expect("removed");
+
+    write(&target, IfExists::ReplacePartitions, None, &[("k=1", "new")]).expect("replaces");
+    assert!(fits());
+    write(&target, IfExists::Overwrite, None, &[("other=1", "new")]).expect("overwrites");
+    assert!(!fits());
+}

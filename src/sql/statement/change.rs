@@ -214,7 +214,11 @@ impl Insert {
 
 impl FilteredChange {
     pub(crate) fn deletes_all_rows(&self) -> bool {
-        self.clause.action == Action::Delete && self.others.is_empty() && self.selection.is_none()
+        self.is_delete_without_where() && self.others.is_empty()
+    }
+
+    pub(crate) fn is_delete_without_where(&self) -> bool {
+        self.clause.action == Action::Delete && self.selection.is_none()
     }
 }
 

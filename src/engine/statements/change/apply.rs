@@ -27,7 +27,7 @@ use crate::engine::table::change::{ChangeWriter, lossy_move_error};
 use crate::engine::table::unique::OldRows;
 use crate::engine::table::validator::{Validator, check_not_null, conform};
 use crate::exec::spool::Spool;
-use crate::sql::statement::change::{Action, Verb};
+use crate::sql::statement::change::{Action, ChangeKind, Verb};
 
 /// Sorting up to this many edits directly takes less time than planning a sort.
 const UNPLANNED_SORT_ROWS_MAX: usize = 8192;
@@ -88,7 +88,15 @@ pub(super) async fn apply(
         None => row_count(count)?,
     };
     if count > 0 {
-        blocking(move || writer.stage()).await?.commit().await?;
+        let lacks_where =
+            matches!(&statement.kind, ChangeKind::Filtered(it) if it.is_delete_without_where());
+        let stage = move || {
+            if lacks_where {
+                writer.check_delete_without_where(count)?;
+            }
+            writer.stage()
+        };
+        blocking(stage).await?.commit().await?;
     }
     Ok(result)
 }

@@ -291,6 +291,14 @@ impl FileTable for ChangedDirectory {
         (0..self.dataset.files.len()).map(|idx| count_rows(&self.replace(idx)?.0)).collect()
     }
 
+    fn check_delete_without_where(&self, count: u64) -> Result<()> {
+        // A join in USING may select only some of the rows.
+        if count < footers(&self.dataset).map(|footer| footer.row_count()).sum::<u64>() {
+            return Ok(());
+        }
+        check_one_table(&self.dataset, &self.path, &self.shown)
+    }
+
     fn convert_rows(&self, rows: RecordBatch) -> Result<RecordBatch> {
         let keys =
             self.dataset.partitions.fields.iter().zip(&self.dataset.files[0].partition_values);

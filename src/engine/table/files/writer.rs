@@ -40,6 +40,11 @@ pub(super) trait FileTable: Send {
     /// Prepares to remove all files, and returns the row count of each.
     fn remove_all(&mut self) -> Result<Vec<u64>>;
 
+    /// See [`ChangeWriter::check_delete_without_where`].
+    fn check_delete_without_where(&self, _count: u64) -> Result<()> {
+        Ok(())
+    }
+
     fn convert_values(&self, edits: &ColumnEdits) -> Result<ArrayRef> {
         Ok(Arc::clone(&edits.values))
     }
@@ -145,6 +150,10 @@ impl<T: FileTable + 'static> ChangeWriter for FileWriter<T> {
         let counts = self.table.remove_all()?;
         self.truncated = (0..counts.len()).map(|idx| (idx, None)).collect();
         Ok(counts.into_iter().fold(0, u64::saturating_add))
+    }
+
+    fn check_delete_without_where(&self, count: u64) -> Result<()> {
+        self.table.check_delete_without_where(count)
     }
 
     fn stage(mut self: Box<Self>) -> Result<Staged> {
