@@ -176,3 +176,65 @@ fn an_archive_outside_the_sandbox_is_not_read() {
         assert_eq!(error.code(), ErrorCode::InsufficientPrivilege, "{location}: {error}");
     }
 }
+
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(bytes).expect("compressed");
+    encoder.finish().expect("compressed")
+}
+
+#[test]
+fn a_tar_file_is_an_error_unless_it_is_skipped() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let engine = Engine::builder().build().expect("an engine");
+    let mut tar = vec![0_u8; 2048];
+    for (at, bytes) in [(0, &b"a.csv"[..]), (257, &b"ustar  \0"[..]), (512, &b"k,n\na,1\n"[..])] {
+        tar[at..at + bytes.len()].copy_from_slice(bytes);
+    }
+    for (name, bytes) in [("t.tar.gz", gzip(&tar)), ("t.tgz", gzip(&tar)), ("t.tar", tar)] {
+        fs::write(dir.path().join(name), bytes).expect("written");
+        let error = sum(&engine, &dir.path().join(name)).expect_err(name);
+        assert!(error.to_string().contains("a tar archive"), "{error}");
+    }
+    let path = dir.path().join("t.tar").display().to_string();
+    let sql = format!("FROM read_csv('{path}', skip => 1, header => false, ragged => 'reject')");
+    assert!(engine.query(&sql).is_ok());
+    fs::write(dir.path().join("a.csv"), "n\n5\n").expect("written");
+    assert_eq!(sum(&engine, dir.path()).expect("read"), "5");
+}
+
+#[test]
+fn compression_does_not_decide_whether_a_file_is_a_manifest() {
+    let engine = Engine::builder().build().expect("an engine");
+    for (manifest, expected) in [("n\n2\n", "3"), ("file,n\na.csv,2\n", "1")] {
+        for compressed in ["", "a.csv", "x_manifest.csv"] {
+            let dir = tempfile::tempdir().expect("a directory");
+            for (name, text) in [("a.csv", "n\n1\n"), ("x_manifest.csv", manifest)] {
+                let written = match name == compressed {
+                    true => fs::write(dir.path().join(format!("{name}.gz")), gzip(text.as_bytes())),
+                    false => fs::write(dir.path().join(name), text),
+                };
+                written.expect("written");
+            }
+            assert_eq!(sum(&engine, dir.path()).expect("read"), expected, "{compressed}");
+        }
+    }
+}
+
+#[test]
+fn a_bzip2_block_may_be_longer_than_the_sample() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let engine = Engine::builder().build().expect("an engine");
+    let noise = |row: u64| row.wrapping_mul(0x9e37_79b9_7f4a_7c15).swap_bytes().wrapping_pow(3);
+    let csv: fn(u64) -> String = |noise| format!("1,x{noise:x}\r\n");
+    let json: fn(u64) -> String = |noise| format!("{{\"n\":1,\"s\":\"x{noise:x}\"}}\n");
+    for (name, header, line) in [("a.csv.bz2", "n,s\r\n", csv), ("a.jsonl.bz2", "", json)] {
+        let text = String::from_iter((0..60_000).map(|row| line(noise(row))));
+        let path = dir.path().join(name);
+        let file = fs::File::create(&path).expect("created");
+        let mut encoder = bzip2::write::BzEncoder::new(file, bzip2::Compression::best());
+        encoder.write_all([header, &text].concat().as_bytes()).expect("written");
+        encoder.finish().expect("finished");
+        assert_eq!(sum(&engine, &path).expect(name), "60000");
+    }
+}

@@ -260,6 +260,17 @@ fn hints_give_the_correct_rows() {
 }
 
 #[test]
+fn a_skipped_table_is_named_with_the_options_that_read_it() {
+    let second = "d,x,y,z/1,2,3,4/5,6,7,9/2,2,2,2/";
+    let (text, hint) = (format!("id,n/1,5/2,7//{second}"), "skip => 0, skip_footer => 5");
+    let notes = read_with(&text, "").stderr;
+    assert!(notes.contains("lines 1 to 3") && notes.contains(hint), "{notes}");
+    assert_eq!(read_with(&text, &format!(", {hint}")).stdout, "n\n2\n");
+    let notes = read_with(&format!("Sales report//{second}"), "").stderr;
+    assert!(notes.contains("skipped 1 line") && !notes.contains("another table"), "{notes}");
+}
+
+#[test]
 fn unusual_delimiters() {
     let rows = "k,n/a b,1/c,2";
     check(&[
@@ -382,6 +393,30 @@ fn null_strings_at_the_end_read_back() {
         query(&format!("COPY ({rows}) TO '{path}'"));
         let run = query(&format!("SELECT count(*) - count(a) AS c FROM '{path}'"));
         assert_eq!(run.stdout, "c\n2\n", "{range}");
+    }
+}
+
+#[test]
+fn rows_that_quoted_words_do_not_protect_read_back() {
+    let dir = tempfile::tempdir().expect("dir");
+    let path = dir.path().join("t.csv").display().to_string();
+    for (rows, options, text) in [
+        ("('a', 1), ('b', 2), ('Total ', 3)", "", "a,1/b,2/'Total ','3'/"),
+        ("('a', 1.5), ('b', 2.2), ('Total ', 3.7)", "", "a,1.5/b,2.2/'Total ','3.7'/"),
+        ("('a', 1), ('b', 2), ('Total ', 9)", "", "a,1/b,2/'Total ',9/"),
+        ("('a', 'x'), (NULL, NULL), ('b', 'y')", "(BOM)", "'a','x'/,/b,y/"),
+        ("('a', 'x'), ('b', 'y'), ('c', 'z')", "(BOM)", "a,x/b,y/c,z/"),
+        ("('a', 'x'), (chr(65279) || 'k', 'v'), ('b', 'y')", "", "a,x/'\u{feff}k',v/b,y/"),
+    ] {
+        query(&format!("COPY (FROM (VALUES {rows}) t(k, v)) TO '{path}' {options}"));
+        let written = std::fs::read_to_string(&path).expect("read");
+        let written = written.replace('\n', "/").replace('"', "'");
+        assert_eq!(written.trim_start_matches('\u{feff}'), format!("k,v/{text}"));
+        assert_eq!(
+            query(&format!("SELECT count(*) AS c FROM '{path}'")).stdout,
+            "c\n3\n",
+            "{rows}"
+        );
     }
 }
 

@@ -54,6 +54,16 @@ impl Compression {
         [".gz", ".zst", ".bz2", ".xz"].iter().find_map(|end| name.strip_suffix(end)).unwrap_or(name)
     }
 
+    /// How many bytes of a file are enough to decompress its first `text_len` bytes. Zstandard and
+    /// bzip2 return nothing of a block before its end.
+    pub(crate) fn stored_len_for(self, text_len: usize) -> usize {
+        match self {
+            Compression::None | Compression::Zip => text_len,
+            Compression::Gzip | Compression::Xz | Compression::Zstd => 4 * text_len + (256 << 10),
+            Compression::Bzip2 => 4 * text_len + (1 << 20),
+        }
+    }
+
     /// Decompresses a stream of bytes.
     ///
     /// # Errors

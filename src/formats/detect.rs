@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use super::compression::Compression;
 use super::csv::Depth;
+use super::csv::dialect::{CsvOptions, Ragged};
+use super::csv::reject::OnError;
 use super::source_file::SourceFile;
 use super::{Detection, FileLayout, FormatOptions, InputFormat};
 use crate::common::error::{Error, ErrorCode, Place, Result};
@@ -54,6 +56,12 @@ pub(crate) fn inspect(
         return Err(error);
     }
     let (found, _) = detect_format(&head, &file.name);
+    if is_tar(&head) && !found.capabilities().is_binary && !skips_lines(&options.csv) {
+        return Err(Error::data("unsupported file format: the file is a tar archive")
+            .with_code(ErrorCode::BadFileFormat)
+            .at(Place::file(&file.name))
+            .hint("extract it with tar -xf, and query the extracted files"));
+    }
     if let Some(wanted) = options.format
         && wanted != found
         && (found.capabilities().is_binary || wanted.capabilities().is_binary)
@@ -77,9 +85,31 @@ fn detect_format(head: &[u8], name: &str) -> (InputFormat, Detection) {
     all.max_by_key(|(_, detection)| *detection).expect("FORMATS is not empty")
 }
 
+/// Whether a file starts with a POSIX or GNU tar header.
+fn is_tar(head: &[u8]) -> bool {
+    matches!(head.get(257..265), Some(b"ustar\x0000" | b"ustar  \0"))
+}
+
+/// Whether the options skip lines that are not rows, with which the text in a tar file can be read.
+fn skips_lines(options: &CsvOptions) -> bool {
+    options.skip_lines.is_some()
+        || options.skip_footer.is_some()
+        || options.ragged == Ragged::Reject
+        || options.on_error == OnError::Reject
+}
+
+/// The first bytes of a file, at most 4096 and decompressed if it is compressed.
+pub(crate) fn read_content_head(file: &Arc<SourceFile>) -> Result<Vec<u8>> {
+    let head = file.head(4096)?;
+    match Compression::detect(&head) {
+        Compression::None => Ok(head),
+        compression => decompress_head(file, compression),
+    }
+}
+
 fn decompress_head(file: &Arc<SourceFile>, compression: Compression) -> Result<Vec<u8>> {
     use std::io::Read;
-    let raw = file.head(256 * 1024)?;
+    let raw = file.head(compression.stored_len_for(4096))?;
     let mut head = Vec::new();
     let result = compression
         .decode(Box::new(std::io::Cursor::new(raw)))

@@ -173,7 +173,7 @@ impl RowSource {
     /// Returns a copy that reports to other notes.
     #[must_use]
     pub(crate) fn with_notes(&self, notes: Notes) -> Self {
-        RowSource { notes, ..self.clone() }
+        RowSource { notes: notes.for_dataset(self.dataset), ..self.clone() }
     }
 
     /// The id of the dataset.

@@ -42,7 +42,7 @@ use crate::common::error::Result;
 use crate::common::notes::{FileNote, Notes};
 #[cfg(feature = "shell")]
 pub(crate) use detect::database_error;
-pub(crate) use detect::inspect;
+pub(crate) use detect::{inspect, read_content_head};
 pub(crate) use file_format::{Capabilities, Detection, FileFormat, FilePart};
 
 /// The format in which a file is read.

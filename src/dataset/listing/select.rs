@@ -15,8 +15,8 @@ use super::skip::{
 use super::{Listing, Skipped, tables};
 use crate::common::error::Result;
 use crate::dataset::{REQUESTS_MAX, in_parallel};
-use crate::formats::InputFormat;
 use crate::formats::source_file::SourceFile;
+use crate::formats::{InputFormat, read_content_head};
 use crate::storage::archive::is_archive_name;
 
 impl Listing {
@@ -172,7 +172,8 @@ fn is_opaque(file: &SourceFile) -> bool {
 
 /// The first column name or key of a text file. Files that share it are parts of one table.
 fn first_name(file: &Arc<SourceFile>) -> Option<String> {
-    let head = file.head(256).ok()?;
+    let mut head = read_content_head(file).ok()?;
+    head.truncate(256);
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let text = String::from_utf8_lossy(&head).to_lowercase();
     text.split(|c| !is_word(c)).find(|word| !word.is_empty()).map(str::to_string)

@@ -98,7 +98,8 @@ const UNFINISHED: &str = "!qb !ut _copying_ crdownload download filepart gstmp i
 const BACKUP: &str = "backup bak old orig";
 /// Avro and ORC are not here: a table with some files in these formats must be an error.
 const UNSUPPORTED: &str = "7z accdb db dbf dta duckdb h5 hdf5 mat mdb nc npy npz numbers ods \
-    pickle pkl rar rdata rds sas7bdat sav shp sqlite sqlite3 tar tgz xls xlsb xlsm xlsx xml";
+    pickle pkl rar rdata rds sas7bdat sav shp sqlite sqlite3 tar tbz tbz2 tgz txz tzst xls xlsb \
+    xlsm xlsx xml";
 const SIDE: &str = "avsc csvt ctl fmt manifest meta metadata schema";
 const NOT_DATA: &str = "aria2 asc bat bib bmp cff cfg checksum cksum class conf cpg crc crc32 css \
     dll doc docx done dvc exe flag gif htm html ico ini ipynb jar jpeg jpg js lnk lock markdown md \
@@ -204,18 +205,21 @@ pub(super) fn classify_match(name: &str, glob: &str) -> Verdict {
 pub(super) fn classify(name: &str) -> Verdict {
     let lower = name.to_lowercase();
     let (stem, extension) = split_name(&lower);
+    let uncompressed = Compression::strip_extension(&lower);
     let is_known = InputFormat::is_known_extension(extension);
     let is_plain_text = matches!(extension, "" | "txt");
     Verdict::Skip(match extension {
         // Office locks an open document with such a file, and Hadoop marks directories in S3.
         _ if lower.starts_with("~$") || lower.ends_with("_$folder$") => SkipReason::NotData,
-        _ if lower.ends_with('~') || lower.starts_with('#') && lower.ends_with('#') => {
+        _ if uncompressed.ends_with('~') || lower.starts_with('#') && lower.ends_with('#') => {
             SkipReason::Backup
         }
         _ if is_in(NOT_DATA_NAMES, &lower) || is_plain_text && is_in(NOT_DATA_STEMS, stem) => {
             SkipReason::NotData
         }
-        _ if is_in(SIDE_NAMES, &lower) || is_export_report(stem, extension) => SkipReason::SideFile,
+        _ if is_in(SIDE_NAMES, uncompressed) || is_export_report(stem, extension) => {
+            SkipReason::SideFile
+        }
         _ if is_known => return read_unless_ambiguous(stem, extension),
         _ if is_unfinished(stem, extension) => SkipReason::Unfinished,
         _ if is_in(BACKUP, extension) => SkipReason::Backup,
@@ -296,8 +300,9 @@ mod tests {
         let skip = |reason, names| check(Verdict::Skip(reason), names);
         skip(SkipReason::Unfinished, "a.csv._COPYING_ a.csv.part a.crdownload a.csv.6eF5b5da");
         skip(SkipReason::Unfinished, "a.parquet.inprogress part-0.inprogress.1f0c a.TMP");
-        skip(SkipReason::Backup, "a.csv~ #a.csv# a.csv.bak");
-        skip(SkipReason::UnsupportedFormat, "a.tar.gz a.7z a.xml");
+        skip(SkipReason::Backup, "a.csv~ a.csv~.gz #a.csv# a.csv.bak");
+        skip(SkipReason::UnsupportedFormat, "a.tar a.tar.gz a.tgz a.txz a.7z a.xml");
+        skip(SkipReason::SideFile, "manifest.json.gz datapackage.json.zst");
         skip(SkipReason::SideFile, "q.csv.metadata Manifest.json manifest datapackage.json");
         skip(SkipReason::SideFile, "export_info_x.json manifest-files.json a.avsc symlink.txt");
         skip(SkipReason::NotData, "README README.md LICENSE.txt SHA256SUMS a.csv.md5 ~$a.xlsx");

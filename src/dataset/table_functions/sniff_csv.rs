@@ -81,7 +81,8 @@ fn line_break(row: &Row<'_>) -> Option<&'static str> {
     if row.csv.dialect.newline == b'\r' {
         return Some(r"\r");
     }
-    let head = std::io::Cursor::new(row.file.head(HEAD_LEN_BYTES).ok()?);
+    let stored_len = row.layout.compression.stored_len_for(HEAD_LEN_BYTES);
+    let head = std::io::Cursor::new(row.file.head(stored_len).ok()?);
     let reader = row.layout.compression.decode(Box::new(head)).ok()?;
     let mut text = Vec::new();
     // A compressed head ends in an error, after the bytes that are needed.

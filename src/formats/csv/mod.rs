@@ -247,7 +247,7 @@ fn read_head(
         let mut text = if compression == Compression::None {
             file.head(len + 1)?
         } else {
-            let raw = file.head(4 * len + 4096)?;
+            let raw = file.head(compression.stored_len_for(len + 1))?;
             decompress_head(file, compression, raw, len + 1)?
         };
         let truncated = text.len() > len;

@@ -15,6 +15,7 @@ use super::csv_short_result::ShortResult;
 use super::parallel_encoder::ParallelEncoder;
 use crate::common::string_view::INLINE_LEN_MAX;
 use crate::common::units::BOM;
+use crate::formats::csv::shape::quoting::is_lost_without_quotes;
 use crate::formats::csv::sniff::may_be_value;
 use crate::output::format::{FileOptions, RowWriter};
 use crate::values::display::digits::append_prefix;
@@ -81,8 +82,9 @@ impl<W: Write> CsvWriter<W> {
                 quoted: dialect.header(schema, &|_| true),
                 delimiter: dialect.delimiter,
             });
-        let marker = (is_file || header.is_some()).then(Marker::default);
-        let out = ShortResult::new(HeaderCheck::new(out, headers), header, schema.fields().len())?;
+        let marker = (is_file || header.is_some()).then(|| Marker::new(dialect.delimiter, options));
+        let (out, column_count) = (HeaderCheck::new(out, headers), schema.fields().len());
+        let out = ShortResult::new(out, header, column_count, options.has_byte_order_mark)?;
         let shared = dialect.clone();
         let encode = move |batch: &RecordBatch, out: &mut Vec<u8>| shared.write_rows(batch, out);
         let encoder = ParallelEncoder::new(options.thread_count, encode);
@@ -105,14 +107,15 @@ impl<W: Write + Send> RowWriter for CsvWriter<W> {
             return self.encoder.push(batch, &mut |text| self.out.write_marked(text));
         };
         self.out.add_plain(batch.num_rows(), |text| self.dialect.write_rows(batch, text))?;
-        let Marks { rows: marks, is_all_null, is_last_undecided } = marker.find_marks(batch)?;
+        let Marks { rows: marks, is_all_null, is_last_undecided } =
+            marker.find_marks(batch, self.out.is_short())?;
         self.write_undecided(is_all_null)?;
         let decided_count = batch.num_rows() - usize::from(is_last_undecided);
         if is_last_undecided {
             let (last, mut plain, mut marked) =
                 (batch.slice(decided_count, 1), Vec::new(), Vec::new());
             self.dialect.write_rows(&last, &mut plain)?;
-            self.dialect.write_marked(&last, &[Mark { row: 0, null_column: None }], &mut marked)?;
+            self.dialect.write_marked(&last, &[Mark::new(0)], &mut marked)?;
             self.undecided = Some((plain, marked));
         }
         let batch = &batch.slice(0, decided_count);
@@ -214,7 +217,8 @@ impl Dialect {
                 match column.values.get(mark.row)? {
                     Some(text) => {
                         let is_word = !is_scalar(batch.column(idx).data_type()) && !is_typed(&text);
-                        self.write_text(&text, column.is_numeric, is_word, out);
+                        let is_marked = is_word || mark.number_column == Some(idx);
+                        self.write_text(&text, column.is_numeric, is_marked, out);
                     }
                     None => {
                         let is_quoted = columns.len() == 1 || mark.null_column == Some(idx);
@@ -306,8 +310,7 @@ impl Dialect {
     /// Whether a string would be trimmed without quotes, or read as NULL or as a comment.
     #[inline]
     fn is_ambiguous(&self, text: &[u8]) -> bool {
-        matches!(text, [] | [b' ' | b'#', ..] | [.., b' '] | b"\\N")
-            || text == self.null_text.as_bytes()
+        is_lost_without_quotes(text) || text == b"\\N" || text == self.null_text.as_bytes()
     }
 
     /// Whether a string has a delimiter, a quote or a line break.

@@ -13,6 +13,9 @@ use datafusion::arrow::datatypes::DataType;
 use crate::common::table_words::{
     is_dashes, is_row_count, is_sentence, is_unit, starts_like_remark, total_label,
 };
+use crate::formats::csv::shape::quoting::{is_plain_word, is_unmarkable_label};
+use crate::formats::csv::sniff::may_be_value;
+use crate::output::format::FileOptions;
 
 /// At least the sample of the reader, in bytes and in rows.
 const HEAD_LEN_BYTES: usize = 64 * 1024;
@@ -27,6 +30,14 @@ pub(super) struct Mark {
     pub(super) row: usize,
     /// A column of numbers or dates whose NULL is written as `""`, which also means NULL there.
     pub(super) null_column: Option<usize>,
+    /// A column whose number gets quotes, because those of the strings would be no mark.
+    pub(super) number_column: Option<usize>,
+}
+
+impl Mark {
+    pub(super) fn new(row: usize) -> Self {
+        Mark { row, null_column: None, number_column: None }
+    }
 }
 
 /// What a batch needs in order to be read back.
@@ -41,6 +52,10 @@ pub(super) struct Marks {
 /// Finds the rows to mark, batch by batch.
 #[derive(Default)]
 pub(super) struct Marker {
+    delimiter: u8,
+    has_header: bool,
+    /// After a byte order mark, the reader skips any empty row unless some early row has a mark.
+    needs_early_mark: bool,
     row_count: usize,
     /// A lower bound of what has been written, until it exceeds the head.
     len_bytes: usize,
@@ -50,7 +65,15 @@ pub(super) struct Marker {
 }
 
 impl Marker {
-    pub(super) fn find_marks(&mut self, batch: &RecordBatch) -> io::Result<Marks> {
+    pub(super) fn new(delimiter: u8, options: &FileOptions) -> Self {
+        let has_header = !options.no_header;
+        // Without a header, quotes could make the first row look like one.
+        let needs_early_mark = options.has_byte_order_mark && has_header;
+        Marker { delimiter, has_header, needs_early_mark, ..Marker::default() }
+    }
+
+    /// `is_short` tells that the marks will be dropped unless a row would be lost without them.
+    pub(super) fn find_marks(&mut self, batch: &RecordBatch, is_short: bool) -> io::Result<Marks> {
         let rows = Rows::new(batch)?;
         self.typed_column = self.typed_column.or_else(|| rows.find_typed_column());
         let has_nulls = batch.columns().iter().all(|array| array.logical_null_count() > 0);
@@ -84,15 +107,33 @@ impl Marker {
                 marks.push(Mark {
                     row,
                     null_column: null_column.filter(|_| rows.count_values(row) <= 1),
+                    number_column: rows
+                        .find_number_to_mark(row, self.delimiter, is_short)
+                        .filter(|_| self.has_header || position > 0),
                 });
             }
             row += 1;
+        }
+        if self.needs_early_mark && is_unmarkable {
+            self.add_early_mark(&rows, &mut marks);
         }
         self.row_count += batch.num_rows();
         let is_last_undecided = last_filled.is_some_and(|last| {
             last + 1 == batch.num_rows() && marks.last().is_none_or(|mark| mark.row != last)
         });
         Ok(Marks { rows: marks, is_all_null, is_last_undecided })
+    }
+
+    /// Marks the first row that can show a mark, unless one of the first rows shows one.
+    fn add_early_mark(&mut self, rows: &Rows<'_>, marks: &mut Vec<Mark>) {
+        let delimiter = self.delimiter;
+        let has_word = |row: usize| rows.has_plain_word(row, delimiter);
+        let Some(row) = (0..rows.batch.num_rows()).find(|row| has_word(*row)) else { return };
+        if !marks.iter().any(|mark| mark.row < row + HEAD_ROWS_MIN && has_word(mark.row)) {
+            let idx = marks.partition_point(|mark| mark.row < row);
+            marks.insert(idx, Mark::new(row));
+        }
+        self.needs_early_mark = false;
     }
 }
 
@@ -133,8 +174,33 @@ impl<'a> Rows<'a> {
 
     /// The strings of a row that are not NULL.
     fn cells(&self, row: usize) -> impl Iterator<Item = &str> {
+        self.untrimmed_cells(row).map(str::trim)
+    }
+
+    fn untrimmed_cells(&self, row: usize) -> impl Iterator<Item = &str> {
         let columns = self.strings.iter().filter(move |(_, strings)| strings.is_valid(row));
-        columns.map(move |(_, strings)| strings.value(row).trim())
+        columns.map(move |(_, strings)| strings.value(row))
+    }
+
+    fn has_plain_word(&self, row: usize, delimiter: u8) -> bool {
+        self.untrimmed_cells(row).any(|cell| is_plain_word(cell, delimiter))
+    }
+
+    /// The column of a number that can mark a total whose strings cannot. Quotes on other numbers
+    /// than integers may be read with a note, so only a short result gets those.
+    fn find_number_to_mark(&self, row: usize, delimiter: u8, is_short: bool) -> Option<usize> {
+        let has_label = self.untrimmed_cells(row).any(|cell| is_unmarkable_label(cell, delimiter));
+        if !has_label || self.has_plain_word(row, delimiter) {
+            return None;
+        }
+        let find = |has_type: fn(&DataType) -> bool| {
+            let mut columns = self.batch.columns().iter().zip(self.batch.schema_ref().fields());
+            // A name such as `2024` is recognized by quotes that the values below it do not have.
+            columns.position(|(array, field)| {
+                has_type(array.data_type()) && array.is_valid(row) && !may_be_value(field.name())
+            })
+        };
+        find(DataType::is_integer).or_else(|| find(DataType::is_numeric).filter(|_| is_short))
     }
 
     fn has_values(&self, row: usize) -> impl Iterator<Item = bool> {

@@ -6,6 +6,7 @@
 
 use std::io::{self, Write};
 
+use crate::common::units::BOM;
 use crate::formats::csv::SAMPLE_LEN_BYTES;
 use crate::formats::csv::dialect::CsvOptions;
 use crate::formats::csv::sniff::{detect_encoding, sniff};
@@ -28,15 +29,24 @@ struct PlainText {
 }
 
 impl<W: Write> ShortResult<W> {
-    /// A result without a header cannot be checked, and is written as it is given.
+    /// A result without a header cannot be checked, and is written as it is given. A byte order
+    /// mark has already been written, but affects which rows are read.
     pub(super) fn new(
         mut out: W,
         header: Option<Vec<u8>>,
         column_count: usize,
+        has_byte_order_mark: bool,
     ) -> io::Result<Self> {
         out.write_all(header.as_deref().unwrap_or_default())?;
-        let plain = header.map(|text| PlainText { written_len: text.len(), text, row_count: 0 });
+        let start = if has_byte_order_mark { BOM.to_string() } else { String::new() };
+        let text = header.map(|header| [start.into_bytes(), header].concat());
+        let plain = text.map(|text| PlainText { written_len: text.len(), text, row_count: 0 });
         Ok(ShortResult { out, column_count, plain, held: Vec::new() })
+    }
+
+    /// Whether the rows so far keep their marks only if they need them.
+    pub(super) fn is_short(&self) -> bool {
+        self.plain.is_some()
     }
 
     /// Adds rows without marks, before their marked text is written.

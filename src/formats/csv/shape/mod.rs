@@ -18,7 +18,7 @@ mod details;
 pub(super) mod footer;
 mod hierarchy;
 mod kept;
-pub(super) mod quoting;
+pub(crate) mod quoting;
 pub(crate) mod row_filter;
 mod subheader;
 mod sum_search;

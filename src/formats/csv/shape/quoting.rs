@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::columns::is_typed_value;
 use super::totals::find_label;
+use crate::common::table_words::total_label;
 use crate::formats::csv::dialect::Dialect;
 use crate::formats::csv::sniff::sample::Record;
 
@@ -42,11 +43,13 @@ impl Quoting {
         self.delimiter.is_some()
     }
 
-    /// Whether a record of `text` has a word or an empty field in needless quotes.
+    /// Whether a record of `text` has a word or an empty field in needless quotes, or a number
+    /// beside a label that needs them.
     pub(super) fn is_marked(self, row: &Record<'_>, text: &[u8]) -> bool {
         let Some(delimiter) = self.delimiter else { return false };
         let line = super::trim_line_ending(&text[row.start..row.end]);
         self.has_quoted_word(row, text)
+            || has_marked_number(row, delimiter)
             || line.split(|byte| *byte == delimiter).any(|field| field == b"\"\"")
     }
 
@@ -69,9 +72,30 @@ impl Quoting {
     }
 }
 
+fn has_marked_number(row: &Record<'_>, delimiter: u8) -> bool {
+    let quoted = || row.quoted.iter().filter_map(|idx| row.values.get(*idx));
+    quoted().any(|value| is_unmarkable_label(value, delimiter))
+        && quoted().any(|value| !needs_quotes(value, delimiter) && is_typed_value(value))
+}
+
+/// Whether a value is the label of a total whose quotes are no mark, because it needs them.
+pub(crate) fn is_unmarkable_label(value: &str, delimiter: u8) -> bool {
+    needs_quotes(value, delimiter) && total_label(value.trim()).is_some()
+}
+
 /// Whether a value is a string that needs no quotes.
-fn is_plain_word(value: &str, delimiter: u8) -> bool {
-    let needs_quotes = matches!(value.as_bytes(), [] | [b' ' | b'#', ..] | [.., b' '])
-        || value.bytes().any(|byte| [delimiter, b'"', b'\n', b'\r'].contains(&byte));
-    !needs_quotes && !is_typed_value(value)
+pub(crate) fn is_plain_word(value: &str, delimiter: u8) -> bool {
+    !needs_quotes(value, delimiter) && !is_typed_value(value)
+}
+
+fn needs_quotes(value: &str, delimiter: u8) -> bool {
+    is_lost_without_quotes(value.as_bytes())
+        || value.bytes().any(|byte| [delimiter, b'"', b'\n', b'\r'].contains(&byte))
+}
+
+/// Whether a field without quotes would be read as NULL or as a comment, or lose its spaces or its
+/// byte order mark.
+#[inline]
+pub(crate) fn is_lost_without_quotes(value: &[u8]) -> bool {
+    matches!(value, [] | [b' ' | b'#', ..] | [0xef, 0xbb, 0xbf, ..] | [.., b' '])
 }

@@ -5,6 +5,7 @@
 //! Otherwise they stay, and the caller reports the line that may be the header.
 
 use std::cell::OnceCell;
+use std::ops::Range;
 
 use super::header::{are_consecutive_years, has_header};
 use super::header_rows::{has_names_over_values, is_name, merge_header_rows};
@@ -186,7 +187,7 @@ fn is_preamble(records: &[Record<'_>], count: usize, run_len: usize) -> bool {
     let (above, table) = records.split_at(count);
     let is_title =
         |row: &Record<'_>| count_filled(row) <= 1 || row.values.len() * 2 <= table[0].values.len();
-    let other_len = count_table_rows(above);
+    let other_len = find_longest_table(above).map_or(0, |table| table.len() - 1);
     if other_len > run_len.max(DETAILS_RUN_LEN_MAX) {
         return false;
     }
@@ -209,11 +210,12 @@ fn is_sparse(row: &Record<'_>, table: &[Record<'_>]) -> bool {
         || count_filled(row) < filled_max && count_filled(row) <= (filled_max / 2).max(2)
 }
 
-/// The rows of the longest table among some records: typed rows below a line of names.
-fn count_table_rows(records: &[Record<'_>]) -> usize {
+/// The positions of the longest table among some records: a line of names and typed rows below it.
+pub(super) fn find_longest_table(records: &[Record<'_>]) -> Option<Range<usize>> {
     let headers = (0..records.len()).filter(|idx| Votes::count(&records[*idx..]).are_for_names());
     let count_rows = |idx: usize| records[idx + 1..].iter().take_while(|it| has_typed_value(it));
-    headers.map(|idx| count_rows(idx).count()).max().unwrap_or(0)
+    let tables = headers.map(|idx| idx..idx + 1 + count_rows(idx).count());
+    tables.filter(|table| table.len() > 1).max_by_key(|table| table.len())
 }
 
 /// The number of titles above a table in which the types do not show a header.

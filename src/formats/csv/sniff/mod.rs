@@ -36,7 +36,7 @@ use self::header::{
     report_unconfirmed_header, report_years, unique_names,
 };
 use self::header_rows::{may_have_two_rows, merge_header_rows};
-use self::header_search::{TableStart, find_table_start, find_wider_rows};
+use self::header_search::{TableStart, find_longest_table, find_table_start, find_wider_rows};
 use self::notes::{
     report_offsets, report_prose, report_repeated_header, report_short_years, share_number_hints,
 };
@@ -140,7 +140,8 @@ pub(super) fn sniff_with(
     };
     if start.title_lines > 0 {
         let lines = format_counted(start.title_lines as u64, "line");
-        let message = format!("skipped {lines} before the header");
+        let other_table = start.other_table.as_deref().unwrap_or_default();
+        let message = format!("skipped {lines} before the header{other_table}");
         notes.push(excerpt.rows_note(RowsNote::SkippedTitle, &message));
     }
     let record_count = header.len();
@@ -278,6 +279,8 @@ pub(super) fn sniff_with(
 struct Preamble {
     /// The number of lines that the header search has skipped.
     title_lines: usize,
+    /// What their note adds if they may hold a table of their own.
+    other_table: Option<String>,
     /// The offset, from the first record on, of a later line that may be the real header.
     later_header: Option<usize>,
 }
@@ -298,12 +301,34 @@ fn read_table<'a>(
         find_table_start(&records, short_count, options);
     let end = records[..preamble_len].last().map_or(0, |record| record.end);
     let title_lines = memchr::memchr_iter(dialect.newline, &text[..end]).count();
-    let preamble =
-        Preamble { title_lines, later_header: later_header.map(|it| records[it].start - end) };
+    let first_line = Some(dialect.skip_lines as u64 + 1);
+    let excerpt = Excerpt { file_name: "", text, newline: dialect.newline, offset: 0, first_line };
+    // The outline of a sheet quotes all strings, and other tables in it have their own note.
+    let other_table = describe_skipped_table(&records[..preamble_len], &excerpt, truncated)
+        .filter(|_| !options.quotes_all_strings);
+    let later_header = later_header.map(|it| records[it].start - end);
+    let preamble = Preamble { title_lines, other_table, later_header };
     dialect.skip_lines += title_lines;
     let records =
         if end == 0 { records } else { read_records(dialect, &text[end..], truncated, usize::MAX) };
     (records, preamble)
+}
+
+/// Names the lines of a table among the skipped records, and says how to read it. A summary above
+/// the main table has the same form, so this cannot be an error.
+fn describe_skipped_table(
+    skipped: &[Record<'_>],
+    excerpt: &Excerpt<'_>,
+    truncated: bool,
+) -> Option<String> {
+    let table = &skipped[find_longest_table(skipped)?];
+    let (start, end) = (table.first()?.start, table.last()?.end);
+    let (first, last) = (excerpt.line_number(start)?, excerpt.line_number(end)? - 1);
+    let advice = match truncated {
+        true => "copy them to a file of their own".to_string(),
+        false => format!("skip => {}, skip_footer => {}", first - 1, excerpt.count_lines_from(end)),
+    };
+    Some(format!("; lines {first} to {last} may be another table; to read it: {advice}"))
 }
 
 /// The width of the header. Without one, a short first row does not decide it.
