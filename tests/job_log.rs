@@ -63,6 +63,24 @@ fn fatal_notes_are_all_shown_and_can_be_allowed() {
 }
 
 #[test]
+fn an_option_allows_only_the_notes_of_its_own_source() {
+    let dir = project();
+    for (name, text) in [("short.csv", "a,b\n1,2\n3\n4,5\n5,6\n"), ("bad.csv", "a,b\n1,2\nx,3\n")] {
+        fs::write(dir.path().join(name), text).expect("writes");
+    }
+    for (other, succeeds) in [
+        ("'bad.csv', types => {'a': 'INT'}, on_error => 'null'", false),
+        ("'bad.csv', types => {'a': 'INT'}, on_error => 'reject'", true),
+        ("'bad.csv', types => {'b': 'INT'}, on_error => 'null'", true),
+    ] {
+        let sql = format!("FROM read_csv('short.csv', ragged => 'reject') s, read_csv({other}) t");
+        let (succeeded, stderr) = run(dir.path(), &["--fatal-notes", &sql]);
+        assert_eq!(succeeded, succeeds, "{other}: {stderr}");
+        assert!(run(dir.path(), &["--fatal-notes", "--allow-notes", "rejected", &sql]).0);
+    }
+}
+
+#[test]
 fn a_forced_vacuum_empties_the_caches() {
     let dir = project();
     // A file that has just changed is not cached.

@@ -33,9 +33,20 @@ impl Notes {
         self.shared.is_fatal.store(is_fatal, Ordering::Relaxed);
     }
 
-    /// Keeps a kind of note from being fatal, because the user has asked for what it reports.
+    /// Keeps a kind of note from being fatal, because the user has asked for what it reports. A
+    /// handle for one dataset allows only the notes about that dataset.
     pub(crate) fn allow(&self, kind: NoteKind) {
-        self.shared.allowed.lock().insert(kind);
+        self.shared.allowed.lock().insert((kind, self.dataset));
+    }
+
+    fn is_allowed(&self, ScopedNote { note, datasets, .. }: &ScopedNote) -> bool {
+        let allowed = self.shared.allowed.lock();
+        let allows = |dataset: &Option<u64>| match dataset {
+            Some(_) => allowed.contains(&(note.kind, *dataset)),
+            // A note from another process may be about any dataset.
+            None => allowed.iter().any(|(kind, _)| *kind == note.kind),
+        };
+        allowed.contains(&(note.kind, None)) || datasets.iter().all(allows)
     }
 
     /// Fails with all warnings, if warnings are fatal.
@@ -44,7 +55,7 @@ impl Notes {
             return Ok(());
         }
         let mut warnings = super::similar::merge(self.scoped());
-        warnings.retain(|it| is_warning(it) && !self.shared.allowed.lock().contains(&it.note.kind));
+        warnings.retain(|it| is_warning(it) && !self.is_allowed(it));
         let Some((first, others)) = warnings.split_first() else { return Ok(()) };
         let kinds: BTreeSet<&str> = warnings.iter().map(|it| it.note.kind.name()).collect();
         let error = others.iter().fold(Error::data(&first.note.message), |error, other| {

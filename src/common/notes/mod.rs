@@ -211,8 +211,8 @@ pub struct Notes {
 #[derive(Debug, Default)]
 struct Shared {
     is_fatal: AtomicBool,
-    /// The kinds that are not fatal.
-    allowed: Mutex<BTreeSet<NoteKind>>,
+    /// The kinds that are not fatal, for one dataset or for all.
+    allowed: Mutex<BTreeSet<(NoteKind, Option<u64>)>>,
     outcome: Mutex<Option<String>>,
     counts: Counts,
     notes: Mutex<NoteList>,
@@ -237,6 +237,8 @@ struct Tally {
     order: Option<InputOrder>,
     /// The file in which it was first seen, if that is known.
     file: Option<Arc<str>>,
+    /// See [`ScopedNote::datasets`].
+    datasets: BTreeSet<Option<u64>>,
 }
 
 /// A note or a counter that another process reports for its part of a statement. It is sent
@@ -347,15 +349,18 @@ impl Notes {
     ) {
         let mut tallies = self.shared.tallies.lock();
         let key = (kind, subject.to_string());
-        let count = match tallies.get_mut(&key) {
+        let (count, mut datasets) = match tallies.get_mut(&key) {
             Some(tally) if order.is_none() || tally.order <= order => {
                 tally.count += count;
+                tally.datasets.insert(self.dataset);
                 return;
             }
-            Some(tally) => tally.count + count,
-            None => count,
+            Some(tally) => (tally.count + count, tally.datasets.clone()),
+            None => (count, BTreeSet::new()),
         };
-        tallies.insert(key, Tally { count, first: first(), order, file: self.file.clone() });
+        datasets.insert(self.dataset);
+        let file = self.file.clone();
+        tallies.insert(key, Tally { count, first: first(), order, file, datasets });
     }
 
     pub(crate) fn checkpoint(&self) -> Checkpoint {
@@ -385,8 +390,12 @@ impl Notes {
         let notes = std::mem::take(&mut *part.shared.notes.lock());
         self.shared.notes.lock().absorb(notes);
         let tallies = std::mem::take(&mut *part.shared.tallies.lock());
-        for ((kind, subject), Tally { count, first, order, .. }) in tallies {
-            self.tally_in_order(kind, &subject, count, order, || first);
+        for ((kind, subject), Tally { mut count, first, order, datasets, .. }) in tallies {
+            for dataset in datasets {
+                let notes = Notes { dataset: dataset.or(self.dataset), ..self.clone() };
+                let count = std::mem::take(&mut count);
+                notes.tally_in_order(kind, &subject, count, order.clone(), || first.clone());
+            }
         }
         self.absorb_counts(part);
     }
@@ -466,7 +475,8 @@ impl Notes {
             let times = crate::common::units::format_counted(tally.count, "time");
             let message = format!("{subject} ({times}, first at {})", tally.first);
             let (note, file) = (Note { kind: *kind, message }, tally.file.clone());
-            ScopedNote { note, tags: Vec::new(), file, columns: Vec::new() }
+            let datasets = tally.datasets.clone();
+            ScopedNote { note, tags: Vec::new(), file, columns: Vec::new(), datasets }
         }));
         list
     }

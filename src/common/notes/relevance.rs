@@ -3,7 +3,7 @@
 //! Invariant: a note is hidden only when the statement is known not to use its subject. As long as
 //! nothing is known of a dataset, all of its notes are shown.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::{Note, NoteTag};
@@ -26,6 +26,8 @@ pub(crate) struct ScopedNote {
     pub(crate) file: Option<Arc<str>>,
     /// Names in lower case; empty if the note is about whole rows or files.
     pub(crate) columns: Vec<String>,
+    /// The datasets for which it arose; `None` stands for one that is not known.
+    pub(super) datasets: BTreeSet<Option<u64>>,
 }
 
 #[derive(Debug, Clone)]
@@ -102,10 +104,11 @@ impl NoteList {
     pub(super) fn relevant(&self) -> Vec<ScopedNote> {
         let scoped = |entry: &Entry| {
             let mut used = entry.subjects.iter().filter(|subject| self.is_used(subject));
+            let datasets = used.clone().map(|subject| subject.dataset).collect();
             let first = used.next()?;
             let file = first.file.clone().filter(|_| used.all(|other| other.file == first.file));
             let (note, tags) = (entry.note.clone(), entry.tags.clone());
-            Some(ScopedNote { note, tags, file, columns: first.columns.clone() })
+            Some(ScopedNote { note, tags, file, columns: first.columns.clone(), datasets })
         };
         self.entries.iter().filter_map(scoped).collect()
     }
