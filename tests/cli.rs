@@ -700,6 +700,31 @@ fn the_last_result_does_not_replace_a_table_of_the_user() {
 }
 
 #[test]
+fn the_user_can_take_the_name_of_the_last_result() {
+    let run = |sql: &str| swath(&[".mode csv", "SELECT 4 AS z", sql, "SELECT 1 AS b; FROM _"]);
+    for sql in [
+        "CREATE TABLE _ AS SELECT 5 AS a",
+        "CREATE OR REPLACE TABLE _ AS SELECT z + 1 AS a FROM _",
+        "CREATE TABLE IF NOT EXISTS _ (a INT); INSERT INTO _ VALUES (5)",
+        "CREATE TEMP TABLE _ AS SELECT z + 1 AS a FROM _",
+        "CREATE VIEW _ AS SELECT 5 AS a",
+        "SELECT 5 AS a INTO _",
+        "CREATE TABLE t AS SELECT 5 AS a; ALTER TABLE t RENAME TO _",
+        "CREATE TABLE _ AS SELECT 5 AS a; BEGIN; DROP TABLE _; ROLLBACK",
+    ] {
+        assert!(run(sql).stdout.ends_with("b\n1\na\n5\n"), "{sql}");
+    }
+    for sql in [
+        "UPDATE _ SET z = 5",
+        "ALTER TABLE _ ADD COLUMN a INT",
+        "ALTER TABLE _ RENAME TO kept",
+        "BEGIN; CREATE OR REPLACE TABLE _ AS SELECT 5 AS a; ROLLBACK",
+    ] {
+        assert!(run(sql).stdout.ends_with("b\n1\nb\n1\n"), "{sql}");
+    }
+}
+
+#[test]
 fn the_last_result_keeps_its_logical_types() {
     let source = "SELECT unnest(['a', 'b'])::ENUM('b', 'a') AS e, '{}'::JSON AS j, '{}' AS s";
     let run = |from: &str| {

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Parser, Subcommand};
 
-use super::network::{address, print_line};
+use super::network::address;
 use crate::cluster::{
     Cluster, ExecutorOptions, JobRecord, JobState, Key, PORT_DEFAULT, Running, SchedulerOptions,
     Submission, run_executor, serve_scheduler,
@@ -22,6 +22,7 @@ use crate::cluster::{
 use crate::common::command_line;
 use crate::common::error::{Error, ErrorCode, ErrorKind, Result};
 use crate::common::units::parse_bytes;
+use crate::console::print_line;
 use crate::dataset::listing::places::Places;
 use crate::exec::resources::{SpillDirectory, default_memory_bytes, default_threads};
 use crate::storage::object_store::Objects;

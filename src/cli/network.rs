@@ -1,13 +1,6 @@
 //! What the subcommands that listen on a port have in common.
 
-use std::io::Write;
 use std::net::{SocketAddr, ToSocketAddrs};
-
-/// Prints a line at once, because the program that started the server waits for it.
-pub(super) fn print_line(line: &str) {
-    let mut stdout = std::io::stdout();
-    let _ = writeln!(stdout, "{line}").and_then(|()| stdout.flush());
-}
 
 /// Resolves a host and a port. IPv4 is preferred, as most clients do for `localhost`.
 pub(super) fn address(text: &str) -> Result<SocketAddr, String> {

@@ -11,12 +11,12 @@ use std::time::Duration;
 use clap::Parser;
 use rand::distr::{Alphanumeric, SampleString};
 
-use super::network::{address, print_line};
+use super::network::address;
 use crate::common::command_line;
 use crate::common::error::{Error, ErrorKind, Result};
 use crate::common::platform::paths::canonicalize;
 use crate::common::units::{parse_bytes, parse_duration};
-use crate::console::StopSignals;
+use crate::console::{StopSignals, print_line};
 use crate::engine::Engine;
 use crate::server::{Access, DEFAULT_PORT, Limits, Server, Users};
 use crate::storage::sandbox::Sandbox;

@@ -20,6 +20,8 @@ mod snippet;
 mod terminal_writer;
 mod watch;
 
+use std::io::Write;
+
 pub(crate) use self::interrupt::{Interrupt, next_stop};
 pub(crate) use self::open_transaction::OpenTransaction;
 pub(crate) use self::pager::{Screen, is_dumb, terminal_width};
@@ -54,6 +56,13 @@ pub(crate) struct Script {
     pub text: String,
     /// The file that holds them, for the positions of errors.
     pub file: Option<String>,
+}
+
+/// Prints a line to stdout at once, because another program may wait for it. Unlike `println!`, it
+/// does not panic if the reader has closed the pipe.
+pub(crate) fn print_line(line: &str) {
+    let mut stdout = std::io::stdout().lock();
+    let _ = stdout.write_all(format!("{line}\n").as_bytes()).and_then(|()| stdout.flush());
 }
 
 /// Parses the name of an output format, or the name that DuckDB's shell has for it.

@@ -152,6 +152,16 @@ impl Session {
         self.catalog.catalog_cache_directory()
     }
 
+    /// Whether a name still refers to the table that was registered under it.
+    #[cfg(feature = "shell")]
+    pub(crate) fn is_registered(&self, name: &str, table: &Arc<dyn TableProvider>) -> bool {
+        use super::catalog::zoned_table::ZonedTable;
+        let context = self.catalog.context();
+        let found =
+            futures::FutureExt::now_or_never(context.table_provider(TableReference::bare(name)));
+        matches!(found, Some(Ok(found)) if Arc::ptr_eq(ZonedTable::stored(&found), table))
+    }
+
     /// The names of the tables, views and macros that end with the session.
     #[cfg(feature = "shell")]
     pub(crate) fn temporary_names(&self) -> Vec<String> {

@@ -3,14 +3,6 @@
 //! Ctrl-C cancels the running statement or clears the line; Ctrl-D exits. The history is in the XDG
 //! state directory and the startup script in the XDG config directory.
 
-/// Prints a line to stdout. Unlike `println!`, it does not panic if the reader has closed the pipe.
-macro_rules! show {
-    ($($part:tt)*) => {{
-        let line = format!("{}\n", format_args!($($part)*));
-        let _ = std::io::Write::write_all(&mut std::io::stdout(), line.as_bytes());
-    }};
-}
-
 mod command;
 mod complete;
 mod highlight;
@@ -22,7 +14,9 @@ mod script;
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::sync::Arc;
 
+use datafusion::catalog::TableProvider;
 use rustyline::config::Configurer;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
@@ -39,9 +33,9 @@ use crate::common::notes::Note;
 use crate::common::terminal::is_control;
 use crate::console::{
     Destination, Failure, Interrupt, LastResult, OpenTransaction, Pipe, Screen, Script, Settings,
-    StatementRunner, is_dumb, terminal_width,
+    StatementRunner, is_dumb, print_line, terminal_width,
 };
-use crate::engine::{Engine, Session};
+use crate::engine::{Engine, Session, Statement};
 use crate::output::{OutputFormat, TableOptions};
 use lexer::Terminator;
 
@@ -99,10 +93,10 @@ pub(crate) fn run(
         // The file may not exist yet.
         let _ = editor.load_history(path);
     }
-    show!(
+    print_line(&format!(
         "swath {}: SQL over files. Type .help for help, Ctrl-D to exit.",
         env!("CARGO_PKG_VERSION")
-    );
+    ));
     let mut outcome = match &files.rc {
         Some(rc) if rc.exists() => {
             let done = shell.run_file(rc);
@@ -150,7 +144,7 @@ pub(crate) fn run(
 /// rc.sql creates again.
 fn report_lost_objects(shell: &Shell<'_>, from_rc: &[String]) {
     let mut lost = shell.session.temporary_names();
-    lost.retain(|name| name != LAST && !from_rc.contains(name));
+    lost.retain(|name| !shell.is_last_result(name) && !from_rc.contains(name));
     if !lost.is_empty() && shell.session.catalog_directory().is_none() {
         shell.settings.report.warn(&format!(
             "not saved: {}; to keep tables, views and macros, start swath with --catalog DIR",
@@ -232,8 +226,8 @@ struct Shell<'a> {
     palette: Option<Palette>,
     edit_mode: EditMode,
     last_result: RefCell<LastResult>,
-    /// Whether the table `_` is the last result, and not one that the user has created.
-    owns_last_table: bool,
+    /// The last result as the table `_`, unless the user has taken that name.
+    last_table: Option<Arc<dyn TableProvider>>,
     /// The notes of the last statement.
     notes: Vec<Note>,
     /// The most recent SQL input.
@@ -299,7 +293,7 @@ impl<'a> Shell<'a> {
             palette: None,
             edit_mode: EditMode::Emacs,
             last_result: RefCell::default(),
-            owns_last_table: false,
+            last_table: None,
             notes: Vec::new(),
             last_sql: String::new(),
             failure: None,
@@ -399,6 +393,7 @@ impl<'a> Shell<'a> {
                     .error(&error.hint("to send results to the terminal again: .output"), None);
                 return false;
             }
+            self.free_last_name(&statement);
             // The terminal may have been resized.
             let width = self.width_max.or_else(|| self.settings.table.width.and(terminal_width()));
             let height = Screen::from_terminal().map_or(usize::MAX, |screen| screen.height);
@@ -428,7 +423,7 @@ impl<'a> Shell<'a> {
             };
             let result = job.run(&statement, &self.settings.report, self.interrupt);
             // Also after an error, so that `_` never refers to an outdated result.
-            self.register_last_result();
+            self.register_last_result(statement.changes_table());
             match result {
                 Ok(ran) => {
                     self.notes = ran.notes.list();
@@ -464,17 +459,35 @@ impl<'a> Shell<'a> {
         self.settings.report.error(&error, Some(&("\n".repeat(self.lines_before) + text)));
     }
 
+    /// Frees the name `_` for a statement that gives it to a table or a view of the user.
+    fn free_last_name(&mut self, statement: &Statement) {
+        if statement.needs_free_name(LAST)
+            && !statement.table_names().iter().any(|name| name == LAST)
+            && self.last_table.take().is_some()
+        {
+            self.session.deregister(LAST);
+        }
+    }
+
     /// Registers the last result as a table, so that `FROM _` reads it, unless the user has a table
-    /// or view of that name.
-    fn register_last_result(&mut self) {
-        if std::mem::take(&mut self.owns_last_table) {
+    /// or view of that name. A statement that changes a table may have put a copy in its place.
+    fn register_last_result(&mut self, may_be_copy: bool) {
+        if let Some(table) = self.last_table.take()
+            && (may_be_copy || self.session.is_registered(LAST, &table))
+        {
             self.session.deregister(LAST);
         }
         if !self.session.table_names().iter().any(|name| name == LAST)
             && let Some(table) = self.last_result.borrow().table(&self.session)
-        {
             // If that fails, `_` stays undefined.
-            self.owns_last_table = self.session.register_table(LAST, table).is_ok();
+            && self.session.register_table(LAST, Arc::clone(&table)).is_ok()
+        {
+            self.last_table = Some(table);
         }
+    }
+
+    /// Whether this is the name of the last result, and not of a table of the user.
+    fn is_last_result(&self, name: &str) -> bool {
+        name == LAST && self.last_table.is_some()
     }
 }

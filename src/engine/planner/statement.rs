@@ -124,6 +124,31 @@ impl Statement {
         matches!(&self.parsed, SqlStatement::Change(change) if change.returning.is_some())
     }
 
+    /// Whether it gives this name to a table or a view, and cannot replace or hide a table for that.
+    #[cfg(feature = "shell")]
+    pub(crate) fn needs_free_name(&self, key: &str) -> bool {
+        use crate::sql::statement::create::IfExists;
+        let name = match &self.parsed {
+            SqlStatement::CreateTable(new)
+                if !new.is_temporary && new.if_exists != IfExists::Replace =>
+            {
+                &new.name
+            }
+            SqlStatement::CreateExternalTable(new) => &new.name,
+            SqlStatement::CreateView(new) => &new.name,
+            SqlStatement::Rename(rename) => &rename.new,
+            _ => return false,
+        };
+        crate::sql::binder::identifiers::view_key(name) == key
+    }
+
+    /// Whether it changes or drops an existing table.
+    #[cfg(feature = "shell")]
+    pub(crate) fn changes_table(&self) -> bool {
+        self.parsed.written_table().is_some()
+            && !matches!(self.parsed, SqlStatement::CreateTable(_) | SqlStatement::Rename(_))
+    }
+
     /// Whether it is a SUMMARIZE.
     pub fn is_summary(&self) -> bool {
         matches!(self.parsed, SqlStatement::Summarize(_))

@@ -14,7 +14,9 @@ use crate::common::terminal::escape_control;
 use crate::common::units::quote_literal;
 use crate::console::chart::{Chart, ImageFormat, Request};
 use crate::console::platform::process::{DEFAULT_EDITOR, PATH_ARGUMENT, pass_path};
-use crate::console::{Screen, inspect_queries, parse_format, show_rows, show_text, watch};
+use crate::console::{
+    Screen, inspect_queries, parse_format, print_line, show_rows, show_text, watch,
+};
 use crate::output::OutputFormat;
 use crate::shell::highlight::Palette;
 use crate::shell::{LAST, Output, Shell, script};
@@ -77,18 +79,18 @@ impl Shell<'_> {
             address => Some(self.session.connect(Some(address))?),
         };
         let Some(members) = members else {
-            show!("statements run locally");
+            print_line("statements run locally");
             return CONTINUE;
         };
         let cores: u32 = members.iter().map(|member| member.cores).sum();
         let executors = crate::common::units::format_counted(members.len() as u64, "executor");
-        show!(
+        print_line(&format!(
             "statements run on {executors} with {}",
             crate::common::units::format_counted(cores.into(), "core")
-        );
+        ));
         for member in members {
             let cores = crate::common::units::format_counted(member.cores.into(), "core");
-            show!("  {}  {cores}", member.address());
+            print_line(&format!("  {}  {cores}", member.address()));
         }
         CONTINUE
     }
@@ -96,7 +98,7 @@ impl Shell<'_> {
     /// The names of all tables but the last result.
     fn table_names(&self) -> Vec<String> {
         let mut names = self.session.table_names();
-        names.retain(|name| name != LAST);
+        names.retain(|name| !self.is_last_result(name));
         names
     }
 
@@ -105,7 +107,7 @@ impl Shell<'_> {
         if names.is_empty() {
             names = self.session.data_paths();
         }
-        names.iter().for_each(|name| show!("{}", escape_control(name, &[])));
+        names.iter().for_each(|name| print_line(&escape_control(name, &[])));
         CONTINUE
     }
 
@@ -115,11 +117,11 @@ impl Shell<'_> {
         }
         let names = self.table_names();
         if names.is_empty() {
-            show!("no tables are defined; to describe files: .schema 'data/sales'");
+            print_line("no tables are defined; to describe files: .schema 'data/sales'");
         }
         let mut done = CONTINUE;
         for name in names {
-            show!("{}", escape_control(&name, &[]));
+            print_line(&escape_control(&name, &[]));
             let quoted = name.replace('"', "\"\"");
             done = self.inspect(&format!("\"{quoted}\""), inspect_queries::SCHEMA, "");
         }
@@ -132,7 +134,10 @@ impl Shell<'_> {
             Some(OutputFormat::Line) => None,
             _ => Some(OutputFormat::Line),
         };
-        show!("mode is {}", self.settings.format.unwrap_or(OutputFormat::Table).name());
+        print_line(&format!(
+            "mode is {}",
+            self.settings.format.unwrap_or(OutputFormat::Table).name()
+        ));
         CONTINUE
     }
 
@@ -188,7 +193,7 @@ impl Shell<'_> {
             let height = screen.height.saturating_sub(4).min(CHART_HEIGHT_MAX);
             let text =
                 chart.text(screen.width.saturating_sub(1), height, self.settings.table.color);
-            show!("{}", text.strip_suffix('\n').unwrap_or(&text));
+            print_line(text.strip_suffix('\n').unwrap_or(&text));
             return CONTINUE;
         };
         let image_format = ImageFormat::from_path(&file).ok_or_else(|| {
@@ -209,10 +214,10 @@ impl Shell<'_> {
             return done;
         }
         if self.notes.is_empty() {
-            show!("the last statement has no notes");
+            print_line("the last statement has no notes");
         }
         for note in &self.notes {
-            show!("{}: {}", note.kind.name(), escape_control(&note.message, &[]));
+            print_line(&format!("{}: {}", note.kind.name(), escape_control(&note.message, &[])));
         }
         CONTINUE
     }
@@ -221,7 +226,7 @@ impl Shell<'_> {
         if name.is_empty() {
             let names: Vec<_> = OutputFormat::ALL.iter().map(|(name, _)| *name).collect();
             let mode = self.settings.format.unwrap_or(OutputFormat::Table).name();
-            show!("mode is {mode}; available modes: {}", names.join(", "));
+            print_line(&format!("mode is {mode}; available modes: {}", names.join(", ")));
             return CONTINUE;
         }
         let format = parse_format(name)?;
@@ -234,7 +239,7 @@ impl Shell<'_> {
             Ok(count) => self.settings.table.rows_max = count,
             Err(_) if count == "-1" => self.settings.table.rows_max = usize::MAX,
             Err(_) if count.is_empty() => {
-                show!("tables show at most {} rows", self.settings.table.rows_max)
+                print_line(&format!("tables show at most {} rows", self.settings.table.rows_max))
             }
             Err(_) => {
                 return Err(
@@ -253,8 +258,10 @@ impl Shell<'_> {
                     Error::usage(format!("invalid width '{count}'")).hint("example: .maxwidth 120")
                 );
             }
-            (Err(_), Some(width)) => show!("tables are at most {width} characters wide"),
-            (Err(_), None) => show!("tables are at most as wide as the terminal"),
+            (Err(_), Some(width)) => {
+                print_line(&format!("tables are at most {width} characters wide"))
+            }
+            (Err(_), None) => print_line("tables are at most as wide as the terminal"),
         }
         CONTINUE
     }
@@ -382,13 +389,16 @@ impl Shell<'_> {
         CONTINUE
     }
 
-    pub(super) fn open(&self, path: &str) -> CommandResult {
+    pub(super) fn open(&mut self, path: &str) -> CommandResult {
         if !path.is_empty() {
-            return self.session.open_catalog(self.path(path)).and(CONTINUE);
+            self.session.open_catalog(self.path(path))?;
+            // The catalog may have a table named `_`.
+            self.register_last_result(false);
+            return CONTINUE;
         }
         match self.session.catalog_directory() {
-            Some(directory) => show!("{}", escape_control(&directory.to_string_lossy(), &[])),
-            None => show!("no catalog is open; to open or create one: .open DIR"),
+            Some(directory) => print_line(&escape_control(&directory.to_string_lossy(), &[])),
+            None => print_line("no catalog is open; to open or create one: .open DIR"),
         }
         CONTINUE
     }
@@ -429,10 +439,10 @@ impl Shell<'_> {
             "emacs" => EditMode::Emacs,
             "vi" => EditMode::Vi,
             "" => {
-                show!(
+                print_line(&format!(
                     "key bindings are {}",
                     if self.edit_mode == EditMode::Vi { "vi" } else { "emacs" }
-                );
+                ));
                 return CONTINUE;
             }
             _ => {
@@ -469,7 +479,7 @@ pub(super) fn switch(name: &str, word: &str, is_on: &mut bool) -> CommandResult 
     match word {
         "on" => *is_on = true,
         "off" => *is_on = false,
-        "" => show!("{}: {}", &name[1..], if *is_on { "on" } else { "off" }),
+        "" => print_line(&format!("{}: {}", &name[1..], if *is_on { "on" } else { "off" })),
         _ => {
             return Err(Error::usage(format!("`{name}` requires on or off, got '{word}'"))
                 .hint(format!("example: {name} on")));

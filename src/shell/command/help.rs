@@ -1,7 +1,7 @@
 //! Help texts: `.help` and `.functions`.
 
 use super::{COMMANDS, CONTINUE, Command, CommandResult, commands, unknown};
-use crate::console::{Screen, show_text};
+use crate::console::{Screen, print_line, show_text};
 use crate::functions::registry::FunctionDoc;
 
 const KEYS: [(&str, &str); 11] = [
@@ -25,7 +25,7 @@ pub(super) fn help(name: &str, screen: Option<Screen>) -> CommandResult {
         let dotted = format!(".{name}");
         let command = commands().find(|command| command.name == dotted);
         let Command { name, arguments, help, .. } = command.ok_or_else(|| unknown(&dotted))?;
-        show!("{name} {arguments}\n  {help}");
+        print_line(&format!("{name} {arguments}\n  {help}"));
         return CONTINUE;
     }
     let mut text = String::new();

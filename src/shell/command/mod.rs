@@ -13,7 +13,7 @@ use self::help::help;
 use super::{Output, Shell};
 use crate::common::error::{Error, ErrorCode, Result, nearest};
 use crate::console::chart::ImageFormat;
-use crate::console::{Pipe, inspect_queries};
+use crate::console::{Pipe, inspect_queries, print_line};
 use crate::output::OutputFormat;
 
 /// What happens after a command.
@@ -199,7 +199,7 @@ const COMMANDS: [(&str, &[Command]); 4] = [
                 |shell, address| shell.connect(address),
             ),
             command(".print", "TEXT", "Print a line of text", |_, text| {
-                show!("{}", unquoted(text));
+                print_line(&unquoted(text));
                 CONTINUE
             }),
             command(".shell", "COMMAND", "Run a command in the system shell", |shell, line| {
