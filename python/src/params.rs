@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString};
-use swath::arrow::array::{ArrayRef, ListArray, StructArray, new_empty_array};
+use swath::arrow::array::{
+    ArrayRef, AsArray, ListArray, StringArray, StructArray, new_empty_array,
+};
 use swath::arrow::buffer::OffsetBuffer;
-use swath::arrow::datatypes::{DataType, Field};
+use swath::arrow::datatypes::{DataType, Field, Float64Type};
+use swath::arrow::error::ArrowError;
 use swath::datafusion::common::ScalarValue;
 use swath::datafusion::logical_expr::type_coercion::binary::type_union_resolution;
 use swath::{Error, Param, Params};
@@ -47,8 +50,46 @@ pub(crate) fn to_array(values: &Bound<'_, PyList>) -> PyResult<ArrayRef> {
         _ => type_union_resolution(&types)
             .ok_or_else(|| exception(Error::data("the values of a list have no common type")))?,
     };
-    let scalars: Result<Vec<_>, _> = scalars.iter().map(|scalar| scalar.cast_to(&common)).collect();
+    let cast = |scalar: &ScalarValue| {
+        if scalar.data_type() == common {
+            return scalar.cast_to(&common);
+        }
+        let value = floats_to_strings(&scalar.to_array()?, &common)?;
+        ScalarValue::try_from_array(value.as_ref(), 0)?.cast_to(&common)
+    };
+    let scalars: Result<Vec<_>, _> = scalars.iter().map(cast).collect();
     scalars.and_then(ScalarValue::iter_to_array).map_err(data_error)
+}
+
+/// Replaces the floats that become decimals in `target` by their digits. Arrow's direct cast
+/// multiplies a float by a power of ten, which changes its last digits.
+fn floats_to_strings(values: &ArrayRef, target: &DataType) -> Result<ArrayRef, ArrowError> {
+    match (values.data_type(), target) {
+        (DataType::Float64, _) if target.is_decimal() => {
+            // The shortest notation of a large integer would end in zeros.
+            let digits = |x: f64| if x.fract() == 0.0 { format!("{x:.0}") } else { x.to_string() };
+            let floats = values.as_primitive::<Float64Type>().iter();
+            Ok(Arc::new(floats.map(|float| float.map(digits)).collect::<StringArray>()))
+        }
+        (DataType::List(_), DataType::List(item)) => {
+            let (_, offsets, items, nulls) = values.as_list::<i32>().clone().into_parts();
+            let items = floats_to_strings(&items, item.data_type())?;
+            let field = Arc::new(Field::new_list_field(items.data_type().clone(), true));
+            Ok(Arc::new(ListArray::try_new(field, offsets, items, nulls)?))
+        }
+        (DataType::Struct(_), DataType::Struct(targets)) => {
+            let (found, mut columns, nulls) = values.as_struct().clone().into_parts();
+            let mut fields = Vec::new();
+            for (field, column) in found.iter().zip(&mut columns) {
+                if let Some((_, target)) = targets.find(field.name()) {
+                    *column = floats_to_strings(column, target.data_type())?;
+                }
+                fields.push(Field::new(field.name(), column.data_type().clone(), true));
+            }
+            Ok(Arc::new(StructArray::try_new(fields.into(), columns, nulls)?))
+        }
+        _ => Ok(Arc::clone(values)),
+    }
 }
 
 fn to_scalar(value: &Bound<'_, PyAny>) -> PyResult<ScalarValue> {

@@ -101,6 +101,13 @@ def test_list_parameters_keep_their_values_or_fail(con, wrap, good, bad):
         con.sql("SELECT ?", [list(map(wrap, bad))])
 
 
+@pytest.mark.parametrize("wrap", [lambda v: v, lambda v: [v, None], lambda v: {"a": [{"b": v}], "c": 0.1}])
+def test_floats_beside_decimals_keep_their_digits(con, wrap):
+    given = [Decimal(2**70), 123456.789, -1e-7, 2.0**60]
+    expected = [Decimal(2**70), Decimal("123456.789"), Decimal("-1e-7"), Decimal(2**60)]
+    assert con.sql("SELECT ?", [list(map(wrap, given))]).fetchone() == (list(map(wrap, expected)),)
+
+
 def test_session_time_zone(con):
     con.sql("SET TimeZone = 'Asia/Kolkata'")
     (value,) = con.sql("SELECT TIMESTAMPTZ '2024-01-01 00:00:00Z'").fetchone()
