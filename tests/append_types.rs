@@ -123,13 +123,28 @@ fn a_load_into_a_table_and_an_insert_into_inferred_types_round_nothing() {
         ("DECIMAL(5, 1)[][]", "[[1.10], NULL]", "[[1.26]]"),
         ("STRUCT(n INT, d DATE)", "{'d': '2024-1-5', 'n': 1.0}", "{'d': '2024-1-5', 'n': 1.5}"),
         ("DECIMAL(5, 1)", "'1.30'", "'1.26'"),
+        ("DECIMAL(5, 1)[]", "['1.30']", "['1.26']"),
+        ("DECIMAL(5, 1)[]", "'[1.30]'", "'[1.26]'"),
+        ("INT[]", "['1', NULL]", "['1.5']"),
+        ("INT[]", "'[1, NULL]'", "'[1.5]'"),
         ("BOOLEAN", "1", "5"),
+        ("BOOLEAN[]", "[1, 0]", "[5]"),
+        ("DATE[]", "[TIMESTAMP '2024-01-05']", "[TIMESTAMP '2024-01-05 10:00']"),
+        ("MAP(VARCHAR, INT)", "MAP {'b': 2.0, 'a': 1.0}", "MAP {'a': 1.5}"),
+        ("MAP(INT, VARCHAR)", "MAP {1.0: 'a'}", "MAP {1.5: 'a'}"),
+        ("MAP(VARCHAR, INT)", "{'a': 1, 'b': 2.0}", "{'a': 1, 'b': 2.5}"),
+        ("STRUCT(x INT, m MAP(VARCHAR, INT))", "{'m': MAP {'a': 1.0}}", "{'m': MAP {'a': 1.5}}"),
     ] {
         for (value, is_loaded) in [(kept, true), (rounded, false)] {
             let result = Scratch::new(&[]).query(&format!(
-                "COPY (SELECT {value} AS v) TO '$/d/'; CREATE TABLE t (v {column}); COPY INTO t FROM '$/d'"
+                "COPY (SELECT {value} AS v) TO '$/d/'; CREATE TABLE t (v {column}); COPY INTO t FROM '$/d';
+                 SELECT v = ({value})::{column} FROM t"
             ));
-            assert_eq!(result.is_ok(), is_loaded, "{value} as {column}: {result:?}");
+            assert_eq!(
+                result.as_deref().ok(),
+                is_loaded.then_some("true"),
+                "{value} as {column}: {result:?}"
+            );
         }
     }
     let dir = Scratch::new(&[("j/a.jsonl", "{\"v\": [1]}\n")]);

@@ -195,8 +195,8 @@ pub(crate) fn adapt_arguments(name: &str, args: &mut [Expr], schema: &DFSchema) 
         && let Some(pattern) = args.get_mut(1)
     {
         string::re2::adapt_pattern(pattern, schema);
-    } else if let ("json_get" | "json_get_array", [document, ..]) = (name, &mut *args) {
-        strict::reject_truncated(document, schema);
+    } else if matches!(name, "json_get" | "json_get_array") {
+        strict::reject_truncated(name, args, schema);
     } else if let (COMPUTED_JSON | COMPUTED_TEXT, [_, index]) = (name, args) {
         let is_index = |data_type: &DataType| {
             is_integer_decimal(data_type)

@@ -170,7 +170,7 @@ async fn plan_table(
                 }
                 let mut new =
                     NewTable::new(name.clone(), kind, (&schema, &types), declared.clone(), rows);
-                new.definition.set_defaults(create.column_defaults);
+                new.definition.set_defaults(create.column_defaults)?;
                 Ok(new)
             },
         )

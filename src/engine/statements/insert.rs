@@ -31,7 +31,6 @@ use crate::sql::locations::copy_from::CopiedColumns;
 use crate::sql::statement::change::{Change, Insert, InsertColumns};
 use crate::sql::statement::on_conflict::{OnConflict, Resolution};
 use crate::sql::types::assignment::{TargetColumn, check_width};
-use crate::sql::types::json_unquoting::unquote_json;
 use crate::storage::load_record::Load;
 
 pub(super) async fn run_insert(
@@ -185,6 +184,7 @@ pub(super) fn assign(
         let Some(given) = assigned.iter().position(|it| *it == idx) else {
             return column.assign(
                 column.default.clone().unwrap_or_default(),
+                None,
                 rows.schema(),
                 &state,
             );
@@ -198,10 +198,9 @@ pub(super) fn assign(
         }
         let value = Expr::from(rows.schema().qualified_field(given));
         let given_type = given_types.get(given).and_then(Option::as_ref);
-        let value = unquote_json(value, given_type, column.sql_type(), rows.schema())?;
         match conversion {
-            Conversion::Parse => column.assign_exactly(value, rows.schema(), &state),
-            _ => column.assign(value, rows.schema(), &state),
+            Conversion::Parse => column.assign_exactly(value, given_type, rows.schema(), &state),
+            _ => column.assign(value, given_type, rows.schema(), &state),
         }
     };
     let values = table.columns.iter().enumerate().map(value).collect::<Result<_>>()?;

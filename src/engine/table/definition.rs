@@ -73,16 +73,16 @@ impl Definition {
         let LogicalPlan::Ddl(DdlStatement::CreateMemoryTable(create)) = plan else {
             return Err(Error::internal("expected CREATE TABLE"));
         };
-        self.set_defaults(create.column_defaults);
+        self.set_defaults(create.column_defaults)?;
         Ok(self)
     }
 
     /// Sets the defaults of the columns with these names.
-    pub(in crate::engine) fn set_defaults(&mut self, defaults: Vec<(String, Expr)>) {
+    pub(in crate::engine) fn set_defaults(&mut self, defaults: Vec<(String, Expr)>) -> Result<()> {
         let mut defaults: HashMap<String, Expr> = defaults.into_iter().collect();
         self.columns
             .iter_mut()
-            .for_each(|column| column.default = defaults.remove(column.field.name()));
+            .try_for_each(|column| column.set_default(defaults.remove(column.field.name())))
     }
 
     pub(in crate::engine) fn logical_types(&self) -> LogicalTypes {

@@ -88,7 +88,7 @@ fn add_defaults(
         if let Some(default) = &column.default
             && !names.iter().any(|name| is_same_name(name, column.field.name()))
         {
-            values.push(column.assign(default.clone(), plan.schema(), state)?);
+            values.push(column.assign(default.clone(), None, plan.schema(), state)?);
             names.push(column.field.name().clone());
         }
     }

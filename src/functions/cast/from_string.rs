@@ -23,7 +23,6 @@ use datafusion::logical_expr::{
 };
 
 use super::decimal_text::cast_strings;
-use super::table::counts_time_of_day;
 use super::{number_text, timestamp_range};
 use crate::common::error::{Error, ErrorCode};
 use crate::common::sql_type::sql_type_name;
@@ -40,7 +39,7 @@ use crate::values::postgres::parse_bytea;
 /// The name of the function that [`call`] uses for CAST.
 pub(crate) const CAST: &str = "swath_cast";
 
-/// A call that casts `value`, a string, a timestamp or a nested value, to `target`.
+/// A call that casts `value` to `target`.
 ///
 /// The second argument shows the type in printed plans; the third is a NULL that carries it.
 pub(crate) fn call(value: Expr, target: &DataType, is_try: bool) -> Result<Expr> {
@@ -127,16 +126,7 @@ impl ScalarUDFImpl for StringCast {
 
     fn invoke_with_args(&self, args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let values = args.args[0].to_array(args.number_rows)?;
-        let (caster, target) = (self.caster, args.return_type());
-        let has_timestamp =
-            [values.data_type(), target].iter().any(|it| matches!(it, DataType::Timestamp(..)));
-        let is_number =
-            values.data_type().is_floating() || counts_time_of_day(values.data_type(), target);
-        let result = match target.is_nested() || has_timestamp || is_number {
-            true => caster.cast_any(&values, target),
-            false => caster.cast(&values, target),
-        };
-        result.map(ColumnarValue::Array)
+        self.caster.cast_any(&values, args.return_type()).map(ColumnarValue::Array)
     }
 
     /// `t::DATE = day`, and likewise a cast to a coarser unit, becomes a range of instants, to

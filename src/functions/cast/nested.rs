@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use datafusion::arrow::array::{
-    Array, ArrayRef, AsArray, Int64Array, ListArray, StringViewArray, StructArray, UInt64Array,
-    new_null_array,
+    Array, ArrayRef, AsArray, Float64Array, Int64Array, ListArray, StringViewArray, StructArray,
+    UInt64Array, new_null_array,
 };
 use datafusion::arrow::buffer::OffsetBuffer;
 use datafusion::arrow::compute::{cast, filter, interleave, is_not_null, is_null, nullif, take};
@@ -168,6 +168,16 @@ impl Caster {
         let doubles = doubles.as_primitive::<Float64Type>();
         if target.is_integer() {
             return self.arrow_cast(&doubles.unary::<_, Float64Type>(f64::round_ties_even), target);
+        }
+        self.doubles_to_reals(doubles, target)
+    }
+
+    fn doubles_to_reals(self, doubles: &Float64Array, target: &DataType) -> Result<ArrayRef> {
+        let reals = self.arrow_cast(doubles, target)?;
+        // Without an early exit, the search is vectorized.
+        let values = reals.as_primitive::<Float32Type>().values();
+        if !values.iter().fold(false, |found, real| found | real.is_infinite()) {
+            return Ok(reals);
         }
         let fits = |double: &f64| !double.is_finite() || (*double as f32).is_finite();
         if let Some(double) = doubles.iter().flatten().find(|double| !self.is_try && !fits(double))

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use chrono::format::{Fixed, Item, Numeric, StrftimeItems};
+use chrono::format::{Fixed, Item, Numeric, Parsed, StrftimeItems, parse};
 use chrono::{NaiveDate, NaiveDateTime};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
@@ -69,7 +69,7 @@ impl ScalarUDFImpl for ToTimestamp {
     fn invoke_with_args(&self, mut args: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let Some(count) = args.args.first_mut().filter(|given| given.data_type().is_numeric())
         else {
-            args.args.iter().skip(1).try_for_each(check_formats)?;
+            check_partial_times(&args.args)?;
             return self.convert_times(args);
         };
         if self.name() == "to_timestamp" {
@@ -201,8 +201,7 @@ fn find_far_value(args: &[ColumnarValue]) -> Result<Option<String>> {
     if let [values] = args {
         return find_far_timestamp(&values.to_array(1)?, "+00:00");
     }
-    let strings = args.iter().map(|arg| arg.cast_to(&DataType::Utf8View, None));
-    let strings = ColumnarValue::values_to_arrays(&strings.collect::<Result<Vec<_>>>()?)?;
+    let strings = as_string_arrays(args)?;
     let Some((strings, formats)) = strings.split_first() else { return Ok(None) };
     Ok(strings.as_string_view().iter().enumerate().find_map(|(row, text)| {
         let text = text?;
@@ -215,20 +214,46 @@ fn find_far_value(args: &[ColumnarValue]) -> Result<Option<String>> {
     }))
 }
 
-/// Rejects a format with only a part of a time of day, which DataFusion would read as midnight.
-fn check_formats(formats: &ColumnarValue) -> Result<()> {
-    let formats = formats.cast_to(&DataType::Utf8View, None)?.into_array(1)?;
-    let distinct: BTreeSet<&str> = formats.as_string_view().iter().flatten().collect();
-    match distinct.into_iter().find(|format| has_partial_time(format)) {
-        Some(format) => Err(Error::sql(format!(
-            "the format {} has an incomplete time of day",
-            quote_value(format)
-        ))
+/// Rejects a string whose format has only a part of a time of day, which DataFusion would read as
+/// midnight. The arguments are the values and then their formats, of which the first to match counts.
+fn check_partial_times(args: &[ColumnarValue]) -> Result<()> {
+    let mut may_be_partial = false;
+    for formats in args.iter().skip(1) {
+        let formats = formats.cast_to(&DataType::Utf8View, None)?.into_array(1)?;
+        let distinct: BTreeSet<&str> = formats.as_string_view().iter().flatten().collect();
+        may_be_partial |= distinct.into_iter().any(has_partial_time);
+    }
+    if !may_be_partial {
+        return Ok(());
+    }
+    let strings = as_string_arrays(args)?;
+    let (texts, formats) = (strings[0].as_string_view(), &strings[1..]);
+    let lossy_format = texts.iter().enumerate().find_map(|(row, text)| {
+        let formats = formats.iter().filter(|formats| formats.is_valid(row));
+        let (format, parsed) = formats
+            .map(|formats| formats.as_string_view().value(row))
+            .find_map(|format| Some((format, parse_fields(text?, format)?)))?;
+        let time = [parsed.hour_div_12(), parsed.hour_mod_12(), parsed.minute(), parsed.second()];
+        let is_midnight = time.into_iter().chain([parsed.nanosecond()]).flatten().all(|it| it == 0);
+        (has_partial_time(format) && !is_midnight).then_some(format)
+    });
+    let Some(format) = lossy_format else { return Ok(()) };
+    Err(Error::sql(format!("the format {} has an incomplete time of day", quote_value(format)))
         .with_code(ErrorCode::InvalidParameterValue)
         .hint("use strptime(x, format), or give the minutes and either %H or %I with %p")
-        .into()),
-        None => Ok(()),
-    }
+        .into())
+}
+
+/// The fields of a string, if a format reads a date from it.
+fn parse_fields(text: &str, format: &str) -> Option<Parsed> {
+    let mut parsed = Parsed::new();
+    parse(&mut parsed, text, StrftimeItems::new(format)).ok()?;
+    (parsed.timestamp().is_some() || parsed.to_naive_date().is_ok()).then_some(parsed)
+}
+
+fn as_string_arrays(args: &[ColumnarValue]) -> Result<Vec<ArrayRef>> {
+    let strings = args.iter().map(|arg| arg.cast_to(&DataType::Utf8View, None));
+    ColumnarValue::values_to_arrays(&strings.collect::<Result<Vec<_>>>()?)
 }
 
 fn has_partial_time(format: &str) -> bool {

@@ -5,6 +5,7 @@ pub(crate) mod catalog;
 mod children;
 pub(crate) mod computed_path;
 pub(crate) mod contains;
+mod deep;
 pub(crate) mod documents;
 mod edit;
 pub(crate) mod entries;

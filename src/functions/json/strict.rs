@@ -7,29 +7,28 @@
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use datafusion::arrow::compute::cast;
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{DFSchema, Result};
+use datafusion::common::{DFSchema, Result, ScalarValue};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{
     ColumnarValue, Documentation, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF,
-    ScalarUDFImpl, Signature,
+    ScalarUDFImpl, Signature, lit,
 };
 use datafusion::prelude::SessionContext;
+use datafusion_functions_json::udfs::{json_get_array_udf, json_get_udf};
 use serde::de::IgnoredAny;
 
+use super::deep::check_reachable;
 use super::truncation::is_truncated;
-use super::value::too_deep;
 use super::{children, index};
 use crate::functions::cast::table::decoded;
 use crate::functions::errors::invalid_json;
 use crate::functions::polymorphic_function::polymorphic_udf;
 
-/// Returns its argument, unless that is a truncated document.
+/// Returns its first argument, unless that is a truncated or too deep document.
 pub(crate) const COMPLETE: &str = "swath_complete_json";
 
 /// How many characters of a document an error shows.
 const SHOWN_LEN_MAX: usize = 60;
-/// The parser of `datafusion-functions-json` finds nothing in or after a deeper value.
-const DEPTH_MAX: usize = 200;
 const NAMES: [&str; 8] = [
     "json_as_text",
     "json_get_bool",
@@ -77,73 +76,71 @@ impl ScalarUDFImpl for StrictJsonFunction {
         if let Some(found) = scanned {
             return Ok(ColumnarValue::Array(found));
         }
-        let (documents, row_count) = (args.args.first().cloned(), args.number_rows);
+        let (given, row_count) = (args.args.clone(), args.number_rows);
         let found = self.inner.invoke_with_args(args)?;
-        if let Some(documents) =
-            documents.filter(|documents| decoded(&documents.data_type()).is_string())
+        if let [documents, path @ ..] = &given[..]
+            && decoded(&documents.data_type()).is_string()
         {
             let nulls = found.to_array(row_count)?.logical_nulls();
-            let is_missing = |row| nulls.as_ref().is_some_and(|nulls| nulls.is_null(row));
-            check_documents(&documents.to_array(row_count)?, is_missing)?;
+            check_documents(&documents.to_array(row_count)?, |text, row| {
+                let is_missing = nulls.as_ref().is_some_and(|nulls| nulls.is_null(row));
+                check_syntax(text, is_missing)?;
+                if is_missing { check_reachable(&self.inner, text, path, row) } else { Ok(()) }
+            })?;
         }
         Ok(found)
     }
 }
 
-/// Makes `json_get` or `json_get_array` reject a truncated document. Other invalid JSON gives NULL
-/// there, and the rewrites of their crate would not recognize a wrapper.
-pub(crate) fn reject_truncated(document: &mut Expr, schema: &DFSchema) {
-    if document.get_type(schema).is_ok_and(|data_type| decoded(&data_type).is_string()) {
-        *document = complete().call(vec![std::mem::take(document)]);
+/// Makes `json_get` or `json_get_array` reject a document that is truncated or too deep. Other
+/// invalid JSON gives NULL there, and the rewrites of their crate would not recognize a wrapper.
+pub(crate) fn reject_truncated(name: &str, args: &mut [Expr], schema: &DFSchema) {
+    if let [document, path @ ..] = args
+        && document.get_type(schema).is_ok_and(|data_type| decoded(&data_type).is_string())
+    {
+        let checked = [std::mem::take(document), lit(name == "json_get_array")];
+        *document = complete().call(checked.into_iter().chain(path.to_vec()).collect());
     }
 }
 
+/// Its arguments are a document, whether `json_get_array` reads it, and the path.
 pub(crate) fn complete() -> ScalarUDF {
     polymorphic_udf(
         &[COMPLETE],
-        &[1],
+        &[],
         |_, types| Ok(types[0].clone()),
         |call| {
+            let (function, path) = match &call.args[1..] {
+                [ColumnarValue::Scalar(ScalarValue::Boolean(Some(true))), path @ ..] => {
+                    (json_get_array_udf(), path)
+                }
+                [_, path @ ..] | path @ [] => (json_get_udf(), path),
+            };
             let documents = call.array(0)?;
-            check_documents(&documents, |_| false)?;
+            check_documents(&documents, |text, row| {
+                check_syntax(text, false)?;
+                check_reachable(&function, text, path, row)
+            })?;
             Ok(documents)
         },
     )
 }
 
-/// Fails if a document is truncated, or is invalid or too deep in a row that `needs_validation`.
-fn check_documents(documents: &ArrayRef, needs_validation: impl Fn(usize) -> bool) -> Result<()> {
+fn check_documents(documents: &ArrayRef, check: impl Fn(&str, usize) -> Result<()>) -> Result<()> {
     let documents = cast(documents, &DataType::Utf8View)?;
-    for (row, text) in documents.as_string_view().iter().enumerate() {
-        let Some(text) = text.filter(|text| needs_validation(row) || is_truncated(text)) else {
-            continue;
-        };
-        if let Err(error) = serde_json::from_str::<IgnoredAny>(text) {
-            let start: String = text.chars().take(SHOWN_LEN_MAX).collect();
-            return Err(invalid_json(&start, &error)
-                .hint("to get NULL for such values: CASE WHEN json_valid(x) THEN x -> 'a' END")
-                .into());
-        }
-        if text.len() > 2 * DEPTH_MAX && depth(text) > DEPTH_MAX {
-            return Err(too_deep("a JSON document", DEPTH_MAX).into());
-        }
-    }
-    Ok(())
+    let mut rows = documents.as_string_view().iter().enumerate();
+    rows.try_for_each(|(row, text)| text.map_or(Ok(()), |text| check(text, row)))
 }
 
-/// The number of levels of a valid document.
-fn depth(document: &str) -> usize {
-    let (mut depth, mut deepest, mut is_in_string) = (0, 0, false);
-    let mut bytes = document.bytes();
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'\\' => _ = bytes.next(),
-            b'"' => is_in_string = !is_in_string,
-            b'[' | b'{' if !is_in_string => depth += 1,
-            b']' | b'}' if !is_in_string => depth -= 1,
-            _ => {}
-        }
-        deepest = deepest.max(depth);
+/// Fails if a document is truncated, or is invalid and `needs_validation`.
+fn check_syntax(text: &str, needs_validation: bool) -> Result<()> {
+    if (needs_validation || is_truncated(text))
+        && let Err(error) = serde_json::from_str::<IgnoredAny>(text)
+    {
+        let start: String = text.chars().take(SHOWN_LEN_MAX).collect();
+        return Err(invalid_json(&start, &error)
+            .hint("to get NULL for such values: CASE WHEN json_valid(x) THEN x -> 'a' END")
+            .into());
     }
-    deepest
+    Ok(())
 }

@@ -310,10 +310,11 @@ impl Binder<'_> {
             Ident::new("names"),
             lambda.params.iter().take(1).map(|parameter| parameter.name.clone()),
         );
-        let names = Relation::new(LogicalPlanBuilder::values(names)?.build()?).into_table(
+        let names = Relation::new(LogicalPlanBuilder::values(names)?.build()?).into_aliased_table(
             TableReference::bare(UNNAMED),
             Some(&alias),
             None,
+            self.state,
         )?;
         let condition = self.bind_condition(&lambda.body, &Scope::new(&names, None))?;
         let selected = self.values_of(filter_rows(names.plan, Some(condition))?, "COLUMNS")?;

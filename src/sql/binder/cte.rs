@@ -96,7 +96,7 @@ impl Binder<'_> {
                 }
                 _ => {
                     using_key::check_absent(&key)?;
-                    self.bind_query(&cte.query, outer)?.with_column_list(&alias)?
+                    self.bind_query(&cte.query, outer)?.with_column_list(&alias, self.state)?
                 }
             };
             let mut dependency = None;
@@ -178,7 +178,7 @@ impl Binder<'_> {
         let table = if is_shadowing { format!("{name}#{}", self.next_id()) } else { name.clone() };
         let anchor = self.bind_body(anchor, &[], outer)?;
         let shifted_dates = find_shifted_dates(&anchor.plan);
-        let anchor = anchor.with_column_list(alias)?;
+        let anchor = anchor.with_column_list(alias, self.state)?;
         let (columns, mut anchor) = (anchor.columns.clone(), term_rows(anchor, key)?);
         let relation = |plan| Relation { columns: columns.clone(), ..Relation::new(plan) };
         self.anchors.push((table.clone(), anchor.clone()));

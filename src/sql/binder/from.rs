@@ -84,10 +84,11 @@ impl<'a> Binder<'a> {
             | Factor::Function { name, alias, args, with_ordinality, .. } => {
                 let rows = self.bind_table_function(name, args, outer)?;
                 let rows = if *with_ordinality { self.add_ordinality(rows)? } else { rows };
-                rows.into_table(
+                rows.into_aliased_table(
                     TableReference::bare(format!("{}()", written_name(name))),
                     alias.as_ref(),
                     outer,
+                    self.state,
                 )?
             }
             Factor::Derived { subquery, alias, .. } => {
@@ -99,15 +100,16 @@ impl<'a> Binder<'a> {
                     rows.plan = self.mark_if_volatile(rows.plan)?;
                     rows.plan = self.mark_if_repeated(subquery, rows.plan)?;
                 }
-                rows.into_table(unnamed(), alias.as_ref(), outer)?
+                rows.into_aliased_table(unnamed(), alias.as_ref(), outer, self.state)?
             }
             Factor::NestedJoin { table_with_joins, alias } => {
                 let joined = recurse(|| self.bind_joined_table(table_with_joins, outer))?;
                 match alias {
-                    Some(alias) => self.select_all(&joined, outer)?.into_table(
+                    Some(alias) => self.select_all(&joined, outer)?.into_aliased_table(
                         unnamed(),
                         Some(alias),
                         outer,
+                        self.state,
                     )?,
                     None => joined,
                 }
@@ -125,16 +127,13 @@ impl<'a> Binder<'a> {
             } => {
                 let source = recurse(|| self.bind_table(table, outer))?;
                 self.bind_pivot(&source, aggregate_functions, value_column, value_source, outer)?
-                    .into_table(unnamed(), alias.as_ref(), outer)?
+                    .into_aliased_table(unnamed(), alias.as_ref(), outer, self.state)?
             }
             Factor::Unpivot { table, value, name, columns, null_inclusion, alias } => {
                 let source = recurse(|| self.bind_table(table, outer))?;
                 let keeps_nulls = matches!(null_inclusion, Some(ast::NullInclusion::IncludeNulls));
-                self.bind_unpivot(&source, columns, (name, value), keeps_nulls, outer)?.into_table(
-                    unnamed(),
-                    alias.as_ref(),
-                    outer,
-                )?
+                self.bind_unpivot(&source, columns, (name, value), keeps_nulls, outer)?
+                    .into_aliased_table(unnamed(), alias.as_ref(), outer, self.state)?
             }
             Factor::Pivot { .. } => {
                 return Err(Error::unsupported("this form of PIVOT")
@@ -178,7 +177,7 @@ impl<'a> Binder<'a> {
         };
         let rows = if with_ordinality { self.add_ordinality(rows)? } else { rows };
         let hidden = self.environment.virtual_columns.get(name.table());
-        let mut input = rows.into_table(name, alias, outer)?;
+        let mut input = rows.into_aliased_table(name, alias, outer, self.state)?;
         for column in input.columns_mut() {
             if hidden.is_some_and(|it| it.virtual_columns.contains(&column.name)) {
                 column.visibility = Visibility::Virtual;

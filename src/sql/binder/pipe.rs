@@ -67,7 +67,7 @@ impl Binder<'_> {
             };
         let rows = match operator {
             Pipe::As { alias } => {
-                return rows.into_table(TableReference::bare(normalize(alias)), None, outer);
+                return rows.into_table(TableReference::bare(normalize(alias)), outer);
             }
             Pipe::Union { set_quantifier, queries } => {
                 combine(rows, ast::SetOperator::Union, set_quantifier, queries)?

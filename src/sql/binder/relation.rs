@@ -5,18 +5,21 @@
 
 use std::collections::{HashMap, HashSet};
 
-use datafusion::arrow::datatypes::{DataType, FieldRef};
+use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::TableReference;
+use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, LogicalPlan, SortExpr};
 use datafusion::sql::sqlparser::ast;
 
 use super::identifiers::{is_same_name, normalize};
-use super::plans::{column_at, plan_columns, project, qualify, sort_rows, with_name};
+use super::plans::{HelperNames, column_at, plan_columns, project, qualify, sort_rows, with_name};
 use super::scope::{Input, Outer, ScopeColumn, Visibility, unique_qualifier};
 use super::{Result, error_at};
 use crate::common::error::{Error, ErrorCode};
 use crate::sql::desugar;
+use crate::sql::types::assignment::TargetColumn;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
+use crate::sql::types::type_names::plan_type;
 
 /// The name of a subquery in FROM that has no alias.
 pub(super) const UNNAMED: &str = "unnamed_subquery";
@@ -93,7 +96,11 @@ impl Relation {
     }
 
     /// Applies a column list, which may be shorter than the result.
-    pub(super) fn with_column_list(mut self, alias: &ast::TableAlias) -> Result<Self> {
+    pub(super) fn with_column_list(
+        mut self,
+        alias: &ast::TableAlias,
+        state: &SessionState,
+    ) -> Result<Self> {
         let (given, width) = (alias.columns.len(), self.columns.len());
         if given == 0 {
             return Ok(self);
@@ -102,7 +109,7 @@ impl Relation {
             if matches!(self.fields(), [only] if matches!(only.data_type(), DataType::Struct(fields) if fields.len() == given))
             {
                 let columns = alias.columns[..1].to_vec();
-                return self.with_column_list(&ast::TableAlias { columns, ..alias.clone() });
+                return self.with_column_list(&ast::TableAlias { columns, ..alias.clone() }, state);
             }
             let message =
                 format!("the row has {given} values, but the subquery has {width} columns");
@@ -115,6 +122,7 @@ impl Relation {
             );
             return Err(error_at(Error::sql(message), &alias.name));
         }
+        let exprs = self.assign_declared_types(alias, state)?;
         let fields = self.plan.schema().fields();
         let has_capitals = |name: &str| name.contains(char::is_uppercase);
         // An unquoted name is folded to lower case, unless it is another spelling of a column that
@@ -126,6 +134,8 @@ impl Relation {
                     .any(|field| has_capitals(field.name()) && is_same_name(field.name(), name))
         };
         let mut names: Vec<String> = fields.iter().map(|field| field.name().clone()).collect();
+        let mut helper_names = HelperNames::new(&self.plan, "key");
+        names.resize_with(exprs.len(), || helper_names.take());
         for (position, ast::TableAliasColumnDef { name, .. }) in alias.columns.iter().enumerate() {
             names[position] =
                 if respells(&name.value) { name.value.clone() } else { normalize(name) };
@@ -133,46 +143,68 @@ impl Relation {
             self.columns[position].synonym = None;
         }
         let mut taken = HashSet::new();
-        let exprs = plan_columns(&self.plan).into_iter().zip(names);
+        let exprs = exprs.into_iter().zip(names);
         let exprs = exprs
             .map(|(column, name)| with_name(column, &unique_name(&name, &mut taken)))
             .collect();
         Ok(Relation { plan: project(self.plan, exprs)?, ..self })
     }
 
+    /// The columns, converted to the types that a column list has, as in `t(a INTEGER)`. A sort key
+    /// keeps its values in a further column.
+    fn assign_declared_types(
+        &mut self,
+        alias: &ast::TableAlias,
+        state: &SessionState,
+    ) -> Result<Vec<Expr>> {
+        let mut exprs = plan_columns(&self.plan);
+        for (position, column) in alias.columns.iter().enumerate() {
+            let Some(sql_type) = &column.data_type else { continue };
+            let field = Field::new(&column.name.value, plan_type(sql_type.clone(), state)?, true);
+            let target = TargetColumn::declared(&field, LogicalType::from_sql(sql_type));
+            let value = exprs[position].clone();
+            for key in self.order.iter_mut().filter(|key| key.position == position) {
+                key.position = exprs.len();
+                exprs.push(value.clone());
+            }
+            let logical_type = &mut self.columns[position].logical_type;
+            let value = target.assign(value, logical_type.as_ref(), self.plan.schema(), state)?;
+            (exprs[position], *logical_type) = (value.unalias(), target.logical_type);
+        }
+        Ok(exprs)
+    }
+
     /// The query as a table of a FROM clause, which is called `name` unless it has an alias.
-    pub(super) fn into_table(
+    pub(super) fn into_aliased_table(
         self,
         name: TableReference,
         alias: Option<&ast::TableAlias>,
         outer: Outer<'_>,
+        state: &SessionState,
     ) -> Result<Input> {
-        let (mut relation, name) = match alias {
-            Some(alias) => {
-                let table = normalize(&alias.name);
-                // See `build::alias_in_schema`.
-                let name = match &alias.at {
-                    Some(schema) => TableReference::partial(normalize(schema), table),
-                    None => TableReference::bare(table),
-                };
-                (self.with_column_list(alias)?, name)
-            }
-            None => (self, name),
+        let Some(alias) = alias else { return self.into_table(name, outer) };
+        let table = normalize(&alias.name);
+        // See `build::alias_in_schema`.
+        let name = match &alias.at {
+            Some(schema) => TableReference::partial(normalize(schema), table),
+            None => TableReference::bare(table),
         };
+        self.with_column_list(alias, state)?.into_table(name, outer)
+    }
+
+    pub(super) fn into_table(mut self, name: TableReference, outer: Outer<'_>) -> Result<Input> {
         let qualifier = unique_qualifier(name.table(), outer);
-        let has_qualifier = match &relation.plan {
+        let has_qualifier = match &self.plan {
             LogicalPlan::TableScan(scan) => scan.table_name.table() == qualifier,
             LogicalPlan::SubqueryAlias(original) => original.alias.table() == qualifier,
             _ => false,
         };
         if !has_qualifier {
-            relation.plan = qualify(relation.plan, &qualifier)?;
+            self.plan = qualify(self.plan, &qualifier)?;
         }
-        let order = relation.sort_keys();
+        let order = self.sort_keys();
         let (mut columns, mut logical_types) = (Vec::new(), HashMap::new());
-        for (column, original) in
-            relation.plan.schema().columns().into_iter().zip(&relation.columns)
-        {
+        for (column, original) in self.plan.schema().columns().into_iter().zip(&self.columns) {
             logical_types
                 .extend(original.logical_type.clone().map(|original| (column.clone(), original)));
             columns.push(ScopeColumn {
@@ -183,7 +215,7 @@ impl Relation {
                 is_quoted: original.is_quoted,
             });
         }
-        for (position, original) in relation.columns.into_iter().enumerate() {
+        for (position, original) in self.columns.into_iter().enumerate() {
             if let Some(name) = original.synonym.or_else(|| duckdb_name(&columns[position].name)) {
                 columns.push(ScopeColumn {
                     name,
@@ -192,7 +224,7 @@ impl Relation {
                 });
             }
         }
-        let mut input = Input::new(relation.plan, columns, vec![qualifier]);
+        let mut input = Input::new(self.plan, columns, vec![qualifier]);
         (input.order, input.logical_types) = (order, logical_types);
         Ok(input)
     }
@@ -200,7 +232,7 @@ impl Relation {
     /// The query as the input of a later clause, in which its columns keep their tables.
     pub(super) fn into_input(self, outer: Outer<'_>) -> Result<Input> {
         let names = self.plan.schema().columns().into_iter().take(self.columns.len());
-        let mut input = self.into_table(TableReference::bare(UNNAMED), None, outer)?;
+        let mut input = self.into_table(TableReference::bare(UNNAMED), outer)?;
         for (column, written) in input.columns_mut().iter_mut().zip(names) {
             (column.table, column.name) = (written.relation, written.name);
         }

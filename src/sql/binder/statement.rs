@@ -21,7 +21,6 @@ use crate::sql::statement::Statement;
 use crate::sql::statement::create::{CreateTable, IfExists};
 use crate::sql::statement::explain::Explain;
 use crate::sql::types::assignment::{TargetColumn, check_width};
-use crate::sql::types::json_unquoting::unquote_json;
 use crate::sql::types::logical::{LogicalType, LogicalTypes};
 
 /// Defaults become part of later statements, whose volatile calls must have other ids.
@@ -102,9 +101,7 @@ impl Binder<'_> {
                     .zip(types.iter().zip(&given_types))
                     .map(|((value, field), (logical_type, given))| {
                         let column = TargetColumn::declared(field, logical_type.clone());
-                        let value =
-                            unquote_json(value, given.as_ref(), column.sql_type(), rows.schema())?;
-                        Ok(column.assign(value, rows.schema(), self.state)?)
+                        Ok(column.assign(value, given.as_ref(), rows.schema(), self.state)?)
                     })
                     .collect::<Result<_>>()?;
                 project(rows, exprs)?

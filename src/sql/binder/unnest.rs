@@ -164,7 +164,7 @@ impl Binder<'_> {
         if let [only] = &mut rows.columns[..] {
             only.synonym = Some("unnest".to_string());
         }
-        rows.into_table(TableReference::bare("unnest"), alias, outer)
+        rows.into_aliased_table(TableReference::bare("unnest"), alias, outer, self.state)
     }
 }
 

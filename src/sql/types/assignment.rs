@@ -6,16 +6,19 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, when};
 use datafusion::prelude::SessionConfig;
 
-use super::json_unquoting::SqlType;
-use super::logical::LogicalType;
+use super::json_unquoting::{SqlType, unquote_json};
+use super::logical::{KEY, LogicalType, VALUE};
 use super::postgres_literals::read_bytea;
+use super::propagation::ColumnTypes;
 use crate::common::error::{Error, ErrorCode, Result};
-use crate::common::nested_types::list_item;
+use crate::common::nested_types::{contains_type, list_item};
 use crate::common::sql_type::{sql_type_name, wider_type_name};
 use crate::common::units::format_counted;
+use crate::functions::cast::common_type::{Context, common_type};
 use crate::functions::cast::nested::match_fields;
-use crate::functions::cast::table::{CastLevel, TypeClass, cast_level};
+use crate::functions::cast::table::{CastLevel, TypeClass, cast_level, element_pairs};
 use crate::functions::cast::{from_string, lossless};
+use crate::values::nested::entry_types;
 
 /// A column of a table, as the target of an INSERT.
 #[derive(Debug, Clone)]
@@ -40,22 +43,36 @@ impl TargetColumn {
         SqlType { arrow: self.field.data_type(), logical: self.logical_type.as_ref() }
     }
 
-    /// A value with the type and the name of the column.
+    /// A value of the logical type `source`, with the type and the name of the column.
     pub(crate) fn assign(
         &self,
         value: Expr,
+        source: Option<&LogicalType>,
         schema: &DFSchema,
         state: &SessionState,
     ) -> Result<Expr> {
-        let mut value = match self.is_inferred {
+        let value = unquote_json(value, source, self.sql_type(), schema)?;
+        let value = match self.is_inferred {
             true => self.convert_losslessly(value, schema, state.config())?,
             false => assignment_cast(value, &self.field, schema, state.config())?,
         };
-        if let Some(logical_type) = &self.logical_type {
-            value =
-                cast(logical_type.convert(value, false, state)?, self.field.data_type().clone());
-        }
-        Ok(value.alias(self.field.name()))
+        Ok(self.convert_to_logical_type(value, state)?.alias(self.field.name()))
+    }
+
+    fn convert_to_logical_type(&self, value: Expr, state: &SessionState) -> Result<Expr> {
+        let Some(logical_type) = &self.logical_type else { return Ok(value) };
+        Ok(cast(logical_type.convert(value, false, state)?, self.field.data_type().clone()))
+    }
+
+    /// Sets the default, so that the places that use it need not know its logical type.
+    pub(crate) fn set_default(&mut self, default: Option<Expr>) -> Result<()> {
+        let schema = &DFSchema::empty();
+        let unquote = |value| {
+            let source = ColumnTypes { schema, logical_type: &|_| None }.derive_type(&value);
+            unquote_json(value, source.as_ref(), self.sql_type(), schema)
+        };
+        self.default = default.map(unquote).transpose()?;
+        Ok(())
     }
 
     /// A type that is only inferred must not truncate or round a value.
@@ -82,7 +99,7 @@ impl TargetColumn {
             _ => {}
         }
         let converted = assignment_cast(value.clone(), &self.field, schema, config)?;
-        if let Some(exact) = unrounded_type(&given, wanted) {
+        if let Some(exact) = unchanged_type(&given, wanted) {
             return self.check_elements(value, converted, &exact, "");
         }
         let may_cut = wanted.is_integer() && !given.is_integer()
@@ -105,7 +122,7 @@ impl TargetColumn {
         self.fail_unless(is_same, text, converted, "")
     }
 
-    /// Fails for a nested value whose conversion has rounded an element.
+    /// Fails for a nested value whose conversion has changed an element.
     fn check_elements(
         &self,
         value: Expr,
@@ -128,54 +145,85 @@ impl TargetColumn {
     pub(crate) fn assign_exactly(
         &self,
         value: Expr,
+        source: Option<&LogicalType>,
         schema: &DFSchema,
         state: &SessionState,
     ) -> Result<Expr> {
+        let value = unquote_json(value, source, self.sql_type(), schema)?;
         let (given, wanted) = (value.get_type(schema)?, self.field.data_type());
-        let assigned = self.assign(value.clone(), schema, state)?;
-        if given.is_string() && wanted.is_decimal() {
-            return Ok(from_string::exact_call(value, wanted)?.alias(self.field.name()));
+        let mut converted = self.assign(value.clone(), None, schema, state)?.unalias();
+        if self.is_inferred && given.is_nested() {
+            return Ok(converted.alias(self.field.name()));
         }
-        if let Some(exact) = unrounded_type(&given, wanted).filter(|_| !self.is_inferred) {
-            let checked =
-                self.check_elements(value, assigned.unalias(), &exact, &sql_type_name(&exact))?;
-            return Ok(checked.alias(self.field.name()));
+        if may_round_strings(&given, wanted) {
+            let parsed = from_string::exact_call(value.clone(), wanted)?;
+            converted = self.convert_to_logical_type(parsed, state)?;
         }
-        let is_moment = |it: &DataType| matches!(it, DataType::Date32 | DataType::Timestamp(..));
-        let may_change = given.is_numeric()
-            && (wanted.is_numeric() || *wanted == DataType::Boolean)
-            || given.is_string() && wanted.is_integer()
-            || matches!(given, DataType::Timestamp(..)) && is_moment(wanted);
-        if !may_change || given == *wanted {
-            return Ok(assigned);
+        if let Some(exact) = unchanged_type(&given, wanted) {
+            converted = self.check_elements(value, converted, &exact, &sql_type_name(&exact))?;
+        } else if may_change(&given, wanted) && given != *wanted {
+            let wider = wider_type_name(&given);
+            let is_same = cast(converted.clone(), given).eq(value.clone());
+            converted =
+                self.fail_unless(is_same, cast(value, DataType::Utf8), converted, &wider)?;
         }
-        let (converted, wider) = (assigned.unalias(), wider_type_name(&given));
-        let is_same = cast(converted.clone(), given).eq(value.clone());
-        let checked = self.fail_unless(is_same, cast(value, DataType::Utf8), converted, &wider)?;
-        Ok(checked.alias(self.field.name()))
+        Ok(converted.alias(self.field.name()))
     }
 }
 
-/// The list or struct type `wanted`, with the type of `given` for each element that a cast would
-/// round to an integer or a decimal. `None` if there is no such element.
-fn unrounded_type(given: &DataType, wanted: &DataType) -> Option<DataType> {
+/// Whether a cast between scalar types can change a number or a time without failing.
+fn may_change(from: &DataType, to: &DataType) -> bool {
+    let is_moment = matches!(to, DataType::Date32 | DataType::Timestamp(..));
+    from.is_numeric() && (to.is_numeric() || *to == DataType::Boolean)
+        || from.is_string() && to.is_integer()
+        || matches!(from, DataType::Timestamp(..)) && is_moment
+}
+
+/// Whether a cast reads numbers from strings, in a way that a cast back could not check.
+fn may_round_strings(from: &DataType, to: &DataType) -> bool {
+    if from.is_string() {
+        return contains_type(to, DataType::is_decimal)
+            || to.is_nested() && contains_type(to, DataType::is_integer);
+    }
+    element_pairs(from, to).into_iter().any(|(from, to)| may_round_strings(from, to))
+}
+
+/// The nested type `wanted`, with the type of `given` for each element that a cast may change.
+/// `None` if there is no such element.
+fn unchanged_type(given: &DataType, wanted: &DataType) -> Option<DataType> {
+    // Vectors are kept as REAL to save space, whatever type their files have.
     let element = |from: &DataType, to: &DataType| {
-        let is_rounded =
-            (from.is_floating() || from.is_decimal()) && (to.is_integer() || to.is_decimal());
-        if is_rounded && from != to { Some(from.clone()) } else { unrounded_type(from, to) }
+        let is_checked = from != to && may_change(from, to) && !to.is_floating();
+        if is_checked { Some(from.clone()) } else { unchanged_type(from, to) }
     };
-    let (DataType::Struct(from), DataType::Struct(to)) = (given, wanted) else {
-        let item = element(list_item(given)?.data_type(), list_item(wanted)?.data_type())?;
-        return Some(DataType::new_list(item, true));
+    let elements = element_pairs(given, wanted).into_iter().map(|(from, to)| element(from, to));
+    let mut elements =
+        Some(Vec::from_iter(elements)).filter(|it| it.iter().any(Option::is_some))?;
+    let (from, to) = match (given, wanted) {
+        (DataType::Struct(from), DataType::Struct(to)) => (from, to),
+        (_, DataType::Map(..)) => {
+            let (key_type, value_type) = entry_types(wanted).ok()?;
+            // The keys of a struct are its names, and each of its fields becomes a value.
+            let key = if let DataType::Map(..) = given { elements.remove(0) } else { None };
+            let widen = |left: DataType, right: DataType| {
+                common_type(&left, &right, Context::Arguments).unwrap_or(left)
+            };
+            let value = elements.into_iter().flatten().reduce(widen);
+            let key = Field::new(KEY, key.unwrap_or_else(|| key_type.clone()), false);
+            let value = Field::new(VALUE, value.unwrap_or_else(|| value_type.clone()), true);
+            let map = Field::new_map("", "entries", key, value, false, true);
+            return Some(map.data_type().clone());
+        }
+        _ => return Some(DataType::new_list(elements.pop()??, true)),
     };
-    let (mut fields, mut has_changed) = (to.to_vec(), false);
-    for (field, source) in fields.iter_mut().zip(match_fields(from, to)?) {
-        if let Some(exact) = source.and_then(|at| element(from[at].data_type(), field.data_type()))
-        {
-            (*field, has_changed) = (Field::new(field.name(), exact, true).into(), true);
+    let mut fields = to.to_vec();
+    let assigned = fields.iter_mut().zip(match_fields(from, to)?).filter(|(_, at)| at.is_some());
+    for ((field, _), exact) in assigned.zip(elements) {
+        if let Some(exact) = exact {
+            *field = Field::new(field.name(), exact, true).into();
         }
     }
-    has_changed.then(|| DataType::Struct(fields.into()))
+    Some(DataType::Struct(fields.into()))
 }
 
 /// Checks that a query has one column for each column of the table that it fills.

@@ -12,7 +12,7 @@ use crate::functions::cast::table::TypeClass;
 use crate::functions::json::unquote;
 
 /// A type as SQL sees it.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(crate) struct SqlType<'a> {
     pub(crate) arrow: &'a DataType,
     pub(crate) logical: Option<&'a LogicalType>,
@@ -20,7 +20,7 @@ pub(crate) struct SqlType<'a> {
 
 impl<'a> SqlType<'a> {
     /// Whether a JSON value loses its quotes when it becomes this type.
-    pub(crate) fn unquotes_json(self) -> bool {
+    fn unquotes_json(self) -> bool {
         match TypeClass::from_type(self.arrow) {
             Some(TypeClass::String) => {
                 matches!(self.logical, Some(LogicalType::Uuid | LogicalType::Enum(_)))
@@ -70,8 +70,15 @@ pub(crate) fn unquote_json(
         return Ok(value);
     }
     let arrow = value.get_type(schema)?;
-    let paths = find_paths(SqlType { arrow: &arrow, logical: source }, target);
-    Ok(paths.iter().fold(value, |value, path| unquote::call(value, path)))
+    let source = SqlType { arrow: &arrow, logical: source };
+    Ok(unquote_for(&value, source, target).unwrap_or(value))
+}
+
+/// [`unquote_json`] for a value of the type `source`, or a list of such values. `None` if nothing
+/// loses its quotes.
+pub(crate) fn unquote_for(value: &Expr, source: SqlType<'_>, target: SqlType<'_>) -> Option<Expr> {
+    let paths = Some(find_paths(source, target)).filter(|paths| !paths.is_empty())?;
+    Some(paths.iter().fold(value.clone(), |value, path| unquote::call(value, path)))
 }
 
 /// The field names that lead to each JSON value that loses its quotes.

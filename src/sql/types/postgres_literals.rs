@@ -4,14 +4,14 @@
 //! of its type; without a cast, the session decides.
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::{DFSchema, Result};
-use datafusion::logical_expr::{Expr, ExprSchemable};
+use datafusion::common::{DFSchema, Result, ScalarValue};
+use datafusion::logical_expr::{Distinct, Expr, ExprSchemable, LogicalPlan};
 use datafusion::prelude::SessionConfig;
 use datafusion::sql::sqlparser::ast;
 
 use super::implicit_casts::string_literal;
-use crate::functions::cast::from_string;
-use crate::values::postgres::{DIMENSIONS_MAX, array_dimensions, split_array};
+use crate::functions::cast::{from_string, implicit};
+use crate::values::postgres::{DIMENSIONS_MAX, array_dimensions, parse_bytea, split_array};
 
 /// Marks the configuration of a session in which strings become BLOB values as `bytea` does.
 #[derive(Debug)]
@@ -39,6 +39,10 @@ pub(crate) fn holds_strings(value: &Expr, schema: &DFSchema) -> bool {
     value.get_type(schema).is_ok_and(|value_type| element(&value_type).0.is_string())
 }
 
+fn is_bytea(target: &DataType, config: &SessionConfig) -> bool {
+    element(target).0.is_binary() && config.get_extension::<ByteaStrings>().is_some()
+}
+
 /// Reads strings as `bytea` before their implicit cast to `target`, if the session does so.
 pub(crate) fn read_bytea(
     value: Expr,
@@ -46,10 +50,51 @@ pub(crate) fn read_bytea(
     schema: &DFSchema,
     config: &SessionConfig,
 ) -> Result<Expr> {
-    let applies = element(target).0.is_binary()
-        && config.get_extension::<ByteaStrings>().is_some()
-        && holds_strings(&value, schema);
+    let applies = is_bytea(target, config) && holds_strings(&value, schema);
     if applies { from_string::bytea_call(value, target, false) } else { Ok(value) }
+}
+
+/// Whether a list, a subquery or a column of `rows` must be read as `bytea` to be compared with
+/// `target`, because of a literal in it. Other strings may be the text of a BLOB, and stay so.
+pub(crate) fn compares_as_bytea(
+    value: &Expr,
+    rows: Option<&LogicalPlan>,
+    [source, target]: [&DataType; 2],
+    config: &SessionConfig,
+) -> bool {
+    element(source).0.is_string() && is_bytea(target, config) && has_bytea_literal(value, rows)
+}
+
+/// Whether a value has a literal that stands for other bytes as a `bytea` than as a BLOB.
+fn has_bytea_literal(value: &Expr, rows: Option<&LogicalPlan>) -> bool {
+    match implicit::as_written(value) {
+        Expr::Alias(named) => has_bytea_literal(&named.expr, rows),
+        Expr::ScalarFunction(call) if call.name() == "make_array" => {
+            call.args.iter().any(|item| has_bytea_literal(item, rows))
+        }
+        Expr::ScalarSubquery(query) => selects_bytea_literal(&query.subquery, 0),
+        Expr::Column(column) => rows.is_some_and(|rows| {
+            let position = rows.schema().maybe_index_of_column(column);
+            position.is_some_and(|position| selects_bytea_literal(rows, position))
+        }),
+        other => string_literal(other).is_some_and(|text| {
+            let blob = from_string::cast_constant(&ScalarValue::from(text), &DataType::Binary);
+            parse_bytea(text).is_some_and(|bytes| blob != Some(ScalarValue::Binary(Some(bytes))))
+        }),
+    }
+}
+
+fn selects_bytea_literal(rows: &LogicalPlan, position: usize) -> bool {
+    use LogicalPlan::{Filter, Limit, Projection, Sort, SubqueryAlias, Union, Values};
+    match rows {
+        Projection(select) => has_bytea_literal(&select.expr[position], Some(&*select.input)),
+        Values(list) => list.values.iter().any(|row| has_bytea_literal(&row[position], None)),
+        LogicalPlan::Distinct(Distinct::All(input)) => selects_bytea_literal(input, position),
+        Filter(_) | Limit(_) | Sort(_) | SubqueryAlias(_) | Union(_) => {
+            rows.inputs().into_iter().any(|input| selects_bytea_literal(input, position))
+        }
+        _ => false,
+    }
 }
 
 /// The type of a cast such as `'{{1}}'::int[]`: an array type stands for any dimensions.

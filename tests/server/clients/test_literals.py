@@ -32,6 +32,24 @@ def test_an_untyped_literal_for_a_blob_is_bytea(writable):
             assert rows == [(b"\x00\xff",), (b"\x01\\",), (b"\x04\x05",), (b"a",)]
 
 
+@pytest.mark.parametrize(
+    ("blob", "test"),
+    [
+        ("AB", r"= ANY(ARRAY['\x4142', NULL])"),
+        ("AB", r"IN (SELECT '\x4142')"),
+        ("AB", r"IN (SELECT 'x' UNION SELECT '\x4142')"),
+        ("AB", r"= (SELECT '\x4142')"),
+        # A string that is not a valid bytea, or not a literal, is read as a BLOB.
+        (r"a\b", r"= ANY(ARRAY['a\b'])"),
+        (r"\x00ab", "IN (SELECT b::VARCHAR FROM t)"),
+    ],
+)
+def test_a_literal_in_a_list_or_a_subquery_is_bytea(server, blob, test):
+    with server.connect() as connection:
+        sql = f"WITH t AS (SELECT '{blob}'::BLOB AS b) SELECT count(*) FROM t WHERE b {test}"
+        assert connection.execute(sql).fetchone() == (1,)
+
+
 @pytest.mark.parametrize("placeholder", ["%t", "%b", "%s::int[]"])
 def test_an_array_parameter_can_have_two_dimensions(server, placeholder):
     matrix = [[1, 2], [3, None]]

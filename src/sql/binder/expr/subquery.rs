@@ -52,6 +52,7 @@ impl Binder<'_> {
         });
         let rows = rows.into_rows()?;
         let mut operands = [Operand::new(value, scope), Operand::column(&rows, 0, logical_type)];
+        self.read_members_as_bytea(&mut operands, &rows)?;
         self.unify_operands(&mut operands, Context::Comparison, "")?;
         let [value, member] = operands.map(|operand| match &ordered {
             Some(member_type) => member_type.convert_enums(EnumConversion::ToKey, operand.value),

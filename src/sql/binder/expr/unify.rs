@@ -16,10 +16,9 @@ use crate::common::sql_type::sql_type_name;
 use crate::common::time_zone::{UTC, is_utc, skips_midnight};
 use crate::functions::annotation;
 use crate::functions::cast::common_type::{Context, common_type};
-use crate::functions::cast::from_string::cast_constant;
+use crate::functions::cast::from_string::{bytea_call, cast_constant};
 use crate::functions::cast::implicit;
 use crate::functions::cast::table::{TypeClass, decoded};
-use crate::functions::json::unquote;
 use crate::sql::binder::plans::column_at;
 use crate::sql::binder::scope::Scope;
 use crate::sql::binder::{Binder, Result};
@@ -27,9 +26,9 @@ use crate::sql::types::assignment::number_as_time_hint;
 use crate::sql::types::implicit_casts::{
     cast_implicitly, elapsed_time, is_null_literal, string_literal,
 };
-use crate::sql::types::json_unquoting::SqlType;
+use crate::sql::types::json_unquoting::{SqlType, unquote_for};
 use crate::sql::types::logical::LogicalType;
-use crate::sql::types::postgres_literals::read_bytea;
+use crate::sql::types::postgres_literals::{compares_as_bytea, read_bytea};
 use crate::sql::types::string_literals::{far_timestamp_type, literal_type};
 
 /// One of the values that need a common type.
@@ -113,6 +112,10 @@ impl Operand {
         self.class() == Some(TypeClass::String)
     }
 
+    fn sql_type(&self) -> SqlType<'_> {
+        SqlType { arrow: &self.data_type, logical: self.logical_type.as_ref() }
+    }
+
     fn is_json(&self) -> bool {
         self.logical_type == Some(LogicalType::Json)
     }
@@ -124,6 +127,24 @@ impl Operand {
 
     fn replace(&mut self, data_type: DataType, change: impl FnOnce(Expr) -> Expr) {
         (self.value, self.data_type) = (change(std::mem::take(&mut self.value)), data_type);
+    }
+}
+
+/// JSON is read as the type of the values that it is compared with, at any depth.
+fn unquote_compared_json(operands: &mut [Operand]) {
+    if !operands.iter().any(|it| it.is_json() || it.contains_json()) {
+        return;
+    }
+    let mut types = Vec::from_iter(operands.iter().map(Operand::sql_type));
+    types.dedup();
+    let unquote = |operand: &Operand| {
+        types.iter().find_map(|other| unquote_for(&operand.value, operand.sql_type(), *other))
+    };
+    let unquoted = Vec::from_iter(operands.iter().map(unquote));
+    for (operand, value) in operands.iter_mut().zip(unquoted) {
+        if let Some(value) = value {
+            (operand.value, operand.logical_type) = (value, None);
+        }
     }
 }
 
@@ -167,6 +188,9 @@ impl Binder<'_> {
     ) -> Result<()> {
         choose_alternatives(operands, context);
         self.convert_beside_json(operands, context)?;
+        if context == Context::Comparison {
+            unquote_compared_json(operands);
+        }
         self.cast_to_common_type(operands, context, purpose)?;
         self.normalize_beside_uuids(operands, context)
     }
@@ -212,39 +236,28 @@ impl Binder<'_> {
         self.state.config_options().execution.time_zone.as_deref().unwrap_or(UTC)
     }
 
-    /// Other types become JSON beside JSON. A comparison with a scalar reads the JSON value
-    /// instead.
+    /// Other types become JSON beside JSON, except scalars that are compared with it.
     fn convert_beside_json(&self, operands: &mut [Operand], context: Context) -> Result<()> {
         if !operands.iter().any(Operand::is_json) {
             return Ok(());
         }
         let is_compared = context == Context::Comparison;
-        let is_unquoted = is_compared
-            && operands.iter().any(|it| {
-                SqlType { arrow: &it.data_type, logical: it.logical_type.as_ref() }.unquotes_json()
-            });
         for operand in operands.iter_mut().filter(|operand| operand.list_type.is_none()) {
-            let (value, logical_type) = match operand.class() {
-                _ if operand.is_json() && is_unquoted => {
-                    (unquote::call(operand.value.clone(), &[]), None)
-                }
-                None | Some(TypeClass::String) => continue,
-                Some(class) if is_compared && !class.is_nested() => continue,
-                // The function would quote the JSON in it.
-                Some(_) if operand.contains_json() => {
-                    return Err(Error::unsupported(
-                        "JSON beside a nested value that contains JSON",
-                    )
+            let is_converted = operand.class().is_some_and(|class| {
+                class != TypeClass::String && (!is_compared || class.is_nested())
+            });
+            if !is_converted {
+                continue;
+            }
+            // The function would quote the JSON in it.
+            if operand.contains_json() {
+                return Err(Error::unsupported("JSON beside a nested value that contains JSON")
                     .hint("cast the nested value: x::JSON")
                     .into());
-                }
-                Some(_) => (
-                    self.call_builtin("swath_json", vec![operand.value.clone()])?,
-                    Some(LogicalType::Json),
-                ),
-            };
+            }
+            let value = self.call_builtin("swath_json", vec![operand.value.clone()])?;
             operand.replace(DataType::Utf8View, |_| implicit::cast(value, DataType::Utf8View));
-            operand.logical_type = logical_type;
+            operand.logical_type = Some(LogicalType::Json);
         }
         Ok(())
     }
@@ -309,8 +322,30 @@ impl Binder<'_> {
                 let (value, schema) = (operand.value.clone(), DFSchema::empty());
                 operand.value = read_bytea(value, &target, &schema, self.state.config())?;
             }
+        } else if context == Context::Comparison {
+            let types = [&operand.data_type, &target];
+            if compares_as_bytea(&operand.value, None, types, self.state.config()) {
+                operand.value = bytea_call(operand.value.clone(), &target, false)?;
+            }
         }
         operand.replace(common.clone(), |value| cast_implicitly(value, target));
+        Ok(())
+    }
+
+    /// Reads the column of a subquery as `bytea`, if its literals are compared with a BLOB.
+    pub(super) fn read_members_as_bytea(
+        &self,
+        [value, member]: &mut [Operand; 2],
+        rows: &LogicalPlan,
+    ) -> Result<()> {
+        let (blob, config) = (DataType::BinaryView, self.state.config());
+        if value.class() == Some(TypeClass::Blob)
+            && member.is_string()
+            && compares_as_bytea(&member.value, Some(rows), [&member.data_type, &blob], config)
+        {
+            let bytes = bytea_call(member.value.clone(), &blob, false)?;
+            member.replace(blob, |_| bytes);
+        }
         Ok(())
     }
 }
